@@ -4,7 +4,7 @@ import type { Page } from "./page.js";
 
 const INTRODUCTION = `# The command
 
-\`make\` puts \`safefile\` into \`node_modules/.bin\`. It calls the replica at \`127.0.0.1:7420\`, or the one that
+\`safefile\` calls the replica at \`127.0.0.1:7420\`, or the one that
 \`--address\` or \`SAFEFILE_ADDRESS\` names.
 
 \`\`\`sh

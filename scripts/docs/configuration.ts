@@ -6,6 +6,7 @@ import type { Page } from "./page.js";
 /** The sections of the page. Each begins with the given setting, in the order of the schema. */
 const SECTIONS: Readonly<Record<string, string>> = {
   listen: "Addresses and callers",
+  contentRulesFile: "Content rules",
   volumeName: "The volume",
   redisUrls: "Redis servers",
   inlineBytesMax: "Contents and calls",

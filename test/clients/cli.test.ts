@@ -106,7 +106,7 @@ test("without a server the command exits with 5 and says how to start a replica"
   const { code, stderr } = await safefile(["ls"], { address });
   assert.equal(code, 5);
   assert.match(stderr, /No Safefile replica answers/);
-  assert.match(stderr, /make run/);
+  assert.match(stderr, /safefile-server DIR/);
   assert.ok(stderr.includes(address));
 });
 

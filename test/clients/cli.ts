@@ -6,8 +6,8 @@ import { fileURLToPath } from "node:url";
 import { type Cleanup, endWithParent } from "../cluster/cleanup.js";
 
 /** The Node that runs the command. scripts/lowest-node.sh sets an older one than runs the tests. */
-const NODE = process.env.SAFEFILE_TEST_COMMAND_NODE ?? process.execPath;
-const MAIN = fileURLToPath(new URL("./dist/main.js", import.meta.resolve("@safefile/cli/package.json")));
+export const NODE = process.env.SAFEFILE_TEST_COMMAND_NODE ?? process.execPath;
+export const MAIN = fileURLToPath(new URL("./dist/main.js", import.meta.resolve("@safefile/cli/package.json")));
 
 export interface CliRun {
   readonly code: number | null;

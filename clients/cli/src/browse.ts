@@ -22,6 +22,7 @@ export interface LsOptions {
 
 /** In larger directories `stat` does not look for entries that were left out, so that it answers at once. */
 const ENTRIES_MAX = 10_000;
+const PAGE_SIZE = 1_000;
 
 /** `ls [PATH]` */
 export async function ls({ client, output, signal }: CommandContext, typed: string, options: LsOptions): Promise<void> {
@@ -92,9 +93,15 @@ export async function stat(context: CommandContext, typed: string): Promise<void
 }
 
 /** `log PATH` */
-export async function log({ client, output, signal }: CommandContext, typed: string): Promise<void> {
-  for await (const revision of client.revisions(filePath(typed), { signal })) {
+export async function log(
+  { client, output, signal }: CommandContext,
+  typed: string,
+  { limit = Number.POSITIVE_INFINITY }: { readonly limit?: number },
+): Promise<void> {
+  let shown = 0;
+  for await (const revision of client.revisions(filePath(typed), { signal, pageSize: Math.min(limit, PAGE_SIZE) })) {
     await output.item(revisionDocument(revision), logLine(revision));
+    if (++shown === limit) break;
   }
 }
 
@@ -125,13 +132,14 @@ function longLine(file: FileInfo, name: string): string {
 function logLine(revision: Revision): string {
   const kind = nameOf(RevisionKind, revision.kind);
   const source = revision.sourceRevision > 0n ? ` of r${revision.sourceRevision}` : "";
-  const labels = Object.entries(revision.labels).map(([key, value]) => ` ${key}=${value}`);
+  const labels = Object.entries(revision.labels).map(([key, value]) => ` ${shellWord(key)}=${shellWord(value)}`);
   const size = revision.sha256.length > 0 ? sizeText(Number(revision.sizeBytes)) : "";
   const time = timeText(revision.createTime) ?? "";
   return `r${revision.revision}`
     .padEnd(8)
     .concat(
       `${time}  ${`${kind}${source}`.padEnd(16)} ${size.padStart(10)}  ${revision.operationId}`,
+      revision.identity === "" ? "" : ` by ${shellWord(revision.identity)}`,
       revision.pinned ? " pinned" : "",
       ...labels,
     );

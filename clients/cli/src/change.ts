@@ -51,8 +51,9 @@ export async function rollback(
 }
 
 /** `rebuild-index` */
-export async function rebuildIndex({ client, output, signal }: CommandContext): Promise<void> {
-  const { paths, revisions, journals, records, duration } = await client.rebuildIndex({ signal });
+export async function rebuildIndex({ client, output, timeoutMs, signal }: CommandContext): Promise<void> {
+  const deadline = timeoutMs === undefined ? {} : { deadlineMs: timeoutMs };
+  const { paths, revisions, journals, records, duration } = await client.rebuildIndex({ ...deadline, signal });
   const durationMs = duration === undefined ? 0 : Number(duration.seconds) * 1_000 + duration.nanos / 1_000_000;
   await output.result(
     {

@@ -10,6 +10,8 @@ export interface CommandContext {
   readonly address: string;
   readonly output: Output;
   readonly progress: ProgressWish;
+  /** From --timeout. The client has it as its default deadline. */
+  readonly timeoutMs?: number;
   /** Aborted by Ctrl-C. */
   readonly signal: AbortSignal;
   readonly now: () => Date;

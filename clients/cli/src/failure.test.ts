@@ -27,6 +27,6 @@ test("when no replica was reached, nothing was changed", () => {
     const failure = failureOf(refused(outcome), "127.0.0.1:7420");
     assert.equal(failure.exitCode, 5);
     assert.match(failure.message, /answers at this address\. Nothing was changed\.$/);
-    assert.match(failure.advice ?? "", /make run/);
+    assert.match(failure.advice ?? "", /safefile-server DIR/);
   }
 });

@@ -151,7 +151,10 @@ function adviceFor(error: SafefileError, address: string): string | undefined {
     return `Something else answers at ${address}, or a replica that speaks TLS: then give --ca, or a profile.`;
   }
   if (isRefused(error)) {
-    return `Start a replica with \`make run\`, or name one with --address or SAFEFILE_ADDRESS (now ${address}).`;
+    return `Start a replica with \`safefile-server DIR\`, or name one with --address or SAFEFILE_ADDRESS (now ${address}).`;
+  }
+  if (error.status === "DEADLINE_EXCEEDED" && error.reason === undefined) {
+    return `Check the replica at ${address}, or give it more time with --timeout.`;
   }
   if (error.retryAfterMs !== undefined) return `Try again in ${Math.ceil(error.retryAfterMs / 1_000)} s.`;
   return undefined;

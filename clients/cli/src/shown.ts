@@ -76,6 +76,7 @@ export function revisionDocument(revision: Revision) {
     baseRevision: Number(revision.baseRevision),
     sourceRevision: Number(revision.sourceRevision),
     operationId: revision.operationId,
+    identity: revision.identity,
     labels: revision.labels,
     pinned: revision.pinned,
     volume: revision.volume,

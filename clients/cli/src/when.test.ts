@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import { parseWhen } from "./when.js";
+import { parseTimeout, parseWhen } from "./when.js";
 
 const NOW = new Date("2026-05-04T12:00:00Z");
 
@@ -48,4 +48,11 @@ test("a date or time of day that does not exist is refused by name and not read 
     assert.throws(() => parseWhen(text, NOW), says, text);
   }
   for (const text of ["2024-02-29T00:00:00Z", "2000-02-29T23:59:59.999999999-23:59"]) parseWhen(text, NOW);
+});
+
+test("a timeout has units or is in seconds, and anything else is refused", () => {
+  assert.deepEqual(["500ms", "1.5s", "1m30s", "5", "0.25"].map(parseTimeout), [500, 1_500, 90_000, 5_000, 250]);
+  for (const text of ["", "0", "-1s", "5x", "1m30", "1,5s", "1.2.3", "25d"]) {
+    assert.throws(() => parseTimeout(text), /Give a duration/, text);
+  }
 });

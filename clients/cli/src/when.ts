@@ -1,6 +1,15 @@
 import { InvalidArgumentError } from "commander";
 
-const UNIT_MS: Readonly<Record<string, number>> = { s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000, w: 604_800_000 };
+const UNIT_MS: Readonly<Record<string, number>> = {
+  ms: 1,
+  s: 1_000,
+  m: 60_000,
+  h: 3_600_000,
+  d: 86_400_000,
+  w: 604_800_000,
+};
+/** Timers of Node hold no more than 24 days. */
+const TIMEOUT_MS_MAX = 24 * 86_400_000;
 const RELATIVE = /^(?:\d+[smhdw])+(?: ago)?$/;
 const RFC3339 = /^(\d{4})-(\d{2})-(\d{2})(?:[Tt ](\d{2}):(\d{2})(?::(\d{2})(?:\.\d{1,9})?)?)?([Zz]|[+-]\d{2}:\d{2})?$/;
 const MONTHS = "January February March April May June July August September October November December".split(" ");
@@ -20,6 +29,16 @@ export function parseWhen(text: string, now: Date): Date {
   const then = new Date(trimmed.replace(" ", "T"));
   if (Number.isNaN(then.getTime())) throw refusal();
   return then;
+}
+
+/** Parses a length of time into milliseconds: `500ms`, `1.5s`, `1m30s`, or a number of seconds. */
+export function parseTimeout(text: string): number {
+  const part = /(\d+(?:\.\d+)?)(ms|[smhd])/g;
+  const withUnit = /^[\d.]+$/.test(text) ? `${text}s` : text;
+  let ms = 0;
+  for (const [, count, unit] of withUnit.matchAll(part)) ms += Number(count) * UNIT_MS[unit!]!;
+  if (withUnit.replace(part, "") === "" && ms >= 1 && ms <= TIMEOUT_MS_MAX) return Math.round(ms);
+  throw new InvalidArgumentError("Give a duration from 1ms to 24d, as 500ms, 5s, 2m.");
 }
 
 /** Finds what `Date` would silently read as another time, or as a time in the zone of this machine. */

@@ -1,0 +1,92 @@
+import type { Command } from "commander";
+import { adopt } from "../adopt.js";
+import * as change from "../change.js";
+import * as edit from "../edit.js";
+import type { Invocation } from "../invocation.js";
+import * as move from "../move.js";
+import { put } from "../put.js";
+import { tx } from "../tx.js";
+import { parseWhen } from "../when.js";
+import { changing, edited, identified, octal, pair, parallel, positive, repeated, whole } from "./options.js";
+
+const TX_HELP = `
+FILE holds a list of steps, each with "action" and "path":
+  [{"action": "write", "path": "a", "text": "new", "ifRevision": 3},
+   {"action": "move", "path": "b", "target": "c"}]
+Actions: write, append (content as "text", "base64" or "file", a local one), patch ("edits", as in
+\`safefile patch\`), remove, move and copy ("target", "overwrite", "targetPrecondition"; copy also
+"revision"), rollback ("revision"), attributes ("mode", "modifiedTime", "setXattrs", "removeXattrs"),
+check. Any of them takes "ifRevision" and "etag"; write takes "mode".`;
+
+/** Adds the commands that change files. */
+export function addChanges(program: Command, { connected, around }: Invocation): void {
+  changing(program.command("put <local> <path>"))
+    .description("write a file, stdin (-) or, with -r, all files of a directory")
+    .option(
+      "-r, --recursive",
+      "write all files below a directory; symlinks, and what cannot be read, are passed over and reported",
+    )
+    .option("--if-changed", "skip files that the volume has already, with the same SHA-256 and mode")
+    .option("--mode <octal>", "permission bits instead of the local ones", octal)
+    .option("-t, --keep-times", "give files their local modification times")
+    .addOption(parallel())
+    .action(connected(put));
+  changing(program.command("rm <path>"))
+    .description("delete a file; its content stays as a revision")
+    .option("-r, --recursive", "delete a directory with everything below it")
+    .action(connected(change.rm));
+  changing(program.command("rollback <path>"))
+    .argument("<revision>", "the number of the revision, from `safefile log`", positive)
+    .description("make an earlier revision the live file again, as a new revision")
+    .action(connected(change.rollback));
+  changing(program.command("append <path> [local]"))
+    .description("add a local file or stdin (-, the default) at the end; at most 1 MiB")
+    .option("--mode <octal>", "permission bits of a new file", octal)
+    .action(
+      connected((context, path: string, local: string | undefined, options) =>
+        edit.append(context, path, local ?? "-", options),
+      ),
+    );
+  changing(program.command("patch <path> [edits]"))
+    .description("replace parts of a file; offsets refer to the content before any edit, and must rise")
+    .option("--edit <offset:length:text>", "replace length bytes at offset by text; may be repeated", edited)
+    .addHelpText("after", '\nWithout --edit, a JSON file or stdin: [{"offset": 0, "length": 3, "text": "new"}]')
+    .action(connected(edit.patch));
+  changing(program.command("mv <source> <target>"))
+    .description("move a file or directory; a target that ends in / is a directory to move into")
+    .option("-f, --force", "replace a file at the target; it stays as a revision")
+    .option("--if-target-revision <number>", "only if the target is at this revision", whole)
+    .action(connected(move.mv));
+  identified(program.command("adopt <path> [name]"))
+    .description("give an entry that `ls` leaves out a valid name: its present one in NFC, or another one")
+    .action(connected(adopt));
+  changing(program.command("cp <source> <target>"))
+    .description("copy a file within the volume")
+    .option("-f, --force", "replace a file at the target; it stays as a revision")
+    .option("--revision <number>", "an earlier revision of the source", positive)
+    .option("--if-target-revision <number>", "only if the target is at this revision", whole)
+    .action(connected(move.cp));
+  identified(program.command("mkdir <path>"))
+    .description("make a directory and its missing parents")
+    .option("-p, --parents", "succeed when the directory exists already")
+    .option("--mode <octal>", "permission bits instead of 755", octal)
+    .action(connected(move.mkdir));
+  changing(program.command("chmod"))
+    .argument("<mode>", "octal digits, 0 to 777", octal)
+    .argument("<path>")
+    .description("change the permission bits of a file, as a revision")
+    .action(connected(edit.chmod));
+  changing(program.command("attr <path>"))
+    .description("change extended attributes or the time of a file, as a revision; `stat` shows them")
+    .option("--set <name=value>", 'set an attribute, named without the "user." in front; may be repeated', pair)
+    .option("--remove <name>", "remove an attribute; may be repeated", repeated)
+    .option("--mtime <time>", "the modification time, as 2026-05-04T13:00:00Z, or how long ago, as 10m", (text) =>
+      parseWhen(text, around.now()),
+    )
+    .action(connected(edit.attr));
+  identified(program.command("tx <file>"))
+    .description("make all changes that a JSON file (stdin: -) lists, or none")
+    .option("--dry-run", "only check whether the changes would be committed")
+    .addHelpText("after", TX_HELP)
+    .action(connected(tx));
+}

@@ -1,0 +1,82 @@
+import { FileType } from "@safefile/client";
+import type { Command, Option } from "commander";
+import { accessOf } from "../access.js";
+import { baseName, volumePath } from "../command-context.js";
+import type { Invocation } from "../invocation.js";
+import { shownName } from "../names.js";
+import { quotedForBash, type TypedLine, typedLine } from "./typed-line.js";
+
+/** A person waits at the prompt meanwhile. */
+const LIST_MS_MAX = 2_000;
+/** Arguments and values of options, by their names in the help. */
+const LOCAL = new Set(["local", "file", "dir", "edits"]);
+const ON_VOLUME = new Set(["path", "paths", "source", "target"]);
+
+/** What may stand at the cursor: one of the choices, or what its name says. */
+interface Slot {
+  readonly name?: string;
+  readonly choices?: readonly string[];
+  /** The `--option=` in front of the value. */
+  readonly prefix?: string;
+}
+
+/**
+ * `__complete LINE [PIECE]`. Bash replaces only the piece of a word after `:`, `=` or a quotation mark, and quotes
+ * nothing itself. So it names that piece, and gets the candidates ready to insert.
+ */
+export async function complete(program: Command, invocation: Invocation, [text = "", piece]: string[]): Promise<void> {
+  const line = typedLine(text);
+  const { output } = invocation;
+  const { name = "", choices = [], prefix = "" } = slotOf(program, line);
+  if (LOCAL.has(name)) return output.result({}, "files");
+  // An error message would garble the prompt. The command itself reports the problem when it runs.
+  const values = ON_VOLUME.has(name)
+    ? await pathsOf(program, invocation, line.words, line.current.slice(prefix.length)).catch(() => [])
+    : choices;
+  const words = values.map((value) => prefix + value).filter((word) => word.startsWith(line.current));
+  const forBash = (word: string) => piece + quotedForBash(word.slice(line.current.length), line);
+  await output.result({}, ["words", ...(piece === undefined ? words : words.map(forBash))].join("\n"));
+}
+
+function slotOf(program: Command, { words, current }: TypedLine): Slot {
+  const operands: string[] = [];
+  const command = () => program.commands.find((each) => each.name() === operands[0]);
+  const options = () => [...(command()?.options ?? []), ...program.options];
+  const withValue = (flag: string) => options().find((each) => each.required && [each.long, each.short].includes(flag));
+  let awaited: Option | undefined;
+  let takesOptions = true;
+  for (const word of words) {
+    if (awaited) awaited = undefined;
+    else if (!takesOptions || !/^-./.test(word)) operands.push(word);
+    else if (word === "--") takesOptions = false;
+    else awaited = withValue(word);
+  }
+  if (awaited) return valueSlot(awaited);
+  if (takesOptions && current.startsWith("-")) {
+    const joined = withValue(/^(--[^=]+)=/.exec(current)?.[1] ?? "");
+    if (joined) return { ...valueSlot(joined), prefix: `${joined.long}=` };
+    return { choices: [...options().flatMap(({ long }) => long ?? []), "--help"] };
+  }
+  if (operands.length === 0 || operands.join() === "help")
+    return { choices: program.commands.map((each) => each.name()) };
+  const expected = command()?.registeredArguments ?? [];
+  const argument = expected[operands.length - 1] ?? expected.find(({ variadic }) => variadic);
+  return { name: argument?.name(), choices: argument?.argChoices };
+}
+
+const valueSlot = ({ flags, argChoices }: Option): Slot => ({ name: /<(.*)>/.exec(flags)?.[1], choices: argChoices });
+
+/** The entries of the directory that `typed` lies in, at the service that the line names. */
+async function pathsOf(program: Command, invocation: Invocation, words: readonly string[], typed: string) {
+  program.parseOptions(words.filter((word) => word !== "--version" && word !== "-V"));
+  // The Tab key must not start a login.
+  if (accessOf(program, invocation.around.env).tokenCommand !== undefined) return [];
+  const directory = typed.slice(0, typed.lastIndexOf("/") + 1);
+  return await invocation.withClient(async ({ client, timeoutMs = LIST_MS_MAX }) => {
+    const paths: string[] = [];
+    for await (const { path, type } of client.list(volumePath(directory), { signal: AbortSignal.timeout(timeoutMs) })) {
+      if (shownName(path) === path) paths.push(directory + baseName(path) + (type === FileType.DIRECTORY ? "/" : ""));
+    }
+    return paths;
+  });
+}

@@ -1,0 +1,28 @@
+import { createFileRegistry, type DescMessage, type DescMethodUnary, fromJson, type Message } from "@bufbuild/protobuf";
+import type { GenMessage } from "@bufbuild/protobuf/codegenv2";
+import { FileDescriptorProtoSchema } from "@bufbuild/protobuf/wkt";
+
+/** The value of `HealthCheckResponse.ServingStatus`. */
+export const SERVING = 1;
+
+type HealthCheck = DescMethodUnary<DescMessage, GenMessage<Message & { status: number }>>;
+
+/** Describes `grpc.health.v1.Health/Check` as far as the command uses it. An empty request means the whole server. */
+export function healthCheck(): HealthCheck {
+  const file = fromJson(FileDescriptorProtoSchema, {
+    name: "grpc/health/v1/health.proto",
+    package: "grpc.health.v1",
+    syntax: "proto3",
+    messageType: [
+      { name: "Request" },
+      { name: "Response", field: [{ name: "status", number: 1, type: "TYPE_INT32" }] },
+    ],
+    service: [
+      {
+        name: "Health",
+        method: [{ name: "Check", inputType: ".grpc.health.v1.Request", outputType: ".grpc.health.v1.Response" }],
+      },
+    ],
+  });
+  return createFileRegistry(file, () => undefined).getService("grpc.health.v1.Health")!.method.check as HealthCheck;
+}

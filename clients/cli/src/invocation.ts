@@ -1,0 +1,61 @@
+import { SafefileClient } from "@safefile/client";
+import type { Command } from "commander";
+import { ADDRESS, accessOf, clientOptions } from "./access.js";
+import type { CommandContext } from "./command-context.js";
+import { EXIT } from "./failure.js";
+import { Output, type Streams } from "./output.js";
+
+interface GlobalOptions {
+  readonly volume?: string;
+  /** In milliseconds. */
+  readonly timeout?: number;
+  readonly json?: boolean;
+  readonly progress?: boolean;
+}
+
+export interface Surroundings extends Streams {
+  readonly env: Readonly<Record<string, string | undefined>>;
+  readonly signal: AbortSignal;
+  readonly now: () => Date;
+}
+
+/** One run of the command: its global options, its client and its exit code. */
+export class Invocation {
+  exitCode: number = EXIT.ok;
+  /** The address of the service, for messages. */
+  address = ADDRESS;
+
+  constructor(
+    private readonly program: Command,
+    readonly around: Surroundings,
+  ) {}
+
+  get options(): GlobalOptions {
+    return this.program.opts<GlobalOptions>();
+  }
+
+  get output(): Output {
+    return new Output(this.around, this.options.json ?? false);
+  }
+
+  /** Makes the action of a command that needs a client. */
+  readonly connected =
+    <A extends unknown[]>(action: (context: CommandContext, ...args: A) => Promise<void>) =>
+    (...args: [...A, Command]): Promise<void> =>
+      this.withClient((context) => action(context, ...(args as unknown as A)));
+
+  /** Opens a client for `work`, and closes it afterwards. */
+  async withClient<T>(work: (context: CommandContext) => Promise<T>): Promise<T> {
+    const { volume, timeout: timeoutMs, progress } = this.options;
+    const { env, signal, now } = this.around;
+    const access = accessOf(this.program, env);
+    this.address = access.addresses?.join(", ") ?? ADDRESS;
+    const options = await clientOptions(access, signal);
+    const client = new SafefileClient({ ...options, volume, deadlineMs: timeoutMs, idleMs: timeoutMs });
+    try {
+      return await work({ client, address: this.address, output: this.output, progress, timeoutMs, signal, now });
+    } finally {
+      client.close();
+    }
+  }
+}

@@ -1,0 +1,22 @@
+import { readFile } from "node:fs/promises";
+import path from "node:path";
+import type { TestContext } from "node:test";
+import { SafefileClient } from "@safefile/client";
+import { Cleanup } from "../cluster/cleanup.js";
+import { startRedis } from "../cluster/redis.js";
+import { startReplica } from "../cluster/replica.js";
+import { tempVolume } from "../cluster/volume.js";
+import { safefile } from "./cli.js";
+
+/** Starts a replica on an empty volume, with a client and the command for it. */
+export async function served(t: TestContext) {
+  const cleanup = Cleanup.of(t);
+  const [volume, redis] = await Promise.all([tempVolume(cleanup), startRedis({ cleanup })]);
+  const replica = await startReplica({ cleanup, volume, redis: [redis.url] });
+  const { address } = replica;
+  const client = new SafefileClient({ address });
+  cleanup.defer(() => client.close());
+  const run = (...args: string[]) => safefile(args, { address });
+  const text = (name: string) => readFile(path.join(volume, name), "utf8");
+  return { cleanup, volume, redis, replica, address, client, run, text };
+}
