@@ -7,11 +7,14 @@ import { adminService } from "./api/admin/service.js";
 import { Copies } from "./api/file-ops/copies.js";
 import { fileOpsService } from "./api/file-ops/service.js";
 import { Calls } from "./api/grpc/call.js";
+import { withinShare } from "./api/grpc/caller-limits.js";
 import { Server, type Services } from "./api/grpc/server.js";
 import { lockService } from "./api/locks/service.js";
 import { type Gate, Mutations } from "./api/mutations.js";
 import { Reading } from "./api/reading.js";
 import { recoveryService } from "./api/recovery/service.js";
+import { type Audit, buildAudit } from "./audit/audit.js";
+import { recording } from "./audit/changes.js";
 import type { Broken } from "./client-locks/broken.js";
 import { LockFeed } from "./client-locks/feed.js";
 import { LockRecords } from "./client-locks/records.js";
@@ -63,6 +66,7 @@ export interface Parts {
   readonly notices: Notices;
   readonly redis: Servers;
   readonly files: NamedFiles;
+  readonly audit: Audit;
 }
 
 /** The replica, as far as its parts depend on its state. */
@@ -176,15 +180,36 @@ export async function assemble(config: Config, log: Logger, life: Life): Promise
   return parts;
 }
 
+function auditOf(engine: Engine, notices: Notices, config: Config, log: Logger, { callers, policies }: Access): Audit {
+  const isRecording =
+    config.audit === "auto" ? Boolean(callers || policies || config.auditReads) : config.audit === "on";
+  return buildAudit(
+    engine,
+    { ...config, isRecording },
+    {
+      anchored: (anchor) => log.info({ anchor }, "the audit trail is sealed"),
+      failed: (error) => {
+        log.error({ error: String(error) }, "the audit trail cannot be written; it is tried again");
+        notices.auditFailed();
+      },
+      written: () => notices.auditWritten(),
+    },
+  );
+}
+
 /** Joins the engine to the handlers of the four services. */
 function serve(engine: Engine, notices: Notices, config: Config, log: Logger, life: Life, access: Access) {
-  const { incarnation, journals, index, leases, heads, files, listing, revisions, submit, clientLocks, breaking } =
-    engine;
-  const { volumeName, lockWaitMs } = config;
+  const { incarnation, journals, index, leases, heads, files, listing, revisions, clientLocks, breaking } = engine;
+  const { volumeName, lockWaitMs, auditReads } = config;
+  const audit = auditOf(engine, notices, config, log, access);
+  const { trail } = audit;
+  const submit = access.callers ? withinShare(engine.submit, config.operationsMax) : engine.submit;
+  const ofRestore = () => ({ method: "RecoveryService/StartRestore", paths: [] });
+  const restore = trail ? recording(trail, engine.submit, ofRestore) : engine.submit;
   const change = async (intent: Intent, { request, traceId }: RestoreJob, requestId: string, standing?: Lease) => {
     const { identity, priority, labels } = request;
     const wanted = { intents: [intent], requestId, identity, priority, labels, traceId, standing };
-    return (await submit({ ...wanted, validateOnly: false, lockWaitMs, signal: life.aborting })).receipt;
+    return (await restore({ ...wanted, validateOnly: false, lockWaitMs, signal: life.aborting })).receipt;
   };
   const claim = (tree: FilePath | "", { request: { priority }, traceId }: RestoreJob) =>
     leaseTrees(leases, [tree], { waitMs: lockWaitMs, priority, traceId, signal: life.aborting });
@@ -248,7 +273,7 @@ function serve(engine: Engine, notices: Notices, config: Config, log: Logger, li
       feed: new LockFeed(leases, clientLocks.records, config),
       onBroken,
     }),
-    admin: adminService({ volumeName, replica: life, incidents, limits: config }),
+    admin: adminService({ volumeName, replica: life, incidents, audit, limits: config }),
   };
   const calls = new Calls(
     { ...config, callsMax: config.operationsMax + config.readsMax + config.watchersMax },
@@ -260,11 +285,12 @@ function serve(engine: Engine, notices: Notices, config: Config, log: Logger, li
       },
       callers: access.callers,
       policies: access.policies,
+      auditing: trail && { trail, auditReads },
       get volumeAnswers() {
         return life.volumeAnswers;
       },
       refusalOf: (method, request) => life.refusalOf(method, request),
     },
   );
-  return { restores, watches, server: new Server(calls, services, config, access.tls) };
+  return { audit, restores, watches, server: new Server(calls, services, config, access.tls) };
 }

@@ -115,6 +115,16 @@ export class Notices {
     this.incidents.close(`file ${what}`);
   }
 
+  auditFailed(): void {
+    const message =
+      "The audit trail cannot be written: entries wait in memory, and changes are refused when too many do.";
+    this.incidents.open("audit", { kind: "VOLUME", message });
+  }
+
+  auditWritten(): void {
+    this.incidents.close("audit");
+  }
+
   indexAway(): void {
     this.incidents.open("index", { kind: "INDEX", message: "The Redis that holds the index does not answer." });
   }

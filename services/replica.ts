@@ -2,6 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Logger } from "pino";
 import type { Drained } from "./api/admin/drain-replica.js";
 import { assemble, type Life, type Parts } from "./assembly.js";
+import { tendAudit } from "./audit-upkeep.js";
 import type { Config } from "./config/config.js";
 import { Deadlocks } from "./deadlocks/deadlocks.js";
 import {
@@ -14,6 +15,7 @@ import {
 import { toClientError } from "./protocol/client-error.js";
 import { UnfinishedReplayError } from "./recovery/unfinished.js";
 import { pulse } from "./volume/pulse.js";
+import { within } from "./within.js";
 
 const DRAIN_STEP_MS = 10;
 /** How many times as long as an attempt to recover a full volume the pause after it is. */
@@ -21,7 +23,7 @@ const PAUSE_FACTOR = 10;
 /** Calls that are answered while files cannot be brought back, as far as they read none of those. */
 const READS: ReadonlySet<string> = new Set([
   ...["StatFile", "ReadFile", "ListFiles", "ListRevisions", "ReadRevision"],
-  ...["ListIncidents", "DrainReplica"],
+  ...["ListIncidents", "ListAuditEvents", "VerifyAudit", "DrainReplica", "GetVersion"],
 ]);
 /** How many times within `volumeSilentMs` the replica checks whether the volume answers. */
 const LOOKS = 5;
@@ -156,6 +158,7 @@ export class Replica implements Life {
     await this.patiently(() => this.lookAfterOthers());
     // Earlier incarnations may have committed changes that they did not send to Redis. The index and watches need them.
     await this.patiently(() => engine.tails.indexAll());
+    await tendAudit(this.parts.audit, this.config, this.log, this.draining.signal, this.repeat.bind(this));
     engine.checkpointer.start();
     this.takesChanges = true;
     this.repeat("the check of Redis' settings", this.closing.signal, () => this.parts.redis.look());
@@ -358,6 +361,8 @@ export class Replica implements Life {
     await notices.incidents.written();
     if (pipeline.size > 0) throw new Error(`${pipeline.size} changes have not ended`);
     const left = whatIsLeft(announcer.backlog, notices.allResolved);
+    // Survivors add what the chain of a closed incarnation lacks, also when this fails.
+    await this.parts.audit.trail?.flush().catch(() => undefined);
     await checkpointer.stop(left ? "next" : "final");
     await writer.close();
     if (left) throw new Error(left);
@@ -372,6 +377,11 @@ export class Replica implements Life {
     await this.drain(this.config.drainMs);
     // New reads are answered until here. Those under way may finish while there is time.
     await server.close(Math.max(0, this.drainedByMs - performance.now()));
+    const { trail } = this.parts.audit;
+    if (trail)
+      await within(this.config.drainGraceMs / 2, trail.close()).catch((error: unknown) =>
+        this.log.warn({ error: String(error) }, "another replica has to complete the audit trail"),
+      );
     leases.close();
     index.close();
     this.parts.redis.close();
@@ -387,18 +397,4 @@ export class Replica implements Life {
 function whatIsLeft(backlog: number, allResolved: boolean): string | undefined {
   if (backlog > 0) return "Redis does not have all changes yet";
   return allResolved ? undefined : "the outcome of a change is in doubt";
-}
-
-/** Waits for `work`, but no longer than `ms`. */
-async function within<T>(ms: number, work: Promise<T>): Promise<T> {
-  const timer = new AbortController();
-  const late = sleep(ms, undefined, { signal: timer.signal }).then(() => {
-    throw new Error(`it took longer than ${ms} ms`);
-  });
-  late.catch(() => undefined);
-  try {
-    return await Promise.race([work, late]);
-  } finally {
-    timer.abort();
-  }
 }

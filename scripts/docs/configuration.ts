@@ -7,6 +7,8 @@ import type { Page } from "./page.js";
 const SECTIONS: Readonly<Record<string, string>> = {
   listen: "Addresses and callers",
   contentRulesFile: "Content rules",
+  audit: "Audit trail",
+  callerCallsPerSecondMax: "Limits for each caller",
   volumeName: "The volume",
   redisUrls: "Redis servers",
   inlineBytesMax: "Contents and calls",

@@ -38,11 +38,16 @@ export class Callers {
     private readonly identities: () => Identities | undefined,
   ) {}
 
-  callerOf({ authorization, forwarded, connection }: Credentials): Caller | Promise<Caller> {
+  /** `beforeVerifying` may throw, to spare the time that the signature of an unknown token takes. */
+  callerOf(
+    { authorization, forwarded, connection }: Credentials,
+    beforeVerifying?: () => void,
+  ): Caller | Promise<Caller> {
     const identities = this.identities();
     const isNeeded = this.front === "xfcc" || (this.front === "none" && connection.isTls);
     // A token wins over the certificate, and its refusal is the answer: the certificate may have more rights.
-    if (authorization !== undefined && (identities || isNeeded)) return callerOfToken(authorization, identities);
+    if (authorization !== undefined && (identities || isNeeded))
+      return callerOfToken(authorization, identities, beforeVerifying);
     if (this.front === "xfcc") return withGroups(callerOfForwarded(forwarded), identities);
     const { certificate, distrust } = connection;
     if (!isNeeded) return NO_NAME;
@@ -66,9 +71,13 @@ export class Callers {
 const withGroups = (caller: Caller, identities: Identities | undefined): Caller =>
   identities?.withGroups(caller) ?? caller;
 
-function callerOfToken(authorization: string, identities: Identities | undefined): Caller | Promise<Caller> {
+function callerOfToken(
+  authorization: string,
+  identities: Identities | undefined,
+  beforeVerifying?: () => void,
+): Caller | Promise<Caller> {
   const token = BEARER.exec(authorization)?.[1];
-  if (token !== undefined && identities) return identities.callerOf(token);
+  if (token !== undefined && identities) return identities.callerOf(token, beforeVerifying);
   throw new UnauthenticatedError({
     problem: identities ? "malformed" : "unknown",
     what: identities ? "The header authorization is not `Bearer` and a token" : "This server takes no tokens",

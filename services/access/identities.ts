@@ -44,7 +44,7 @@ export class Identities {
   }
 
   /** The caller that a token names. Throws UnauthenticatedError, or CredentialsUncheckedError. */
-  callerOf(token: string): Caller | Promise<Caller> {
+  callerOf(token: string, beforeVerifying?: () => void): Caller | Promise<Caller> {
     const sha256 = hash("sha256", token);
     const listed = this.tokens.get(sha256);
     if (listed) {
@@ -54,6 +54,7 @@ export class Identities {
     }
     const known = this.verified.get(sha256);
     if (known && known.untilMs > Date.now()) return known.caller;
+    beforeVerifying?.();
     return this.verify(token, sha256);
   }
 

@@ -148,7 +148,10 @@ export const RPC_TABLE = {
     watchFiles: row(at("read"), { resume_token: "place" }),
   },
   "safefile.v1.RecoveryService": {
-    listRevisions: row(at("read"), { page_token: "place" }),
+    listRevisions: row(
+      ({ path, tree }: At & { readonly tree: boolean }) => [need("read", path, "path", tree ? "tree" : "path")],
+      { page_token: "place" },
+    ),
     getRevision: row(at("read")),
     readRevision: row(at("read")),
     diffRevisions: row(at("read")),
@@ -187,6 +190,8 @@ export const RPC_TABLE = {
     getReport: administer,
     watchEvents: administer,
     listAuditEvents: administer,
+    verifyAudit: administer,
     drainReplica: administer,
+    getVersion: row(nothing),
   },
 };

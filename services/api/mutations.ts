@@ -118,10 +118,10 @@ export class Mutations {
   private attempt(
     change: Change,
     options: Options,
-    { caller, rights, signal, traceId, spanId, facts }: CallContext,
+    { caller, rights, audit, signal, traceId, spanId, facts }: CallContext,
   ): Promise<Finished> {
     rights.confirm();
-    return this.submit(
+    return (audit?.around(this.submit) ?? this.submit)(
       { ...options, ...change, identity: caller.identity, signal, traceId, spanId },
       ({ id, requestId }) => {
         // Errors contain these. So a caller can repeat a call whose outcome is unknown, even if the server made its id.

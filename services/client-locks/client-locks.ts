@@ -1,14 +1,21 @@
 import { ulid } from "ulid";
-import { LockEndedError, LockSupersededError, OverloadedError, RequestIdReusedError } from "../errors/index.js";
+import {
+  CallerLimitError,
+  LockEndedError,
+  LockSupersededError,
+  OverloadedError,
+  RequestIdReusedError,
+} from "../errors/index.js";
 import type { HeldLease, Leases } from "../leases/leases.js";
 import { type LockRow, textOf, tuplesOf } from "../leases/server.js";
 import type { Target } from "../leases/target.js";
 import type { LeaseId } from "../model/operation.js";
 import { isSameRequest } from "../model/owned-id.js";
+import { shareOf, Tally } from "../model/tally.js";
 import type { Fence } from "./fence.js";
 import { isLockId, type LockRecord } from "./record.js";
 import type { LockRecords } from "./records.js";
-import { askAll, look } from "./seen.js";
+import { askAll, everyone, look } from "./seen.js";
 
 /** A client's request for a lock. */
 export interface Wanted {
@@ -46,12 +53,17 @@ export interface HeldLock {
  * - ended: `release`, `break` or a lock in its place has removed the file; or it expired, and `clean` removes the file.
  */
 export class ClientLocks {
+  /** The requests of each identity that wait at this replica. */
+  private readonly waiting = new Tally();
+
   constructor(
     private readonly leases: Leases,
     readonly records: LockRecords,
     private readonly fence: Fence,
     private readonly limits: {
       readonly locksMax: number;
+      /** 0 or missing is no limit. */
+      readonly callerLocksMax?: number;
       /** How long the result of BreakLock is kept for a repeated call. */
       readonly requestIdKeepMs: number;
     },
@@ -65,6 +77,8 @@ export class ClientLocks {
   async acquire(wanted: Wanted): Promise<{ lock: HeldLock; waitedMs: number }> {
     const earlier = await this.earlier(wanted);
     if (earlier) return { lock: earlier, waitedMs: 0 };
+    using _waiting = this.waiting.add(wanted.identity);
+    await this.checkShare(wanted.identity, this.waiting.of(wanted.identity));
     await this.makeRoom();
     const hold = await this.leases.acquire({
       targets: wanted.targets,
@@ -222,6 +236,21 @@ export class ClientLocks {
    */
   async assertInForce(id: LeaseId, path: string): Promise<void> {
     if (!(await this.records.isThere(id))) throw new LockSupersededError({ lockId: id, path });
+  }
+
+  /** Throws when `identity` would have too many locks if its `waiting` requests were granted. */
+  private async checkShare(identity: string, waiting: number): Promise<void> {
+    const { locksMax, callerLocksMax } = this.limits;
+    const none = Number.POSITIVE_INFINITY;
+    const limit = Math.min(callerLocksMax || none, identity ? shareOf(locksMax) : none);
+    if (limit === none) return;
+    const own = (await this.records.all()).filter((record) => record.identity === identity);
+    if (own.length + waiting <= limit) return;
+    // The file of an expired lock stays for a while, and must not count.
+    const held = new Set((await everyone(this.quorum)).map(({ entry }) => entry.id));
+    if (own.filter(({ entry }) => held.has(entry.id)).length + waiting <= limit) return;
+    const setting = limit === callerLocksMax ? "callerLocksMax" : "locksMax";
+    throw new CallerLimitError({ what: "locks", limit, setting }, 1_000);
   }
 
   private async makeRoom(): Promise<void> {

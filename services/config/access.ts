@@ -1,7 +1,9 @@
-/** The settings that say who can reach a replica, and how it knows its callers. */
+/** The settings that say who can reach a replica, how it knows its callers, and how it records and limits them. */
 import { z } from "zod";
 import { addressProblem, isLocal } from "./address.js";
 import { file, list, number } from "./fields.js";
+
+const DAY_MS = 24 * 3_600_000;
 
 const address = z.string().superRefine((value, context) => {
   const message = addressProblem(value);
@@ -43,6 +45,46 @@ export const accessSettings = {
     24 * 3_600_000,
     "With TLS, connections and watches are renewed after this time, so that no client stays on an old credential. Calls under way may finish.",
   ),
+
+  audit: z
+    .enum(["auto", "on", "off"])
+    .default("auto")
+    .describe(
+      "Whether the replica records calls in the [audit trail](audit.md). `auto` records when it has a `policyFile` or knows callers by name.",
+    ),
+  auditReads: z
+    .enum(["false", "true"])
+    .default("false")
+    .transform((text) => text === "true")
+    .describe("Whether the trail also has reads that were allowed. With `audit: auto`, this turns the trail on."),
+  auditKeepMs: number(90 * DAY_MS, 1_000, Number.MAX_SAFE_INTEGER, "How long entries of the trail are kept."),
+  auditBytesMax: number(
+    10 * 2 ** 30,
+    64 * 1024,
+    Number.MAX_SAFE_INTEGER,
+    "The size of the whole trail. Beyond it the oldest entries are removed, however young they are.",
+  ),
+  auditSealMs: number(
+    60_000,
+    100,
+    300_000,
+    "How often a replica records the hashes of the other chains, logs an anchor, and applies retention.",
+  ),
+
+  callerCallsPerSecondMax: number(
+    0,
+    0,
+    1_000_000,
+    "Calls a second of [one caller](caller-limits.md) at one replica. 0 is no limit.",
+  ),
+  callerBytesPerSecondMax: number(
+    0,
+    0,
+    Number.MAX_SAFE_INTEGER,
+    "Bytes of content a second that one caller sends to and receives from one replica. 0 is no limit.",
+  ),
+  callerStreamsMax: number(0, 0, 100_000, "Open transfers and watches of one caller at one replica. 0 is no limit."),
+  callerLocksMax: number(0, 0, 1_000_000, "Locks of one caller on the volume. 0 is no limit."),
 };
 
 type AccessSettings = z.infer<z.ZodObject<typeof accessSettings>>;
@@ -62,6 +104,7 @@ export function accessProblems(settings: AccessSettings): [keyof AccessSettings,
       "listen",
       "must be loopback addresses or Unix sockets with front: xfcc, since other hosts could send the header themselves",
     ]);
+  if (settings.auditReads && settings.audit === "off") problems.push(["auditReads", "has no effect with audit: off"]);
 
   const open = listen.filter((each) => !isLocal(each));
   if (open.length === 0 || front !== "none") return problems;

@@ -1,5 +1,7 @@
 export * from "./access-denied.js";
+export * from "./audit.js";
 export * from "./backup.js";
+export * from "./caller-limit.js";
 export * from "./client-lock.js";
 export * from "./errno.js";
 export * from "./lock.js";

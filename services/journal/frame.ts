@@ -23,6 +23,8 @@ export enum FrameType {
   end = 3,
   /** The only frame of a checkpoint's file; never in a journal. */
   checkpoint = 4,
+  /** An entry of the audit trail; never in a journal. */
+  audit = 5,
 }
 
 export interface Frame {

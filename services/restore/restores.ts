@@ -1,5 +1,6 @@
 import {
   ArgumentInvalidError,
+  CallerLimitError,
   IndexUnavailableError,
   OverloadedError,
   PathNotFoundError,
@@ -13,6 +14,7 @@ import type { Intent, Lease } from "../model/operation-request.js";
 import type { FilePath } from "../model/path.js";
 import type { Receipt } from "../model/receipt.js";
 import type { OperationRecord } from "../model/record.js";
+import { shareOf } from "../model/tally.js";
 import { isDamage } from "../protocol/heads.js";
 import type { Incarnation } from "../protocol/incarnation.js";
 import type { Files } from "../query/files.js";
@@ -110,8 +112,11 @@ export class Restores {
     );
     if (earlier && JSON.stringify(earlier.request) === JSON.stringify(request)) return earlier;
     if (earlier) throw new RequestIdReusedError({ requestId, operationId: earlier.id, field: "request_id" });
-    const running = [...this.jobs.values()].filter((job) => job.isRunning).length;
-    if (running >= this.limits.restoresMax)
+    const running = [...this.jobs.values()].filter((job) => job.isRunning);
+    const limit = shareOf(this.limits.restoresMax);
+    if (request.identity && running.filter((job) => job.request.identity === request.identity).length >= limit)
+      throw new CallerLimitError({ what: "restores under way", limit, setting: "restoresMax" });
+    if (running.length >= this.limits.restoresMax)
       throw new OverloadedError({ what: "restores under way", limit: this.limits.restoresMax });
     const id = this.incarnation.nextOperation();
     const job: RestoreJob = new RestoreJob(

@@ -29,6 +29,8 @@ export const BAD_BYTES: readonly BadCase[] = BYTES.flatMap(([what, bytes]) => {
       file.writeFiles,
       recovery.listIncidents,
       admin.watchEvents,
+      admin.listAuditEvents,
+      admin.verifyAudit,
       admin.drainReplica,
       ...Object.values(locking),
     ].map((method) => [what, { method, frames: [asFirstField(bytes)] }] as const),

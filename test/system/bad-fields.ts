@@ -118,6 +118,8 @@ const BAD_VOLUMES: BadCase[] = (
     ["ExecuteTransaction", ask(file.executeTransaction, { volume, operations: [{ path: "a.txt" }] })],
     ["RebuildIndex", ask(recovery.rebuildIndex, { volume })],
     ["ListIncidents", ask(recovery.listIncidents, { volume })],
+    ["ListAuditEvents", ask(admin.listAuditEvents, { volume })],
+    ["VerifyAudit", ask(admin.verifyAudit, { volume })],
     ["WatchEvents", ask(admin.watchEvents, { volume })],
     ["StartRestore", restore({ volume })],
   ] as const
@@ -337,6 +339,17 @@ const drain = (request: MessageInitShape<typeof DrainReplicaRequestSchema>) =>
 const ADMINISTRATION: BadCase[] = [
   ...(
     [
+      ["a page_size below zero", { pageSize: -1 }, "page_size"],
+      ["a page_token that is no place", { pageToken: token("a.txt") }, "page_token"],
+      ["a page_token of another filter", { pageToken: token("00000000 1 01JZZZZZZZZZZZZZZZZZZZZZZZ 1") }, "page_token"],
+      ["a misspelled method", { method: "writefile" }, "method"],
+      ["a time before 1970", { startTime: { seconds: -1n } }, "start_time"],
+      ["an end before the start", { startTime: { seconds: 2n }, endTime: { seconds: 1n } }, "end_time"],
+    ] as const
+  ).map(([what, request, field]) => invalid("ListAuditEvents")(what, ask(admin.listAuditEvents, request), field)),
+  invalid("VerifyAudit")("what is no anchor", ask(admin.verifyAudit, { anchors: ["../x.1:00"] }), "anchors[0]"),
+  ...(
+    [
       ["a page_size below zero", ask(recovery.listIncidents, { pageSize: -1 }), "page_size"],
       ["a page_token out of the air", incidents("!!!"), "page_token"],
       ["a page_token that is no place", incidents(token("a.txt")), "page_token"],
@@ -350,6 +363,7 @@ const ADMINISTRATION: BadCase[] = [
       ["a resume_token out of the air", events("!!!"), "resume_token"],
       ["a resume_token that is no place", events(token("a.txt")), "resume_token"],
       ["a resume_token of another version", events(token("v2 1700000000000")), "resume_token"],
+      ["a resume_token with no place in the trail", events(token("v1 0|0 ../x.1.1")), "resume_token"],
       ["a resume_token of no time", events(token("v1 -1")), "resume_token"],
     ] as const
   ).map(([what, call, field]) => invalid("WatchEvents")(what, call, field)),

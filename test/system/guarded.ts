@@ -64,9 +64,9 @@ export class Guarded {
     return writeFile(this.config.policyFile, rules);
   }
 
-  start(): Promise<Replica> {
+  start(more: Readonly<Record<string, unknown>> = {}): Promise<Replica> {
     const { cleanup, volume, redis, config } = this;
-    return startReplica({ cleanup, volume, redis: [redis.url], config });
+    return startReplica({ cleanup, volume, redis: [redis.url], config: { ...config, ...more } });
   }
 
   /** The caller with this name. Without one, it sends no token. */

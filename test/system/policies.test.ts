@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
+import { status } from "@grpc/grpc-js";
 import { SERVICES } from "../../services/api/grpc/server.js";
 import type { WriteFilesResponse } from "../../services/gen/safefile/v1/file_ops_service_pb.js";
 import { Cleanup } from "../cluster/cleanup.js";
@@ -38,12 +39,14 @@ const ADMINISTRATION: readonly { rpc: string; call: () => Call }[] = [
   { rpc: "GetReport", call: () => ask(admin.getReport, {}) },
   { rpc: "WatchEvents", call: () => ask(admin.watchEvents, {}) },
   { rpc: "ListAuditEvents", call: () => ask(admin.listAuditEvents, {}) },
+  { rpc: "VerifyAudit", call: () => ask(admin.verifyAudit, {}) },
   { rpc: "DrainReplica", call: () => ask(admin.drainReplica, { incarnation: "another", reason: "x" }) },
 ];
 /** Requests that everybody may make, because the answer has only what the caller may see. */
 const OPEN: readonly { rpc: string; call: () => Call; code: string }[] = [
   { rpc: "RenewLock", call: () => ask(locking.renewLock, { lockId: "aaaaaaaaaaaa.1" }), code: "ABORTED" },
   { rpc: "ReleaseLock", call: () => ask(locking.releaseLock, { lockId: "aaaaaaaaaaaa.1" }), code: "OK" },
+  { rpc: "GetVersion", call: () => ask(admin.getVersion, {}), code: "OK" },
   { rpc: "ListLocks", call: () => ask(locking.listLocks, {}), code: "OK" },
   { rpc: "GetWaitGraph", call: () => ask(locking.getWaitGraph, {}), code: "OK" },
   { rpc: "WatchLocks", call: () => ask(locking.watchLocks, {}), code: "DEADLINE_EXCEEDED" },
@@ -133,6 +136,30 @@ test("a caller with all rights is never refused for lack of one", async () => {
   for (const { rpc, call } of [...ABOUT_PATHS, ...ADMINISTRATION, ...OPEN]) {
     const { code, text } = await send(all, rpc, call(PRESENT));
     assert.doesNotMatch(code, /^(PERMISSION_DENIED|UNAUTHENTICATED|INTERNAL)$/, `${rpc}: ${text}`);
+  }
+});
+
+test("each call is in the audit trail with its caller and its end, whether it was allowed or denied", async () => {
+  // Another volume, since the test before has left a lock on the path.
+  const other = await Guarded.prepare(cleanup, RULES, { all: ["all"], none: [] });
+  const fresh = await other.start({ auditReads: true });
+  const auditor = guarded.as(fresh, "all");
+  for (const name of ["all", "none"]) {
+    const { raw } = guarded.as(fresh, name);
+    for (const { rpc, call } of [...ABOUT_PATHS, ...ADMINISTRATION, ...OPEN]) {
+      const sent = call(PRESENT);
+      const filter = { identity: `token:${name}`, method: sent.method.name };
+      const list = async () => (await auditor.call(admin.listAuditEvents, filter)).events;
+      const known = new Set((await list()).map(({ eventId }) => eventId));
+      const answer = await raw.send(sent, { deadlineMs: isWatch(rpc) ? DEADLINE_MS : 10_000 });
+      const { code } = endOf(answer);
+      const events = (await list()).filter(({ eventId }) => !known.has(eventId));
+      const event = events.find((each) =>
+        code === "DEADLINE_EXCEEDED" ? each.begun : !each.begun && status[each.code] === code,
+      );
+      assert(event, `${rpc} of ${name} ended with ${code}, and has ${events.length} other entries`);
+      if (PATHS.some((each) => each.call === call)) assert(event.paths.includes(PRESENT), `${rpc}: ${event.paths}`);
+    }
   }
 });
 

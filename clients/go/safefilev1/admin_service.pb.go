@@ -147,6 +147,89 @@ func (EventSeverity) EnumDescriptor() ([]byte, []int) {
 	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{1}
 }
 
+// Asks for the version.
+type GetVersionRequest struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetVersionRequest) Reset() {
+	*x = GetVersionRequest{}
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetVersionRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetVersionRequest) ProtoMessage() {}
+
+func (x *GetVersionRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetVersionRequest.ProtoReflect.Descriptor instead.
+func (*GetVersionRequest) Descriptor() ([]byte, []int) {
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{0}
+}
+
+// The version of a replica.
+type GetVersionResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The version of the software, such as "0.1.0".
+	Version       string `protobuf:"bytes,1,opt,name=version,proto3" json:"version,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetVersionResponse) Reset() {
+	*x = GetVersionResponse{}
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetVersionResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetVersionResponse) ProtoMessage() {}
+
+func (x *GetVersionResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetVersionResponse.ProtoReflect.Descriptor instead.
+func (*GetVersionResponse) Descriptor() ([]byte, []int) {
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *GetVersionResponse) GetVersion() string {
+	if x != nil {
+		return x.Version
+	}
+	return ""
+}
+
 // The volume to report on.
 type GetReportRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -158,7 +241,7 @@ type GetReportRequest struct {
 
 func (x *GetReportRequest) Reset() {
 	*x = GetReportRequest{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[0]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -170,7 +253,7 @@ func (x *GetReportRequest) String() string {
 func (*GetReportRequest) ProtoMessage() {}
 
 func (x *GetReportRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[0]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -183,7 +266,7 @@ func (x *GetReportRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReportRequest.ProtoReflect.Descriptor instead.
 func (*GetReportRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{0}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *GetReportRequest) GetVolume() string {
@@ -226,7 +309,7 @@ type ReplicaReport struct {
 
 func (x *ReplicaReport) Reset() {
 	*x = ReplicaReport{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[1]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -238,7 +321,7 @@ func (x *ReplicaReport) String() string {
 func (*ReplicaReport) ProtoMessage() {}
 
 func (x *ReplicaReport) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[1]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -251,7 +334,7 @@ func (x *ReplicaReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaReport.ProtoReflect.Descriptor instead.
 func (*ReplicaReport) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{1}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ReplicaReport) GetIncarnation() string {
@@ -357,7 +440,7 @@ type RedisReport struct {
 
 func (x *RedisReport) Reset() {
 	*x = RedisReport{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[2]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -369,7 +452,7 @@ func (x *RedisReport) String() string {
 func (*RedisReport) ProtoMessage() {}
 
 func (x *RedisReport) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[2]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -382,7 +465,7 @@ func (x *RedisReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RedisReport.ProtoReflect.Descriptor instead.
 func (*RedisReport) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{2}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *RedisReport) GetAddress() string {
@@ -451,7 +534,7 @@ type VolumeReport struct {
 
 func (x *VolumeReport) Reset() {
 	*x = VolumeReport{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[3]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -463,7 +546,7 @@ func (x *VolumeReport) String() string {
 func (*VolumeReport) ProtoMessage() {}
 
 func (x *VolumeReport) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[3]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -476,7 +559,7 @@ func (x *VolumeReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeReport.ProtoReflect.Descriptor instead.
 func (*VolumeReport) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{3}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *VolumeReport) GetVolume() string {
@@ -581,7 +664,7 @@ type GetReportResponse struct {
 
 func (x *GetReportResponse) Reset() {
 	*x = GetReportResponse{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[4]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -593,7 +676,7 @@ func (x *GetReportResponse) String() string {
 func (*GetReportResponse) ProtoMessage() {}
 
 func (x *GetReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[4]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -606,7 +689,7 @@ func (x *GetReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReportResponse.ProtoReflect.Descriptor instead.
 func (*GetReportResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{4}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *GetReportResponse) GetSnapshotTime() *timestamppb.Timestamp {
@@ -675,14 +758,17 @@ type WatchEventsRequest struct {
 	SeverityMin EventSeverity `protobuf:"varint,2,opt,name=severity_min,json=severityMin,proto3,enum=safefile.v1.EventSeverity" json:"severity_min,omitempty"`
 	// The `resume_token` of the last event received, from any replica: the watch continues after it. Empty begins with
 	// the next event. INVALID_ARGUMENT for any other text.
-	ResumeToken   string `protobuf:"bytes,3,opt,name=resume_token,json=resumeToken,proto3" json:"resume_token,omitempty"`
+	ResumeToken string `protobuf:"bytes,3,opt,name=resume_token,json=resumeToken,proto3" json:"resume_token,omitempty"`
+	// Also sends the events and anchors of the audit trail, whatever `severity_min` says. Those of one replica come in
+	// order. With a token of a watch that did not include them, they begin with the next one.
+	IncludeAudit  bool `protobuf:"varint,4,opt,name=include_audit,json=includeAudit,proto3" json:"include_audit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *WatchEventsRequest) Reset() {
 	*x = WatchEventsRequest{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[5]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -694,7 +780,7 @@ func (x *WatchEventsRequest) String() string {
 func (*WatchEventsRequest) ProtoMessage() {}
 
 func (x *WatchEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[5]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -707,7 +793,7 @@ func (x *WatchEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchEventsRequest.ProtoReflect.Descriptor instead.
 func (*WatchEventsRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{5}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *WatchEventsRequest) GetVolume() string {
@@ -731,6 +817,13 @@ func (x *WatchEventsRequest) GetResumeToken() string {
 	return ""
 }
 
+func (x *WatchEventsRequest) GetIncludeAudit() bool {
+	if x != nil {
+		return x.IncludeAudit
+	}
+	return false
+}
+
 // The state of a replica has changed.
 type ReplicaChange struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -746,7 +839,7 @@ type ReplicaChange struct {
 
 func (x *ReplicaChange) Reset() {
 	*x = ReplicaChange{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[6]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -758,7 +851,7 @@ func (x *ReplicaChange) String() string {
 func (*ReplicaChange) ProtoMessage() {}
 
 func (x *ReplicaChange) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[6]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -771,7 +864,7 @@ func (x *ReplicaChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaChange.ProtoReflect.Descriptor instead.
 func (*ReplicaChange) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{6}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ReplicaChange) GetIncarnation() string {
@@ -810,7 +903,7 @@ type LimitNotice struct {
 
 func (x *LimitNotice) Reset() {
 	*x = LimitNotice{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[7]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -822,7 +915,7 @@ func (x *LimitNotice) String() string {
 func (*LimitNotice) ProtoMessage() {}
 
 func (x *LimitNotice) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[7]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -835,7 +928,7 @@ func (x *LimitNotice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitNotice.ProtoReflect.Descriptor instead.
 func (*LimitNotice) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{7}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *LimitNotice) GetLimit() string {
@@ -868,7 +961,7 @@ type EventGap struct {
 
 func (x *EventGap) Reset() {
 	*x = EventGap{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[8]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -880,7 +973,7 @@ func (x *EventGap) String() string {
 func (*EventGap) ProtoMessage() {}
 
 func (x *EventGap) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[8]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -893,7 +986,7 @@ func (x *EventGap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventGap.ProtoReflect.Descriptor instead.
 func (*EventGap) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{8}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{10}
 }
 
 // Sent when the watch begins, and when there was no event for a while. Its token is newer than that of the last event.
@@ -905,7 +998,7 @@ type EventHeartbeat struct {
 
 func (x *EventHeartbeat) Reset() {
 	*x = EventHeartbeat{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[9]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -917,7 +1010,7 @@ func (x *EventHeartbeat) String() string {
 func (*EventHeartbeat) ProtoMessage() {}
 
 func (x *EventHeartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[9]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -930,7 +1023,7 @@ func (x *EventHeartbeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventHeartbeat.ProtoReflect.Descriptor instead.
 func (*EventHeartbeat) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{9}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{11}
 }
 
 // One event.
@@ -954,6 +1047,7 @@ type WatchEventsResponse struct {
 	//	*WatchEventsResponse_Audit
 	//	*WatchEventsResponse_Gap
 	//	*WatchEventsResponse_Heartbeat
+	//	*WatchEventsResponse_AuditAnchor
 	Event         isWatchEventsResponse_Event `protobuf_oneof:"event"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -961,7 +1055,7 @@ type WatchEventsResponse struct {
 
 func (x *WatchEventsResponse) Reset() {
 	*x = WatchEventsResponse{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[10]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -973,7 +1067,7 @@ func (x *WatchEventsResponse) String() string {
 func (*WatchEventsResponse) ProtoMessage() {}
 
 func (x *WatchEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[10]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -986,7 +1080,7 @@ func (x *WatchEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchEventsResponse.ProtoReflect.Descriptor instead.
 func (*WatchEventsResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{10}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *WatchEventsResponse) GetResumeToken() string {
@@ -1078,6 +1172,15 @@ func (x *WatchEventsResponse) GetHeartbeat() *EventHeartbeat {
 	return nil
 }
 
+func (x *WatchEventsResponse) GetAuditAnchor() string {
+	if x != nil {
+		if x, ok := x.Event.(*WatchEventsResponse_AuditAnchor); ok {
+			return x.AuditAnchor
+		}
+	}
+	return ""
+}
+
 type isWatchEventsResponse_Event interface {
 	isWatchEventsResponse_Event()
 }
@@ -1098,7 +1201,7 @@ type WatchEventsResponse_Limit struct {
 }
 
 type WatchEventsResponse_Audit struct {
-	// An administrator did something that is audited. Not sent yet.
+	// A call was recorded in the audit trail. Only with `include_audit`.
 	Audit *AuditEvent `protobuf:"bytes,8,opt,name=audit,proto3,oneof"`
 }
 
@@ -1110,6 +1213,11 @@ type WatchEventsResponse_Gap struct {
 type WatchEventsResponse_Heartbeat struct {
 	// No event, only a newer token.
 	Heartbeat *EventHeartbeat `protobuf:"bytes,10,opt,name=heartbeat,proto3,oneof"`
+}
+
+type WatchEventsResponse_AuditAnchor struct {
+	// A hash that covers the audit trail so far. Keep it off the volume, for VerifyAudit. Only with `include_audit`.
+	AuditAnchor string `protobuf:"bytes,11,opt,name=audit_anchor,json=auditAnchor,proto3,oneof"`
 }
 
 func (*WatchEventsResponse_Incident) isWatchEventsResponse_Event() {}
@@ -1124,6 +1232,8 @@ func (*WatchEventsResponse_Gap) isWatchEventsResponse_Event() {}
 
 func (*WatchEventsResponse_Heartbeat) isWatchEventsResponse_Event() {}
 
+func (*WatchEventsResponse_AuditAnchor) isWatchEventsResponse_Event() {}
+
 // The audit events to list. They must match all fields that are set.
 type ListAuditEventsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1133,7 +1243,8 @@ type ListAuditEventsRequest struct {
 	Path string `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
 	// Lists only events of this caller. Empty means all.
 	Identity string `protobuf:"bytes,3,opt,name=identity,proto3" json:"identity,omitempty"`
-	// Lists only calls of this RPC, for example "FileOpsService/WriteFile". Empty means all.
+	// Lists only calls of this RPC, for example "FileOpsService/WriteFile" or "WriteFile". Empty means all.
+	// INVALID_ARGUMENT for an RPC that the server does not know.
 	Method string `protobuf:"bytes,4,opt,name=method,proto3" json:"method,omitempty"`
 	// Lists only events at or after this time. Unset means from the beginning.
 	StartTime *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
@@ -1150,7 +1261,7 @@ type ListAuditEventsRequest struct {
 
 func (x *ListAuditEventsRequest) Reset() {
 	*x = ListAuditEventsRequest{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[11]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1162,7 +1273,7 @@ func (x *ListAuditEventsRequest) String() string {
 func (*ListAuditEventsRequest) ProtoMessage() {}
 
 func (x *ListAuditEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[11]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1175,7 +1286,7 @@ func (x *ListAuditEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditEventsRequest.ProtoReflect.Descriptor instead.
 func (*ListAuditEventsRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{11}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ListAuditEventsRequest) GetVolume() string {
@@ -1237,21 +1348,21 @@ func (x *ListAuditEventsRequest) GetPageToken() string {
 // A call that was carried out or refused.
 type AuditEvent struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The id of the event.
+	// The id of the event: its chain, a dot, and its number in the chain.
 	EventId string `protobuf:"bytes,1,opt,name=event_id,json=eventId,proto3" json:"event_id,omitempty"`
-	// When the call was made.
+	// When the change was committed, or else when the call ended, by the clock of its replica.
 	EventTime *timestamppb.Timestamp `protobuf:"bytes,2,opt,name=event_time,json=eventTime,proto3" json:"event_time,omitempty"`
 	// The identity of the caller. Empty when the server does not know it.
 	Identity string `protobuf:"bytes,3,opt,name=identity,proto3" json:"identity,omitempty"`
-	// The network address of the caller.
+	// The network address of the caller. Empty for a Unix socket, and for the changes of a restore.
 	Peer string `protobuf:"bytes,4,opt,name=peer,proto3" json:"peer,omitempty"`
 	// The RPC, for example "FileOpsService/WriteFile".
 	Method string `protobuf:"bytes,5,opt,name=method,proto3" json:"method,omitempty"`
 	// The volume.
 	Volume string `protobuf:"bytes,6,opt,name=volume,proto3" json:"volume,omitempty"`
-	// The paths, at most 100. Their number is in `path_count`.
+	// The paths that the call named, then others that it changed; at most 100. Their number is in `path_count`.
 	Paths []string `protobuf:"bytes,7,rep,name=paths,proto3" json:"paths,omitempty"`
-	// How many paths the call named.
+	// How many paths the call named or changed.
 	PathCount int32 `protobuf:"varint,8,opt,name=path_count,json=pathCount,proto3" json:"path_count,omitempty"`
 	// The operation's id. Empty when there was none.
 	OperationId string `protobuf:"bytes,9,opt,name=operation_id,json=operationId,proto3" json:"operation_id,omitempty"`
@@ -1266,14 +1377,28 @@ type AuditEvent struct {
 	// What happened to the file. Unset for a call that changes none.
 	Outcome Outcome `protobuf:"varint,14,opt,name=outcome,proto3,enum=safefile.v1.Outcome" json:"outcome,omitempty"`
 	// The reason that the caller gave, for calls that need one. Empty for others.
-	Note          string `protobuf:"bytes,15,opt,name=note,proto3" json:"note,omitempty"`
+	Note string `protobuf:"bytes,15,opt,name=note,proto3" json:"note,omitempty"`
+	// The rules of the policy file that decided, separated by commas. Empty when none permitted the call, or none was asked.
+	Rule string `protobuf:"bytes,16,opt,name=rule,proto3" json:"rule,omitempty"`
+	// How many calls the event stands for. Many failures of one caller become one event without paths.
+	CallCount int64 `protobuf:"varint,17,opt,name=call_count,json=callCount,proto3" json:"call_count,omitempty"`
+	// True when the call was recorded before it was carried out, so that `code` says nothing yet. A second event with the
+	// same `trace_id` follows at its end.
+	Begun bool `protobuf:"varint,18,opt,name=begun,proto3" json:"begun,omitempty"`
+	// True when the event was made from the journal, because its replica died. It has no `peer` and no `rule`, and its
+	// `method` is the usual RPC for such a change.
+	Recovered bool `protobuf:"varint,19,opt,name=recovered,proto3" json:"recovered,omitempty"`
+	// True when the call repeated a request id, and got the result of the earlier call.
+	Replayed bool `protobuf:"varint,20,opt,name=replayed,proto3" json:"replayed,omitempty"`
+	// The lock that the call acquired, named or acted under. Empty when there was none.
+	LockId        string `protobuf:"bytes,21,opt,name=lock_id,json=lockId,proto3" json:"lock_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AuditEvent) Reset() {
 	*x = AuditEvent{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[12]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1285,7 +1410,7 @@ func (x *AuditEvent) String() string {
 func (*AuditEvent) ProtoMessage() {}
 
 func (x *AuditEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[12]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1298,7 +1423,7 @@ func (x *AuditEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEvent.ProtoReflect.Descriptor instead.
 func (*AuditEvent) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{12}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *AuditEvent) GetEventId() string {
@@ -1406,6 +1531,48 @@ func (x *AuditEvent) GetNote() string {
 	return ""
 }
 
+func (x *AuditEvent) GetRule() string {
+	if x != nil {
+		return x.Rule
+	}
+	return ""
+}
+
+func (x *AuditEvent) GetCallCount() int64 {
+	if x != nil {
+		return x.CallCount
+	}
+	return 0
+}
+
+func (x *AuditEvent) GetBegun() bool {
+	if x != nil {
+		return x.Begun
+	}
+	return false
+}
+
+func (x *AuditEvent) GetRecovered() bool {
+	if x != nil {
+		return x.Recovered
+	}
+	return false
+}
+
+func (x *AuditEvent) GetReplayed() bool {
+	if x != nil {
+		return x.Replayed
+	}
+	return false
+}
+
+func (x *AuditEvent) GetLockId() string {
+	if x != nil {
+		return x.LockId
+	}
+	return ""
+}
+
 // One page of audit events.
 type ListAuditEventsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1413,13 +1580,17 @@ type ListAuditEventsResponse struct {
 	Events []*AuditEvent `protobuf:"bytes,1,rep,name=events,proto3" json:"events,omitempty"`
 	// The `page_token` for the next page. Empty means that this was the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	// Files of the trail with entries that could not be read, so that events may be missing from this page.
+	DamagedFiles []string `protobuf:"bytes,3,rep,name=damaged_files,json=damagedFiles,proto3" json:"damaged_files,omitempty"`
+	// True when the replica that answers records calls. Otherwise the events are those of other or earlier replicas.
+	Recording     bool `protobuf:"varint,4,opt,name=recording,proto3" json:"recording,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ListAuditEventsResponse) Reset() {
 	*x = ListAuditEventsResponse{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[13]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1431,7 +1602,7 @@ func (x *ListAuditEventsResponse) String() string {
 func (*ListAuditEventsResponse) ProtoMessage() {}
 
 func (x *ListAuditEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[13]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1444,7 +1615,7 @@ func (x *ListAuditEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditEventsResponse.ProtoReflect.Descriptor instead.
 func (*ListAuditEventsResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{13}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *ListAuditEventsResponse) GetEvents() []*AuditEvent {
@@ -1457,6 +1628,176 @@ func (x *ListAuditEventsResponse) GetEvents() []*AuditEvent {
 func (x *ListAuditEventsResponse) GetNextPageToken() string {
 	if x != nil {
 		return x.NextPageToken
+	}
+	return ""
+}
+
+func (x *ListAuditEventsResponse) GetDamagedFiles() []string {
+	if x != nil {
+		return x.DamagedFiles
+	}
+	return nil
+}
+
+func (x *ListAuditEventsResponse) GetRecording() bool {
+	if x != nil {
+		return x.Recording
+	}
+	return false
+}
+
+// The audit trail to verify.
+type VerifyAuditRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The volume. Empty means the replica's only volume.
+	Volume string `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	// Anchors that the trail must still contain, from the log, from WatchEvents or from an earlier answer; at most 1,000.
+	// INVALID_ARGUMENT for any other text.
+	Anchors       []string `protobuf:"bytes,2,rep,name=anchors,proto3" json:"anchors,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VerifyAuditRequest) Reset() {
+	*x = VerifyAuditRequest{}
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[16]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VerifyAuditRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VerifyAuditRequest) ProtoMessage() {}
+
+func (x *VerifyAuditRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[16]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VerifyAuditRequest.ProtoReflect.Descriptor instead.
+func (*VerifyAuditRequest) Descriptor() ([]byte, []int) {
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{16}
+}
+
+func (x *VerifyAuditRequest) GetVolume() string {
+	if x != nil {
+		return x.Volume
+	}
+	return ""
+}
+
+func (x *VerifyAuditRequest) GetAnchors() []string {
+	if x != nil {
+		return x.Anchors
+	}
+	return nil
+}
+
+// What the verification found.
+type VerifyAuditResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// A sentence for each problem, at most 100. Empty means that the trail is intact.
+	Problems []string `protobuf:"bytes,1,rep,name=problems,proto3" json:"problems,omitempty"`
+	// How many problems there are.
+	ProblemCount int64 `protobuf:"varint,2,opt,name=problem_count,json=problemCount,proto3" json:"problem_count,omitempty"`
+	// How many chains were read. Each run of a replica has one.
+	ChainCount int64 `protobuf:"varint,3,opt,name=chain_count,json=chainCount,proto3" json:"chain_count,omitempty"`
+	// How many events they hold.
+	EventCount int64 `protobuf:"varint,4,opt,name=event_count,json=eventCount,proto3" json:"event_count,omitempty"`
+	// The time of the oldest entry. Unset when the volume has no trail.
+	StartTime *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
+	// The time of the newest entry that retention has removed. Unset when the trail names none.
+	RemovedTime *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=removed_time,json=removedTime,proto3" json:"removed_time,omitempty"`
+	// An anchor for a later verification. Empty when there are problems, or the replica cannot record.
+	Anchor        string `protobuf:"bytes,7,opt,name=anchor,proto3" json:"anchor,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *VerifyAuditResponse) Reset() {
+	*x = VerifyAuditResponse{}
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[17]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *VerifyAuditResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*VerifyAuditResponse) ProtoMessage() {}
+
+func (x *VerifyAuditResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[17]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use VerifyAuditResponse.ProtoReflect.Descriptor instead.
+func (*VerifyAuditResponse) Descriptor() ([]byte, []int) {
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{17}
+}
+
+func (x *VerifyAuditResponse) GetProblems() []string {
+	if x != nil {
+		return x.Problems
+	}
+	return nil
+}
+
+func (x *VerifyAuditResponse) GetProblemCount() int64 {
+	if x != nil {
+		return x.ProblemCount
+	}
+	return 0
+}
+
+func (x *VerifyAuditResponse) GetChainCount() int64 {
+	if x != nil {
+		return x.ChainCount
+	}
+	return 0
+}
+
+func (x *VerifyAuditResponse) GetEventCount() int64 {
+	if x != nil {
+		return x.EventCount
+	}
+	return 0
+}
+
+func (x *VerifyAuditResponse) GetStartTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.StartTime
+	}
+	return nil
+}
+
+func (x *VerifyAuditResponse) GetRemovedTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.RemovedTime
+	}
+	return nil
+}
+
+func (x *VerifyAuditResponse) GetAnchor() string {
+	if x != nil {
+		return x.Anchor
 	}
 	return ""
 }
@@ -1480,7 +1821,7 @@ type DrainReplicaRequest struct {
 
 func (x *DrainReplicaRequest) Reset() {
 	*x = DrainReplicaRequest{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[14]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1492,7 +1833,7 @@ func (x *DrainReplicaRequest) String() string {
 func (*DrainReplicaRequest) ProtoMessage() {}
 
 func (x *DrainReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[14]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1505,7 +1846,7 @@ func (x *DrainReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainReplicaRequest.ProtoReflect.Descriptor instead.
 func (*DrainReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{14}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *DrainReplicaRequest) GetIncarnation() string {
@@ -1553,7 +1894,7 @@ type DrainReplicaResponse struct {
 
 func (x *DrainReplicaResponse) Reset() {
 	*x = DrainReplicaResponse{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[15]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1565,7 +1906,7 @@ func (x *DrainReplicaResponse) String() string {
 func (*DrainReplicaResponse) ProtoMessage() {}
 
 func (x *DrainReplicaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[15]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1578,7 +1919,7 @@ func (x *DrainReplicaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainReplicaResponse.ProtoReflect.Descriptor instead.
 func (*DrainReplicaResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{15}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *DrainReplicaResponse) GetIncarnation() string {
@@ -1613,7 +1954,10 @@ var File_safefile_v1_admin_service_proto protoreflect.FileDescriptor
 
 const file_safefile_v1_admin_service_proto_rawDesc = "" +
 	"\n" +
-	"\x1fsafefile/v1/admin_service.proto\x12\vsafefile.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18safefile/v1/common.proto\x1a\x18safefile/v1/errors.proto\"*\n" +
+	"\x1fsafefile/v1/admin_service.proto\x12\vsafefile.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18safefile/v1/common.proto\x1a\x18safefile/v1/errors.proto\"\x13\n" +
+	"\x11GetVersionRequest\".\n" +
+	"\x12GetVersionResponse\x12\x18\n" +
+	"\aversion\x18\x01 \x01(\tR\aversion\"*\n" +
 	"\x10GetReportRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\"\xf8\x03\n" +
 	"\rReplicaReport\x12 \n" +
@@ -1663,11 +2007,12 @@ const file_safefile_v1_admin_service_proto_rawDesc = "" +
 	"\n" +
 	"locks_held\x18\x06 \x01(\x03R\tlocksHeld\x12#\n" +
 	"\rlocks_waiting\x18\a \x01(\x03R\flocksWaiting\x12'\n" +
-	"\x0frestores_active\x18\b \x01(\x03R\x0erestoresActive\"\x8e\x01\n" +
+	"\x0frestores_active\x18\b \x01(\x03R\x0erestoresActive\"\xb3\x01\n" +
 	"\x12WatchEventsRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12=\n" +
 	"\fseverity_min\x18\x02 \x01(\x0e2\x1a.safefile.v1.EventSeverityR\vseverityMin\x12!\n" +
-	"\fresume_token\x18\x03 \x01(\tR\vresumeToken\"\xa0\x01\n" +
+	"\fresume_token\x18\x03 \x01(\tR\vresumeToken\x12#\n" +
+	"\rinclude_audit\x18\x04 \x01(\bR\fincludeAudit\"\xa0\x01\n" +
 	"\rReplicaChange\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\tR\vincarnation\x12<\n" +
 	"\fstate_before\x18\x02 \x01(\x0e2\x19.safefile.v1.ReplicaStateR\vstateBefore\x12/\n" +
@@ -1679,7 +2024,7 @@ const file_safefile_v1_admin_service_proto_rawDesc = "" +
 	"\factual_value\x18\x03 \x01(\tR\vactualValue\"\n" +
 	"\n" +
 	"\bEventGap\"\x10\n" +
-	"\x0eEventHeartbeat\"\x86\x04\n" +
+	"\x0eEventHeartbeat\"\xab\x04\n" +
 	"\x13WatchEventsResponse\x12!\n" +
 	"\fresume_token\x18\x01 \x01(\tR\vresumeToken\x129\n" +
 	"\n" +
@@ -1692,7 +2037,8 @@ const file_safefile_v1_admin_service_proto_rawDesc = "" +
 	"\x05audit\x18\b \x01(\v2\x17.safefile.v1.AuditEventH\x00R\x05audit\x12)\n" +
 	"\x03gap\x18\t \x01(\v2\x15.safefile.v1.EventGapH\x00R\x03gap\x12;\n" +
 	"\theartbeat\x18\n" +
-	" \x01(\v2\x1b.safefile.v1.EventHeartbeatH\x00R\theartbeatB\a\n" +
+	" \x01(\v2\x1b.safefile.v1.EventHeartbeatH\x00R\theartbeat\x12#\n" +
+	"\faudit_anchor\x18\v \x01(\tH\x00R\vauditAnchorB\a\n" +
 	"\x05event\"\xa6\x02\n" +
 	"\x16ListAuditEventsRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
@@ -1704,7 +2050,7 @@ const file_safefile_v1_admin_service_proto_rawDesc = "" +
 	"\bend_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\x12\x1b\n" +
 	"\tpage_size\x18\a \x01(\x05R\bpageSize\x12\x1d\n" +
 	"\n" +
-	"page_token\x18\b \x01(\tR\tpageToken\"\xde\x03\n" +
+	"page_token\x18\b \x01(\tR\tpageToken\"\xfa\x04\n" +
 	"\n" +
 	"AuditEvent\x12\x19\n" +
 	"\bevent_id\x18\x01 \x01(\tR\aeventId\x129\n" +
@@ -1725,10 +2071,33 @@ const file_safefile_v1_admin_service_proto_rawDesc = "" +
 	"\x04code\x18\f \x01(\x05R\x04code\x120\n" +
 	"\x06reason\x18\r \x01(\x0e2\x18.safefile.v1.ErrorReasonR\x06reason\x12.\n" +
 	"\aoutcome\x18\x0e \x01(\x0e2\x14.safefile.v1.OutcomeR\aoutcome\x12\x12\n" +
-	"\x04note\x18\x0f \x01(\tR\x04note\"r\n" +
+	"\x04note\x18\x0f \x01(\tR\x04note\x12\x12\n" +
+	"\x04rule\x18\x10 \x01(\tR\x04rule\x12\x1d\n" +
+	"\n" +
+	"call_count\x18\x11 \x01(\x03R\tcallCount\x12\x14\n" +
+	"\x05begun\x18\x12 \x01(\bR\x05begun\x12\x1c\n" +
+	"\trecovered\x18\x13 \x01(\bR\trecovered\x12\x1a\n" +
+	"\breplayed\x18\x14 \x01(\bR\breplayed\x12\x17\n" +
+	"\alock_id\x18\x15 \x01(\tR\x06lockId\"\xb5\x01\n" +
 	"\x17ListAuditEventsResponse\x12/\n" +
 	"\x06events\x18\x01 \x03(\v2\x17.safefile.v1.AuditEventR\x06events\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xa8\x01\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x12#\n" +
+	"\rdamaged_files\x18\x03 \x03(\tR\fdamagedFiles\x12\x1c\n" +
+	"\trecording\x18\x04 \x01(\bR\trecording\"F\n" +
+	"\x12VerifyAuditRequest\x12\x16\n" +
+	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x18\n" +
+	"\aanchors\x18\x02 \x03(\tR\aanchors\"\xaa\x02\n" +
+	"\x13VerifyAuditResponse\x12\x1a\n" +
+	"\bproblems\x18\x01 \x03(\tR\bproblems\x12#\n" +
+	"\rproblem_count\x18\x02 \x01(\x03R\fproblemCount\x12\x1f\n" +
+	"\vchain_count\x18\x03 \x01(\x03R\n" +
+	"chainCount\x12\x1f\n" +
+	"\vevent_count\x18\x04 \x01(\x03R\n" +
+	"eventCount\x129\n" +
+	"\n" +
+	"start_time\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x12=\n" +
+	"\fremoved_time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\vremovedTime\x12\x16\n" +
+	"\x06anchor\x18\a \x01(\tR\x06anchor\"\xa8\x01\n" +
 	"\x13DrainReplicaRequest\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\tR\vincarnation\x128\n" +
 	"\n" +
@@ -1753,12 +2122,15 @@ const file_safefile_v1_admin_service_proto_rawDesc = "" +
 	"\x1aEVENT_SEVERITY_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13EVENT_SEVERITY_INFO\x10\x01\x12\x1a\n" +
 	"\x16EVENT_SEVERITY_WARNING\x10\x02\x12\x18\n" +
-	"\x14EVENT_SEVERITY_ERROR\x10\x032\xe1\x02\n" +
+	"\x14EVENT_SEVERITY_ERROR\x10\x032\x82\x04\n" +
 	"\fAdminService\x12J\n" +
 	"\tGetReport\x12\x1d.safefile.v1.GetReportRequest\x1a\x1e.safefile.v1.GetReportResponse\x12R\n" +
 	"\vWatchEvents\x12\x1f.safefile.v1.WatchEventsRequest\x1a .safefile.v1.WatchEventsResponse0\x01\x12\\\n" +
-	"\x0fListAuditEvents\x12#.safefile.v1.ListAuditEventsRequest\x1a$.safefile.v1.ListAuditEventsResponse\x12S\n" +
-	"\fDrainReplica\x12 .safefile.v1.DrainReplicaRequest\x1a!.safefile.v1.DrainReplicaResponseB\xb0\x01\n" +
+	"\x0fListAuditEvents\x12#.safefile.v1.ListAuditEventsRequest\x1a$.safefile.v1.ListAuditEventsResponse\x12P\n" +
+	"\vVerifyAudit\x12\x1f.safefile.v1.VerifyAuditRequest\x1a .safefile.v1.VerifyAuditResponse\x12S\n" +
+	"\fDrainReplica\x12 .safefile.v1.DrainReplicaRequest\x1a!.safefile.v1.DrainReplicaResponse\x12M\n" +
+	"\n" +
+	"GetVersion\x12\x1e.safefile.v1.GetVersionRequest\x1a\x1f.safefile.v1.GetVersionResponseB\xb0\x01\n" +
 	"\x0fcom.safefile.v1B\x11AdminServiceProtoP\x01Z=github.com/safefile/safefile/clients/go/safefilev1;safefilev1\xa2\x02\x03SXX\xaa\x02\vSafefile.V1\xca\x02\vSafefile\\V1\xe2\x02\x17Safefile\\V1\\GPBMetadata\xea\x02\fSafefile::V1b\x06proto3"
 
 var (
@@ -1774,72 +2146,82 @@ func file_safefile_v1_admin_service_proto_rawDescGZIP() []byte {
 }
 
 var file_safefile_v1_admin_service_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_safefile_v1_admin_service_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_safefile_v1_admin_service_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
 var file_safefile_v1_admin_service_proto_goTypes = []any{
 	(ReplicaState)(0),               // 0: safefile.v1.ReplicaState
 	(EventSeverity)(0),              // 1: safefile.v1.EventSeverity
-	(*GetReportRequest)(nil),        // 2: safefile.v1.GetReportRequest
-	(*ReplicaReport)(nil),           // 3: safefile.v1.ReplicaReport
-	(*RedisReport)(nil),             // 4: safefile.v1.RedisReport
-	(*VolumeReport)(nil),            // 5: safefile.v1.VolumeReport
-	(*GetReportResponse)(nil),       // 6: safefile.v1.GetReportResponse
-	(*WatchEventsRequest)(nil),      // 7: safefile.v1.WatchEventsRequest
-	(*ReplicaChange)(nil),           // 8: safefile.v1.ReplicaChange
-	(*LimitNotice)(nil),             // 9: safefile.v1.LimitNotice
-	(*EventGap)(nil),                // 10: safefile.v1.EventGap
-	(*EventHeartbeat)(nil),          // 11: safefile.v1.EventHeartbeat
-	(*WatchEventsResponse)(nil),     // 12: safefile.v1.WatchEventsResponse
-	(*ListAuditEventsRequest)(nil),  // 13: safefile.v1.ListAuditEventsRequest
-	(*AuditEvent)(nil),              // 14: safefile.v1.AuditEvent
-	(*ListAuditEventsResponse)(nil), // 15: safefile.v1.ListAuditEventsResponse
-	(*DrainReplicaRequest)(nil),     // 16: safefile.v1.DrainReplicaRequest
-	(*DrainReplicaResponse)(nil),    // 17: safefile.v1.DrainReplicaResponse
-	(*timestamppb.Timestamp)(nil),   // 18: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),     // 19: google.protobuf.Duration
-	(*Incident)(nil),                // 20: safefile.v1.Incident
-	(ErrorReason)(0),                // 21: safefile.v1.ErrorReason
-	(Outcome)(0),                    // 22: safefile.v1.Outcome
+	(*GetVersionRequest)(nil),       // 2: safefile.v1.GetVersionRequest
+	(*GetVersionResponse)(nil),      // 3: safefile.v1.GetVersionResponse
+	(*GetReportRequest)(nil),        // 4: safefile.v1.GetReportRequest
+	(*ReplicaReport)(nil),           // 5: safefile.v1.ReplicaReport
+	(*RedisReport)(nil),             // 6: safefile.v1.RedisReport
+	(*VolumeReport)(nil),            // 7: safefile.v1.VolumeReport
+	(*GetReportResponse)(nil),       // 8: safefile.v1.GetReportResponse
+	(*WatchEventsRequest)(nil),      // 9: safefile.v1.WatchEventsRequest
+	(*ReplicaChange)(nil),           // 10: safefile.v1.ReplicaChange
+	(*LimitNotice)(nil),             // 11: safefile.v1.LimitNotice
+	(*EventGap)(nil),                // 12: safefile.v1.EventGap
+	(*EventHeartbeat)(nil),          // 13: safefile.v1.EventHeartbeat
+	(*WatchEventsResponse)(nil),     // 14: safefile.v1.WatchEventsResponse
+	(*ListAuditEventsRequest)(nil),  // 15: safefile.v1.ListAuditEventsRequest
+	(*AuditEvent)(nil),              // 16: safefile.v1.AuditEvent
+	(*ListAuditEventsResponse)(nil), // 17: safefile.v1.ListAuditEventsResponse
+	(*VerifyAuditRequest)(nil),      // 18: safefile.v1.VerifyAuditRequest
+	(*VerifyAuditResponse)(nil),     // 19: safefile.v1.VerifyAuditResponse
+	(*DrainReplicaRequest)(nil),     // 20: safefile.v1.DrainReplicaRequest
+	(*DrainReplicaResponse)(nil),    // 21: safefile.v1.DrainReplicaResponse
+	(*timestamppb.Timestamp)(nil),   // 22: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),     // 23: google.protobuf.Duration
+	(*Incident)(nil),                // 24: safefile.v1.Incident
+	(ErrorReason)(0),                // 25: safefile.v1.ErrorReason
+	(Outcome)(0),                    // 26: safefile.v1.Outcome
 }
 var file_safefile_v1_admin_service_proto_depIdxs = []int32{
 	0,  // 0: safefile.v1.ReplicaReport.state:type_name -> safefile.v1.ReplicaState
-	18, // 1: safefile.v1.ReplicaReport.start_time:type_name -> google.protobuf.Timestamp
-	18, // 2: safefile.v1.ReplicaReport.heartbeat_time:type_name -> google.protobuf.Timestamp
-	19, // 3: safefile.v1.RedisReport.latency:type_name -> google.protobuf.Duration
-	18, // 4: safefile.v1.GetReportResponse.snapshot_time:type_name -> google.protobuf.Timestamp
-	5,  // 5: safefile.v1.GetReportResponse.volume:type_name -> safefile.v1.VolumeReport
-	3,  // 6: safefile.v1.GetReportResponse.replicas:type_name -> safefile.v1.ReplicaReport
-	4,  // 7: safefile.v1.GetReportResponse.redis:type_name -> safefile.v1.RedisReport
+	22, // 1: safefile.v1.ReplicaReport.start_time:type_name -> google.protobuf.Timestamp
+	22, // 2: safefile.v1.ReplicaReport.heartbeat_time:type_name -> google.protobuf.Timestamp
+	23, // 3: safefile.v1.RedisReport.latency:type_name -> google.protobuf.Duration
+	22, // 4: safefile.v1.GetReportResponse.snapshot_time:type_name -> google.protobuf.Timestamp
+	7,  // 5: safefile.v1.GetReportResponse.volume:type_name -> safefile.v1.VolumeReport
+	5,  // 6: safefile.v1.GetReportResponse.replicas:type_name -> safefile.v1.ReplicaReport
+	6,  // 7: safefile.v1.GetReportResponse.redis:type_name -> safefile.v1.RedisReport
 	1,  // 8: safefile.v1.WatchEventsRequest.severity_min:type_name -> safefile.v1.EventSeverity
 	0,  // 9: safefile.v1.ReplicaChange.state_before:type_name -> safefile.v1.ReplicaState
 	0,  // 10: safefile.v1.ReplicaChange.state:type_name -> safefile.v1.ReplicaState
-	18, // 11: safefile.v1.WatchEventsResponse.event_time:type_name -> google.protobuf.Timestamp
+	22, // 11: safefile.v1.WatchEventsResponse.event_time:type_name -> google.protobuf.Timestamp
 	1,  // 12: safefile.v1.WatchEventsResponse.severity:type_name -> safefile.v1.EventSeverity
-	20, // 13: safefile.v1.WatchEventsResponse.incident:type_name -> safefile.v1.Incident
-	8,  // 14: safefile.v1.WatchEventsResponse.replica:type_name -> safefile.v1.ReplicaChange
-	9,  // 15: safefile.v1.WatchEventsResponse.limit:type_name -> safefile.v1.LimitNotice
-	14, // 16: safefile.v1.WatchEventsResponse.audit:type_name -> safefile.v1.AuditEvent
-	10, // 17: safefile.v1.WatchEventsResponse.gap:type_name -> safefile.v1.EventGap
-	11, // 18: safefile.v1.WatchEventsResponse.heartbeat:type_name -> safefile.v1.EventHeartbeat
-	18, // 19: safefile.v1.ListAuditEventsRequest.start_time:type_name -> google.protobuf.Timestamp
-	18, // 20: safefile.v1.ListAuditEventsRequest.end_time:type_name -> google.protobuf.Timestamp
-	18, // 21: safefile.v1.AuditEvent.event_time:type_name -> google.protobuf.Timestamp
-	21, // 22: safefile.v1.AuditEvent.reason:type_name -> safefile.v1.ErrorReason
-	22, // 23: safefile.v1.AuditEvent.outcome:type_name -> safefile.v1.Outcome
-	14, // 24: safefile.v1.ListAuditEventsResponse.events:type_name -> safefile.v1.AuditEvent
-	19, // 25: safefile.v1.DrainReplicaRequest.drain_wait:type_name -> google.protobuf.Duration
-	2,  // 26: safefile.v1.AdminService.GetReport:input_type -> safefile.v1.GetReportRequest
-	7,  // 27: safefile.v1.AdminService.WatchEvents:input_type -> safefile.v1.WatchEventsRequest
-	13, // 28: safefile.v1.AdminService.ListAuditEvents:input_type -> safefile.v1.ListAuditEventsRequest
-	16, // 29: safefile.v1.AdminService.DrainReplica:input_type -> safefile.v1.DrainReplicaRequest
-	6,  // 30: safefile.v1.AdminService.GetReport:output_type -> safefile.v1.GetReportResponse
-	12, // 31: safefile.v1.AdminService.WatchEvents:output_type -> safefile.v1.WatchEventsResponse
-	15, // 32: safefile.v1.AdminService.ListAuditEvents:output_type -> safefile.v1.ListAuditEventsResponse
-	17, // 33: safefile.v1.AdminService.DrainReplica:output_type -> safefile.v1.DrainReplicaResponse
-	30, // [30:34] is the sub-list for method output_type
-	26, // [26:30] is the sub-list for method input_type
-	26, // [26:26] is the sub-list for extension type_name
-	26, // [26:26] is the sub-list for extension extendee
-	0,  // [0:26] is the sub-list for field type_name
+	24, // 13: safefile.v1.WatchEventsResponse.incident:type_name -> safefile.v1.Incident
+	10, // 14: safefile.v1.WatchEventsResponse.replica:type_name -> safefile.v1.ReplicaChange
+	11, // 15: safefile.v1.WatchEventsResponse.limit:type_name -> safefile.v1.LimitNotice
+	16, // 16: safefile.v1.WatchEventsResponse.audit:type_name -> safefile.v1.AuditEvent
+	12, // 17: safefile.v1.WatchEventsResponse.gap:type_name -> safefile.v1.EventGap
+	13, // 18: safefile.v1.WatchEventsResponse.heartbeat:type_name -> safefile.v1.EventHeartbeat
+	22, // 19: safefile.v1.ListAuditEventsRequest.start_time:type_name -> google.protobuf.Timestamp
+	22, // 20: safefile.v1.ListAuditEventsRequest.end_time:type_name -> google.protobuf.Timestamp
+	22, // 21: safefile.v1.AuditEvent.event_time:type_name -> google.protobuf.Timestamp
+	25, // 22: safefile.v1.AuditEvent.reason:type_name -> safefile.v1.ErrorReason
+	26, // 23: safefile.v1.AuditEvent.outcome:type_name -> safefile.v1.Outcome
+	16, // 24: safefile.v1.ListAuditEventsResponse.events:type_name -> safefile.v1.AuditEvent
+	22, // 25: safefile.v1.VerifyAuditResponse.start_time:type_name -> google.protobuf.Timestamp
+	22, // 26: safefile.v1.VerifyAuditResponse.removed_time:type_name -> google.protobuf.Timestamp
+	23, // 27: safefile.v1.DrainReplicaRequest.drain_wait:type_name -> google.protobuf.Duration
+	4,  // 28: safefile.v1.AdminService.GetReport:input_type -> safefile.v1.GetReportRequest
+	9,  // 29: safefile.v1.AdminService.WatchEvents:input_type -> safefile.v1.WatchEventsRequest
+	15, // 30: safefile.v1.AdminService.ListAuditEvents:input_type -> safefile.v1.ListAuditEventsRequest
+	18, // 31: safefile.v1.AdminService.VerifyAudit:input_type -> safefile.v1.VerifyAuditRequest
+	20, // 32: safefile.v1.AdminService.DrainReplica:input_type -> safefile.v1.DrainReplicaRequest
+	2,  // 33: safefile.v1.AdminService.GetVersion:input_type -> safefile.v1.GetVersionRequest
+	8,  // 34: safefile.v1.AdminService.GetReport:output_type -> safefile.v1.GetReportResponse
+	14, // 35: safefile.v1.AdminService.WatchEvents:output_type -> safefile.v1.WatchEventsResponse
+	17, // 36: safefile.v1.AdminService.ListAuditEvents:output_type -> safefile.v1.ListAuditEventsResponse
+	19, // 37: safefile.v1.AdminService.VerifyAudit:output_type -> safefile.v1.VerifyAuditResponse
+	21, // 38: safefile.v1.AdminService.DrainReplica:output_type -> safefile.v1.DrainReplicaResponse
+	3,  // 39: safefile.v1.AdminService.GetVersion:output_type -> safefile.v1.GetVersionResponse
+	34, // [34:40] is the sub-list for method output_type
+	28, // [28:34] is the sub-list for method input_type
+	28, // [28:28] is the sub-list for extension type_name
+	28, // [28:28] is the sub-list for extension extendee
+	0,  // [0:28] is the sub-list for field type_name
 }
 
 func init() { file_safefile_v1_admin_service_proto_init() }
@@ -1849,13 +2231,14 @@ func file_safefile_v1_admin_service_proto_init() {
 	}
 	file_safefile_v1_common_proto_init()
 	file_safefile_v1_errors_proto_init()
-	file_safefile_v1_admin_service_proto_msgTypes[10].OneofWrappers = []any{
+	file_safefile_v1_admin_service_proto_msgTypes[12].OneofWrappers = []any{
 		(*WatchEventsResponse_Incident)(nil),
 		(*WatchEventsResponse_Replica)(nil),
 		(*WatchEventsResponse_Limit)(nil),
 		(*WatchEventsResponse_Audit)(nil),
 		(*WatchEventsResponse_Gap)(nil),
 		(*WatchEventsResponse_Heartbeat)(nil),
+		(*WatchEventsResponse_AuditAnchor)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -1863,7 +2246,7 @@ func file_safefile_v1_admin_service_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_safefile_v1_admin_service_proto_rawDesc), len(file_safefile_v1_admin_service_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   16,
+			NumMessages:   20,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -24,15 +24,17 @@ const (
 	AdminService_GetReport_FullMethodName       = "/safefile.v1.AdminService/GetReport"
 	AdminService_WatchEvents_FullMethodName     = "/safefile.v1.AdminService/WatchEvents"
 	AdminService_ListAuditEvents_FullMethodName = "/safefile.v1.AdminService/ListAuditEvents"
+	AdminService_VerifyAudit_FullMethodName     = "/safefile.v1.AdminService/VerifyAudit"
 	AdminService_DrainReplica_FullMethodName    = "/safefile.v1.AdminService/DrainReplica"
+	AdminService_GetVersion_FullMethodName      = "/safefile.v1.AdminService/GetVersion"
 )
 
 // AdminServiceClient is the client API for AdminService service.
 //
 // For semantics around ctx use and closing/ending streaming RPCs, please refer to https://pkg.go.dev/google.golang.org/grpc/?tab=doc#ClientConn.NewStream.
 //
-// Shows the state of the service and its events, and drains replicas. It is for administrators. There is no
-// authentication yet, so the server listens on loopback only; later, other callers will get PERMISSION_DENIED.
+// Shows the state of the service and its events, and drains replicas. It is for administrators: where the server has
+// policies, a caller without the right to administer gets PERMISSION_DENIED.
 type AdminServiceClient interface {
 	// Reports the present state of a volume and of the replicas that serve it.
 	GetReport(ctx context.Context, in *GetReportRequest, opts ...grpc.CallOption) (*GetReportResponse, error)
@@ -41,13 +43,19 @@ type AdminServiceClient interface {
 	// The watch ends with REPLICA_DRAINING when the replica drains: resume it at another one. LIMIT_EXCEEDED for more
 	// than 64 watches at once, unless configured otherwise.
 	WatchEvents(ctx context.Context, in *WatchEventsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchEventsResponse], error)
-	// Lists what callers did, newest first and in pages.
+	// Lists what callers did or were refused at all replicas of the volume, newest first and in pages. A page may be short
+	// or empty although more follow. Events of other replicas appear within about 100 ms.
 	ListAuditEvents(ctx context.Context, in *ListAuditEventsRequest, opts ...grpc.CallOption) (*ListAuditEventsResponse, error)
+	// Reads the whole audit trail, and reports entries that were changed or removed. Findings are part of the answer, not
+	// an error. LIMIT_EXCEEDED while this replica verifies the trail for another call.
+	VerifyAudit(ctx context.Context, in *VerifyAuditRequest, opts ...grpc.CallOption) (*VerifyAuditResponse, error)
 	// Drains a replica, then ends it. The replica reports NOT_SERVING and refuses new changes with REPLICA_DRAINING. It
 	// finishes or aborts the changes that are under way, and releases its leases. Reads go on meanwhile; watches, and
 	// uploads that still arrive, end with REPLICA_DRAINING. A repeated call waits for the first one, whose drain_wait
 	// counts.
 	DrainReplica(ctx context.Context, in *DrainReplicaRequest, opts ...grpc.CallOption) (*DrainReplicaResponse, error)
+	// Tells the version of the replica that answers. Every caller may ask.
+	GetVersion(ctx context.Context, in *GetVersionRequest, opts ...grpc.CallOption) (*GetVersionResponse, error)
 }
 
 type adminServiceClient struct {
@@ -97,6 +105,16 @@ func (c *adminServiceClient) ListAuditEvents(ctx context.Context, in *ListAuditE
 	return out, nil
 }
 
+func (c *adminServiceClient) VerifyAudit(ctx context.Context, in *VerifyAuditRequest, opts ...grpc.CallOption) (*VerifyAuditResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(VerifyAuditResponse)
+	err := c.cc.Invoke(ctx, AdminService_VerifyAudit_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *adminServiceClient) DrainReplica(ctx context.Context, in *DrainReplicaRequest, opts ...grpc.CallOption) (*DrainReplicaResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(DrainReplicaResponse)
@@ -107,12 +125,22 @@ func (c *adminServiceClient) DrainReplica(ctx context.Context, in *DrainReplicaR
 	return out, nil
 }
 
+func (c *adminServiceClient) GetVersion(ctx context.Context, in *GetVersionRequest, opts ...grpc.CallOption) (*GetVersionResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(GetVersionResponse)
+	err := c.cc.Invoke(ctx, AdminService_GetVersion_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 // AdminServiceServer is the server API for AdminService service.
 // All implementations must embed UnimplementedAdminServiceServer
 // for forward compatibility.
 //
-// Shows the state of the service and its events, and drains replicas. It is for administrators. There is no
-// authentication yet, so the server listens on loopback only; later, other callers will get PERMISSION_DENIED.
+// Shows the state of the service and its events, and drains replicas. It is for administrators: where the server has
+// policies, a caller without the right to administer gets PERMISSION_DENIED.
 type AdminServiceServer interface {
 	// Reports the present state of a volume and of the replicas that serve it.
 	GetReport(context.Context, *GetReportRequest) (*GetReportResponse, error)
@@ -121,13 +149,19 @@ type AdminServiceServer interface {
 	// The watch ends with REPLICA_DRAINING when the replica drains: resume it at another one. LIMIT_EXCEEDED for more
 	// than 64 watches at once, unless configured otherwise.
 	WatchEvents(*WatchEventsRequest, grpc.ServerStreamingServer[WatchEventsResponse]) error
-	// Lists what callers did, newest first and in pages.
+	// Lists what callers did or were refused at all replicas of the volume, newest first and in pages. A page may be short
+	// or empty although more follow. Events of other replicas appear within about 100 ms.
 	ListAuditEvents(context.Context, *ListAuditEventsRequest) (*ListAuditEventsResponse, error)
+	// Reads the whole audit trail, and reports entries that were changed or removed. Findings are part of the answer, not
+	// an error. LIMIT_EXCEEDED while this replica verifies the trail for another call.
+	VerifyAudit(context.Context, *VerifyAuditRequest) (*VerifyAuditResponse, error)
 	// Drains a replica, then ends it. The replica reports NOT_SERVING and refuses new changes with REPLICA_DRAINING. It
 	// finishes or aborts the changes that are under way, and releases its leases. Reads go on meanwhile; watches, and
 	// uploads that still arrive, end with REPLICA_DRAINING. A repeated call waits for the first one, whose drain_wait
 	// counts.
 	DrainReplica(context.Context, *DrainReplicaRequest) (*DrainReplicaResponse, error)
+	// Tells the version of the replica that answers. Every caller may ask.
+	GetVersion(context.Context, *GetVersionRequest) (*GetVersionResponse, error)
 	mustEmbedUnimplementedAdminServiceServer()
 }
 
@@ -147,8 +181,14 @@ func (UnimplementedAdminServiceServer) WatchEvents(*WatchEventsRequest, grpc.Ser
 func (UnimplementedAdminServiceServer) ListAuditEvents(context.Context, *ListAuditEventsRequest) (*ListAuditEventsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListAuditEvents not implemented")
 }
+func (UnimplementedAdminServiceServer) VerifyAudit(context.Context, *VerifyAuditRequest) (*VerifyAuditResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method VerifyAudit not implemented")
+}
 func (UnimplementedAdminServiceServer) DrainReplica(context.Context, *DrainReplicaRequest) (*DrainReplicaResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method DrainReplica not implemented")
+}
+func (UnimplementedAdminServiceServer) GetVersion(context.Context, *GetVersionRequest) (*GetVersionResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetVersion not implemented")
 }
 func (UnimplementedAdminServiceServer) mustEmbedUnimplementedAdminServiceServer() {}
 func (UnimplementedAdminServiceServer) testEmbeddedByValue()                      {}
@@ -218,6 +258,24 @@ func _AdminService_ListAuditEvents_Handler(srv interface{}, ctx context.Context,
 	return interceptor(ctx, in, info, handler)
 }
 
+func _AdminService_VerifyAudit_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(VerifyAuditRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AdminServiceServer).VerifyAudit(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AdminService_VerifyAudit_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AdminServiceServer).VerifyAudit(ctx, req.(*VerifyAuditRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _AdminService_DrainReplica_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(DrainReplicaRequest)
 	if err := dec(in); err != nil {
@@ -232,6 +290,24 @@ func _AdminService_DrainReplica_Handler(srv interface{}, ctx context.Context, de
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(AdminServiceServer).DrainReplica(ctx, req.(*DrainReplicaRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _AdminService_GetVersion_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetVersionRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(AdminServiceServer).GetVersion(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: AdminService_GetVersion_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(AdminServiceServer).GetVersion(ctx, req.(*GetVersionRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -252,8 +328,16 @@ var AdminService_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _AdminService_ListAuditEvents_Handler,
 		},
 		{
+			MethodName: "VerifyAudit",
+			Handler:    _AdminService_VerifyAudit_Handler,
+		},
+		{
 			MethodName: "DrainReplica",
 			Handler:    _AdminService_DrainReplica_Handler,
+		},
+		{
+			MethodName: "GetVersion",
+			Handler:    _AdminService_GetVersion_Handler,
 		},
 	},
 	Streams: []grpc.StreamDesc{

@@ -616,7 +616,9 @@ type Revision struct {
 	UpdateTime *timestamppb.Timestamp `protobuf:"bytes,15,opt,name=update_time,json=updateTime,proto3" json:"update_time,omitempty"`
 	// Who made the revision, such as "spiffe://acme.example/ns/ci/sa/build" or "token:backup". Empty for a caller without a
 	// name, and for EXTERNAL and EXTERNAL_DELETE.
-	Identity      string `protobuf:"bytes,16,opt,name=identity,proto3" json:"identity,omitempty"`
+	Identity string `protobuf:"bytes,16,opt,name=identity,proto3" json:"identity,omitempty"`
+	// For MAKE_DIRECTORY and REMOVE_DIRECTORY: the permission bits of the directory. Zero otherwise, and when not known.
+	DirectoryMode uint32 `protobuf:"varint,17,opt,name=directory_mode,json=directoryMode,proto3" json:"directory_mode,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -761,6 +763,13 @@ func (x *Revision) GetIdentity() string {
 		return x.Identity
 	}
 	return ""
+}
+
+func (x *Revision) GetDirectoryMode() uint32 {
+	if x != nil {
+		return x.DirectoryMode
+	}
+	return 0
 }
 
 // A condition on a path. The service checks it while the path is locked, and changes nothing unless it holds:
@@ -1479,7 +1488,7 @@ const file_safefile_v1_common_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01B\x06\n" +
 	"\x04_uidB\x06\n" +
-	"\x04_gid\"\xf5\x04\n" +
+	"\x04_gid\"\x9c\x05\n" +
 	"\bRevision\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1a\n" +
@@ -1500,7 +1509,8 @@ const file_safefile_v1_common_proto_rawDesc = "" +
 	"\x0fsource_revision\x18\x0e \x01(\x03R\x0esourceRevision\x12;\n" +
 	"\vupdate_time\x18\x0f \x01(\v2\x1a.google.protobuf.TimestampR\n" +
 	"updateTime\x12\x1a\n" +
-	"\bidentity\x18\x10 \x01(\tR\bidentity\x1a9\n" +
+	"\bidentity\x18\x10 \x01(\tR\bidentity\x12%\n" +
+	"\x0edirectory_mode\x18\x11 \x01(\rR\rdirectoryMode\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"X\n" +

@@ -287,7 +287,11 @@ type ListRevisionsRequest struct {
 	// INVALID_ARGUMENT. A page may be shorter without being the last, because it has at most 4 MiB.
 	PageSize int32 `protobuf:"varint,3,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
 	// The `next_page_token` of the page before, with the same volume and path. Empty means the first page.
-	PageToken     string `protobuf:"bytes,4,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	PageToken string `protobuf:"bytes,4,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	// Lists the newest revision of each path at and below `path` instead, deleted ones included, sorted by the bytes of
+	// the paths. An empty `path` then means the whole volume. The caller must be allowed to read the whole tree.
+	// INDEX_UNAVAILABLE while the index is missing.
+	Tree          bool `protobuf:"varint,5,opt,name=tree,proto3" json:"tree,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -348,6 +352,13 @@ func (x *ListRevisionsRequest) GetPageToken() string {
 		return x.PageToken
 	}
 	return ""
+}
+
+func (x *ListRevisionsRequest) GetTree() bool {
+	if x != nil {
+		return x.Tree
+	}
+	return false
 }
 
 // One page of revisions.
@@ -3196,13 +3207,14 @@ var File_safefile_v1_recovery_service_proto protoreflect.FileDescriptor
 
 const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\n" +
-	"\"safefile/v1/recovery_service.proto\x12\vsafefile.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17google/rpc/status.proto\x1a\x18safefile/v1/common.proto\"~\n" +
+	"\"safefile/v1/recovery_service.proto\x12\vsafefile.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x17google/rpc/status.proto\x1a\x18safefile/v1/common.proto\"\x92\x01\n" +
 	"\x14ListRevisionsRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1b\n" +
 	"\tpage_size\x18\x03 \x01(\x05R\bpageSize\x12\x1d\n" +
 	"\n" +
-	"page_token\x18\x04 \x01(\tR\tpageToken\"t\n" +
+	"page_token\x18\x04 \x01(\tR\tpageToken\x12\x12\n" +
+	"\x04tree\x18\x05 \x01(\bR\x04tree\"t\n" +
 	"\x15ListRevisionsResponse\x123\n" +
 	"\trevisions\x18\x01 \x03(\v2\x15.safefile.v1.RevisionR\trevisions\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\\\n" +

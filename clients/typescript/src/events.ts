@@ -6,6 +6,8 @@ import { AdminService, EventSeverity, type WatchEventsResponse } from "./gen/saf
 export interface EventsOptions extends Pick<CallOptions, "signal" | "volume"> {
   /** Only events of at least this severity. */
   readonly severityMin?: EventSeverity;
+  /** Also the events and anchors of the audit trail. */
+  readonly includeAudit?: boolean;
   /** The `resumeToken` of the last message seen. Default: from now on. */
   readonly resumeToken?: string;
 }
@@ -17,9 +19,9 @@ export interface EventsOptions extends Pick<CallOptions, "signal" | "volume"> {
 export function watchEvents(
   channel: Channel,
   volume: string,
-  { severityMin = EventSeverity.UNSPECIFIED, resumeToken: from = "", signal }: EventsOptions,
+  { severityMin = EventSeverity.UNSPECIFIED, includeAudit = false, resumeToken: from = "", signal }: EventsOptions,
 ): AsyncGenerator<WatchEventsResponse> {
-  const request = (resumeToken: string) => ({ volume, severityMin, resumeToken });
+  const request = (resumeToken: string) => ({ volume, severityMin, includeAudit, resumeToken });
   const positionOf = (event: WatchEventsResponse) => event.resumeToken;
   return follow(channel, { method: AdminService.method.watchEvents, from, request, positionOf }, signal);
 }

@@ -1,3 +1,4 @@
+import type { Audit } from "../../audit/audit.js";
 import type { AdminService } from "../../gen/safefile/v1/admin_service_pb.js";
 import type { Incidents } from "../../incidents/incidents.js";
 import type { Handlers } from "../grpc/call.js";
@@ -9,6 +10,7 @@ export interface AdminParts {
   readonly volumeName: string;
   readonly replica: Drains;
   readonly incidents: Incidents;
+  readonly audit: Audit;
   readonly limits: WatchEventsLimits & { readonly drainMs: number; readonly drainMsMax: number };
 }
 

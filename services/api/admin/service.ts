@@ -1,11 +1,17 @@
 import type { AdminService } from "../../gen/safefile/v1/admin_service_pb.js";
+import { VERSION } from "../../model/version.js";
 import type { Handlers } from "../grpc/call.js";
 import { drainReplica } from "./drain-replica.js";
+import { listAuditEvents } from "./list-audit-events.js";
 import type { AdminParts } from "./parts.js";
+import { verifyAudit } from "./verify-audit.js";
 import { watchEvents } from "./watch-events.js";
 
 /** The handlers of AdminService: one file each, named after the RPC. An RPC without one answers UNIMPLEMENTED. */
 export const adminService = (on: AdminParts): Handlers<typeof AdminService> => ({
   watchEvents: watchEvents(on),
+  listAuditEvents: listAuditEvents(on),
+  verifyAudit: verifyAudit(on),
   drainReplica: drainReplica(on),
+  getVersion: async () => ({ version: VERSION }),
 });

@@ -1,5 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import type { Audit } from "../../audit/audit.js";
+import { type Followed, Follower } from "../../audit/follower.js";
 import { OverloadedError } from "../../errors/index.js";
 import {
   EventSeverity,
@@ -10,10 +12,12 @@ import {
 import type { IncidentKind } from "../../incidents/incident.js";
 import type { Incidents } from "../../incidents/incidents.js";
 import { isPosition, type Told, type WatchLimits, watchIncidents } from "../../incidents/watch.js";
+import { merged } from "../../model/merged.js";
 import type { CallContext } from "../grpc/call.js";
 import { checkVolume, refuse } from "../grpc/fields.js";
 import { toIncident } from "../grpc/incident.js";
 import { toPageToken } from "../grpc/page-token.js";
+import { toAuditEvent } from "./audit-event.js";
 import type { AdminHandler, AdminParts } from "./parts.js";
 
 export interface WatchEventsLimits extends WatchLimits {
@@ -34,29 +38,39 @@ const SEVERITIES: Record<IncidentKind, EventSeverity> = {
   ACCESS: EventSeverity.ERROR,
 };
 
-/** Sends an event when an incident begins, and another one when it is resolved. */
+/** Sends an event when an incident begins, and another one when it is resolved; and the audit trail, if asked. */
 export class WatchEvents {
   private watches = 0;
 
   constructor(
     private readonly volumeName: string,
     private readonly incidents: Incidents,
+    private readonly audit: Audit,
     private readonly limits: WatchEventsLimits,
   ) {}
 
   async *run(request: WatchEventsRequest, { signal }: CallContext): AsyncGenerator<WatchEventsResponse> {
     checkVolume(request.volume, this.volumeName);
     if (!(request.severityMin in EventSeverity)) refuse("severity_min", "is a value that this server does not know");
-    const from = Buffer.from(request.resumeToken, "base64url").toString();
-    if (toPageToken(from) !== request.resumeToken || (from !== "" && !isPosition(from)))
+    const token = Buffer.from(request.resumeToken, "base64url").toString();
+    // A token has the position among incidents, then perhaps that in the audit trail.
+    const [from = "", ...inTrail] = token.split("|");
+    const resumed = Follower.from(this.audit.catalog, inTrail.join("|"));
+    const isKnown = isPosition(from) && (inTrail.length === 0 || resumed);
+    if (toPageToken(token) !== request.resumeToken || (token !== "" && !isKnown))
       refuse("resume_token", "must come from an earlier event");
     const { eventWatchesMax } = this.limits;
     if (this.watches >= eventWatchesMax)
       throw new OverloadedError({ what: "watches of events", limit: eventWatchesMax });
     this.watches += 1;
     try {
-      for await (const told of watchIncidents(this.incidents, from, this.limits, signal)) {
-        const message = this.toEvent(told);
+      const incidents = watchIncidents(this.incidents, from, this.limits, signal);
+      const follower = request.includeAudit ? (resumed ?? (await this.followFromNow())) : undefined;
+      const positions = follower ? [from, follower.position] : [from];
+      for await (const told of follower ? this.withTrail(incidents, follower, from === "", signal) : incidents) {
+        positions["followed" in told ? 1 : 0] = told.position;
+        const message = "followed" in told ? this.fromTrail(told.followed) : this.toEvent(told.event);
+        message.resumeToken = toPageToken(positions.join("|"));
         // Heartbeats and gaps are sent with any `severity_min`. Their tokens bound what a resumed watch has to search.
         if (message.event.case !== "incident" || message.severity >= request.severityMin) yield message;
       }
@@ -65,9 +79,37 @@ export class WatchEvents {
     }
   }
 
-  private toEvent({ position, event }: Told): WatchEventsResponse {
-    const resumeToken = toPageToken(position);
-    const now = { resumeToken, eventTime: timestampFromMs(Date.now()) };
+  private async followFromNow(): Promise<Follower> {
+    // Entries that wait in memory are from before the watch.
+    await this.audit.trail?.flush().catch(() => undefined);
+    return await Follower.fromNow(this.audit.catalog);
+  }
+
+  private async *withTrail(incidents: AsyncGenerator<Told>, follower: Follower, isNew: boolean, signal: AbortSignal) {
+    // The first heartbeat has the position among incidents, without which a token is not complete.
+    if (isNew) yield (await incidents.next()).value as Told;
+    const trail = follower.follow(this.limits.watchPollMs, signal);
+    yield* merged<Told | { position: string; followed: Followed }>([incidents, trail]);
+  }
+
+  private fromTrail(followed: Followed): WatchEventsResponse {
+    if (followed === "gap") return this.toEvent("gap");
+    const about = { eventTime: timestampFromMs(followed.timeMs), severity: EventSeverity.INFO };
+    if ("anchor" in followed)
+      return create(WatchEventsResponseSchema, {
+        ...about,
+        message: "The audit trail was sealed; keep this anchor off the volume.",
+        event: { case: "auditAnchor", value: followed.anchor },
+      });
+    return create(WatchEventsResponseSchema, {
+      ...about,
+      message: "A call was recorded in the audit trail.",
+      event: { case: "audit", value: toAuditEvent(this.volumeName, followed) },
+    });
+  }
+
+  private toEvent(event: Told["event"]): WatchEventsResponse {
+    const now = { eventTime: timestampFromMs(Date.now()) };
     if (event === "heartbeat")
       return create(WatchEventsResponseSchema, {
         ...now,
@@ -86,7 +128,6 @@ export class WatchEvents {
     const { createTimeMs, resolveTimeMs } = incident;
     const isEnd = resolveTimeMs !== undefined && resolveTimeMs - createTimeMs > 0;
     return create(WatchEventsResponseSchema, {
-      resumeToken,
       eventTime: timestampFromMs(resolveTimeMs ?? createTimeMs),
       severity: SEVERITIES[incident.kind],
       message: isEnd ? `Resolved: ${incident.message}` : incident.message,
@@ -95,7 +136,7 @@ export class WatchEvents {
   }
 }
 
-export const watchEvents = ({ volumeName, incidents, limits }: AdminParts): AdminHandler<"watchEvents"> => {
-  const events = new WatchEvents(volumeName, incidents, limits);
+export const watchEvents = ({ volumeName, incidents, audit, limits }: AdminParts): AdminHandler<"watchEvents"> => {
+  const events = new WatchEvents(volumeName, incidents, audit, limits);
   return (request, context) => events.run(request, context);
 };

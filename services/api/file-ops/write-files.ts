@@ -34,13 +34,13 @@ export class WriteFiles {
     let freed = Promise.withResolvers<void>();
     let failure: unknown;
     let isOpen = true;
-    const { caller, rights, traceId, spanId } = context;
+    const { caller, traceId, spanId } = context;
     const signal = AbortSignal.any([context.signal, this.aborting]);
 
     const answer = async (write: WriteFileRequest, requestId: string): Promise<void> => {
-      answers.push(
-        await this.answer(write, requestId, { caller, rights: rights.forOneOfMany(), traceId, spanId, signal }),
-      );
+      const rights = context.rights.forOneOfMany();
+      const audit = context.audit?.forOneOfMany(rights);
+      answers.push(await this.answer(write, requestId, { caller, rights, audit, traceId, spanId, signal }));
       inFlight.delete(requestId);
       wake.resolve();
     };
@@ -95,14 +95,18 @@ export class WriteFiles {
   ): Promise<WriteFilesResponse> {
     const facts = new Map([["trace_id", call.traceId]]);
     try {
+      call.audit?.note({ write });
       call.rights.admit({ write });
       const { result } = withoutUnread(await this.write(write, { ...call, facts }), call.rights);
+      call.audit?.succeeded({ result });
       return create(WriteFilesResponseSchema, {
         requestId,
         answer: { case: "result", value: result as MutationResult },
       });
     } catch (error) {
-      const status = toStatus(shownError(toSafeOperationError(error), call.rights), facts);
+      const failure = toSafeOperationError(error);
+      call.audit?.failed(failure, facts);
+      const status = toStatus(shownError(failure, call.rights), facts);
       return create(WriteFilesResponseSchema, { requestId, answer: { case: "error", value: status } });
     }
   }

@@ -1,10 +1,9 @@
 import type { DescMethod, DescService, MessageInitShape } from "@bufbuild/protobuf";
-import * as grpc from "@grpc/grpc-js";
+import type * as grpc from "@grpc/grpc-js";
 import { type Caller, NO_NAME } from "../../access/caller.js";
 import type { Callers } from "../../access/callers.js";
 import type { Policies } from "../../access/policy-set.js";
 import {
-  ArgumentInvalidError,
   CallEndedError,
   DrainingError,
   LimitExceededError,
@@ -17,8 +16,12 @@ import {
 } from "../../errors/index.js";
 import { toClientError } from "../../protocol/client-error.js";
 import { type Rpc, type RpcSpan, traced } from "../../telemetry/rpc.js";
-import { credentialsOf } from "./connection.js";
+import { AuditedCall, type Auditing } from "./audited-call.js";
+import { type Allowance, type CallerLimitSettings, CallerLimits } from "./caller-limits.js";
+import { credentialsOf, peerOf } from "./connection.js";
 import { type Request, Unreadable } from "./definition.js";
+import { hasManyChanges, isWatch, streamsAnswers, streamsRequests, worksWithoutVolume } from "./method-kind.js";
+import { readable, readableOne } from "./requests.js";
 import { ALL_RIGHTS, CallerRights, type Rights } from "./rights.js";
 import { shownError, withoutUnread } from "./shown.js";
 import { toSafeOperationError, toServiceError } from "./status.js";
@@ -28,6 +31,8 @@ export interface CallContext {
   readonly caller: Caller;
   /** What the caller may do and see. The request is admitted already. */
   readonly rights: Rights;
+  /** Undefined when the replica keeps no audit trail. */
+  readonly audit?: AuditedCall | undefined;
   /** Aborted when the caller has gone or its deadline has passed. */
   readonly signal: AbortSignal;
   /** 32 hex digits. */
@@ -64,7 +69,7 @@ type AnyCall = grpc.ServerUnaryCall<object, object> &
   grpc.ServerWritableStream<object, object>;
 type AnyHandler = (input: unknown, context: CallContext) => Promise<object> | Several<object>;
 
-export interface CallLimits {
+export interface CallLimits extends CallerLimitSettings {
   /** Calls at once, over all connections. */
   readonly callsMax: number;
   /** How long a download waits for a caller that takes no message. */
@@ -83,6 +88,8 @@ export interface CallsOutside {
   readonly callers: Callers | undefined;
   /** Undefined when every caller may do everything. */
   readonly policies: Policies | undefined;
+  /** Undefined when the replica keeps no audit trail. */
+  readonly auditing: Auditing | undefined;
   /** While this is false, calls that need the volume are refused, because they would hang. */
   readonly volumeAnswers: boolean;
   /** Why a call is refused although the volume answers: what it would read may not be as it was acknowledged. */
@@ -123,29 +130,20 @@ class Ended {
   }
 }
 
-/** RPCs that work while the volume hangs, because an administrator needs them then. */
-const WITHOUT_VOLUME: ReadonlySet<string> = new Set(["DrainReplica"]);
-
-/** RPCs whose stream has many changes. The facts of such a call name none of them, since each has its own answer. */
-const OF_MANY_CHANGES: ReadonlySet<string> = new Set(["WriteFiles"]);
-
-const streamsRequests = ({ methodKind }: DescMethod): boolean =>
-  methodKind === "client_streaming" || methodKind === "bidi_streaming";
-const streamsAnswers = ({ methodKind }: DescMethod): boolean =>
-  methodKind === "server_streaming" || methodKind === "bidi_streaming";
 const isComplete = <T>(messages: Several<T>): messages is readonly [T, ...T[]] => Array.isArray(messages);
-const isWatch = ({ methodKind, name }: DescMethod): boolean =>
-  methodKind === "server_streaming" && name.startsWith("Watch");
 
 /** Runs the handler of each call with a span and a signal for its end, and sends errors as google.rpc.Status. */
 export class Calls {
   private underWay = 0;
   private readonly open = new Set<OpenCall>();
+  private readonly callerLimits: CallerLimits;
 
   constructor(
     private readonly limits: CallLimits,
     private readonly outside: CallsOutside,
-  ) {}
+  ) {
+    this.callerLimits = new CallerLimits(limits);
+  }
 
   /** Called when the replica begins to drain. Ends watches, and streams of requests that still arrive. */
   drainStreams(): void {
@@ -166,10 +164,10 @@ export class Calls {
    */
   answerAll(refusal: SafeOperationError): void {
     for (const each of this.open) {
-      if (WITHOUT_VOLUME.has(each.method.name)) continue;
+      if (worksWithoutVolume(each.method)) continue;
       const path = each.facts.get("path") ?? "";
       const operationId = each.facts.get("operation_id") ?? "";
-      const ofMany = OF_MANY_CHANGES.has(each.method.name);
+      const ofMany = hasManyChanges(each.method);
       const isOpen = isChange(each) || ofMany;
       each.fail(isOpen ? new OutcomeUnknownError({ path, operationId }, refusal, ofMany) : refusal);
     }
@@ -205,34 +203,47 @@ export class Calls {
     await traced(carrier, rpc, async (span) => {
       const facts = new Map<string, string>();
       let rights = ALL_RIGHTS;
+      const { auditing } = this.outside;
+      const audit = auditing && new AuditedCall(auditing, method, peerOf(call), span);
       const fail = (error: unknown): void => {
         if (!this.open.delete(open)) return;
         ended.abort(error);
-        this.fail(error, method, span, facts, call, callback, rights);
+        const failure = this.fail(error, method, span, facts, call, callback, rights);
+        audit?.failed(failure, facts);
       };
       const open: OpenCall = { method, facts, ended, drained, fail };
       this.open.add(open);
       // grpc-js emits this at the end of every call, also when it was answered.
       call.on("cancelled", () => this.open.has(open) && ended.abort(new CallEndedError()));
       let renewal: NodeJS.Timeout | undefined;
+      let allowance: Allowance | undefined;
       try {
         const { callers } = this.outside;
-        const caller = callers ? await callers.callerOf(credentialsOf(call)) : NO_NAME;
+        const { callerLimits } = this;
+        const host = callerLimits.isSet ? peerOf(call).host : "";
+        const caller = callers ? await callerLimits.identify(callers, credentialsOf(call), host) : NO_NAME;
+        if (audit) audit.identity = caller.identity;
+        const request = streamsRequests(method) || call.request instanceof Unreadable ? undefined : call.request;
+        if (request) audit?.note(request);
         // The call may have been answered meanwhile. A change that began after that would contradict the answer.
         if (ended.reason !== undefined) throw ended.reason;
+        if (caller !== NO_NAME || callerLimits.isSet) allowance = callerLimits.admit(caller, host, method, request);
         if (!handler) throw new NotImplementedError({ what: `${rpc.service}/${rpc.method}` });
         if (this.underWay > this.limits.callsMax)
           throw new OverloadedError({ what: "calls under way", limit: this.limits.callsMax });
         const { policies } = this.outside;
         if (policies) {
           rights = new CallerRights(policies, caller, method);
+          if (audit) audit.rights = rights;
           // Before anything is looked at, so that the answer does not depend on what is there.
           if (!streamsRequests(method)) rights.admit(readableOne(call.request));
         }
         const refusal = this.outside.refusalOf(method.name, call.request);
         if (refusal) throw refusal;
-        if (!this.outside.volumeAnswers && !WITHOUT_VOLUME.has(method.name))
+        if (!this.outside.volumeAnswers && !worksWithoutVolume(method))
           throw new VolumeUnavailableError(new Error("the volume has answered no call for volumeSilentMs"));
+        const recorded = audit?.begin();
+        if (recorded) await recorded.then(() => ended.signal.throwIfAborted());
         if (isWatch(method) && caller !== NO_NAME)
           renewal = setTimeout(() => {
             drained?.abort(new WatchRenewedError());
@@ -241,6 +252,7 @@ export class Calls {
         const context: CallContext = {
           caller,
           rights,
+          audit,
           get traceId() {
             return span.traceId;
           },
@@ -250,24 +262,33 @@ export class Calls {
             return ended.signal;
           },
         };
-        const admit = (message: object): void => {
-          // Each of many changes is refused by itself, by the handler.
-          if (!OF_MANY_CHANGES.has(method.name)) rights.admit(message);
+        const pace = allowance?.pace;
+        const admit = (message: object): Promise<void> | undefined => {
+          // Each of many changes is refused and recorded by itself, by the handler.
+          if (!hasManyChanges(method)) {
+            audit?.note(message);
+            rights.admit(message);
+          }
+          return pace?.(message, ended.signal);
         };
         const isStream = drained && streamsRequests(method);
         const input = isStream ? readable(call, drained.signal, admit) : readableOne(call.request);
         const output = handler(input, context);
         if (streamsAnswers(method)) {
+          const isDownload = !streamsRequests(method) && !isWatch(method);
+          const messages = (await output) as Several<object>;
           await this.stream(
-            (await output) as Several<object>,
+            pace && isDownload ? paced(messages, pace, ended.signal) : messages,
             call,
             ended,
-            !streamsRequests(method) && !isWatch(method),
+            isDownload,
           );
           if (isWatch(method)) drained?.signal.throwIfAborted();
+          audit?.succeeded();
           if (this.open.delete(open)) call.end();
         } else {
           const answer = await output;
+          audit?.succeeded(answer);
           if (this.open.delete(open)) callback?.(null, withoutUnread(answer, rights));
         }
       } catch (error) {
@@ -275,6 +296,7 @@ export class Calls {
         fail(isWatch(method) && drained?.signal.aborted ? drained.signal.reason : error);
       } finally {
         clearTimeout(renewal);
+        allowance?.[Symbol.dispose]();
       }
     });
     this.underWay -= 1;
@@ -320,7 +342,7 @@ export class Calls {
     call: AnyCall,
     callback: grpc.sendUnaryData<object> | undefined,
     rights: Rights,
-  ): void {
+  ): SafeOperationError {
     // A call that has begun no change has changed nothing, whatever went wrong.
     const failure = toSafeOperationError(facts.has("operation_id") ? error : toClientError(error));
     if (failure.reason === "INTERNAL") this.outside.error(error, method.name);
@@ -329,48 +351,16 @@ export class Calls {
     const status = toServiceError(shownError(failure, rights), facts.set("trace_id", span.traceId));
     if (callback) callback(status, null);
     else call.emit("error", status);
+    return failure;
   }
 }
 
-function readableOne(request: object): object {
-  if (request instanceof Unreadable)
-    throw new ArgumentInvalidError({ field: "request", problem: "is not a well-formed message of this RPC" });
-  return request;
+async function* paced(messages: Several<object>, pace: NonNullable<Allowance["pace"]>, signal: AbortSignal) {
+  for await (const message of messages) {
+    await pace(message, signal);
+    yield message;
+  }
 }
 
 /** Whether the call has begun a change: `Mutations` then puts the operation into its facts. */
 const isChange = ({ facts }: OpenCall): boolean => facts.has("operation_id");
-
-/** The requests of a stream, until the caller ends it. Throws when the call is cancelled or the replica drains. */
-async function* readable(
-  call: AnyCall,
-  drained: AbortSignal,
-  admit: (message: object) => void,
-): AsyncGenerator<object> {
-  const messages = (call as AsyncIterable<object>)[Symbol.asyncIterator]();
-  /** Ends the current wait. One promise for all waits would keep every message of a long upload in memory. */
-  let leave = (): void => undefined;
-  const end = (): void => leave();
-  drained.addEventListener("abort", end, { once: true });
-  try {
-    for (;;) {
-      const next = await new Promise<IteratorResult<object>>((resolve, reject) => {
-        leave = () => reject(drained.reason);
-        if (drained.aborted) leave();
-        else messages.next().then(resolve, reject);
-      });
-      if (next.done) break;
-      const message = readableOne(next.value);
-      admit(message);
-      yield message;
-    }
-  } finally {
-    drained.removeEventListener("abort", end);
-  }
-  // The requests of a cancelled call end like those of a finished one, and grpc-js reports the cancellation only later.
-  // Sending the headers makes it check at once. A cancellation that arrives in two packets, an end and a reset, still
-  // looks like a finished call. That is why an upload declares its size.
-  call.sendMetadata(new grpc.Metadata());
-  await new Promise((resolve) => setImmediate(resolve));
-  if (call.cancelled) throw new CallEndedError();
-}

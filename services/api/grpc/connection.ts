@@ -19,9 +19,34 @@ export function credentialsOf(call: { readonly metadata: grpc.Metadata }): Crede
   };
 }
 
+/** Where a call comes from. Both are empty for a Unix socket. */
+export interface Peer {
+  readonly host: string;
+  /** With the port. */
+  readonly address: string;
+}
+
+const NO_PEER: Peer = { host: "", address: "" };
+const peers = new WeakMap<ServerHttp2Session, Peer>();
+
+export function peerOf(call: object): Peer {
+  const session = sessionOf(call);
+  if (!session || session.destroyed) return NO_PEER;
+  const peer = peers.get(session) ?? readPeer(session);
+  peers.set(session, peer);
+  return peer;
+}
+
+function readPeer({ socket: { remoteAddress: host, remotePort } }: ServerHttp2Session): Peer {
+  return host ? { host, address: `${host.includes(":") ? `[${host}]` : host}:${remotePort}` } : NO_PEER;
+}
+
+/** grpc-js shows a verified certificate, but not its connection, nor why another certificate was not trusted. */
+const sessionOf = (call: object) =>
+  (call as { call: { stream: { session?: ServerHttp2Session } } }).call.stream.session;
+
 function connectionOf(call: object): Connection {
-  // grpc-js shows a verified certificate, but not its connection, nor why another certificate was not trusted.
-  const { session } = (call as { call: { stream: { session?: ServerHttp2Session } } }).call.stream;
+  const session = sessionOf(call);
   if (!session || session.destroyed) throw new CallEndedError();
   const connection = known.get(session) ?? read(session);
   known.set(session, connection);

@@ -79,6 +79,7 @@ export function toRevision(volume: string, info: RevisionInfo): v1.Revision {
     etag: info.sha256 ? etag : "",
     labels: made ? { ...record.labels } : {},
     identity: made ? record.identity : "",
+    directoryMode: (made?.directoryMode ?? 0) & 0o777,
     sourceRevision: BigInt(made?.sourceRevision ?? 0),
   });
 }

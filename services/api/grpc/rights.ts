@@ -12,6 +12,8 @@ import { canonicalDirectory } from "./canonical-path.js";
 export class Rights {
   /** False when everything is allowed. Then no handler has to leave anything out. */
   readonly isLimited: boolean = false;
+  /** The rules that have permitted the call, for the audit trail. */
+  readonly rules: string[] = [];
 
   /** Throws unless the caller may do what a request asks for. Called before anything is looked at. */
   admit(_request: object): void {}
@@ -60,10 +62,16 @@ export const ALL_RIGHTS = new Rights();
 
 type Rows = Readonly<Record<string, Readonly<Record<string, Row<never>>>>>;
 
+export function rowOf({ parent, localName, name }: DescMethod): Row<object> {
+  const row = (RPC_TABLE as Rows)[parent.typeName]?.[localName] as Row<object> | undefined;
+  // A test makes sure that each RPC has its row.
+  if (!row) throw new Error(`${name} has no row in the table of rights`);
+  return row;
+}
+
 /** The rights of a caller by the policies. They are asked anew each time, because they may change during a call. */
 export class CallerRights extends Rights {
   override readonly isLimited = true;
-  private readonly row: Row<object> | undefined;
   private needs: readonly Need[] = [];
   private labels: Labels = {};
 
@@ -73,13 +81,10 @@ export class CallerRights extends Rights {
     private readonly method: DescMethod,
   ) {
     super();
-    this.row = (RPC_TABLE as Rows)[method.parent.typeName]?.[method.localName] as Row<object> | undefined;
   }
 
   override admit(request: object): void {
-    // A test makes sure that each RPC has its row.
-    if (!this.row) throw new Error(`${this.method.name} has no row in the table of rights`);
-    const needs = this.row.needs(request);
+    const needs = rowOf(this.method).needs(request);
     if (needs.length === 0) return;
     this.labels = labelsOf(request);
     const spelled = needs.map((need) => ({ ...need, path: canonicalDirectory(need.path, need.field) }));
@@ -102,6 +107,7 @@ export class CallerRights extends Rights {
     const { isAllowed, rules } = decide.call(policies, caller, action, path, labels);
     if (!isAllowed)
       throw new AccessDeniedError({ identity: caller.identity, action, path, isTree: extent === "tree", rules });
+    for (const rule of rules) if (!this.rules.includes(rule)) this.rules.push(rule);
   }
 
   override forOneOfMany(): Rights {

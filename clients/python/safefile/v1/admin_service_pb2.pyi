@@ -39,6 +39,16 @@ EVENT_SEVERITY_INFO: EventSeverity
 EVENT_SEVERITY_WARNING: EventSeverity
 EVENT_SEVERITY_ERROR: EventSeverity
 
+class GetVersionRequest(_message.Message):
+    __slots__ = ()
+    def __init__(self) -> None: ...
+
+class GetVersionResponse(_message.Message):
+    __slots__ = ("version",)
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    version: str
+    def __init__(self, version: _Optional[str] = ...) -> None: ...
+
 class GetReportRequest(_message.Message):
     __slots__ = ("volume",)
     VOLUME_FIELD_NUMBER: _ClassVar[int]
@@ -134,14 +144,16 @@ class GetReportResponse(_message.Message):
     def __init__(self, snapshot_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., volume: _Optional[_Union[VolumeReport, _Mapping]] = ..., replicas: _Optional[_Iterable[_Union[ReplicaReport, _Mapping]]] = ..., redis: _Optional[_Iterable[_Union[RedisReport, _Mapping]]] = ..., incidents_unresolved: _Optional[int] = ..., locks_held: _Optional[int] = ..., locks_waiting: _Optional[int] = ..., restores_active: _Optional[int] = ...) -> None: ...
 
 class WatchEventsRequest(_message.Message):
-    __slots__ = ("volume", "severity_min", "resume_token")
+    __slots__ = ("volume", "severity_min", "resume_token", "include_audit")
     VOLUME_FIELD_NUMBER: _ClassVar[int]
     SEVERITY_MIN_FIELD_NUMBER: _ClassVar[int]
     RESUME_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    INCLUDE_AUDIT_FIELD_NUMBER: _ClassVar[int]
     volume: str
     severity_min: EventSeverity
     resume_token: str
-    def __init__(self, volume: _Optional[str] = ..., severity_min: _Optional[_Union[EventSeverity, str]] = ..., resume_token: _Optional[str] = ...) -> None: ...
+    include_audit: bool
+    def __init__(self, volume: _Optional[str] = ..., severity_min: _Optional[_Union[EventSeverity, str]] = ..., resume_token: _Optional[str] = ..., include_audit: _Optional[bool] = ...) -> None: ...
 
 class ReplicaChange(_message.Message):
     __slots__ = ("incarnation", "state_before", "state")
@@ -172,7 +184,7 @@ class EventHeartbeat(_message.Message):
     def __init__(self) -> None: ...
 
 class WatchEventsResponse(_message.Message):
-    __slots__ = ("resume_token", "event_time", "severity", "message", "incident", "replica", "limit", "audit", "gap", "heartbeat")
+    __slots__ = ("resume_token", "event_time", "severity", "message", "incident", "replica", "limit", "audit", "gap", "heartbeat", "audit_anchor")
     RESUME_TOKEN_FIELD_NUMBER: _ClassVar[int]
     EVENT_TIME_FIELD_NUMBER: _ClassVar[int]
     SEVERITY_FIELD_NUMBER: _ClassVar[int]
@@ -183,6 +195,7 @@ class WatchEventsResponse(_message.Message):
     AUDIT_FIELD_NUMBER: _ClassVar[int]
     GAP_FIELD_NUMBER: _ClassVar[int]
     HEARTBEAT_FIELD_NUMBER: _ClassVar[int]
+    AUDIT_ANCHOR_FIELD_NUMBER: _ClassVar[int]
     resume_token: str
     event_time: _timestamp_pb2.Timestamp
     severity: EventSeverity
@@ -193,7 +206,8 @@ class WatchEventsResponse(_message.Message):
     audit: AuditEvent
     gap: EventGap
     heartbeat: EventHeartbeat
-    def __init__(self, resume_token: _Optional[str] = ..., event_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., severity: _Optional[_Union[EventSeverity, str]] = ..., message: _Optional[str] = ..., incident: _Optional[_Union[_common_pb2.Incident, _Mapping]] = ..., replica: _Optional[_Union[ReplicaChange, _Mapping]] = ..., limit: _Optional[_Union[LimitNotice, _Mapping]] = ..., audit: _Optional[_Union[AuditEvent, _Mapping]] = ..., gap: _Optional[_Union[EventGap, _Mapping]] = ..., heartbeat: _Optional[_Union[EventHeartbeat, _Mapping]] = ...) -> None: ...
+    audit_anchor: str
+    def __init__(self, resume_token: _Optional[str] = ..., event_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., severity: _Optional[_Union[EventSeverity, str]] = ..., message: _Optional[str] = ..., incident: _Optional[_Union[_common_pb2.Incident, _Mapping]] = ..., replica: _Optional[_Union[ReplicaChange, _Mapping]] = ..., limit: _Optional[_Union[LimitNotice, _Mapping]] = ..., audit: _Optional[_Union[AuditEvent, _Mapping]] = ..., gap: _Optional[_Union[EventGap, _Mapping]] = ..., heartbeat: _Optional[_Union[EventHeartbeat, _Mapping]] = ..., audit_anchor: _Optional[str] = ...) -> None: ...
 
 class ListAuditEventsRequest(_message.Message):
     __slots__ = ("volume", "path", "identity", "method", "start_time", "end_time", "page_size", "page_token")
@@ -216,7 +230,7 @@ class ListAuditEventsRequest(_message.Message):
     def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., identity: _Optional[str] = ..., method: _Optional[str] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ...) -> None: ...
 
 class AuditEvent(_message.Message):
-    __slots__ = ("event_id", "event_time", "identity", "peer", "method", "volume", "paths", "path_count", "operation_id", "request_id", "trace_id", "code", "reason", "outcome", "note")
+    __slots__ = ("event_id", "event_time", "identity", "peer", "method", "volume", "paths", "path_count", "operation_id", "request_id", "trace_id", "code", "reason", "outcome", "note", "rule", "call_count", "begun", "recovered", "replayed", "lock_id")
     EVENT_ID_FIELD_NUMBER: _ClassVar[int]
     EVENT_TIME_FIELD_NUMBER: _ClassVar[int]
     IDENTITY_FIELD_NUMBER: _ClassVar[int]
@@ -232,6 +246,12 @@ class AuditEvent(_message.Message):
     REASON_FIELD_NUMBER: _ClassVar[int]
     OUTCOME_FIELD_NUMBER: _ClassVar[int]
     NOTE_FIELD_NUMBER: _ClassVar[int]
+    RULE_FIELD_NUMBER: _ClassVar[int]
+    CALL_COUNT_FIELD_NUMBER: _ClassVar[int]
+    BEGUN_FIELD_NUMBER: _ClassVar[int]
+    RECOVERED_FIELD_NUMBER: _ClassVar[int]
+    REPLAYED_FIELD_NUMBER: _ClassVar[int]
+    LOCK_ID_FIELD_NUMBER: _ClassVar[int]
     event_id: str
     event_time: _timestamp_pb2.Timestamp
     identity: str
@@ -247,15 +267,51 @@ class AuditEvent(_message.Message):
     reason: _errors_pb2.ErrorReason
     outcome: _common_pb2.Outcome
     note: str
-    def __init__(self, event_id: _Optional[str] = ..., event_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., identity: _Optional[str] = ..., peer: _Optional[str] = ..., method: _Optional[str] = ..., volume: _Optional[str] = ..., paths: _Optional[_Iterable[str]] = ..., path_count: _Optional[int] = ..., operation_id: _Optional[str] = ..., request_id: _Optional[str] = ..., trace_id: _Optional[str] = ..., code: _Optional[int] = ..., reason: _Optional[_Union[_errors_pb2.ErrorReason, str]] = ..., outcome: _Optional[_Union[_common_pb2.Outcome, str]] = ..., note: _Optional[str] = ...) -> None: ...
+    rule: str
+    call_count: int
+    begun: bool
+    recovered: bool
+    replayed: bool
+    lock_id: str
+    def __init__(self, event_id: _Optional[str] = ..., event_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., identity: _Optional[str] = ..., peer: _Optional[str] = ..., method: _Optional[str] = ..., volume: _Optional[str] = ..., paths: _Optional[_Iterable[str]] = ..., path_count: _Optional[int] = ..., operation_id: _Optional[str] = ..., request_id: _Optional[str] = ..., trace_id: _Optional[str] = ..., code: _Optional[int] = ..., reason: _Optional[_Union[_errors_pb2.ErrorReason, str]] = ..., outcome: _Optional[_Union[_common_pb2.Outcome, str]] = ..., note: _Optional[str] = ..., rule: _Optional[str] = ..., call_count: _Optional[int] = ..., begun: _Optional[bool] = ..., recovered: _Optional[bool] = ..., replayed: _Optional[bool] = ..., lock_id: _Optional[str] = ...) -> None: ...
 
 class ListAuditEventsResponse(_message.Message):
-    __slots__ = ("events", "next_page_token")
+    __slots__ = ("events", "next_page_token", "damaged_files", "recording")
     EVENTS_FIELD_NUMBER: _ClassVar[int]
     NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    DAMAGED_FILES_FIELD_NUMBER: _ClassVar[int]
+    RECORDING_FIELD_NUMBER: _ClassVar[int]
     events: _containers.RepeatedCompositeFieldContainer[AuditEvent]
     next_page_token: str
-    def __init__(self, events: _Optional[_Iterable[_Union[AuditEvent, _Mapping]]] = ..., next_page_token: _Optional[str] = ...) -> None: ...
+    damaged_files: _containers.RepeatedScalarFieldContainer[str]
+    recording: bool
+    def __init__(self, events: _Optional[_Iterable[_Union[AuditEvent, _Mapping]]] = ..., next_page_token: _Optional[str] = ..., damaged_files: _Optional[_Iterable[str]] = ..., recording: _Optional[bool] = ...) -> None: ...
+
+class VerifyAuditRequest(_message.Message):
+    __slots__ = ("volume", "anchors")
+    VOLUME_FIELD_NUMBER: _ClassVar[int]
+    ANCHORS_FIELD_NUMBER: _ClassVar[int]
+    volume: str
+    anchors: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, volume: _Optional[str] = ..., anchors: _Optional[_Iterable[str]] = ...) -> None: ...
+
+class VerifyAuditResponse(_message.Message):
+    __slots__ = ("problems", "problem_count", "chain_count", "event_count", "start_time", "removed_time", "anchor")
+    PROBLEMS_FIELD_NUMBER: _ClassVar[int]
+    PROBLEM_COUNT_FIELD_NUMBER: _ClassVar[int]
+    CHAIN_COUNT_FIELD_NUMBER: _ClassVar[int]
+    EVENT_COUNT_FIELD_NUMBER: _ClassVar[int]
+    START_TIME_FIELD_NUMBER: _ClassVar[int]
+    REMOVED_TIME_FIELD_NUMBER: _ClassVar[int]
+    ANCHOR_FIELD_NUMBER: _ClassVar[int]
+    problems: _containers.RepeatedScalarFieldContainer[str]
+    problem_count: int
+    chain_count: int
+    event_count: int
+    start_time: _timestamp_pb2.Timestamp
+    removed_time: _timestamp_pb2.Timestamp
+    anchor: str
+    def __init__(self, problems: _Optional[_Iterable[str]] = ..., problem_count: _Optional[int] = ..., chain_count: _Optional[int] = ..., event_count: _Optional[int] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., removed_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., anchor: _Optional[str] = ...) -> None: ...
 
 class DrainReplicaRequest(_message.Message):
     __slots__ = ("incarnation", "drain_wait", "reason", "request_id")

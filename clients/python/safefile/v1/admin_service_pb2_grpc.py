@@ -26,8 +26,8 @@ if _version_not_supported:
 
 
 class AdminServiceStub:
-    """Shows the state of the service and its events, and drains replicas. It is for administrators. There is no
-    authentication yet, so the server listens on loopback only; later, other callers will get PERMISSION_DENIED.
+    """Shows the state of the service and its events, and drains replicas. It is for administrators: where the server has
+    policies, a caller without the right to administer gets PERMISSION_DENIED.
     """
 
     def __init__(self, channel):
@@ -51,16 +51,26 @@ class AdminServiceStub:
                 request_serializer=safefile_dot_v1_dot_admin__service__pb2.ListAuditEventsRequest.SerializeToString,
                 response_deserializer=safefile_dot_v1_dot_admin__service__pb2.ListAuditEventsResponse.FromString,
                 _registered_method=True)
+        self.VerifyAudit = channel.unary_unary(
+                '/safefile.v1.AdminService/VerifyAudit',
+                request_serializer=safefile_dot_v1_dot_admin__service__pb2.VerifyAuditRequest.SerializeToString,
+                response_deserializer=safefile_dot_v1_dot_admin__service__pb2.VerifyAuditResponse.FromString,
+                _registered_method=True)
         self.DrainReplica = channel.unary_unary(
                 '/safefile.v1.AdminService/DrainReplica',
                 request_serializer=safefile_dot_v1_dot_admin__service__pb2.DrainReplicaRequest.SerializeToString,
                 response_deserializer=safefile_dot_v1_dot_admin__service__pb2.DrainReplicaResponse.FromString,
                 _registered_method=True)
+        self.GetVersion = channel.unary_unary(
+                '/safefile.v1.AdminService/GetVersion',
+                request_serializer=safefile_dot_v1_dot_admin__service__pb2.GetVersionRequest.SerializeToString,
+                response_deserializer=safefile_dot_v1_dot_admin__service__pb2.GetVersionResponse.FromString,
+                _registered_method=True)
 
 
 class AdminServiceServicer:
-    """Shows the state of the service and its events, and drains replicas. It is for administrators. There is no
-    authentication yet, so the server listens on loopback only; later, other callers will get PERMISSION_DENIED.
+    """Shows the state of the service and its events, and drains replicas. It is for administrators: where the server has
+    policies, a caller without the right to administer gets PERMISSION_DENIED.
     """
 
     def GetReport(self, request, context):
@@ -81,7 +91,16 @@ class AdminServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def ListAuditEvents(self, request, context):
-        """Lists what callers did, newest first and in pages.
+        """Lists what callers did or were refused at all replicas of the volume, newest first and in pages. A page may be short
+        or empty although more follow. Events of other replicas appear within about 100 ms.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def VerifyAudit(self, request, context):
+        """Reads the whole audit trail, and reports entries that were changed or removed. Findings are part of the answer, not
+        an error. LIMIT_EXCEEDED while this replica verifies the trail for another call.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -92,6 +111,13 @@ class AdminServiceServicer:
         finishes or aborts the changes that are under way, and releases its leases. Reads go on meanwhile; watches, and
         uploads that still arrive, end with REPLICA_DRAINING. A repeated call waits for the first one, whose drain_wait
         counts.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def GetVersion(self, request, context):
+        """Tells the version of the replica that answers. Every caller may ask.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -115,10 +141,20 @@ def add_AdminServiceServicer_to_server(servicer, server):
                     request_deserializer=safefile_dot_v1_dot_admin__service__pb2.ListAuditEventsRequest.FromString,
                     response_serializer=safefile_dot_v1_dot_admin__service__pb2.ListAuditEventsResponse.SerializeToString,
             ),
+            'VerifyAudit': grpc.unary_unary_rpc_method_handler(
+                    servicer.VerifyAudit,
+                    request_deserializer=safefile_dot_v1_dot_admin__service__pb2.VerifyAuditRequest.FromString,
+                    response_serializer=safefile_dot_v1_dot_admin__service__pb2.VerifyAuditResponse.SerializeToString,
+            ),
             'DrainReplica': grpc.unary_unary_rpc_method_handler(
                     servicer.DrainReplica,
                     request_deserializer=safefile_dot_v1_dot_admin__service__pb2.DrainReplicaRequest.FromString,
                     response_serializer=safefile_dot_v1_dot_admin__service__pb2.DrainReplicaResponse.SerializeToString,
+            ),
+            'GetVersion': grpc.unary_unary_rpc_method_handler(
+                    servicer.GetVersion,
+                    request_deserializer=safefile_dot_v1_dot_admin__service__pb2.GetVersionRequest.FromString,
+                    response_serializer=safefile_dot_v1_dot_admin__service__pb2.GetVersionResponse.SerializeToString,
             ),
     }
     generic_handler = grpc.method_handlers_generic_handler(
@@ -129,8 +165,8 @@ def add_AdminServiceServicer_to_server(servicer, server):
 
  # This class is part of an EXPERIMENTAL API.
 class AdminService:
-    """Shows the state of the service and its events, and drains replicas. It is for administrators. There is no
-    authentication yet, so the server listens on loopback only; later, other callers will get PERMISSION_DENIED.
+    """Shows the state of the service and its events, and drains replicas. It is for administrators: where the server has
+    policies, a caller without the right to administer gets PERMISSION_DENIED.
     """
 
     @staticmethod
@@ -215,6 +251,33 @@ class AdminService:
             _registered_method=True)
 
     @staticmethod
+    def VerifyAudit(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/safefile.v1.AdminService/VerifyAudit',
+            safefile_dot_v1_dot_admin__service__pb2.VerifyAuditRequest.SerializeToString,
+            safefile_dot_v1_dot_admin__service__pb2.VerifyAuditResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
     def DrainReplica(request,
             target,
             options=(),
@@ -231,6 +294,33 @@ class AdminService:
             '/safefile.v1.AdminService/DrainReplica',
             safefile_dot_v1_dot_admin__service__pb2.DrainReplicaRequest.SerializeToString,
             safefile_dot_v1_dot_admin__service__pb2.DrainReplicaResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def GetVersion(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/safefile.v1.AdminService/GetVersion',
+            safefile_dot_v1_dot_admin__service__pb2.GetVersionRequest.SerializeToString,
+            safefile_dot_v1_dot_admin__service__pb2.GetVersionResponse.FromString,
             options,
             channel_credentials,
             insecure,

@@ -27,8 +27,8 @@ GRPC_GENERATED_VERSION: str
 GRPC_VERSION: str
 
 class AdminServiceStub:
-    """Shows the state of the service and its events, and drains replicas. It is for administrators. There is no
-    authentication yet, so the server listens on loopback only; later, other callers will get PERMISSION_DENIED.
+    """Shows the state of the service and its events, and drains replicas. It is for administrators: where the server has
+    policies, a caller without the right to administer gets PERMISSION_DENIED.
     """
 
     @_typing.overload
@@ -44,18 +44,26 @@ class AdminServiceStub:
     than 64 watches at once, unless configured otherwise.
     """
     ListAuditEvents: _grpc.UnaryUnaryMultiCallable[_admin_service_pb2.ListAuditEventsRequest, _admin_service_pb2.ListAuditEventsResponse]
-    """Lists what callers did, newest first and in pages."""
+    """Lists what callers did or were refused at all replicas of the volume, newest first and in pages. A page may be short
+    or empty although more follow. Events of other replicas appear within about 100 ms.
+    """
+    VerifyAudit: _grpc.UnaryUnaryMultiCallable[_admin_service_pb2.VerifyAuditRequest, _admin_service_pb2.VerifyAuditResponse]
+    """Reads the whole audit trail, and reports entries that were changed or removed. Findings are part of the answer, not
+    an error. LIMIT_EXCEEDED while this replica verifies the trail for another call.
+    """
     DrainReplica: _grpc.UnaryUnaryMultiCallable[_admin_service_pb2.DrainReplicaRequest, _admin_service_pb2.DrainReplicaResponse]
     """Drains a replica, then ends it. The replica reports NOT_SERVING and refuses new changes with REPLICA_DRAINING. It
     finishes or aborts the changes that are under way, and releases its leases. Reads go on meanwhile; watches, and
     uploads that still arrive, end with REPLICA_DRAINING. A repeated call waits for the first one, whose drain_wait
     counts.
     """
+    GetVersion: _grpc.UnaryUnaryMultiCallable[_admin_service_pb2.GetVersionRequest, _admin_service_pb2.GetVersionResponse]
+    """Tells the version of the replica that answers. Every caller may ask."""
 
 @_typing.type_check_only
 class AdminServiceAsyncStub(AdminServiceStub):
-    """Shows the state of the service and its events, and drains replicas. It is for administrators. There is no
-    authentication yet, so the server listens on loopback only; later, other callers will get PERMISSION_DENIED.
+    """Shows the state of the service and its events, and drains replicas. It is for administrators: where the server has
+    policies, a caller without the right to administer gets PERMISSION_DENIED.
     """
 
     def __init__(self, channel: _aio.Channel) -> None: ...
@@ -68,17 +76,25 @@ class AdminServiceAsyncStub(AdminServiceStub):
     than 64 watches at once, unless configured otherwise.
     """
     ListAuditEvents: _aio.UnaryUnaryMultiCallable[_admin_service_pb2.ListAuditEventsRequest, _admin_service_pb2.ListAuditEventsResponse]  # type: ignore[assignment]
-    """Lists what callers did, newest first and in pages."""
+    """Lists what callers did or were refused at all replicas of the volume, newest first and in pages. A page may be short
+    or empty although more follow. Events of other replicas appear within about 100 ms.
+    """
+    VerifyAudit: _aio.UnaryUnaryMultiCallable[_admin_service_pb2.VerifyAuditRequest, _admin_service_pb2.VerifyAuditResponse]  # type: ignore[assignment]
+    """Reads the whole audit trail, and reports entries that were changed or removed. Findings are part of the answer, not
+    an error. LIMIT_EXCEEDED while this replica verifies the trail for another call.
+    """
     DrainReplica: _aio.UnaryUnaryMultiCallable[_admin_service_pb2.DrainReplicaRequest, _admin_service_pb2.DrainReplicaResponse]  # type: ignore[assignment]
     """Drains a replica, then ends it. The replica reports NOT_SERVING and refuses new changes with REPLICA_DRAINING. It
     finishes or aborts the changes that are under way, and releases its leases. Reads go on meanwhile; watches, and
     uploads that still arrive, end with REPLICA_DRAINING. A repeated call waits for the first one, whose drain_wait
     counts.
     """
+    GetVersion: _aio.UnaryUnaryMultiCallable[_admin_service_pb2.GetVersionRequest, _admin_service_pb2.GetVersionResponse]  # type: ignore[assignment]
+    """Tells the version of the replica that answers. Every caller may ask."""
 
 class AdminServiceServicer(metaclass=_abc_1.ABCMeta):
-    """Shows the state of the service and its events, and drains replicas. It is for administrators. There is no
-    authentication yet, so the server listens on loopback only; later, other callers will get PERMISSION_DENIED.
+    """Shows the state of the service and its events, and drains replicas. It is for administrators: where the server has
+    policies, a caller without the right to administer gets PERMISSION_DENIED.
     """
 
     @_abc_1.abstractmethod
@@ -107,7 +123,19 @@ class AdminServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _admin_service_pb2.ListAuditEventsRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_admin_service_pb2.ListAuditEventsResponse, _abc.Awaitable[_admin_service_pb2.ListAuditEventsResponse]]:
-        """Lists what callers did, newest first and in pages."""
+        """Lists what callers did or were refused at all replicas of the volume, newest first and in pages. A page may be short
+        or empty although more follow. Events of other replicas appear within about 100 ms.
+        """
+
+    @_abc_1.abstractmethod
+    def VerifyAudit(
+        self,
+        request: _admin_service_pb2.VerifyAuditRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_admin_service_pb2.VerifyAuditResponse, _abc.Awaitable[_admin_service_pb2.VerifyAuditResponse]]:
+        """Reads the whole audit trail, and reports entries that were changed or removed. Findings are part of the answer, not
+        an error. LIMIT_EXCEEDED while this replica verifies the trail for another call.
+        """
 
     @_abc_1.abstractmethod
     def DrainReplica(
@@ -120,5 +148,13 @@ class AdminServiceServicer(metaclass=_abc_1.ABCMeta):
         uploads that still arrive, end with REPLICA_DRAINING. A repeated call waits for the first one, whose drain_wait
         counts.
         """
+
+    @_abc_1.abstractmethod
+    def GetVersion(
+        self,
+        request: _admin_service_pb2.GetVersionRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_admin_service_pb2.GetVersionResponse, _abc.Awaitable[_admin_service_pb2.GetVersionResponse]]:
+        """Tells the version of the replica that answers. Every caller may ask."""
 
 def add_AdminServiceServicer_to_server(servicer: AdminServiceServicer, server: _typing.Union[_grpc.Server, _aio.Server]) -> None: ...

@@ -152,7 +152,7 @@ class FileInfo(_message.Message):
     def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., type: _Optional[_Union[FileType, str]] = ..., size_bytes: _Optional[int] = ..., mode: _Optional[int] = ..., update_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., etag: _Optional[str] = ..., revision: _Optional[int] = ..., operation_id: _Optional[str] = ..., sha256: _Optional[bytes] = ..., externally_changed: _Optional[bool] = ..., xattrs: _Optional[_Mapping[str, bytes]] = ..., uid: _Optional[int] = ..., gid: _Optional[int] = ...) -> None: ...
 
 class Revision(_message.Message):
-    __slots__ = ("volume", "path", "revision", "operation_id", "kind", "base_revision", "size_bytes", "sha256", "mode", "create_time", "etag", "labels", "pinned", "source_revision", "update_time", "identity")
+    __slots__ = ("volume", "path", "revision", "operation_id", "kind", "base_revision", "size_bytes", "sha256", "mode", "create_time", "etag", "labels", "pinned", "source_revision", "update_time", "identity", "directory_mode")
     class LabelsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -176,6 +176,7 @@ class Revision(_message.Message):
     SOURCE_REVISION_FIELD_NUMBER: _ClassVar[int]
     UPDATE_TIME_FIELD_NUMBER: _ClassVar[int]
     IDENTITY_FIELD_NUMBER: _ClassVar[int]
+    DIRECTORY_MODE_FIELD_NUMBER: _ClassVar[int]
     volume: str
     path: str
     revision: int
@@ -192,7 +193,8 @@ class Revision(_message.Message):
     source_revision: int
     update_time: _timestamp_pb2.Timestamp
     identity: str
-    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., revision: _Optional[int] = ..., operation_id: _Optional[str] = ..., kind: _Optional[_Union[RevisionKind, str]] = ..., base_revision: _Optional[int] = ..., size_bytes: _Optional[int] = ..., sha256: _Optional[bytes] = ..., mode: _Optional[int] = ..., create_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., etag: _Optional[str] = ..., labels: _Optional[_Mapping[str, str]] = ..., pinned: _Optional[bool] = ..., source_revision: _Optional[int] = ..., update_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., identity: _Optional[str] = ...) -> None: ...
+    directory_mode: int
+    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., revision: _Optional[int] = ..., operation_id: _Optional[str] = ..., kind: _Optional[_Union[RevisionKind, str]] = ..., base_revision: _Optional[int] = ..., size_bytes: _Optional[int] = ..., sha256: _Optional[bytes] = ..., mode: _Optional[int] = ..., create_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., etag: _Optional[str] = ..., labels: _Optional[_Mapping[str, str]] = ..., pinned: _Optional[bool] = ..., source_revision: _Optional[int] = ..., update_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., identity: _Optional[str] = ..., directory_mode: _Optional[int] = ...) -> None: ...
 
 class Precondition(_message.Message):
     __slots__ = ("etag", "if_revision")

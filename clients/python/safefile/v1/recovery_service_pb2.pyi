@@ -68,16 +68,18 @@ VERIFY_PROBLEM_MISSING: VerifyProblem
 VERIFY_PROBLEM_LIVE_DIFFERS: VerifyProblem
 
 class ListRevisionsRequest(_message.Message):
-    __slots__ = ("volume", "path", "page_size", "page_token")
+    __slots__ = ("volume", "path", "page_size", "page_token", "tree")
     VOLUME_FIELD_NUMBER: _ClassVar[int]
     PATH_FIELD_NUMBER: _ClassVar[int]
     PAGE_SIZE_FIELD_NUMBER: _ClassVar[int]
     PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    TREE_FIELD_NUMBER: _ClassVar[int]
     volume: str
     path: str
     page_size: int
     page_token: str
-    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ...) -> None: ...
+    tree: bool
+    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ..., tree: _Optional[bool] = ...) -> None: ...
 
 class ListRevisionsResponse(_message.Message):
     __slots__ = ("revisions", "next_page_token")

@@ -108,6 +108,9 @@ pub struct Revision {
     /// name, and for EXTERNAL and EXTERNAL_DELETE.
     #[prost(string, tag="16")]
     pub identity: ::prost::alloc::string::String,
+    /// For MAKE_DIRECTORY and REMOVE_DIRECTORY: the permission bits of the directory. Zero otherwise, and when not known.
+    #[prost(uint32, tag="17")]
+    pub directory_mode: u32,
 }
 /// A condition on a path. The service checks it while the path is locked, and changes nothing unless it holds:
 /// PRECONDITION_FAILED (ABORTED). If both fields are given, both must hold.
@@ -741,6 +744,17 @@ impl ErrorReason {
         }
     }
 }
+/// Asks for the version.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct GetVersionRequest {
+}
+/// The version of a replica.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct GetVersionResponse {
+    /// The version of the software, such as "0.1.0".
+    #[prost(string, tag="1")]
+    pub version: ::prost::alloc::string::String,
+}
 /// The volume to report on.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct GetReportRequest {
@@ -886,6 +900,10 @@ pub struct WatchEventsRequest {
     /// the next event. INVALID_ARGUMENT for any other text.
     #[prost(string, tag="3")]
     pub resume_token: ::prost::alloc::string::String,
+    /// Also sends the events and anchors of the audit trail, whatever `severity_min` says. Those of one replica come in
+    /// order. With a token of a watch that did not include them, they begin with the next one.
+    #[prost(bool, tag="4")]
+    pub include_audit: bool,
 }
 /// The state of a replica has changed.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -937,7 +955,7 @@ pub struct WatchEventsResponse {
     #[prost(string, tag="4")]
     pub message: ::prost::alloc::string::String,
     /// What happened.
-    #[prost(oneof="watch_events_response::Event", tags="5, 6, 7, 8, 9, 10")]
+    #[prost(oneof="watch_events_response::Event", tags="5, 6, 7, 8, 9, 10, 11")]
     pub event: ::core::option::Option<watch_events_response::Event>,
 }
 /// Nested message and enum types in `WatchEventsResponse`.
@@ -954,7 +972,7 @@ pub mod watch_events_response {
         /// A limit is nearly or completely reached. Not sent yet.
         #[prost(message, tag="7")]
         Limit(super::LimitNotice),
-        /// An administrator did something that is audited. Not sent yet.
+        /// A call was recorded in the audit trail. Only with `include_audit`.
         #[prost(message, tag="8")]
         Audit(super::AuditEvent),
         /// Events may be missing.
@@ -963,6 +981,9 @@ pub mod watch_events_response {
         /// No event, only a newer token.
         #[prost(message, tag="10")]
         Heartbeat(super::EventHeartbeat),
+        /// A hash that covers the audit trail so far. Keep it off the volume, for VerifyAudit. Only with `include_audit`.
+        #[prost(string, tag="11")]
+        AuditAnchor(::prost::alloc::string::String),
     }
 }
 /// The audit events to list. They must match all fields that are set.
@@ -977,7 +998,8 @@ pub struct ListAuditEventsRequest {
     /// Lists only events of this caller. Empty means all.
     #[prost(string, tag="3")]
     pub identity: ::prost::alloc::string::String,
-    /// Lists only calls of this RPC, for example "FileOpsService/WriteFile". Empty means all.
+    /// Lists only calls of this RPC, for example "FileOpsService/WriteFile" or "WriteFile". Empty means all.
+    /// INVALID_ARGUMENT for an RPC that the server does not know.
     #[prost(string, tag="4")]
     pub method: ::prost::alloc::string::String,
     /// Lists only events at or after this time. Unset means from the beginning.
@@ -997,16 +1019,16 @@ pub struct ListAuditEventsRequest {
 /// A call that was carried out or refused.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct AuditEvent {
-    /// The id of the event.
+    /// The id of the event: its chain, a dot, and its number in the chain.
     #[prost(string, tag="1")]
     pub event_id: ::prost::alloc::string::String,
-    /// When the call was made.
+    /// When the change was committed, or else when the call ended, by the clock of its replica.
     #[prost(message, optional, tag="2")]
     pub event_time: ::core::option::Option<::prost_types::Timestamp>,
     /// The identity of the caller. Empty when the server does not know it.
     #[prost(string, tag="3")]
     pub identity: ::prost::alloc::string::String,
-    /// The network address of the caller.
+    /// The network address of the caller. Empty for a Unix socket, and for the changes of a restore.
     #[prost(string, tag="4")]
     pub peer: ::prost::alloc::string::String,
     /// The RPC, for example "FileOpsService/WriteFile".
@@ -1015,10 +1037,10 @@ pub struct AuditEvent {
     /// The volume.
     #[prost(string, tag="6")]
     pub volume: ::prost::alloc::string::String,
-    /// The paths, at most 100. Their number is in `path_count`.
+    /// The paths that the call named, then others that it changed; at most 100. Their number is in `path_count`.
     #[prost(string, repeated, tag="7")]
     pub paths: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
-    /// How many paths the call named.
+    /// How many paths the call named or changed.
     #[prost(int32, tag="8")]
     pub path_count: i32,
     /// The operation's id. Empty when there was none.
@@ -1042,6 +1064,26 @@ pub struct AuditEvent {
     /// The reason that the caller gave, for calls that need one. Empty for others.
     #[prost(string, tag="15")]
     pub note: ::prost::alloc::string::String,
+    /// The rules of the policy file that decided, separated by commas. Empty when none permitted the call, or none was asked.
+    #[prost(string, tag="16")]
+    pub rule: ::prost::alloc::string::String,
+    /// How many calls the event stands for. Many failures of one caller become one event without paths.
+    #[prost(int64, tag="17")]
+    pub call_count: i64,
+    /// True when the call was recorded before it was carried out, so that `code` says nothing yet. A second event with the
+    /// same `trace_id` follows at its end.
+    #[prost(bool, tag="18")]
+    pub begun: bool,
+    /// True when the event was made from the journal, because its replica died. It has no `peer` and no `rule`, and its
+    /// `method` is the usual RPC for such a change.
+    #[prost(bool, tag="19")]
+    pub recovered: bool,
+    /// True when the call repeated a request id, and got the result of the earlier call.
+    #[prost(bool, tag="20")]
+    pub replayed: bool,
+    /// The lock that the call acquired, named or acted under. Empty when there was none.
+    #[prost(string, tag="21")]
+    pub lock_id: ::prost::alloc::string::String,
 }
 /// One page of audit events.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -1052,6 +1094,48 @@ pub struct ListAuditEventsResponse {
     /// The `page_token` for the next page. Empty means that this was the last page.
     #[prost(string, tag="2")]
     pub next_page_token: ::prost::alloc::string::String,
+    /// Files of the trail with entries that could not be read, so that events may be missing from this page.
+    #[prost(string, repeated, tag="3")]
+    pub damaged_files: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// True when the replica that answers records calls. Otherwise the events are those of other or earlier replicas.
+    #[prost(bool, tag="4")]
+    pub recording: bool,
+}
+/// The audit trail to verify.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct VerifyAuditRequest {
+    /// The volume. Empty means the replica's only volume.
+    #[prost(string, tag="1")]
+    pub volume: ::prost::alloc::string::String,
+    /// Anchors that the trail must still contain, from the log, from WatchEvents or from an earlier answer; at most 1,000.
+    /// INVALID_ARGUMENT for any other text.
+    #[prost(string, repeated, tag="2")]
+    pub anchors: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+/// What the verification found.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct VerifyAuditResponse {
+    /// A sentence for each problem, at most 100. Empty means that the trail is intact.
+    #[prost(string, repeated, tag="1")]
+    pub problems: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// How many problems there are.
+    #[prost(int64, tag="2")]
+    pub problem_count: i64,
+    /// How many chains were read. Each run of a replica has one.
+    #[prost(int64, tag="3")]
+    pub chain_count: i64,
+    /// How many events they hold.
+    #[prost(int64, tag="4")]
+    pub event_count: i64,
+    /// The time of the oldest entry. Unset when the volume has no trail.
+    #[prost(message, optional, tag="5")]
+    pub start_time: ::core::option::Option<::prost_types::Timestamp>,
+    /// The time of the newest entry that retention has removed. Unset when the trail names none.
+    #[prost(message, optional, tag="6")]
+    pub removed_time: ::core::option::Option<::prost_types::Timestamp>,
+    /// An anchor for a later verification. Empty when there are problems, or the replica cannot record.
+    #[prost(string, tag="7")]
+    pub anchor: ::prost::alloc::string::String,
 }
 /// The replica to drain.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -2421,6 +2505,11 @@ pub struct ListRevisionsRequest {
     /// The `next_page_token` of the page before, with the same volume and path. Empty means the first page.
     #[prost(string, tag="4")]
     pub page_token: ::prost::alloc::string::String,
+    /// Lists the newest revision of each path at and below `path` instead, deleted ones included, sorted by the bytes of
+    /// the paths. An empty `path` then means the whole volume. The caller must be allowed to read the whole tree.
+    /// INDEX_UNAVAILABLE while the index is missing.
+    #[prost(bool, tag="5")]
+    pub tree: bool,
 }
 /// One page of revisions.
 #[derive(Clone, PartialEq, ::prost::Message)]

@@ -18,7 +18,43 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file safefile/v1/admin_service.proto.
  */
 export const file_safefile_v1_admin_service: GenFile = /*@__PURE__*/
-  fileDesc("Ch9zYWZlZmlsZS92MS9hZG1pbl9zZXJ2aWNlLnByb3RvEgtzYWZlZmlsZS52MSIiChBHZXRSZXBvcnRSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCSLhAgoNUmVwbGljYVJlcG9ydBITCgtpbmNhcm5hdGlvbhgBIAEoCRIMCgRob3N0GAIgASgJEg8KB3ZlcnNpb24YAyABKAkSKAoFc3RhdGUYBCABKA4yGS5zYWZlZmlsZS52MS5SZXBsaWNhU3RhdGUSLgoKc3RhcnRfdGltZRgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASMgoOaGVhcnRiZWF0X3RpbWUYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhkKEW9wZXJhdGlvbnNfYWN0aXZlGAcgASgDEhoKEm9wZXJhdGlvbnNfd2FpdGluZxgIIAEoAxIUCgxzdHJlYW1zX29wZW4YCSABKAMSFAoMbWVtb3J5X2J5dGVzGAogASgDEhUKDWpvdXJuYWxfYnl0ZXMYCyABKAMSFAoMcmVwbGF5X2J5dGVzGAwgASgDInsKC1JlZGlzUmVwb3J0Eg8KB2FkZHJlc3MYASABKAkSDAoEcm9sZRgCIAEoCRIRCglyZWFjaGFibGUYAyABKAgSDgoGdm90aW5nGAQgASgIEioKB2xhdGVuY3kYBSABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24i5AEKDFZvbHVtZVJlcG9ydBIOCgZ2b2x1bWUYASABKAkSEQoJdm9sdW1lX2lkGAIgASgJEhYKDmZvcm1hdF92ZXJzaW9uGAMgASgFEhMKC2ZpbGVfc3lzdGVtGAQgASgJEhEKCXJlYWNoYWJsZRgFIAEoCBIRCglyZWFkX29ubHkYBiABKAgSEwoLYnl0ZXNfdG90YWwYByABKAMSEgoKYnl0ZXNfZnJlZRgIIAEoAxINCgVwYXRocxgJIAEoAxIRCglyZXZpc2lvbnMYCiABKAMSEwoLc3RvcmVfYnl0ZXMYCyABKAMiqgIKEUdldFJlcG9ydFJlc3BvbnNlEjEKDXNuYXBzaG90X3RpbWUYASABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEikKBnZvbHVtZRgCIAEoCzIZLnNhZmVmaWxlLnYxLlZvbHVtZVJlcG9ydBIsCghyZXBsaWNhcxgDIAMoCzIaLnNhZmVmaWxlLnYxLlJlcGxpY2FSZXBvcnQSJwoFcmVkaXMYBCADKAsyGC5zYWZlZmlsZS52MS5SZWRpc1JlcG9ydBIcChRpbmNpZGVudHNfdW5yZXNvbHZlZBgFIAEoAxISCgpsb2Nrc19oZWxkGAYgASgDEhUKDWxvY2tzX3dhaXRpbmcYByABKAMSFwoPcmVzdG9yZXNfYWN0aXZlGAggASgDImwKEldhdGNoRXZlbnRzUmVxdWVzdBIOCgZ2b2x1bWUYASABKAkSMAoMc2V2ZXJpdHlfbWluGAIgASgOMhouc2FmZWZpbGUudjEuRXZlbnRTZXZlcml0eRIUCgxyZXN1bWVfdG9rZW4YAyABKAkifwoNUmVwbGljYUNoYW5nZRITCgtpbmNhcm5hdGlvbhgBIAEoCRIvCgxzdGF0ZV9iZWZvcmUYAiABKA4yGS5zYWZlZmlsZS52MS5SZXBsaWNhU3RhdGUSKAoFc3RhdGUYAyABKA4yGS5zYWZlZmlsZS52MS5SZXBsaWNhU3RhdGUiRwoLTGltaXROb3RpY2USDQoFbGltaXQYASABKAkSEwoLbGltaXRfdmFsdWUYAiABKAkSFAoMYWN0dWFsX3ZhbHVlGAMgASgJIgoKCEV2ZW50R2FwIhAKDkV2ZW50SGVhcnRiZWF0IqoDChNXYXRjaEV2ZW50c1Jlc3BvbnNlEhQKDHJlc3VtZV90b2tlbhgBIAEoCRIuCgpldmVudF90aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghzZXZlcml0eRgDIAEoDjIaLnNhZmVmaWxlLnYxLkV2ZW50U2V2ZXJpdHkSDwoHbWVzc2FnZRgEIAEoCRIpCghpbmNpZGVudBgFIAEoCzIVLnNhZmVmaWxlLnYxLkluY2lkZW50SAASLQoHcmVwbGljYRgGIAEoCzIaLnNhZmVmaWxlLnYxLlJlcGxpY2FDaGFuZ2VIABIpCgVsaW1pdBgHIAEoCzIYLnNhZmVmaWxlLnYxLkxpbWl0Tm90aWNlSAASKAoFYXVkaXQYCCABKAsyFy5zYWZlZmlsZS52MS5BdWRpdEV2ZW50SAASJAoDZ2FwGAkgASgLMhUuc2FmZWZpbGUudjEuRXZlbnRHYXBIABIwCgloZWFydGJlYXQYCiABKAsyGy5zYWZlZmlsZS52MS5FdmVudEhlYXJ0YmVhdEgAQgcKBWV2ZW50It0BChZMaXN0QXVkaXRFdmVudHNSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIMCgRwYXRoGAIgASgJEhAKCGlkZW50aXR5GAMgASgJEg4KBm1ldGhvZBgEIAEoCRIuCgpzdGFydF90aW1lGAUgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEQoJcGFnZV9zaXplGAcgASgFEhIKCnBhZ2VfdG9rZW4YCCABKAki2gIKCkF1ZGl0RXZlbnQSEAoIZXZlbnRfaWQYASABKAkSLgoKZXZlbnRfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEAoIaWRlbnRpdHkYAyABKAkSDAoEcGVlchgEIAEoCRIOCgZtZXRob2QYBSABKAkSDgoGdm9sdW1lGAYgASgJEg0KBXBhdGhzGAcgAygJEhIKCnBhdGhfY291bnQYCCABKAUSFAoMb3BlcmF0aW9uX2lkGAkgASgJEhIKCnJlcXVlc3RfaWQYCiABKAkSEAoIdHJhY2VfaWQYCyABKAkSDAoEY29kZRgMIAEoBRIoCgZyZWFzb24YDSABKA4yGC5zYWZlZmlsZS52MS5FcnJvclJlYXNvbhIlCgdvdXRjb21lGA4gASgOMhQuc2FmZWZpbGUudjEuT3V0Y29tZRIMCgRub3RlGA8gASgJIlsKF0xpc3RBdWRpdEV2ZW50c1Jlc3BvbnNlEicKBmV2ZW50cxgBIAMoCzIXLnNhZmVmaWxlLnYxLkF1ZGl0RXZlbnQSFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJIn0KE0RyYWluUmVwbGljYVJlcXVlc3QSEwoLaW5jYXJuYXRpb24YASABKAkSLQoKZHJhaW5fd2FpdBgCIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIOCgZyZWFzb24YAyABKAkSEgoKcmVxdWVzdF9pZBgEIAEoCSJ4ChREcmFpblJlcGxpY2FSZXNwb25zZRITCgtpbmNhcm5hdGlvbhgBIAEoCRIbChNvcGVyYXRpb25zX2ZpbmlzaGVkGAIgASgDEhoKEm9wZXJhdGlvbnNfYWJvcnRlZBgDIAEoAxISCgpyZXF1ZXN0X2lkGAQgASgJKrQBCgxSZXBsaWNhU3RhdGUSHQoZUkVQTElDQV9TVEFURV9VTlNQRUNJRklFRBAAEhwKGFJFUExJQ0FfU1RBVEVfUkVDT1ZFUklORxABEhkKFVJFUExJQ0FfU1RBVEVfU0VSVklORxACEhoKFlJFUExJQ0FfU1RBVEVfRFJBSU5JTkcQAxIYChRSRVBMSUNBX1NUQVRFX0ZBSUxFRBAEEhYKElJFUExJQ0FfU1RBVEVfREVBRBAFKn4KDUV2ZW50U2V2ZXJpdHkSHgoaRVZFTlRfU0VWRVJJVFlfVU5TUEVDSUZJRUQQABIXChNFVkVOVF9TRVZFUklUWV9JTkZPEAESGgoWRVZFTlRfU0VWRVJJVFlfV0FSTklORxACEhgKFEVWRU5UX1NFVkVSSVRZX0VSUk9SEAMy4QIKDEFkbWluU2VydmljZRJKCglHZXRSZXBvcnQSHS5zYWZlZmlsZS52MS5HZXRSZXBvcnRSZXF1ZXN0Gh4uc2FmZWZpbGUudjEuR2V0UmVwb3J0UmVzcG9uc2USUgoLV2F0Y2hFdmVudHMSHy5zYWZlZmlsZS52MS5XYXRjaEV2ZW50c1JlcXVlc3QaIC5zYWZlZmlsZS52MS5XYXRjaEV2ZW50c1Jlc3BvbnNlMAESXAoPTGlzdEF1ZGl0RXZlbnRzEiMuc2FmZWZpbGUudjEuTGlzdEF1ZGl0RXZlbnRzUmVxdWVzdBokLnNhZmVmaWxlLnYxLkxpc3RBdWRpdEV2ZW50c1Jlc3BvbnNlElMKDERyYWluUmVwbGljYRIgLnNhZmVmaWxlLnYxLkRyYWluUmVwbGljYVJlcXVlc3QaIS5zYWZlZmlsZS52MS5EcmFpblJlcGxpY2FSZXNwb25zZWIGcHJvdG8z", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_safefile_v1_common, file_safefile_v1_errors]);
+  fileDesc("Ch9zYWZlZmlsZS92MS9hZG1pbl9zZXJ2aWNlLnByb3RvEgtzYWZlZmlsZS52MSITChFHZXRWZXJzaW9uUmVxdWVzdCIlChJHZXRWZXJzaW9uUmVzcG9uc2USDwoHdmVyc2lvbhgBIAEoCSIiChBHZXRSZXBvcnRSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCSLhAgoNUmVwbGljYVJlcG9ydBITCgtpbmNhcm5hdGlvbhgBIAEoCRIMCgRob3N0GAIgASgJEg8KB3ZlcnNpb24YAyABKAkSKAoFc3RhdGUYBCABKA4yGS5zYWZlZmlsZS52MS5SZXBsaWNhU3RhdGUSLgoKc3RhcnRfdGltZRgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASMgoOaGVhcnRiZWF0X3RpbWUYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhkKEW9wZXJhdGlvbnNfYWN0aXZlGAcgASgDEhoKEm9wZXJhdGlvbnNfd2FpdGluZxgIIAEoAxIUCgxzdHJlYW1zX29wZW4YCSABKAMSFAoMbWVtb3J5X2J5dGVzGAogASgDEhUKDWpvdXJuYWxfYnl0ZXMYCyABKAMSFAoMcmVwbGF5X2J5dGVzGAwgASgDInsKC1JlZGlzUmVwb3J0Eg8KB2FkZHJlc3MYASABKAkSDAoEcm9sZRgCIAEoCRIRCglyZWFjaGFibGUYAyABKAgSDgoGdm90aW5nGAQgASgIEioKB2xhdGVuY3kYBSABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24i5AEKDFZvbHVtZVJlcG9ydBIOCgZ2b2x1bWUYASABKAkSEQoJdm9sdW1lX2lkGAIgASgJEhYKDmZvcm1hdF92ZXJzaW9uGAMgASgFEhMKC2ZpbGVfc3lzdGVtGAQgASgJEhEKCXJlYWNoYWJsZRgFIAEoCBIRCglyZWFkX29ubHkYBiABKAgSEwoLYnl0ZXNfdG90YWwYByABKAMSEgoKYnl0ZXNfZnJlZRgIIAEoAxINCgVwYXRocxgJIAEoAxIRCglyZXZpc2lvbnMYCiABKAMSEwoLc3RvcmVfYnl0ZXMYCyABKAMiqgIKEUdldFJlcG9ydFJlc3BvbnNlEjEKDXNuYXBzaG90X3RpbWUYASABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEikKBnZvbHVtZRgCIAEoCzIZLnNhZmVmaWxlLnYxLlZvbHVtZVJlcG9ydBIsCghyZXBsaWNhcxgDIAMoCzIaLnNhZmVmaWxlLnYxLlJlcGxpY2FSZXBvcnQSJwoFcmVkaXMYBCADKAsyGC5zYWZlZmlsZS52MS5SZWRpc1JlcG9ydBIcChRpbmNpZGVudHNfdW5yZXNvbHZlZBgFIAEoAxISCgpsb2Nrc19oZWxkGAYgASgDEhUKDWxvY2tzX3dhaXRpbmcYByABKAMSFwoPcmVzdG9yZXNfYWN0aXZlGAggASgDIoMBChJXYXRjaEV2ZW50c1JlcXVlc3QSDgoGdm9sdW1lGAEgASgJEjAKDHNldmVyaXR5X21pbhgCIAEoDjIaLnNhZmVmaWxlLnYxLkV2ZW50U2V2ZXJpdHkSFAoMcmVzdW1lX3Rva2VuGAMgASgJEhUKDWluY2x1ZGVfYXVkaXQYBCABKAgifwoNUmVwbGljYUNoYW5nZRITCgtpbmNhcm5hdGlvbhgBIAEoCRIvCgxzdGF0ZV9iZWZvcmUYAiABKA4yGS5zYWZlZmlsZS52MS5SZXBsaWNhU3RhdGUSKAoFc3RhdGUYAyABKA4yGS5zYWZlZmlsZS52MS5SZXBsaWNhU3RhdGUiRwoLTGltaXROb3RpY2USDQoFbGltaXQYASABKAkSEwoLbGltaXRfdmFsdWUYAiABKAkSFAoMYWN0dWFsX3ZhbHVlGAMgASgJIgoKCEV2ZW50R2FwIhAKDkV2ZW50SGVhcnRiZWF0IsIDChNXYXRjaEV2ZW50c1Jlc3BvbnNlEhQKDHJlc3VtZV90b2tlbhgBIAEoCRIuCgpldmVudF90aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghzZXZlcml0eRgDIAEoDjIaLnNhZmVmaWxlLnYxLkV2ZW50U2V2ZXJpdHkSDwoHbWVzc2FnZRgEIAEoCRIpCghpbmNpZGVudBgFIAEoCzIVLnNhZmVmaWxlLnYxLkluY2lkZW50SAASLQoHcmVwbGljYRgGIAEoCzIaLnNhZmVmaWxlLnYxLlJlcGxpY2FDaGFuZ2VIABIpCgVsaW1pdBgHIAEoCzIYLnNhZmVmaWxlLnYxLkxpbWl0Tm90aWNlSAASKAoFYXVkaXQYCCABKAsyFy5zYWZlZmlsZS52MS5BdWRpdEV2ZW50SAASJAoDZ2FwGAkgASgLMhUuc2FmZWZpbGUudjEuRXZlbnRHYXBIABIwCgloZWFydGJlYXQYCiABKAsyGy5zYWZlZmlsZS52MS5FdmVudEhlYXJ0YmVhdEgAEhYKDGF1ZGl0X2FuY2hvchgLIAEoCUgAQgcKBWV2ZW50It0BChZMaXN0QXVkaXRFdmVudHNSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIMCgRwYXRoGAIgASgJEhAKCGlkZW50aXR5GAMgASgJEg4KBm1ldGhvZBgEIAEoCRIuCgpzdGFydF90aW1lGAUgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEQoJcGFnZV9zaXplGAcgASgFEhIKCnBhZ2VfdG9rZW4YCCABKAkiwQMKCkF1ZGl0RXZlbnQSEAoIZXZlbnRfaWQYASABKAkSLgoKZXZlbnRfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEAoIaWRlbnRpdHkYAyABKAkSDAoEcGVlchgEIAEoCRIOCgZtZXRob2QYBSABKAkSDgoGdm9sdW1lGAYgASgJEg0KBXBhdGhzGAcgAygJEhIKCnBhdGhfY291bnQYCCABKAUSFAoMb3BlcmF0aW9uX2lkGAkgASgJEhIKCnJlcXVlc3RfaWQYCiABKAkSEAoIdHJhY2VfaWQYCyABKAkSDAoEY29kZRgMIAEoBRIoCgZyZWFzb24YDSABKA4yGC5zYWZlZmlsZS52MS5FcnJvclJlYXNvbhIlCgdvdXRjb21lGA4gASgOMhQuc2FmZWZpbGUudjEuT3V0Y29tZRIMCgRub3RlGA8gASgJEgwKBHJ1bGUYECABKAkSEgoKY2FsbF9jb3VudBgRIAEoAxINCgViZWd1bhgSIAEoCBIRCglyZWNvdmVyZWQYEyABKAgSEAoIcmVwbGF5ZWQYFCABKAgSDwoHbG9ja19pZBgVIAEoCSKFAQoXTGlzdEF1ZGl0RXZlbnRzUmVzcG9uc2USJwoGZXZlbnRzGAEgAygLMhcuc2FmZWZpbGUudjEuQXVkaXRFdmVudBIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkSFQoNZGFtYWdlZF9maWxlcxgDIAMoCRIRCglyZWNvcmRpbmcYBCABKAgiNQoSVmVyaWZ5QXVkaXRSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIPCgdhbmNob3JzGAIgAygJItoBChNWZXJpZnlBdWRpdFJlc3BvbnNlEhAKCHByb2JsZW1zGAEgAygJEhUKDXByb2JsZW1fY291bnQYAiABKAMSEwoLY2hhaW5fY291bnQYAyABKAMSEwoLZXZlbnRfY291bnQYBCABKAMSLgoKc3RhcnRfdGltZRgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASMAoMcmVtb3ZlZF90aW1lGAYgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIOCgZhbmNob3IYByABKAkifQoTRHJhaW5SZXBsaWNhUmVxdWVzdBITCgtpbmNhcm5hdGlvbhgBIAEoCRItCgpkcmFpbl93YWl0GAIgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEg4KBnJlYXNvbhgDIAEoCRISCgpyZXF1ZXN0X2lkGAQgASgJIngKFERyYWluUmVwbGljYVJlc3BvbnNlEhMKC2luY2FybmF0aW9uGAEgASgJEhsKE29wZXJhdGlvbnNfZmluaXNoZWQYAiABKAMSGgoSb3BlcmF0aW9uc19hYm9ydGVkGAMgASgDEhIKCnJlcXVlc3RfaWQYBCABKAkqtAEKDFJlcGxpY2FTdGF0ZRIdChlSRVBMSUNBX1NUQVRFX1VOU1BFQ0lGSUVEEAASHAoYUkVQTElDQV9TVEFURV9SRUNPVkVSSU5HEAESGQoVUkVQTElDQV9TVEFURV9TRVJWSU5HEAISGgoWUkVQTElDQV9TVEFURV9EUkFJTklORxADEhgKFFJFUExJQ0FfU1RBVEVfRkFJTEVEEAQSFgoSUkVQTElDQV9TVEFURV9ERUFEEAUqfgoNRXZlbnRTZXZlcml0eRIeChpFVkVOVF9TRVZFUklUWV9VTlNQRUNJRklFRBAAEhcKE0VWRU5UX1NFVkVSSVRZX0lORk8QARIaChZFVkVOVF9TRVZFUklUWV9XQVJOSU5HEAISGAoURVZFTlRfU0VWRVJJVFlfRVJST1IQAzKCBAoMQWRtaW5TZXJ2aWNlEkoKCUdldFJlcG9ydBIdLnNhZmVmaWxlLnYxLkdldFJlcG9ydFJlcXVlc3QaHi5zYWZlZmlsZS52MS5HZXRSZXBvcnRSZXNwb25zZRJSCgtXYXRjaEV2ZW50cxIfLnNhZmVmaWxlLnYxLldhdGNoRXZlbnRzUmVxdWVzdBogLnNhZmVmaWxlLnYxLldhdGNoRXZlbnRzUmVzcG9uc2UwARJcCg9MaXN0QXVkaXRFdmVudHMSIy5zYWZlZmlsZS52MS5MaXN0QXVkaXRFdmVudHNSZXF1ZXN0GiQuc2FmZWZpbGUudjEuTGlzdEF1ZGl0RXZlbnRzUmVzcG9uc2USUAoLVmVyaWZ5QXVkaXQSHy5zYWZlZmlsZS52MS5WZXJpZnlBdWRpdFJlcXVlc3QaIC5zYWZlZmlsZS52MS5WZXJpZnlBdWRpdFJlc3BvbnNlElMKDERyYWluUmVwbGljYRIgLnNhZmVmaWxlLnYxLkRyYWluUmVwbGljYVJlcXVlc3QaIS5zYWZlZmlsZS52MS5EcmFpblJlcGxpY2FSZXNwb25zZRJNCgpHZXRWZXJzaW9uEh4uc2FmZWZpbGUudjEuR2V0VmVyc2lvblJlcXVlc3QaHy5zYWZlZmlsZS52MS5HZXRWZXJzaW9uUmVzcG9uc2ViBnByb3RvMw", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_safefile_v1_common, file_safefile_v1_errors]);
+
+/**
+ * Asks for the version.
+ *
+ * @generated from message safefile.v1.GetVersionRequest
+ */
+export type GetVersionRequest = Message<"safefile.v1.GetVersionRequest"> & {
+};
+
+/**
+ * Describes the message safefile.v1.GetVersionRequest.
+ * Use `create(GetVersionRequestSchema)` to create a new message.
+ */
+export const GetVersionRequestSchema: GenMessage<GetVersionRequest> = /*@__PURE__*/
+  messageDesc(file_safefile_v1_admin_service, 0);
+
+/**
+ * The version of a replica.
+ *
+ * @generated from message safefile.v1.GetVersionResponse
+ */
+export type GetVersionResponse = Message<"safefile.v1.GetVersionResponse"> & {
+  /**
+   * The version of the software, such as "0.1.0".
+   *
+   * @generated from field: string version = 1;
+   */
+  version: string;
+};
+
+/**
+ * Describes the message safefile.v1.GetVersionResponse.
+ * Use `create(GetVersionResponseSchema)` to create a new message.
+ */
+export const GetVersionResponseSchema: GenMessage<GetVersionResponse> = /*@__PURE__*/
+  messageDesc(file_safefile_v1_admin_service, 1);
 
 /**
  * The volume to report on.
@@ -39,7 +75,7 @@ export type GetReportRequest = Message<"safefile.v1.GetReportRequest"> & {
  * Use `create(GetReportRequestSchema)` to create a new message.
  */
 export const GetReportRequestSchema: GenMessage<GetReportRequest> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_admin_service, 0);
+  messageDesc(file_safefile_v1_admin_service, 2);
 
 /**
  * One replica.
@@ -137,7 +173,7 @@ export type ReplicaReport = Message<"safefile.v1.ReplicaReport"> & {
  * Use `create(ReplicaReportSchema)` to create a new message.
  */
 export const ReplicaReportSchema: GenMessage<ReplicaReport> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_admin_service, 1);
+  messageDesc(file_safefile_v1_admin_service, 3);
 
 /**
  * One Redis server.
@@ -186,7 +222,7 @@ export type RedisReport = Message<"safefile.v1.RedisReport"> & {
  * Use `create(RedisReportSchema)` to create a new message.
  */
 export const RedisReportSchema: GenMessage<RedisReport> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_admin_service, 2);
+  messageDesc(file_safefile_v1_admin_service, 4);
 
 /**
  * The volume.
@@ -277,7 +313,7 @@ export type VolumeReport = Message<"safefile.v1.VolumeReport"> & {
  * Use `create(VolumeReportSchema)` to create a new message.
  */
 export const VolumeReportSchema: GenMessage<VolumeReport> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_admin_service, 3);
+  messageDesc(file_safefile_v1_admin_service, 5);
 
 /**
  * The state of the service.
@@ -347,7 +383,7 @@ export type GetReportResponse = Message<"safefile.v1.GetReportResponse"> & {
  * Use `create(GetReportResponseSchema)` to create a new message.
  */
 export const GetReportResponseSchema: GenMessage<GetReportResponse> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_admin_service, 4);
+  messageDesc(file_safefile_v1_admin_service, 6);
 
 /**
  * The events to watch.
@@ -377,6 +413,14 @@ export type WatchEventsRequest = Message<"safefile.v1.WatchEventsRequest"> & {
    * @generated from field: string resume_token = 3;
    */
   resumeToken: string;
+
+  /**
+   * Also sends the events and anchors of the audit trail, whatever `severity_min` says. Those of one replica come in
+   * order. With a token of a watch that did not include them, they begin with the next one.
+   *
+   * @generated from field: bool include_audit = 4;
+   */
+  includeAudit: boolean;
 };
 
 /**
@@ -384,7 +428,7 @@ export type WatchEventsRequest = Message<"safefile.v1.WatchEventsRequest"> & {
  * Use `create(WatchEventsRequestSchema)` to create a new message.
  */
 export const WatchEventsRequestSchema: GenMessage<WatchEventsRequest> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_admin_service, 5);
+  messageDesc(file_safefile_v1_admin_service, 7);
 
 /**
  * The state of a replica has changed.
@@ -419,7 +463,7 @@ export type ReplicaChange = Message<"safefile.v1.ReplicaChange"> & {
  * Use `create(ReplicaChangeSchema)` to create a new message.
  */
 export const ReplicaChangeSchema: GenMessage<ReplicaChange> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_admin_service, 6);
+  messageDesc(file_safefile_v1_admin_service, 8);
 
 /**
  * A limit is nearly or completely reached, such as space, memory or a queue.
@@ -454,7 +498,7 @@ export type LimitNotice = Message<"safefile.v1.LimitNotice"> & {
  * Use `create(LimitNoticeSchema)` to create a new message.
  */
 export const LimitNoticeSchema: GenMessage<LimitNotice> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_admin_service, 7);
+  messageDesc(file_safefile_v1_admin_service, 9);
 
 /**
  * Events may be missing here, because the token was too old or the client too slow.
@@ -469,7 +513,7 @@ export type EventGap = Message<"safefile.v1.EventGap"> & {
  * Use `create(EventGapSchema)` to create a new message.
  */
 export const EventGapSchema: GenMessage<EventGap> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_admin_service, 8);
+  messageDesc(file_safefile_v1_admin_service, 10);
 
 /**
  * Sent when the watch begins, and when there was no event for a while. Its token is newer than that of the last event.
@@ -484,7 +528,7 @@ export type EventHeartbeat = Message<"safefile.v1.EventHeartbeat"> & {
  * Use `create(EventHeartbeatSchema)` to create a new message.
  */
 export const EventHeartbeatSchema: GenMessage<EventHeartbeat> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_admin_service, 9);
+  messageDesc(file_safefile_v1_admin_service, 11);
 
 /**
  * One event.
@@ -551,7 +595,7 @@ export type WatchEventsResponse = Message<"safefile.v1.WatchEventsResponse"> & {
     case: "limit";
   } | {
     /**
-     * An administrator did something that is audited. Not sent yet.
+     * A call was recorded in the audit trail. Only with `include_audit`.
      *
      * @generated from field: safefile.v1.AuditEvent audit = 8;
      */
@@ -573,6 +617,14 @@ export type WatchEventsResponse = Message<"safefile.v1.WatchEventsResponse"> & {
      */
     value: EventHeartbeat;
     case: "heartbeat";
+  } | {
+    /**
+     * A hash that covers the audit trail so far. Keep it off the volume, for VerifyAudit. Only with `include_audit`.
+     *
+     * @generated from field: string audit_anchor = 11;
+     */
+    value: string;
+    case: "auditAnchor";
   } | { case: undefined; value?: undefined };
 };
 
@@ -581,7 +633,7 @@ export type WatchEventsResponse = Message<"safefile.v1.WatchEventsResponse"> & {
  * Use `create(WatchEventsResponseSchema)` to create a new message.
  */
 export const WatchEventsResponseSchema: GenMessage<WatchEventsResponse> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_admin_service, 10);
+  messageDesc(file_safefile_v1_admin_service, 12);
 
 /**
  * The audit events to list. They must match all fields that are set.
@@ -611,7 +663,8 @@ export type ListAuditEventsRequest = Message<"safefile.v1.ListAuditEventsRequest
   identity: string;
 
   /**
-   * Lists only calls of this RPC, for example "FileOpsService/WriteFile". Empty means all.
+   * Lists only calls of this RPC, for example "FileOpsService/WriteFile" or "WriteFile". Empty means all.
+   * INVALID_ARGUMENT for an RPC that the server does not know.
    *
    * @generated from field: string method = 4;
    */
@@ -652,7 +705,7 @@ export type ListAuditEventsRequest = Message<"safefile.v1.ListAuditEventsRequest
  * Use `create(ListAuditEventsRequestSchema)` to create a new message.
  */
 export const ListAuditEventsRequestSchema: GenMessage<ListAuditEventsRequest> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_admin_service, 11);
+  messageDesc(file_safefile_v1_admin_service, 13);
 
 /**
  * A call that was carried out or refused.
@@ -661,14 +714,14 @@ export const ListAuditEventsRequestSchema: GenMessage<ListAuditEventsRequest> = 
  */
 export type AuditEvent = Message<"safefile.v1.AuditEvent"> & {
   /**
-   * The id of the event.
+   * The id of the event: its chain, a dot, and its number in the chain.
    *
    * @generated from field: string event_id = 1;
    */
   eventId: string;
 
   /**
-   * When the call was made.
+   * When the change was committed, or else when the call ended, by the clock of its replica.
    *
    * @generated from field: google.protobuf.Timestamp event_time = 2;
    */
@@ -682,7 +735,7 @@ export type AuditEvent = Message<"safefile.v1.AuditEvent"> & {
   identity: string;
 
   /**
-   * The network address of the caller.
+   * The network address of the caller. Empty for a Unix socket, and for the changes of a restore.
    *
    * @generated from field: string peer = 4;
    */
@@ -703,14 +756,14 @@ export type AuditEvent = Message<"safefile.v1.AuditEvent"> & {
   volume: string;
 
   /**
-   * The paths, at most 100. Their number is in `path_count`.
+   * The paths that the call named, then others that it changed; at most 100. Their number is in `path_count`.
    *
    * @generated from field: repeated string paths = 7;
    */
   paths: string[];
 
   /**
-   * How many paths the call named.
+   * How many paths the call named or changed.
    *
    * @generated from field: int32 path_count = 8;
    */
@@ -764,6 +817,50 @@ export type AuditEvent = Message<"safefile.v1.AuditEvent"> & {
    * @generated from field: string note = 15;
    */
   note: string;
+
+  /**
+   * The rules of the policy file that decided, separated by commas. Empty when none permitted the call, or none was asked.
+   *
+   * @generated from field: string rule = 16;
+   */
+  rule: string;
+
+  /**
+   * How many calls the event stands for. Many failures of one caller become one event without paths.
+   *
+   * @generated from field: int64 call_count = 17;
+   */
+  callCount: bigint;
+
+  /**
+   * True when the call was recorded before it was carried out, so that `code` says nothing yet. A second event with the
+   * same `trace_id` follows at its end.
+   *
+   * @generated from field: bool begun = 18;
+   */
+  begun: boolean;
+
+  /**
+   * True when the event was made from the journal, because its replica died. It has no `peer` and no `rule`, and its
+   * `method` is the usual RPC for such a change.
+   *
+   * @generated from field: bool recovered = 19;
+   */
+  recovered: boolean;
+
+  /**
+   * True when the call repeated a request id, and got the result of the earlier call.
+   *
+   * @generated from field: bool replayed = 20;
+   */
+  replayed: boolean;
+
+  /**
+   * The lock that the call acquired, named or acted under. Empty when there was none.
+   *
+   * @generated from field: string lock_id = 21;
+   */
+  lockId: string;
 };
 
 /**
@@ -771,7 +868,7 @@ export type AuditEvent = Message<"safefile.v1.AuditEvent"> & {
  * Use `create(AuditEventSchema)` to create a new message.
  */
 export const AuditEventSchema: GenMessage<AuditEvent> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_admin_service, 12);
+  messageDesc(file_safefile_v1_admin_service, 14);
 
 /**
  * One page of audit events.
@@ -792,6 +889,20 @@ export type ListAuditEventsResponse = Message<"safefile.v1.ListAuditEventsRespon
    * @generated from field: string next_page_token = 2;
    */
   nextPageToken: string;
+
+  /**
+   * Files of the trail with entries that could not be read, so that events may be missing from this page.
+   *
+   * @generated from field: repeated string damaged_files = 3;
+   */
+  damagedFiles: string[];
+
+  /**
+   * True when the replica that answers records calls. Otherwise the events are those of other or earlier replicas.
+   *
+   * @generated from field: bool recording = 4;
+   */
+  recording: boolean;
 };
 
 /**
@@ -799,7 +910,99 @@ export type ListAuditEventsResponse = Message<"safefile.v1.ListAuditEventsRespon
  * Use `create(ListAuditEventsResponseSchema)` to create a new message.
  */
 export const ListAuditEventsResponseSchema: GenMessage<ListAuditEventsResponse> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_admin_service, 13);
+  messageDesc(file_safefile_v1_admin_service, 15);
+
+/**
+ * The audit trail to verify.
+ *
+ * @generated from message safefile.v1.VerifyAuditRequest
+ */
+export type VerifyAuditRequest = Message<"safefile.v1.VerifyAuditRequest"> & {
+  /**
+   * The volume. Empty means the replica's only volume.
+   *
+   * @generated from field: string volume = 1;
+   */
+  volume: string;
+
+  /**
+   * Anchors that the trail must still contain, from the log, from WatchEvents or from an earlier answer; at most 1,000.
+   * INVALID_ARGUMENT for any other text.
+   *
+   * @generated from field: repeated string anchors = 2;
+   */
+  anchors: string[];
+};
+
+/**
+ * Describes the message safefile.v1.VerifyAuditRequest.
+ * Use `create(VerifyAuditRequestSchema)` to create a new message.
+ */
+export const VerifyAuditRequestSchema: GenMessage<VerifyAuditRequest> = /*@__PURE__*/
+  messageDesc(file_safefile_v1_admin_service, 16);
+
+/**
+ * What the verification found.
+ *
+ * @generated from message safefile.v1.VerifyAuditResponse
+ */
+export type VerifyAuditResponse = Message<"safefile.v1.VerifyAuditResponse"> & {
+  /**
+   * A sentence for each problem, at most 100. Empty means that the trail is intact.
+   *
+   * @generated from field: repeated string problems = 1;
+   */
+  problems: string[];
+
+  /**
+   * How many problems there are.
+   *
+   * @generated from field: int64 problem_count = 2;
+   */
+  problemCount: bigint;
+
+  /**
+   * How many chains were read. Each run of a replica has one.
+   *
+   * @generated from field: int64 chain_count = 3;
+   */
+  chainCount: bigint;
+
+  /**
+   * How many events they hold.
+   *
+   * @generated from field: int64 event_count = 4;
+   */
+  eventCount: bigint;
+
+  /**
+   * The time of the oldest entry. Unset when the volume has no trail.
+   *
+   * @generated from field: google.protobuf.Timestamp start_time = 5;
+   */
+  startTime?: Timestamp | undefined;
+
+  /**
+   * The time of the newest entry that retention has removed. Unset when the trail names none.
+   *
+   * @generated from field: google.protobuf.Timestamp removed_time = 6;
+   */
+  removedTime?: Timestamp | undefined;
+
+  /**
+   * An anchor for a later verification. Empty when there are problems, or the replica cannot record.
+   *
+   * @generated from field: string anchor = 7;
+   */
+  anchor: string;
+};
+
+/**
+ * Describes the message safefile.v1.VerifyAuditResponse.
+ * Use `create(VerifyAuditResponseSchema)` to create a new message.
+ */
+export const VerifyAuditResponseSchema: GenMessage<VerifyAuditResponse> = /*@__PURE__*/
+  messageDesc(file_safefile_v1_admin_service, 17);
 
 /**
  * The replica to drain.
@@ -843,7 +1046,7 @@ export type DrainReplicaRequest = Message<"safefile.v1.DrainReplicaRequest"> & {
  * Use `create(DrainReplicaRequestSchema)` to create a new message.
  */
 export const DrainReplicaRequestSchema: GenMessage<DrainReplicaRequest> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_admin_service, 14);
+  messageDesc(file_safefile_v1_admin_service, 18);
 
 /**
  * The replica is drained, and ends after this answer.
@@ -885,7 +1088,7 @@ export type DrainReplicaResponse = Message<"safefile.v1.DrainReplicaResponse"> &
  * Use `create(DrainReplicaResponseSchema)` to create a new message.
  */
 export const DrainReplicaResponseSchema: GenMessage<DrainReplicaResponse> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_admin_service, 15);
+  messageDesc(file_safefile_v1_admin_service, 19);
 
 /**
  * The state of a replica.
@@ -984,8 +1187,8 @@ export const EventSeveritySchema: GenEnum<EventSeverity> = /*@__PURE__*/
   enumDesc(file_safefile_v1_admin_service, 1);
 
 /**
- * Shows the state of the service and its events, and drains replicas. It is for administrators. There is no
- * authentication yet, so the server listens on loopback only; later, other callers will get PERMISSION_DENIED.
+ * Shows the state of the service and its events, and drains replicas. It is for administrators: where the server has
+ * policies, a caller without the right to administer gets PERMISSION_DENIED.
  *
  * @generated from service safefile.v1.AdminService
  */
@@ -1014,7 +1217,8 @@ export const AdminService: GenService<{
     output: typeof WatchEventsResponseSchema;
   },
   /**
-   * Lists what callers did, newest first and in pages.
+   * Lists what callers did or were refused at all replicas of the volume, newest first and in pages. A page may be short
+   * or empty although more follow. Events of other replicas appear within about 100 ms.
    *
    * @generated from rpc safefile.v1.AdminService.ListAuditEvents
    */
@@ -1022,6 +1226,17 @@ export const AdminService: GenService<{
     methodKind: "unary";
     input: typeof ListAuditEventsRequestSchema;
     output: typeof ListAuditEventsResponseSchema;
+  },
+  /**
+   * Reads the whole audit trail, and reports entries that were changed or removed. Findings are part of the answer, not
+   * an error. LIMIT_EXCEEDED while this replica verifies the trail for another call.
+   *
+   * @generated from rpc safefile.v1.AdminService.VerifyAudit
+   */
+  verifyAudit: {
+    methodKind: "unary";
+    input: typeof VerifyAuditRequestSchema;
+    output: typeof VerifyAuditResponseSchema;
   },
   /**
    * Drains a replica, then ends it. The replica reports NOT_SERVING and refuses new changes with REPLICA_DRAINING. It
@@ -1035,6 +1250,16 @@ export const AdminService: GenService<{
     methodKind: "unary";
     input: typeof DrainReplicaRequestSchema;
     output: typeof DrainReplicaResponseSchema;
+  },
+  /**
+   * Tells the version of the replica that answers. Every caller may ask.
+   *
+   * @generated from rpc safefile.v1.AdminService.GetVersion
+   */
+  getVersion: {
+    methodKind: "unary";
+    input: typeof GetVersionRequestSchema;
+    output: typeof GetVersionResponseSchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_safefile_v1_admin_service, 0);

@@ -1,0 +1,52 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { LRUCache } from "lru-cache";
+import { CallerLimitError } from "../errors/index.js";
+
+/** How many buckets are kept. The caller that was quiet for longest begins again with a full one. */
+const BUCKETS_MAX = 10_000;
+
+/**
+ * A token bucket for each caller, which holds one second's worth. It may go into debt, so that an amount larger than
+ * the bucket passes, too, and is paid for afterwards.
+ */
+export class Rate {
+  /** When each bucket is full again. */
+  private readonly fullMs = new LRUCache<string, number>({ max: BUCKETS_MAX });
+
+  constructor(
+    private readonly about: { readonly what: string; readonly limit: number; readonly setting: string },
+    private readonly nowMs = () => performance.now(),
+  ) {}
+
+  /** Takes `amount`. Throws CallerLimitError, and takes nothing, when the bucket is empty. */
+  take(key: string, amount: number): void {
+    const waitMs = this.untilMs(key, 1);
+    if (waitMs > 0) throw new CallerLimitError(this.about, waitMs);
+    this.charge(key, amount);
+  }
+
+  /** Takes `amount` for a stream, and waits until it is paid for. Streams leave half of the bucket to single calls. */
+  async pace(key: string, amount: number, signal: AbortSignal): Promise<void> {
+    this.charge(key, amount);
+    const waitMs = this.untilMs(key, this.about.limit / 2);
+    if (waitMs <= 0) return;
+    await sleep(waitMs, undefined, { signal }).catch(() => {
+      this.charge(key, -amount);
+      throw signal.reason;
+    });
+  }
+
+  /** Takes `amount` whatever the bucket holds. */
+  charge(key: string, amount: number): void {
+    this.fullMs.set(key, Math.max(this.fullMs.get(key) ?? 0, this.nowMs()) + this.msFor(amount));
+  }
+
+  /** How long it takes until the bucket holds `amount`. */
+  private untilMs(key: string, amount: number): number {
+    return Math.ceil((this.fullMs.get(key) ?? 0) - this.nowMs() - this.msFor(this.about.limit - amount));
+  }
+
+  private msFor(amount: number): number {
+    return (1_000 * amount) / this.about.limit;
+  }
+}

@@ -1,0 +1,31 @@
+import { create } from "@bufbuild/protobuf";
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import { status as Status } from "@grpc/grpc-js";
+import type { Recorded } from "../../audit/listing.js";
+import { type AuditEvent, AuditEventSchema } from "../../gen/safefile/v1/admin_service_pb.js";
+import { Outcome } from "../../gen/safefile/v1/common_pb.js";
+import { ErrorReason } from "../../gen/safefile/v1/errors_pb.js";
+
+const PATHS_MAX = 100;
+
+/** Where an entry has too many paths, the event has those for which `isWanted` is true. */
+export function toAuditEvent(
+  volume: string,
+  { chain, sequence, timeMs, call }: Recorded,
+  isWanted: (path: string) => boolean = () => true,
+): AuditEvent {
+  const { identity, method, paths, peer = "", rule = "", requestId = "", traceId = "", lockId = "", note = "" } = call;
+  const { begun = false, recovered = false, replayed = false } = call;
+  return create(AuditEventSchema, {
+    ...{ volume, identity, method, peer, rule, requestId, traceId, lockId, note, begun, recovered, replayed },
+    eventId: `${chain}.${sequence}`,
+    eventTime: timestampFromMs(timeMs),
+    paths: paths.length > PATHS_MAX ? paths.filter(isWanted).slice(0, PATHS_MAX) : paths,
+    pathCount: call.pathCount ?? paths.length,
+    operationId: call.operation ?? "",
+    code: Status[(call.status ?? "OK") as keyof typeof Status] ?? Status.UNKNOWN,
+    reason: ErrorReason[call.reason as keyof typeof ErrorReason] ?? ErrorReason.UNSPECIFIED,
+    outcome: Outcome[call.outcome ?? "UNSPECIFIED"],
+    callCount: BigInt(call.count ?? 1),
+  });
+}

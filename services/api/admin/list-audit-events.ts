@@ -1,0 +1,83 @@
+import { hash } from "node:crypto";
+import type { Timestamp } from "@bufbuild/protobuf/wkt";
+import { CHAIN } from "../../audit/entry.js";
+import { callsBefore, type EntryKey } from "../../audit/listing.js";
+import { type AuditEvent, AuditEventSchema } from "../../gen/safefile/v1/admin_service_pb.js";
+import { Room } from "../grpc/answer-size.js";
+import { canonicalDirectory } from "../grpc/canonical-path.js";
+import { checkPageSize, checkUpdateTime, checkVolume, refuse } from "../grpc/fields.js";
+import { shortNameOf } from "../grpc/method-kind.js";
+import { fromPageToken, toPageToken } from "../grpc/page-token.js";
+import { SERVICES } from "../grpc/server.js";
+import { toAuditEvent } from "./audit-event.js";
+import type { AdminHandler, AdminParts } from "./parts.js";
+
+/** How many entries one page searches, so that a rare match does not make a call take minutes. */
+const SEARCHED_MAX = 50_000;
+const DAMAGED_MAX = 100;
+/** Form of a page token: a digest of the filter, then the key of the last entry that was searched. */
+const PAGE = new RegExp(`^([0-9a-f]{8}) (\\d{1,15}) (${CHAIN}) (\\d{1,15})$`);
+
+export const listAuditEvents =
+  ({ volumeName, audit: { catalog, trail } }: AdminParts): AdminHandler<"listAuditEvents"> =>
+  async (request, { signal }) => {
+    checkVolume(request.volume, volumeName);
+    const { identity } = request;
+    const path = canonicalDirectory(request.path);
+    const method = checkMethod(request.method);
+    const startMs = msOf(request.startTime, "start_time") ?? 0;
+    const endMs = msOf(request.endTime, "end_time") ?? Number.MAX_SAFE_INTEGER;
+    if (endMs < startMs) refuse("end_time", "must not be before start_time");
+    const size = checkPageSize(request.pageSize);
+    const filter = hash("sha256", JSON.stringify([path, identity, method, startMs, endMs])).slice(0, 8);
+    let last = keyOf(request.pageToken, filter) ?? { timeMs: endMs, chain: "", sequence: 0 };
+    // A full volume must not keep an administrator from what is there.
+    await trail?.flush().catch(() => undefined);
+
+    const isWithin = (each: string): boolean => path === "" || each === path || each.startsWith(`${path}/`);
+    const events: AuditEvent[] = [];
+    const damaged = new Set<string>();
+    const room = new Room();
+    let searched = 0;
+    let nextPageToken = "";
+    for await (const recorded of callsBefore(catalog, last, startMs, damaged)) {
+      signal.throwIfAborted();
+      const { call } = recorded;
+      const matches =
+        (identity === "" || call.identity === identity) &&
+        (method === "" || call.method === method) &&
+        (path === "" || call.paths.some(isWithin));
+      const event = matches && toAuditEvent(volumeName, recorded, isWithin);
+      if (events.length === size || ++searched > SEARCHED_MAX || (event && !room.takes(AuditEventSchema, event))) {
+        nextPageToken = toPageToken(`${filter} ${last.timeMs} ${last.chain} ${last.sequence}`);
+        break;
+      }
+      if (event) events.push(event);
+      last = recorded;
+    }
+    const damagedFiles = [...damaged].slice(0, DAMAGED_MAX).map((name) => `.safefile/${name}`);
+    return { events, nextPageToken, damagedFiles, recording: trail !== undefined };
+  };
+
+/** A misspelled RPC is refused, because an empty list would say that no caller used it. */
+function checkMethod(text: string): string {
+  if (text === "") return "";
+  const found = SERVICES.flatMap(({ methods }) => methods).find((each) =>
+    [each.name, shortNameOf(each)].includes(text),
+  );
+  return found ? shortNameOf(found) : refuse("method", "must name an RPC, as FileOpsService/WriteFile or WriteFile");
+}
+
+/** Rounded up, since entries have whole milliseconds. */
+function msOf(time: Timestamp | undefined, field: string): number | undefined {
+  const ns = checkUpdateTime(time, field);
+  return ns === undefined ? undefined : Number((ns + 999_999n) / 1_000_000n);
+}
+
+function keyOf(token: string, filter: string): EntryKey | undefined {
+  if (token === "") return undefined;
+  const [, itsFilter, timeMs, chain, sequence] = PAGE.exec(fromPageToken(token)) ?? [];
+  if (!chain) refuse("page_token", "must be the next_page_token of an earlier answer");
+  if (itsFilter !== filter) refuse("page_token", "belongs to a request with other fields");
+  return { timeMs: Number(timeMs), chain, sequence: Number(sequence) };
+}

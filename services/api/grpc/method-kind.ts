@@ -1,0 +1,17 @@
+import type { DescMethod } from "@bufbuild/protobuf";
+
+export const streamsRequests = ({ methodKind }: DescMethod): boolean =>
+  methodKind === "client_streaming" || methodKind === "bidi_streaming";
+export const streamsAnswers = ({ methodKind }: DescMethod): boolean =>
+  methodKind === "server_streaming" || methodKind === "bidi_streaming";
+export const isWatch = ({ methodKind, name }: DescMethod): boolean =>
+  methodKind === "server_streaming" && name.startsWith("Watch");
+
+/** Whether the RPC works while the volume hangs, because an administrator needs it then. */
+export const worksWithoutVolume = ({ name }: DescMethod): boolean => name === "DrainReplica" || name === "GetVersion";
+
+/** Whether the stream has many changes. The facts of such a call name none of them, since each has its own answer. */
+export const hasManyChanges = ({ name }: DescMethod): boolean => name === "WriteFiles";
+
+/** Such as "FileOpsService/WriteFile". */
+export const shortNameOf = ({ parent, name }: DescMethod): string => `${parent.name}/${name}`;

@@ -1,0 +1,45 @@
+import type { CallEntry } from "./entry.js";
+
+const WINDOW_MS = 10_000;
+/** How many failures of one caller, address and reason get entries of their own in a window. */
+const SINGLES_MAX = 100;
+/** The same for callers without a name, since any stranger can be one. */
+const UNNAMED_SINGLES_MAX = 10;
+/** Failures of further callers in a window are counted together. */
+const CALLERS_MAX = 1_000;
+
+/** Counts repeated failures instead of recording each, so that a flood of refused calls does not fill the trail. */
+export class Failures {
+  private readonly counts = new Map<string, number>();
+  private readonly sums = new Map<string, CallEntry>();
+  private timer: NodeJS.Timeout | undefined;
+
+  constructor(private readonly record: (entry: CallEntry) => void) {}
+
+  /** `host` is the caller's address without its port, which changes with each connection. */
+  add(entry: CallEntry, host: string): void {
+    this.timer ??= setTimeout(() => this.endWindow(), WINDOW_MS).unref();
+    const { identity, method, status, reason, outcome } = entry;
+    const key = `${reason} ${host} ${identity}`;
+    const count = (this.counts.get(key) ?? 0) + 1;
+    const hasRoom = count > 1 || this.counts.size < CALLERS_MAX;
+    if (hasRoom) this.counts.set(key, count);
+    if (hasRoom && count <= (identity ? SINGLES_MAX : UNNAMED_SINGLES_MAX)) {
+      this.record(entry);
+      return;
+    }
+    const sumKey = `${method} ${hasRoom ? key : reason}`;
+    const caller = hasRoom ? { identity, peer: host } : { identity: "", note: "calls of several callers" };
+    const sum = (this.sums.get(sumKey)?.count ?? 0) + 1;
+    this.sums.set(sumKey, { kind: "call", ...caller, method, paths: [], status, reason, outcome, count: sum });
+  }
+
+  /** Records what has been counted. */
+  endWindow(): void {
+    clearTimeout(this.timer);
+    this.timer = undefined;
+    for (const sum of this.sums.values()) this.record(sum);
+    this.sums.clear();
+    this.counts.clear();
+  }
+}

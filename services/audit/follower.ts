@@ -1,0 +1,98 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { type Catalog, type Chain, LATE_MS } from "./catalog.js";
+import { CHAIN, decodeEntry, type Removal } from "./entry.js";
+import type { Recorded } from "./listing.js";
+import { inTurns, readSegment } from "./segment.js";
+
+const POSITION = new RegExp(`^\\d{1,15}( ${CHAIN}\\.\\d{1,15}\\.\\d{1,15})*$`);
+
+export type Followed = Recorded | { readonly anchor: string; readonly timeMs: number } | "gap";
+
+/** The last entry that was read of a chain. */
+interface Reached {
+  readonly sequence: number;
+  readonly timeMs: number;
+  /** Where reading goes on. A position does not have it, so a resumed watch reads its segments from their start. */
+  readonly next?: { readonly name: string; readonly offset: number };
+}
+
+/** Follows all chains as they grow. The volume is the buffer, so a slow watcher takes no memory. */
+export class Follower {
+  private constructor(
+    private readonly catalog: Catalog,
+    /** Chains that ended before this time and are not in `reached` have been read. This keeps positions short. */
+    private horizonMs: number,
+    private readonly reached: Map<string, Reached>,
+  ) {}
+
+  static async fromNow(catalog: Catalog): Promise<Follower> {
+    const chains = await catalog.chains();
+    const ends = chains.map(({ name, last }) => [name, { sequence: last.lastSequence, timeMs: last.lastMs }] as const);
+    const follower = new Follower(catalog, 0, new Map(ends));
+    follower.forget(chains, Date.now());
+    return follower;
+  }
+
+  /** Undefined when the text is no `position`. */
+  static from(catalog: Catalog, position: string): Follower | undefined {
+    if (!POSITION.test(position)) return undefined;
+    const [horizonMs, ...chains] = position.split(" ");
+    const reached = chains.map((each) => {
+      const [chain = "", sequence, timeMs] = each.split(".");
+      return [chain, { sequence: Number(sequence), timeMs: Number(timeMs) }] as const;
+    });
+    return new Follower(catalog, Number(horizonMs), new Map(reached));
+  }
+
+  get position(): string {
+    const chains = [...this.reached].map(([chain, { sequence, timeMs }]) => `${chain}.${sequence}.${timeMs}`);
+    return [this.horizonMs, ...chains].join(" ");
+  }
+
+  /** Yields what is recorded, each with the position behind it, until `signal` is aborted. */
+  async *follow(pollMs: number, signal: AbortSignal): AsyncGenerator<{ position: string; followed: Followed }> {
+    for (;;) {
+      const startMs = Date.now();
+      const chains = await this.catalog.chains();
+      for (const chain of chains)
+        if (this.isUnread({ chain: chain.name, sequence: chain.last.lastSequence, lastMs: chain.last.lastMs }))
+          for await (const followed of this.readOn(chain)) yield { position: this.position, followed };
+      this.forget(chains, startMs);
+      await sleep(pollMs, undefined, { signal }).catch(() => signal.throwIfAborted());
+    }
+  }
+
+  private isUnread({ chain, sequence, lastMs }: Omit<Removal, "removedMs">): boolean {
+    const reached = this.reached.get(chain);
+    return reached ? reached.sequence < sequence : lastMs >= this.horizonMs;
+  }
+
+  private async *readOn({ name: chain, segments }: Chain): AsyncGenerator<Followed> {
+    let at: Reached = this.reached.get(chain) ?? { sequence: 0, timeMs: 0 };
+    for (const segment of segments.filter(({ lastSequence }) => lastSequence > at.sequence)) {
+      const { name } = segment;
+      const contents = await readSegment(this.catalog.volume, segment, at.next?.name === name ? at.next.offset : 0);
+      if (!contents) continue;
+      for await (const { sequence, payload } of inTurns(contents.frames)) {
+        if (sequence <= at.sequence) continue;
+        const entry = decodeEntry(payload);
+        const missed = entry?.kind === "retention" ? entry.removals.filter((each) => this.isUnread(each)) : [];
+        if (!entry || sequence > at.sequence + 1 || missed.length > 0) yield "gap";
+        for (const each of missed) this.reached.set(each.chain, { sequence: each.sequence, timeMs: each.lastMs });
+        at = { sequence, timeMs: entry?.timeMs ?? at.timeMs };
+        this.reached.set(chain, at);
+        if (entry?.kind === "call") yield { chain, sequence, timeMs: entry.timeMs, call: entry };
+        if (entry?.kind === "anchor") yield entry;
+      }
+      this.reached.set(chain, { ...at, next: { name, offset: contents.endOffset } });
+    }
+  }
+
+  /** Called when all has been read that was there at `readMs`. */
+  private forget(chains: readonly Chain[], readMs: number): void {
+    this.horizonMs = Math.max(this.horizonMs, readMs - LATE_MS);
+    const growing = new Set(chains.filter(({ isSettled }) => !isSettled).map(({ name }) => name));
+    for (const [chain, { timeMs }] of this.reached)
+      if (timeMs < this.horizonMs && !growing.has(chain)) this.reached.delete(chain);
+  }
+}

@@ -1,0 +1,70 @@
+import type { Catalog, Extent } from "./catalog.js";
+import { type CallEntry, decodeEntry } from "./entry.js";
+import { inTurns, readSegment } from "./segment.js";
+
+/** The place of an entry in the order of the whole trail. */
+export interface EntryKey {
+  readonly timeMs: number;
+  readonly chain: string;
+  readonly sequence: number;
+}
+
+export interface Recorded extends EntryKey {
+  readonly call: CallEntry;
+}
+
+const compare = (left: EntryKey, right: EntryKey): number =>
+  left.timeMs - right.timeMs ||
+  (left.chain === right.chain ? left.sequence - right.sequence : left.chain < right.chain ? -1 : 1);
+
+/** Yields the calls of all chains from `startMs` on and before `before`, newest first. Notes damaged segments. */
+export async function* callsBefore(
+  catalog: Catalog,
+  before: EntryKey,
+  startMs: number,
+  damaged: Set<string>,
+): AsyncGenerator<Recorded> {
+  const chains = await catalog.chains();
+  const growing = new Set(chains.map(({ last }) => last));
+
+  async function* callsIn(segment: Extent): AsyncGenerator<Recorded, undefined> {
+    const contents = await readSegment(catalog.volume, segment);
+    if (!contents) return;
+    const { frames, isDamaged, endOffset, sizeBytes } = contents;
+    if (isDamaged || (endOffset < sizeBytes && !growing.has(segment))) damaged.add(segment.name);
+    const { chain, lastSequence } = segment;
+    const hasKey = chain === before.chain && segment.firstSequence <= before.sequence;
+    // Entries that came after the catalog was read would be out of order.
+    const sequenceMax = hasKey ? Math.min(before.sequence, lastSequence) : lastSequence;
+    for await (const { sequence, payload } of inTurns(
+      frames.filter((each) => each.sequence <= sequenceMax).reverse(),
+    )) {
+      const call = decodeEntry(payload);
+      if (!call) damaged.add(segment.name);
+      if (call?.kind !== "call") continue;
+      if (call.timeMs < startMs) return;
+      const recorded = { timeMs: call.timeMs, chain, sequence, call };
+      if (compare(recorded, before) < 0) yield recorded;
+    }
+  }
+
+  const unread = chains
+    .flatMap(({ segments }) => segments)
+    .filter(({ firstMs, lastMs }) => firstMs <= before.timeMs && lastMs >= startMs)
+    .sort((left, right) => left.lastMs - right.lastMs);
+  /** Open segments with their next call, the newest last. There is about one for each replica that ran at the time. */
+  const open: { next: Recorded; rest: ReturnType<typeof callsIn> }[] = [];
+  const advance = async (rest: ReturnType<typeof callsIn>): Promise<void> => {
+    const { value: next } = await rest.next();
+    if (next) open.push({ next, rest });
+    open.sort((left, right) => compare(left.next, right.next));
+  };
+  for (;;) {
+    while ((unread.at(-1)?.lastMs ?? -1) >= (open.at(-1)?.next.timeMs ?? 0))
+      await advance(callsIn(unread.pop() as Extent));
+    const newest = open.pop();
+    if (!newest) return;
+    yield newest.next;
+    await advance(newest.rest);
+  }
+}

@@ -1,0 +1,31 @@
+/** Yields the items of endless sources as they come, in turns. The caller ends the sources, by their signal. */
+export async function* merged<T>(sources: readonly AsyncIterator<T>[]): AsyncGenerator<T> {
+  // No Promise.race: the promise of a quiet source would keep every item of a busy one in memory.
+  const ready: { source: AsyncIterator<T>; next: Promise<IteratorResult<T>> }[] = [];
+  let wake = (): void => undefined;
+  const ask = (source: AsyncIterator<T>): void => {
+    const next = source.next();
+    const settled = (): void => {
+      ready.push({ source, next });
+      wake();
+    };
+    next.then(settled, settled);
+  };
+  for (const source of sources) ask(source);
+  try {
+    for (;;) {
+      if (ready.length === 0)
+        await new Promise<void>((resolve) => {
+          wake = resolve;
+        });
+      for (const { source, next } of ready.splice(0)) {
+        const { done, value } = await next;
+        if (done) return;
+        yield value;
+        ask(source);
+      }
+    }
+  } finally {
+    for (const source of sources) source.return?.().catch(() => undefined);
+  }
+}
