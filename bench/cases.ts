@@ -84,6 +84,14 @@ export const CASES: readonly Case[] = [
     isQuick: true,
   },
   {
+    title: "Cost of TLS, policies and audit: writes of 4 KiB, by concurrency",
+    unit: "operations a second",
+    columns: [1, 16, 64].map((concurrency) => at(concurrency, { workload: "write", ...small })),
+    contenders: ["Safefile", "Safefile, guarded"],
+    goals: [{ contender: "Safefile, guarded", against: "Safefile", atLeast: [0.8, 0.8, 0.8] }],
+    isQuick: false,
+  },
+  {
     title: "Durable overwrite by 16 callers, by number of paths and size",
     unit: "operations a second",
     columns: [

@@ -5,6 +5,8 @@ import path from "node:path";
 import { Cleanup } from "../test/cluster/cleanup.js";
 import { CASES, type Case } from "./cases.js";
 import type { ContenderName } from "./contenders/index.js";
+import { auditEntries } from "./figures/audit.js";
+import { callerLimits } from "./figures/caller-limits.js";
 import { type Figure, figuresTable, type Measure } from "./figures/figure.js";
 import { memory } from "./figures/memory.js";
 import { replay } from "./figures/replay.js";
@@ -70,7 +72,14 @@ async function runCase(each: Case, base: string): Promise<Found> {
   }
 }
 
-const FIGURES: Readonly<Record<string, Measure>> = { memory, revisions, replay, trees };
+const FIGURES: Readonly<Record<string, Measure>> = {
+  memory,
+  revisions,
+  replay,
+  trees,
+  "audit entries": auditEntries,
+  "caller limits": callerLimits,
+};
 
 async function measure(each: Measure, base: string): Promise<Figure[]> {
   const cleanup = new Cleanup();

@@ -1,11 +1,12 @@
 import type { Start } from "../contender.js";
 import { bare } from "./bare.js";
 import { dd } from "./dd.js";
+import { startGuarded } from "./guarded.js";
 import { handLoop } from "./hand-loop.js";
 import { leftToTheKernel } from "./left-to-the-kernel.js";
 import { minio } from "./minio.js";
 import { naive } from "./naive.js";
-import { oneByOne, safefile, startSafefile, stream } from "./safefile.js";
+import { oneByOne, safefile, startSafefile, stream, unary } from "./safefile.js";
 import { writeFileAtomic } from "./write-file-atomic.js";
 
 /** Loaded only when needed: a process can load only one build of the engine, and another contender brings its own. */
@@ -17,6 +18,7 @@ export const CONTENDERS = {
   "engine, bytes left to the kernel": leftToTheKernel,
   Safefile: safefile(1),
   "Safefile, WriteFiles": async (place) => stream(await startSafefile(place, 1), place),
+  "Safefile, guarded": async (place) => unary((await startGuarded(place)).clients),
   "Safefile, 2 replicas": safefile(2),
   "Safefile, one by one": oneByOne,
   "naive pipeline": naive,

@@ -1,0 +1,36 @@
+/** Safefile as a cluster runs it: mutual TLS, a hundred rules, and the audit trail. */
+import { writeFile } from "node:fs/promises";
+import path from "node:path";
+import { SafefileClient } from "@safefile/client";
+import { Authority } from "../../test/cluster/authority.js";
+import type { Place } from "../contender.js";
+import { type Safefile, startSafefile } from "./safefile.js";
+
+const TEAMS = 99;
+const GROUP = "spiffe://bench.example/ns/bench";
+const RULES = [
+  `@id("bench") permit (principal in Safefile::Group::"${GROUP}", action, resource);`,
+  ...Array.from(
+    { length: TEAMS },
+    (_, at) =>
+      `permit (principal in Safefile::Group::"team-${at}", action, resource in Safefile::Path::"teams/${at}");`,
+  ),
+];
+
+export async function startGuarded(place: Place): Promise<Safefile> {
+  const authority = new Authority(place.cleanup);
+  const [server, caller] = [authority.issueForServer(), authority.issue({ names: [`URI:${GROUP}/sa/writer`] })];
+  const policyFile = path.join(place.directory, "policies.cedar");
+  await writeFile(policyFile, RULES.join("\n"));
+  const started = await startSafefile(place, 1, {
+    SAFEFILE_TLS_CERT_FILE: server.cert,
+    SAFEFILE_TLS_KEY_FILE: server.key,
+    SAFEFILE_TLS_CLIENT_CA_FILE: authority.ca,
+    SAFEFILE_POLICY_FILE: policyFile,
+    SAFEFILE_AUDIT: "on",
+  });
+  const tls = { ca: authority.ca, certificate: caller.cert, key: caller.key, serverName: "localhost" };
+  const clients = started.replicas.map(({ address }) => new SafefileClient({ address, ...tls }));
+  place.cleanup.defer(() => clients.map((client) => client.close()));
+  return { ...started, clients };
+}
