@@ -1,25 +1,14 @@
 #!/usr/bin/env bash
-# Builds, checks and tests the Java client: dev.sh toolchain | generate DIR | build | check | format | test | driver | example
+# Builds, checks and tests the Java client: dev.sh toolchain | generate | build | check | format | test | driver | example
 set -euo pipefail
 here="$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)"
 root="$(cd "$here/../.." && pwd)"
-tools="$root/.tools/java"
 target="$here/target"
-PATH="$root/node_modules/.bin:$PATH:/usr/bin"
+PATH="$PATH:/usr/bin"
 
 # All output of Maven goes to standard error, because the standard output of the driver is a protocol.
 maven() {
   nice -n 10 mvn -B -q -Dstyle.color=never -f "$here/pom.xml" "$@" >&2
-}
-
-platform() {
-  case "$(uname -s)-$(uname -m)" in
-    Linux-x86_64) echo linux-x86_64 ;;
-    Linux-aarch64) echo linux-aarch_64 ;;
-    Darwin-x86_64) echo osx-x86_64 ;;
-    Darwin-arm64) echo osx-aarch_64 ;;
-    *) return 1 ;;
-  esac
 }
 
 toolchain() {
@@ -28,28 +17,6 @@ toolchain() {
   version="$(javac -version 2>&1 | sed -n 's/^javac \([0-9]*\).*/\1/p')"
   [ "${version:-0}" -ge 17 ] || { echo "a JDK of Java 17 or newer (javac is of $version)"; return 1; }
   command -v mvn > /dev/null || { echo "Maven 3.8 or newer (mvn is not on the PATH)"; return 1; }
-  command -v buf > /dev/null || { echo "buf in node_modules (npm ci installs it)"; return 1; }
-  platform > /dev/null || { echo "code generators for $(uname -s) on $(uname -m)"; return 1; }
-}
-
-# The marker names the installed versions, so that a new version in pom.xml is installed.
-generators() {
-  local versions marker
-  versions="$(sed -n 's/.*<\(grpc\|protobuf\).version>\(.*\)<.*/\1-\2/p' "$here/pom.xml" | tr '\n' '_')"
-  marker="$tools/${versions}$(platform)"
-  [ -e "$marker" ] && return
-  rm -rf "$tools"
-  mkdir -p "$tools"
-  maven dependency:copy@generators -Dtools.directory="$tools" -Dtools.platform="$(platform)"
-  chmod +x "$tools/protoc" "$tools/protoc-gen-grpc-java"
-  touch "$marker"
-}
-
-generate() {
-  local directory
-  directory="$(cd "${1:?generate needs a directory}" && pwd)"
-  generators
-  (cd "$root" && buf generate --template clients/java/buf.gen.yaml --output "$directory" >&2)
 }
 
 # Whether any of the files is newer than the marker.
@@ -59,17 +26,9 @@ stale() {
   [ ! -e "$marker" ] || [ -n "$(find "$@" -newer "$marker" -print -quit)" ]
 }
 
-stubs() {
-  stale "$target/.generated" "$root/proto" "$here/buf.gen.yaml" "$here/pom.xml" || return 0
-  rm -rf "$target/generated"
-  mkdir -p "$target"
-  generate "$root"
-  touch "$target/.generated"
-}
-
 build() {
-  stubs
-  stale "$target/.built" "$here/src" "$here/pom.xml" "$target/.generated" || return 0
+  stale "$target/.built" "$here/src" "$here/pom.xml" "$here/stubs.xml" "$root/proto" || return 0
+  mkdir -p "$target"
   # Made before the compilation, so that a file saved meanwhile is compiled next time.
   touch "$target/.building"
   maven test-compile
@@ -101,7 +60,7 @@ verb="${1:-}"
 [ $# -eq 0 ] || shift
 case "$verb" in
   toolchain) toolchain ;;
-  generate) generate "$@" ;;
+  generate) maven generate-sources ;;
   build) build ;;
   check)
     build
@@ -123,7 +82,7 @@ case "$verb" in
     run dev.safefile.example.Example
     ;;
   *)
-    echo "usage: dev.sh toolchain | generate DIR | build | check | format | test | driver | example" >&2
+    echo "usage: dev.sh toolchain | generate | build | check | format | test | driver | example" >&2
     exit 2
     ;;
 esac

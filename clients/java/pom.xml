@@ -9,14 +9,15 @@
   <version>0.1.0</version>
   <packaging>jar</packaging>
   <name>Safefile client</name>
-  <description>Safe file changes over gRPC</description>
+  <description>Safe file changes over gRPC, for Java 17 or newer</description>
   <licenses>
     <license>
       <name>Apache-2.0</name>
+      <url>https://www.apache.org/licenses/LICENSE-2.0.txt</url>
     </license>
   </licenses>
 
-  <!-- Built by dev.sh: the stubs have to be generated first. All versions are exact. -->
+  <!-- All versions are exact. -->
   <properties>
     <maven.compiler.release>17</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
@@ -28,9 +29,9 @@
     <gson.version>2.14.0</gson.version>
     <junit.version>5.14.4</junit.version>
     <palantir.version>2.50.0</palantir.version>
-    <!-- Set by dev.sh. -->
-    <tools.directory>${project.basedir}/../../.tools/java</tools.directory>
-    <tools.platform>linux-x86_64</tools.platform>
+    <root.directory>${project.basedir}/../..</root.directory>
+    <tools.directory>${project.build.directory}/tools</tools.directory>
+    <stubs.directory>${project.build.directory}/generated</stubs.directory>
   </properties>
 
   <dependencyManagement>
@@ -114,7 +115,45 @@
   </dependencies>
 
   <build>
+    <resources>
+      <resource>
+        <directory>${root.directory}</directory>
+        <includes><include>LICENSE</include></includes>
+        <targetPath>META-INF</targetPath>
+      </resource>
+      <resource>
+        <directory>${project.basedir}</directory>
+        <includes><include>README.md</include></includes>
+        <targetPath>META-INF/safefile</targetPath>
+      </resource>
+    </resources>
     <plugins>
+      <!-- Names the platform whose code generators are fetched. -->
+      <plugin>
+        <groupId>kr.motd.maven</groupId>
+        <artifactId>os-maven-plugin</artifactId>
+        <version>1.7.1</version>
+        <executions>
+          <execution>
+            <phase>validate</phase>
+            <goals><goal>detect</goal></goals>
+          </execution>
+        </executions>
+      </plugin>
+      <plugin>
+        <groupId>org.apache.maven.plugins</groupId>
+        <artifactId>maven-antrun-plugin</artifactId>
+        <version>3.1.0</version>
+        <executions>
+          <execution>
+            <phase>generate-sources</phase>
+            <goals><goal>run</goal></goals>
+            <configuration>
+              <target><ant antfile="${project.basedir}/stubs.xml"/></target>
+            </configuration>
+          </execution>
+        </executions>
+      </plugin>
       <plugin>
         <groupId>org.codehaus.mojo</groupId>
         <artifactId>build-helper-maven-plugin</artifactId>
@@ -125,7 +164,7 @@
             <phase>generate-sources</phase>
             <goals><goal>add-source</goal></goals>
             <configuration>
-              <sources><source>${project.build.directory}/generated/api</source></sources>
+              <sources><source>${stubs.directory}/api</source></sources>
             </configuration>
           </execution>
           <!-- What is on disk: for the driver of the conformance suite, never in the jar. -->
@@ -134,7 +173,7 @@
             <phase>generate-test-sources</phase>
             <goals><goal>add-test-source</goal></goals>
             <configuration>
-              <sources><source>${project.build.directory}/generated/storage</source></sources>
+              <sources><source>${stubs.directory}/storage</source></sources>
             </configuration>
           </execution>
         </executions>
@@ -172,29 +211,30 @@
         <artifactId>maven-dependency-plugin</artifactId>
         <version>3.8.1</version>
         <executions>
-          <!-- The code generators: dev.sh runs this by its name. -->
+          <!-- The code generators, for stubs.xml. -->
           <execution>
             <id>generators</id>
-            <phase>none</phase>
+            <phase>initialize</phase>
             <goals><goal>copy</goal></goals>
             <configuration>
               <outputDirectory>${tools.directory}</outputDirectory>
+              <overWriteReleases>true</overWriteReleases>
               <artifactItems>
                 <artifactItem>
                   <groupId>com.google.protobuf</groupId>
                   <artifactId>protoc</artifactId>
                   <version>${protobuf.version}</version>
                   <type>exe</type>
-                  <classifier>${tools.platform}</classifier>
-                  <destFileName>protoc</destFileName>
+                  <classifier>${os.detected.classifier}</classifier>
+                  <destFileName>protoc.exe</destFileName>
                 </artifactItem>
                 <artifactItem>
                   <groupId>io.grpc</groupId>
                   <artifactId>protoc-gen-grpc-java</artifactId>
                   <version>${grpc.version}</version>
                   <type>exe</type>
-                  <classifier>${tools.platform}</classifier>
-                  <destFileName>protoc-gen-grpc-java</destFileName>
+                  <classifier>${os.detected.classifier}</classifier>
+                  <destFileName>protoc-gen-grpc-java.exe</destFileName>
                 </artifactItem>
               </artifactItems>
             </configuration>

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds, checks and tests the Python client: dev.sh toolchain|generate DIR|build|check|test|driver|driver-aio|example
+# Builds, checks and tests the Python client: dev.sh toolchain|generate DIR|build|wheel SOURCE OUT|check|test|driver|driver-aio|example
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 root=$(cd "$here/../.." && pwd)
@@ -54,6 +54,11 @@ case "$verb" in
     ready
     "$python" -m compileall -q "$here/safefile" "$here/driver" "$here/example"
     ;;
+  wheel)
+    ready
+    # With the pinned setuptools, whose version is written into the wheel.
+    "$python" -m pip wheel --quiet --disable-pip-version-check --no-deps --no-build-isolation --wheel-dir "$2" "$1"
+    ;;
   check)
     ready
     cd "$here"
@@ -78,7 +83,7 @@ case "$verb" in
     run example/example.py "$@"
     ;;
   *)
-    echo "usage: dev.sh toolchain | generate DIR | build | check | test | driver | driver-aio | example" >&2
+    echo "usage: dev.sh toolchain | generate DIR | build | wheel SOURCE OUT | check | test | driver | driver-aio | example" >&2
     exit 2
     ;;
 esac
