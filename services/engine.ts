@@ -26,13 +26,16 @@ import { Recover } from "./pipeline/recover.js";
 import { submitTo } from "./pipeline/submit.js";
 import { Validate } from "./pipeline/validate.js";
 import { Verify } from "./pipeline/verify.js";
-import { Attempt, type Part } from "./protocol/attempt.js";
+import { Attempt } from "./protocol/attempt.js";
 import { Batons } from "./protocol/baton.js";
 import { Clock, type ClockReport } from "./protocol/clock.js";
+import { layoutOf } from "./protocol/format.js";
 import { Heads } from "./protocol/heads.js";
 import { Incarnation } from "./protocol/incarnation.js";
 import { incarnationName } from "./protocol/names.js";
+import type { Part } from "./protocol/part.js";
 import { Resolver } from "./protocol/resolver.js";
+import { stagedNameIn } from "./protocol/staging.js";
 import { Files } from "./query/files.js";
 import { Lineage } from "./query/lineage.js";
 import { Listing } from "./query/listing.js";
@@ -78,7 +81,7 @@ export type Engine = Awaited<ReturnType<typeof buildEngine>>;
 /** Builds all that lies between the API and the volume: stages, journal, index, reads. It recovers nothing yet. */
 export async function buildEngine(outside: Outside, config: Config, told: Told) {
   const { volume, host, index, leases, observer, lockRecords = new LockRecords(volume) } = outside;
-  const incarnation = await Incarnation.begin(volume, host);
+  const incarnation = await Incarnation.begin(volume, host, await layoutOf(volume));
   leases.incarnation = incarnation.id;
   const writer = await JournalWriter.open(
     volume,
@@ -92,7 +95,7 @@ export async function buildEngine(outside: Outside, config: Config, told: Told) 
     (error) => told.leave(`the journal cannot be made durable: ${String((error as Error).cause ?? error)}`),
   );
   const journals = new Journals(volume, incarnation.id, writer, config);
-  const batons = new Batons(volume, config.headsCachedMax);
+  const batons = new Batons(volume, config.headsCachedMax, volume.kind === "network" ? config.batonKeepMs : 0);
   const resolver = new Resolver(volume, journals);
   const heads = new Heads(volume, journals, config.headsCachedMax);
   const store = new Store(volume);
@@ -121,6 +124,7 @@ export async function buildEngine(outside: Outside, config: Config, told: Told) 
       operation.intents.map(partOf),
       operation.checks.map(({ path }) => path),
       repairPath,
+      stagedNameIn(incarnation.layout, operation.id),
     );
   const fence = new Fence(volume, batons, resolver, () => incarnation.nextOperation(), repairPath);
   const clientLocks = new ClientLocks(leases, lockRecords, fence, config);

@@ -354,6 +354,7 @@ export class Replica implements Life {
     const { notices } = this.parts;
     const limit = AbortSignal.timeout(this.config.drainGraceMs);
     await leases.quiet(limit);
+    await this.parts.engine.batons.kept.passAllOn();
     await announcer.drained(limit);
     this.closing.abort();
     await Promise.all(this.loops);

@@ -2,8 +2,9 @@ import type { OperationId } from "../model/operation.js";
 import { isRepair } from "../model/operation.js";
 import { type FilePath, type PathHash, pathHash } from "../model/path.js";
 import { type Batons, isFinished } from "../protocol/baton.js";
-import { batonDirectory, stagedName } from "../protocol/names.js";
+import { batonDirectory } from "../protocol/names.js";
 import type { Resolution, Resolver } from "../protocol/resolver.js";
+import { isStaged } from "../protocol/staging.js";
 import type { Volume } from "../volume/volume.js";
 
 const ATTEMPTS_MAX = 1000;
@@ -41,7 +42,7 @@ export class Fence {
 
   /** Resolves an operation that has staged a file and not committed. Returns undefined when nothing is staged. */
   async stop(operation: OperationId, path: FilePath): Promise<Resolution | undefined> {
-    if (!(await this.volume.stat(this.volume.control(stagedName(operation))))) return undefined;
+    if (!(await isStaged(this.volume, operation))) return undefined;
     return await this.resolver.resolve(operation, path);
   }
 

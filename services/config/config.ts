@@ -344,6 +344,12 @@ export const schema = z.strictObject({
     600_000,
     "How long a replica's heartbeat must be missing, in Redis and on the volume, before others count the replica as dead.",
   ),
+  batonKeepMs: number(
+    2_000,
+    0,
+    10_000,
+    "On a network volume, how long a replica that has changed a file twice in a row keeps its baton. Its next change then takes one rename less. Other replicas do not wait for it. 0 keeps none.",
+  ),
   baseSettleMs: number(
     5_000,
     0,

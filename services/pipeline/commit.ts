@@ -52,14 +52,16 @@ export class Commit {
       throw error;
     }
     await this.passCommitPoint(locked, base, verified);
-    // The operation has committed, whatever fails from here on.
+    // The operation has committed, whatever fails from here on. BreakLock would report the owner of a kept baton.
+    const isKept = operation.underLock === undefined && attempt.keepBaton(() => announcement.finished());
     try {
       await attempt.finish();
     } catch (error) {
       announcement.committed();
       throw error;
     }
-    announcement.finished();
+    if (isKept) announcement.committed();
+    else announcement.finished();
     locked.committed();
     for (const [part, file] of verified.files.entries())
       if (file) this.remember(file, operation.id, attempt.published[part]);

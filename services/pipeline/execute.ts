@@ -3,7 +3,7 @@ import { ChecksumMismatchError, LimitExceededError, RevisionCorruptError } from 
 import { type Content, sameBytes } from "../model/content.js";
 import { allOf, eachOf } from "../model/each.js";
 import type { Intent, Source } from "../model/operation-request.js";
-import { directoryLeaf, stagedName, writeLeaf } from "../protocol/names.js";
+import { directoryLeaf, writeLeaf } from "../protocol/names.js";
 import { ContentCorruptError, type Store } from "../store/store.js";
 import { appendWithHoles } from "../volume/holes.js";
 import type { Handle, Volume } from "../volume/volume.js";
@@ -51,7 +51,7 @@ export class Execute {
     const files: (StagedFile | undefined)[] = [];
     await eachOf(base.paths, PARALLEL, async (path, part) => {
       const { source, kind } = path.intent;
-      if (kind === "MAKE_DIRECTORY") directories[part] = await this.makeDirectory(plan, path.intent, part);
+      if (kind === "MAKE_DIRECTORY") directories[part] = await this.makeDirectory(locked, path.intent, part);
       files[part] = source && (await this.fill(plan, locked, path, base.paths, part, source, timeMs));
       locked.assertHeld();
     });
@@ -59,9 +59,9 @@ export class Execute {
   }
 
   /** Sets the rights of a new directory before it is published. */
-  private async makeDirectory({ operation: { id } }: Plan, intent: Intent, part: number): Promise<NewDirectory> {
+  private async makeDirectory({ attempt }: LockedOperation, intent: Intent, part: number): Promise<NewDirectory> {
     const { mode, rights } = await this.rights.ofDirectory(intent);
-    const name = this.volume.control(`${stagedName(id)}/${directoryLeaf(part)}`);
+    const name = this.volume.control(`${attempt.stagedAt}/${directoryLeaf(part)}`);
     return { mode, rights: await this.volume.setRights(name, mode, rights) };
   }
 
@@ -183,7 +183,7 @@ export class Execute {
    */
   private async keep(plan: Plan, locked: LockedOperation, part: number, paths: number, sizeBytes: number) {
     const { id } = plan.operation;
-    const staged = stagedName(id);
+    const staged = locked.attempt.stagedAt;
     const name = this.volume.control(paths === 1 ? staged : `${staged}/${writeLeaf(part)}`);
     const handle = locked.attempt.files[part] as Handle;
     const isSynced = this.volume.kind === "network";

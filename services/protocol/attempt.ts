@@ -5,37 +5,18 @@ import { isRepair, type OperationId, partsOf } from "../model/operation.js";
 import { type FilePath, type PathHash, pathHash } from "../model/path.js";
 import type { OperationRecord } from "../model/record.js";
 import { codeOf, type Handle, type LiveName, type Name, type Stat, type Volume, went } from "../volume/volume.js";
-import { type Baton, type Batons, isFinished } from "./baton.js";
-import {
-  committedName,
-  deleteLeaf,
-  directoryLeaf,
-  fencedName,
-  removeTree,
-  stagedName,
-  stagingOf,
-  uploadName,
-  writeLeaf,
-} from "./names.js";
+import { type Baton, type Batons, isFinished, takenAfter } from "./baton.js";
+import { committedName, fencedName, removeTree, stagedName, uploadName } from "./names.js";
+import { leafOf, type Part } from "./part.js";
 import type { Resolver } from "./resolver.js";
-
-/** One path that an operation changes, as far as it decides which names the operation needs. */
-export interface Part {
-  readonly path: FilePath;
-  readonly makes: "file" | "directory" | "nothing";
-  /** Permission bits of a directory that it makes. */
-  readonly mode: number | undefined;
-  /** Published by link, so that it replaces nothing. */
-  readonly createOnly: boolean;
-  /** A finished upload that becomes the staged file. */
-  readonly uploadId: string | undefined;
-}
+import { fateOf } from "./staging.js";
 
 /** Paths of one operation that are prepared at once. */
 const PARALLEL = 16;
 const TAKE_ATTEMPTS_MAX = 1000;
 const DIRECTORY_ATTEMPTS_MAX = 16;
-const LEAVES = { file: writeLeaf, directory: directoryLeaf, nothing: deleteLeaf };
+/** The mode of most files, which then need no call to set it. Only the service may enter a staging directory. */
+const LIKELY_MODE = 0o644;
 
 /** Throws when the operation must not go on: its lease is lost, or its caller has gone. */
 type Going = Pick<AbortSignal, "throwIfAborted">;
@@ -97,9 +78,11 @@ export class Attempt implements AsyncDisposable {
     readonly checks: readonly FilePath[],
     /** Repeats the repair of a path after a power cut, which the replica that owned it may have left unfinished. */
     private readonly repair: (path: FilePath) => Promise<unknown>,
+    /** Its staged name, below `.safefile/`. */
+    readonly stagedAt = stagedName(operation),
   ) {
     this.asDirectory = parts.length > 1 || parts.some((part) => part.makes !== "file");
-    this.name = volume.control(stagedName(operation));
+    this.name = volume.control(stagedAt);
   }
 
   /** `stage`, then `take`. */
@@ -116,10 +99,10 @@ export class Attempt implements AsyncDisposable {
     const seen = isPlain && this.allBatons.guess(pathHash(part.path));
     if (!seen) return false;
     going.throwIfAborted();
-    const next = { ...seen, epoch: seen.epoch + 1, owner: this.operation };
+    const next = takenAfter(seen, this.operation);
     this.staged = true;
     const [created, renamed, found] = await this.volume.inOrder([
-      () => this.volume.create(this.name),
+      () => this.volume.create(this.name, LIKELY_MODE),
       () => this.allBatons.rename(seen, next),
       () => this.volume.find(part.path),
     ]);
@@ -141,7 +124,7 @@ export class Attempt implements AsyncDisposable {
     const seen = paths.flatMap((path) => this.allBatons.guess(pathHash(path)) ?? []);
     if (seen.length < paths.length) return false;
     going.throwIfAborted();
-    const next = seen.map((baton) => ({ ...baton, epoch: baton.epoch + 1, owner: this.operation }));
+    const next = seen.map((baton) => takenAfter(baton, this.operation));
     this.staged = true;
     const [made, ...others] = await this.volume.inOrder([
       () => this.volume.makeDirectory(this.name),
@@ -184,12 +167,12 @@ export class Attempt implements AsyncDisposable {
       const leaf = this.asDirectory ? this.leafOf(part, index) : this.name;
       if (part.makes !== "file") await this.volume.makeDirectory(leaf, part.mode);
       else if (part.uploadId) this.files[index] = await this.stageUpload(part.uploadId, leaf);
-      else this.files[index] = await this.volume.create(leaf);
+      else this.files[index] = await this.volume.create(leaf, LIKELY_MODE);
     });
   }
 
-  private leafOf({ makes }: Part, index: number): Name {
-    return this.volume.control(`${stagedName(this.operation)}/${LEAVES[makes](index)}`);
+  private leafOf(part: Part, index: number): Name {
+    return this.volume.control(`${this.stagedAt}/${leafOf(part, index)}`);
   }
 
   private async stageUpload(uploadId: string, leaf: Name): Promise<Handle> {
@@ -215,7 +198,8 @@ export class Attempt implements AsyncDisposable {
   private async takeOne(path: FilePath, hash: PathHash, going: Going): Promise<Baton> {
     for (let attempt = 0; attempt < TAKE_ATTEMPTS_MAX; attempt++) {
       going.throwIfAborted();
-      const seen = (attempt === 0 && this.allBatons.guess(hash)) || (await this.allBatons.look(hash));
+      const guessed = attempt === 0 && this.allBatons.guess(hash);
+      const seen = guessed || (await this.allBatons.look(hash));
       if (!seen) {
         await this.allBatons.beBorn(this.operation, hash);
         continue;
@@ -225,7 +209,7 @@ export class Attempt implements AsyncDisposable {
         await this.repair(path);
         continue;
       }
-      const last = await this.resolver.lastAfter(seen, path);
+      const last = guessed ? guessed.owner : await this.resolver.lastAfter(seen, path);
       const next = { hash, epoch: seen.epoch + 1, owner: this.operation, last };
       if (await this.allBatons.move(seen, next)) return next;
     }
@@ -333,13 +317,20 @@ export class Attempt implements AsyncDisposable {
     }
   }
 
-  /** Finds out where the staged name went. The order matters: this incarnation's staging directory is looked up last. */
-  private async whatBecame(): Promise<"STAGED" | "STOPPED" | "COMMITTED" | "UNKNOWN"> {
-    if (await this.stillStaged()) return "STAGED";
-    const fenced = await this.volume.stat(this.volume.control(fencedName(this.operation)));
-    if (fenced) return fenced.type === "file" && fenced.links >= 2 ? "COMMITTED" : "STOPPED";
-    const staging = this.volume.control(stagingOf(partsOf(this.operation).incarnation));
-    return (await this.volume.isThere(staging)) ? "COMMITTED" : "UNKNOWN";
+  private whatBecame(): ReturnType<typeof fateOf> {
+    return fateOf(this.volume, this.operation, this.stagedAt);
+  }
+
+  /**
+   * After the commit point of a single file: leaves its baton to the path's next change (see `KeptBatons`), if this replica
+   * also made the change before. False when `finish` passes the baton on.
+   */
+  keepBaton(onMoved: () => void): boolean {
+    if (this.isPassedOn || this.asDirectory || this.checks.length > 0) return false;
+    const baton = this.batonOf(this.path);
+    const isInARow = baton.last.startsWith(partsOf(this.operation).incarnation);
+    this.isPassedOn = isInARow && this.allBatons.kept.keep(baton, onMoved);
+    return this.isPassedOn;
   }
 
   /** After the commit point: publishes what is left and passes the batons on. Rivals may have done either already. */

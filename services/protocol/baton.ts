@@ -2,6 +2,7 @@ import { LRUCache } from "lru-cache";
 import { NO_OPERATION, type OperationId } from "../model/operation.js";
 import type { PathHash } from "../model/path.js";
 import { codeOf, type Name, type Volume, went } from "../volume/volume.js";
+import { KeptBatons } from "./kept-batons.js";
 import { batonDirectory, birthName, bornName } from "./names.js";
 
 /**
@@ -32,6 +33,14 @@ const LOOKS_MAX = 4;
 
 export const isFinished = (baton: Baton): boolean => baton.owner === baton.last;
 
+/** The baton that `operation` makes of one whose owner has committed on this path. */
+export const takenAfter = ({ hash, epoch, owner }: Baton, operation: OperationId): Baton => ({
+  hash,
+  epoch: epoch + 1,
+  owner: operation,
+  last: owner,
+});
+
 export const batonName = (baton: Baton): string =>
   `${batonDirectory(baton.hash)}/${baton.hash}.${baton.epoch}.${baton.owner}.${baton.last}`;
 
@@ -51,17 +60,23 @@ export function parseBaton(name: string): Baton | undefined {
 export class Batons {
   /** Finished batons as this replica last saw them: most paths are changed by one replica for a while. */
   private readonly left: LRUCache<PathHash, Baton>;
+  readonly kept: KeptBatons;
 
   constructor(
     private readonly volume: Volume,
     leftMax: number,
+    keepMs = 0,
   ) {
     this.left = new LRUCache({ max: leftMax });
+    this.kept = new KeptBatons((seen, next) => this.move(seen, next), keepMs);
   }
 
-  /** Where this replica last saw the baton. Good for a rename only, which fails if another operation has moved it. */
+  /**
+   * Where this replica last saw the baton, finished or kept: so its owner has committed. Good for a rename only, which
+   * fails if another operation has moved it.
+   */
   guess(hash: PathHash): Baton | undefined {
-    return this.left.get(hash);
+    return this.kept.get(hash) ?? this.left.get(hash);
   }
 
   /**
@@ -69,6 +84,8 @@ export class Batons {
    * way. A listing beside a rename may hold both names; then the later one counts.
    */
   async look(hash: PathHash): Promise<Baton | undefined> {
+    // Spares the caller the work of resolving an own operation. On a volume that refuses changes, reads go on without it.
+    if (this.kept.get(hash)) await this.kept.passOn(hash).catch(() => undefined);
     for (let look = 1; ; look++) {
       const names = (await this.volume.list(this.volume.control(batonDirectory(hash)))) ?? [];
       const baton = this.newest(hash, names);
@@ -107,7 +124,9 @@ export class Batons {
   /** The rename of `move` alone, for callers that send it together with other calls. Hand its result to `moved`. */
   rename(seen: Baton, next: Baton): Promise<void> {
     this.left.delete(seen.hash);
-    return this.volume.rename(this.volume.control(batonName(seen)), this.volume.control(batonName(next)));
+    const renaming = this.volume.rename(this.volume.control(batonName(seen)), this.volume.control(batonName(next)));
+    this.kept.follow(seen, renaming);
+    return renaming;
   }
 
   /** Turns the result of `rename` into that of `move`. */

@@ -2,6 +2,7 @@ import { ulid } from "ulid";
 import { z } from "zod";
 import { type Volume, went } from "../volume/volume.js";
 import { TOP_DIRECTORIES } from "./names.js";
+import type { Layout } from "./staging.js";
 
 /** `.safefile/format`: what the volume is, and which version of this software may write to it. */
 const Format = z.strictObject({
@@ -12,6 +13,8 @@ const Format = z.strictObject({
 export type Format = z.infer<typeof Format>;
 
 const VERSION = 1;
+/** Allows the layout `spread`. A version that does not know it would take a staged operation for a committed one. */
+const SPREAD_STAGING = "spread-staging";
 
 export class FormatError extends Error {}
 
@@ -21,7 +24,8 @@ export async function openFormat(volume: Volume): Promise<Format> {
   const existing = await volume.readSmall(name);
   if (existing !== undefined) return check(existing);
   for (const directory of TOP_DIRECTORIES) await went(volume.makeDirectory(volume.control(directory)), ["EEXIST"]);
-  const format: Format = { volumeId: ulid(), version: VERSION, features: [] };
+  const features = volume.kind === "network" ? [SPREAD_STAGING] : [];
+  const format: Format = { volumeId: ulid(), version: VERSION, features };
   // Complete before it gets its name, so that no replica reads half of it. The first of several creators wins.
   const draft = volume.control(`format.${format.volumeId}`);
   await volume.createWith(draft, `${JSON.stringify(format)}\n`, true);
@@ -29,6 +33,11 @@ export async function openFormat(volume: Volume): Promise<Format> {
   await volume.unlink(draft);
   await volume.syncDirectory(volume.control("."));
   return check((await volume.readSmall(name)) ?? "");
+}
+
+/** How a new incarnation lays out its staged names on this volume. */
+export async function layoutOf(volume: Volume): Promise<Layout> {
+  return volume.kind === "network" && (await openFormat(volume)).features.includes(SPREAD_STAGING) ? "spread" : "flat";
 }
 
 function check(text: string): Format {
@@ -41,9 +50,9 @@ function check(text: string): Format {
       { cause: error },
     );
   }
-  if (format.version > VERSION || format.features.length > 0)
+  if (format.version > VERSION || format.features.some((feature) => feature !== SPREAD_STAGING))
     throw new FormatError(
-      `the volume has format ${format.version} with features [${format.features}], and this version of Safefile knows format ${VERSION} without features; start a newer version`,
+      `the volume has format ${format.version} with features [${format.features}], and this version of Safefile knows format ${VERSION} with [${SPREAD_STAGING}]; start a newer version`,
     );
   return format;
 }

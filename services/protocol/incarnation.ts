@@ -6,6 +6,7 @@ import type { Host, ProcessIdentity } from "../volume/process.js";
 import { codeOf, type Volume, went } from "../volume/volume.js";
 import { toClientError } from "./client-error.js";
 import { closedName, incarnationName, namesIn, probeName, stagingOf } from "./names.js";
+import { innerDirectories, type Layout } from "./staging.js";
 
 const Identity = z.object({
   host: z.string(),
@@ -27,6 +28,7 @@ const Identity = z.object({
 export class Incarnation {
   private sequence = 0;
   private isIdentified = false;
+  private hasStaging = false;
   /** The error that keeps this incarnation off the volume; undefined once it has entered. */
   private obstacle: unknown;
   private entering: Promise<void> | undefined;
@@ -35,11 +37,12 @@ export class Incarnation {
     private readonly volume: Volume,
     readonly id: IncarnationId,
     readonly host: Host,
+    readonly layout: Layout,
   ) {}
 
   /** On a full or read-only volume the replica serves reads alone until `enter` succeeds. */
-  static async begin(volume: Volume, host: Host): Promise<Incarnation> {
-    const incarnation = new Incarnation(volume, ulid() as IncarnationId, host);
+  static async begin(volume: Volume, host: Host, layout: Layout = "flat"): Promise<Incarnation> {
+    const incarnation = new Incarnation(volume, ulid() as IncarnationId, host, layout);
     await incarnation.enter().catch((error: unknown) => {
       if (!isRefusal(codeOf(error))) throw error;
     });
@@ -77,7 +80,11 @@ export class Incarnation {
       this.isIdentified = true;
     }
     await this.volume.syncDirectory(this.volume.control("incarnations"));
-    await this.volume.makeDirectory(this.volume.control(stagingOf(this.id)));
+    // Made only once. If it is gone, this incarnation was declared dead, which the next `beat` finds.
+    if (!this.hasStaging) await this.volume.makeDirectory(this.volume.control(stagingOf(this.id)));
+    this.hasStaging = true;
+    for (const inner of innerDirectories(this.layout, this.id))
+      await went(this.volume.makeDirectory(this.volume.control(inner)), ["EEXIST", "ENOENT"]);
   }
 
   /** Throws while this incarnation is kept off the volume: other replicas could not tell whose its names are. */
@@ -108,7 +115,8 @@ export class Incarnation {
       return true;
     }
     const alive = await went(this.volume.touch(this.volume.control(incarnationName(this.id))), ["ENOENT"]);
-    return alive && (await this.volume.stat(this.volume.control(stagingOf(this.id)))) !== undefined;
+    const [firstToGo = stagingOf(this.id)] = innerDirectories(this.layout, this.id);
+    return alive && (await this.volume.stat(this.volume.control(firstToGo))) !== undefined;
   }
 
   /**

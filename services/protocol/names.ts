@@ -31,11 +31,14 @@ export async function namesIn(volume: Volume, directory: (typeof TOP_DIRECTORIES
 }
 
 export const stagingOf = (incarnation: IncarnationId): string => `staging/${incarnation}`;
+/** In the flat layout, which repairs always have. staging.ts knows the other one. */
 export const stagedName = (operation: OperationId): string => `staging/${partsOf(operation).incarnation}/${operation}`;
 export const fencedName = (operation: OperationId): string => `fenced/${operation}`;
 export const committedName = (operation: OperationId): string => `committed/${operation}`;
 /** A second name of `format`, which an incarnation makes and removes to learn whether the volume carries out changes. */
 export const probeName = (incarnation: IncarnationId): string => `fenced/${incarnation}.probe`;
+/** The last name of a deleted file on a network volume. */
+export const deletedName = (operation: OperationId, index: number): string => `fenced/${operation}.d${index}`;
 export const closedName = (incarnation: IncarnationId): string => `closed/${incarnation}`;
 /** Says up to where every operation in the journal of this incarnation is resolved. */
 export const checkpointName = (incarnation: IncarnationId): string => `checkpoints/${incarnation}`;

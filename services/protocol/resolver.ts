@@ -9,12 +9,13 @@ import {
   closedName,
   committedName,
   DELETED,
+  deletedName,
   deleteLeaf,
   directoryLeaf,
   fencedName,
-  stagedName,
   writeLeaf,
 } from "./names.js";
+import { fenceStaged, isStaged } from "./staging.js";
 
 /** Files of one operation published at once. */
 const PARALLEL = 16;
@@ -56,7 +57,7 @@ export class Resolver {
 
   /** Whether `operation` has committed. It is not fenced, so an answer of false may be out of date at once. */
   async hasCommitted(operation: OperationId): Promise<boolean> {
-    if (await this.volume.isThere(this.volume.control(stagedName(operation)))) return false;
+    if (await isStaged(this.volume, operation)) return false;
     const fenced = await this.volume.stat(this.volume.control(fencedName(operation)));
     if (fenced) return fenced.type === "file" && fenced.links >= 2;
     if (await this.volume.stat(this.volume.control(closedName(partsOf(operation).incarnation)))) return false;
@@ -75,7 +76,7 @@ export class Resolver {
   /** Fences `operation` unless it has committed, but finishes nothing. */
   async fence(operation: OperationId): Promise<Resolution> {
     const fenced = this.volume.control(fencedName(operation));
-    await went(this.volume.rename(this.volume.control(stagedName(operation)), fenced), ["ENOENT"]);
+    await fenceStaged(this.volume, operation);
     const stats = await this.volume.stat(fenced);
     if (stats) {
       // A create is published by a link, so it can be published and fenced: then the file has both names.
@@ -214,7 +215,10 @@ export class Resolver {
     }
     // A directory took the place of the file after the look, and is not this operation's to delete.
     if ((await this.volume.stat(name))?.type === "directory") await this.putBack(`${operation}.${index}`, gone, path);
-    await went(this.volume.unlink(name), ["ENOENT"]);
+    // An NFS client keeps a file that is open under a hidden name in its directory, and this one has to go.
+    const last = this.volume.kind === "network" ? this.volume.control(deletedName(operation, index)) : name;
+    if (last !== name) await went(this.volume.rename(name, last), ["ENOENT"]);
+    await went(this.volume.unlink(last), ["ENOENT"]);
     await went(this.volume.removeDirectory(this.volume.control(leaf)), ["ENOENT"]);
   }
 

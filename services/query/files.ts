@@ -78,6 +78,8 @@ export class Files {
   }
 
   private async glance(path: FilePath, bytesMax: number) {
+    // A network volume has no such call, and the look at the baton would be wasted trips.
+    if (this.volume.kind === "network") return undefined;
     // The order of the two calls does not matter. The file is this revision because its attributes are still those that
     // it had when its bytes were compared; and if it is replaced between the calls, it was this revision until then.
     const [found, baton] = await Promise.all([this.volume.glance(path, bytesMax), this.batons.see(pathHash(path))]);
@@ -99,9 +101,9 @@ export class Files {
   ): Promise<FileInfo | undefined> {
     for (let looks = 1; ; looks++) {
       await using live = await unless(["ENOENT", "ENOTDIR"], this.volume.locate(path));
-      const stats = live && (await look(live).catch((error: unknown) => againIfStale(error, looks)));
-      if (stats === "replaced") continue;
-      const origin = stats?.type === "file" ? await this.lineage.originOf(live as LiveName, stats) : undefined;
+      const found = await this.lookAt(live, look).catch((error: unknown) => againIfStale(error, looks));
+      if (found === "replaced") continue;
+      const { stats, origin } = found;
       if (looks === 1 && this.volume.kind === "network" && !(origin?.by === "SERVICE" && origin.isNewest)) {
         await this.volume.refresh(path);
         continue;
@@ -118,6 +120,11 @@ export class Files {
       const xattrs = withXattrs && { xattrs: await this.volume.xattrs(live as LiveName) };
       return { ...noRevisionOf(path, stats, origin.by === "OVERTAKEN" || origin.isManaged), ...xattrs };
     }
+  }
+
+  private async lookAt(live: LiveName | undefined, look: (live: LiveName) => Promise<Stat | undefined>) {
+    const stats = live && (await look(live));
+    return { stats, origin: live && stats?.type === "file" ? await this.lineage.originOf(live, stats) : undefined };
   }
 }
 

@@ -9,7 +9,7 @@ import type { LiveName, Stat, Volume } from "../volume/volume.js";
 const CHANGES_MAX = 256;
 
 /**
- * Where a file comes from. SERVICE: the change `head` made it, which is the newest one if `isNewest`. OUTSIDE: another
+ * Where a file comes from. SERVICE: the change `head` made it, which is certainly the newest one if `isNewest`. OUTSIDE: another
  * program made it; `isManaged` says that the path has a history. OVERTAKEN: it was replaced, and no recent change made
  * it. The reader then looks again.
  */
@@ -36,9 +36,10 @@ export class Lineage {
     const baton = await this.batons.see(pathHash(live.path));
     if (!baton) return { by: "OUTSIDE", isManaged: false };
     const newest = await this.newest(baton, live);
-    for (const head of newest)
+    // The owner may have written the same bytes again. Then only the inode tells its file from the one before.
+    for (const head of newest[1]?.change.inode === stats.inode ? newest.toReversed() : newest)
       if (head.change.content && (await this.heads.isLive(head, live, stats)))
-        return { by: "SERVICE", head, isNewest: true };
+        return { by: "SERVICE", head, isNewest: head.record.operation === baton.owner };
     const isThere = await this.isThere(live, stats);
     // A file that is still there and is not the head is from outside.
     const found = isThere ? undefined : await this.earlier(newest, stats);

@@ -2,6 +2,7 @@ import { type IncarnationId, isOperationId, partsOf } from "../model/operation.j
 import type { PathHash } from "../model/path.js";
 import type { Batons } from "../protocol/baton.js";
 import { bornName, closedName, incarnationName, namesIn, removeTree, stagingOf } from "../protocol/names.js";
+import { isInnerDirectory } from "../protocol/staging.js";
 import { codeOf, type Name, unless, type Volume, went } from "../volume/volume.js";
 
 /** The last step in the end of an incarnation, when all its operations are resolved: it removes the names it had. */
@@ -18,9 +19,13 @@ export class Closing {
   async closeOwn(id: IncarnationId): Promise<boolean> {
     for (const name of await namesIn(this.volume, "committed"))
       if (isOperationId(name) && partsOf(name).incarnation === id) return false;
+    await this.batons.kept.passAllOn();
+    const staging = stagingOf(id);
+    const inner = (await this.volume.list(this.volume.control(staging)))?.filter(isInnerDirectory) ?? [];
     // This fails if a staged name is left. Without the directory, this incarnation can publish nothing any more.
-    if (!(await went(this.volume.removeDirectory(this.volume.control(stagingOf(id))), ["ENOTEMPTY", "EEXIST"])))
-      return false;
+    for (const directory of [...inner.map((name) => `${staging}/${name}`), staging])
+      if (!(await went(this.volume.removeDirectory(this.volume.control(directory)), ["ENOTEMPTY", "EEXIST"])))
+        return false;
     await this.close(id);
     return true;
   }

@@ -6,7 +6,8 @@ import type { Left } from "../model/record.js";
 import { type Baton, type Batons, isFinished } from "../protocol/baton.js";
 import type { Head, Heads } from "../protocol/heads.js";
 import type { Incarnation } from "../protocol/incarnation.js";
-import { bornName, DELETED, directoryLeaf, fencedName, removeTree, stagedName } from "../protocol/names.js";
+import { bornName, DELETED, directoryLeaf, removeTree, stagedName } from "../protocol/names.js";
+import { fenceStaged } from "../protocol/staging.js";
 import { ContentCorruptError, type Store } from "../store/store.js";
 import { appendWithHoles } from "../volume/holes.js";
 import { codeOf, type LiveName, type Name, type Stat, unless, type Volume, went } from "../volume/volume.js";
@@ -80,7 +81,7 @@ export class Repairs {
       if (isLive && isBatonRight) return false;
       if (this.obstacle) throw this.obstacle;
       // Another replica that repairs this path must be fenced before the baton is moved, or it could publish later.
-      if (!isFinished(seen)) await this.fence(seen.owner);
+      if (!isFinished(seen)) await fenceStaged(this.volume, seen.owner);
       const finished = { ...seen, epoch: Math.max(seen.epoch, known.epoch) + 1, owner: operation, last: operation };
       const isDone = isLive
         ? this.batons.move(seen, finished)
@@ -120,11 +121,6 @@ export class Repairs {
     const isMade = left.kind === "MAKE_DIRECTORY";
     const done = isMade ? await this.make(repair, operation) : await this.remove(repair, operation);
     return done && (await this.batons.move(taken, finished));
-  }
-
-  private async fence(owner: OperationId): Promise<void> {
-    const source = this.volume.control(stagedName(owner));
-    await went(this.volume.rename(source, this.volume.control(fencedName(owner))), ["ENOENT"]);
   }
 
   /** Publishes a copy of the head's content, under the baton. */

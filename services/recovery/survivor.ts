@@ -17,6 +17,7 @@ import { type Batons, isFinished } from "../protocol/baton.js";
 import { type Incarnation, identityOf } from "../protocol/incarnation.js";
 import { incarnationName, namesIn, stagingOf } from "../protocol/names.js";
 import type { Resolver } from "../protocol/resolver.js";
+import { isInnerDirectory } from "../protocol/staging.js";
 import { type Volume, went } from "../volume/volume.js";
 import { Closing } from "./closing.js";
 
@@ -120,7 +121,7 @@ export class Survivor {
 
   /** Resolves everything that a dead incarnation left, and closes it. */
   async end(incarnation: IncarnationId): Promise<void> {
-    await this.emptyStaging(incarnation);
+    await this.emptyStaging(stagingOf(incarnation));
     await this.finishCommitted(incarnation);
     const final = await this.resolveJournaled(incarnation);
     await this.onDeath(incarnation);
@@ -144,16 +145,17 @@ export class Survivor {
    * Fences its operations one by one, then removes its staging directory. To rename the directory would fence nothing:
    * a process that holds it open could still publish through it.
    */
-  private async emptyStaging(incarnation: IncarnationId): Promise<void> {
-    const staging = stagingOf(incarnation);
+  private async emptyStaging(staging: string): Promise<void> {
     for (let attempt = 0; attempt < REMOVE_ATTEMPTS_MAX; attempt++) {
-      for (const name of (await this.volume.list(this.volume.control(staging))) ?? [])
+      // Sorted, so that the first directory to go is the one whose loss tells the incarnation that it is dead.
+      for (const name of (await this.volume.list(this.volume.control(staging)))?.sort() ?? [])
         if (isOperationId(name)) await this.resolver.fence(name);
+        else if (isInnerDirectory(name)) await this.emptyStaging(`${staging}/${name}`);
         else await went(this.volume.unlink(this.volume.control(`${staging}/${name}`)), ["ENOENT"]);
       if (await went(this.volume.removeDirectory(this.volume.control(staging)), ["ENOTEMPTY", "EEXIST"]).catch(absent))
         return;
     }
-    throw new Error(`${stagingOf(incarnation)} does not become empty`);
+    throw new Error(`${staging} does not become empty`);
   }
 
   private async finishCommitted(incarnation: IncarnationId): Promise<void> {

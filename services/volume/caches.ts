@@ -30,6 +30,11 @@ export class Caches {
     if (this.followDirectories) await askFor(directory);
   }
 
+  /** Before a look at the entries of the live directory `path` below `root`; "" is the root. */
+  async beforeListLive(root: string, path: string): Promise<void> {
+    if (this.followDirectories) await (path === "" ? askFor(root) : this.refresh(root, path));
+  }
+
   /** Before a look at a name of the service. */
   async beforeStat(name: string): Promise<void> {
     if (!this.followDirectories) return;

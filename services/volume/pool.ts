@@ -2,12 +2,12 @@
 import { createHash } from "node:crypto";
 import fs from "node:fs";
 import { promisify } from "node:util";
-import type { Calls } from "./calls.js";
+import type { Calls, Filling } from "./calls.js";
 import { dataIn } from "./holes.js";
 import { beginWriteBack, openBeneath, writeBack } from "./native.js";
 import { counted, pulse } from "./pulse.js";
 import { toStat } from "./stat.js";
-import { codeOf, type Owner, type Stat, unless } from "./volume.js";
+import { codeOf, type Inspected, type Owner, type Stat, unless } from "./volume.js";
 
 export { copyWithHoles as copyFile } from "./holes.js";
 
@@ -35,21 +35,7 @@ export const pool: Calls = {
   read: counted(async (fd, into, position) => (await readPiece(fd, into, 0, into.length, position)).bytesRead),
   write: counted(async (fd, bytes, position) => (await writePiece(fd, bytes, 0, bytes.length, position)).bytesWritten),
   writeBack,
-  fill: async (fd, { bytes, owner, mode, seconds }) => {
-    let end = 0;
-    for (const [from, to] of dataIn(bytes, 0))
-      for (end = from; end < to; ) end += some(await pool.write(fd, bytes.subarray(end, to), end));
-    if (end < bytes.length) await ftruncate(fd, bytes.length);
-    await beginWriteBack(fd);
-    await pool.fchmod(fd, mode);
-    await pool.futimes(fd, seconds, seconds);
-    const inspected = await pool.inspect(fd, bytes.length);
-    const { uid, gid } = inspected.stat.owner;
-    // Most files belong to the service from the start, and on a network volume this would be one more trip.
-    if (!owner || (owner.uid === uid && owner.gid === gid)) return inspected;
-    await give(fd, owner);
-    return { ...inspected, stat: await pool.fstat(fd) };
-  },
+  fill: (fd, filling) => fill(fd, filling, beginWriteBack),
   lookBeneath: async (root, path, name) => {
     const directory = await pool.openBeneath(root, path);
     if (directory === undefined) return undefined;
@@ -98,6 +84,28 @@ export const pool: Calls = {
   rmdir: counted(promisify(fs.rmdir)),
   readdir: counted((path) => readDirectory(path)),
 };
+
+/** `Calls.fill`, with `afterWrite` in the place of the start of the write-back. */
+export async function fill(
+  fd: number,
+  { bytes, owner, mode, seconds }: Filling,
+  afterWrite?: (fd: number) => Promise<void>,
+): Promise<Inspected> {
+  let end = 0;
+  for (const [from, to] of dataIn(bytes, 0))
+    for (end = from; end < to; ) end += some(await pool.write(fd, bytes.subarray(end, to), end));
+  if (end < bytes.length) await ftruncate(fd, bytes.length);
+  await afterWrite?.(fd);
+  await pool.futimes(fd, seconds, seconds);
+  const inspected = await pool.inspect(fd, bytes.length);
+  // Most files have their mode and owner from the start, and on a network volume each call is one more trip.
+  const { stat } = inspected;
+  const isGiven = owner !== undefined && (owner.uid !== stat.owner.uid || owner.gid !== stat.owner.gid);
+  if (stat.mode === mode && !isGiven) return inspected;
+  if (stat.mode !== mode) await pool.fchmod(fd, mode);
+  if (isGiven) await give(fd, owner);
+  return { ...inspected, stat: await pool.fstat(fd) };
+}
 
 /** Returns the number of bytes written. Throws if that is zero, because to go on writing would never end. */
 export function some(bytesWritten: number): number {

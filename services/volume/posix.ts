@@ -13,6 +13,7 @@ import { type LiveEntry, readEntries } from "./live-entries.js";
 import { O_PATH, OPEN_PLAIN, syncFileSystem } from "./native.js";
 import { copyFile, fsync, NOTHING, pool, statfs } from "./pool.js";
 import { handNothingOn, readAcl, readRights, setRights } from "./rights.js";
+import { NFS, withoutSillyRenames } from "./silly-renames.js";
 import { isStale, steady } from "./steady.js";
 import { inOrder, thread } from "./thread.js";
 import {
@@ -124,7 +125,18 @@ export class PosixVolume implements Volume {
     const bootId = readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
     const calls = judged.kind === "local" ? thread : steady;
     const caches = judged.kind === "local" ? undefined : new Caches(type);
-    return new PosixVolume(calls, root, control, synced, judged.kind, judged.why, bootId, onDurabilityError, caches);
+    const volume = new PosixVolume(
+      calls,
+      root,
+      control,
+      synced,
+      judged.kind,
+      judged.why,
+      bootId,
+      onDurabilityError,
+      caches,
+    );
+    return caches && type === NFS ? withoutSillyRenames(volume) : volume;
   }
 
   control(name: string): Name {
@@ -256,6 +268,7 @@ export class PosixVolume implements Volume {
   }
 
   async listLive(directory: FilePath | ""): Promise<LiveEntry[]> {
+    await this.caches?.beforeListLive(`/proc/self/fd/${this.root}`, directory);
     const fd = await this.openDirectory(directory);
     try {
       const entries = await readEntries(`/proc/self/fd/${fd}/.`);
@@ -265,9 +278,9 @@ export class PosixVolume implements Volume {
     }
   }
 
-  async create(name: Name): Promise<Handle> {
+  async create(name: Name, mode = 0o600): Promise<Handle> {
     const flags = constants.O_CREAT | constants.O_EXCL | constants.O_RDWR | constants.O_NOFOLLOW;
-    return new PosixHandle(this.calls, await this.calls.open(name.at, flags, 0o600), this.onDurabilityError, false);
+    return new PosixHandle(this.calls, await this.calls.open(name.at, flags, mode), this.onDurabilityError, false);
   }
 
   openWrite(name: Name): Promise<Handle> {

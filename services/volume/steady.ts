@@ -1,7 +1,7 @@
 import { errnoName } from "../errors/index.js";
 import type { Calls } from "./calls.js";
 import { askForFile } from "./native.js";
-import { pool } from "./pool.js";
+import { fill, pool } from "./pool.js";
 import { codeOf } from "./volume.js";
 
 /** How often a call is made. Each time another host may have replaced the file again. */
@@ -28,6 +28,8 @@ const again =
 /** The calls of a network volume. One to another host may take long, and in the pool many can wait at once. */
 export const steady: Calls = {
   ...pool,
+  // It begins no write-back, because every staged file is flushed here.
+  fill,
   open: again(pool.open),
   lstat: again(pool.lstat),
   readdir: again(pool.readdir),

@@ -149,8 +149,8 @@ export interface Volume {
   /** The entries of a live directory ("" is the root), unsorted, without `.safefile` and `lost+found`. */
   listLive(directory: FilePath | ""): Promise<{ name: string; type: EntryType }[]>;
 
-  /** Creates a file that must not exist. Throws EEXIST. */
-  create(name: Name): Promise<Handle>;
+  /** Creates a file that must not exist, with permission bits `mode` or for the service alone. Throws EEXIST. */
+  create(name: Name, mode?: number): Promise<Handle>;
   /** Opens a plain file for reading and writing. Only for names that no other program knows. */
   openWrite(name: Name): Promise<Handle>;
   /** Opens a plain file; a symlink, FIFO or device throws NotPlainError. */

@@ -15,6 +15,8 @@ export interface Wish {
   readonly request?: string;
   /** The caller leaves once the record is in the journal, so the operation tries to stop itself. */
   readonly isCancelled?: boolean;
+  /** For a single path: the operation keeps its baton, and this one of the same replica takes it from there. */
+  readonly next?: Wish;
 }
 
 /** Thrown when an operation cannot go on. It then stops itself and answers NOT_COMMITTED, if it still can. */
@@ -34,7 +36,7 @@ export class Replica {
   }
 
   /** One change of one or several paths, from its staged name to its answer. */
-  *change(wish: Wish): Program {
+  *change(wish: Wish, kept?: Baton): Program {
     const { operation, request } = wish;
     let record: readonly Change[] | undefined;
     try {
@@ -42,7 +44,7 @@ export class Replica {
       if (request && this.has("request looked up early")) yield* this.refuseRepeat(request);
       const changes: Change[] = [];
       for (const [path, kind] of Object.entries(wish.changes).sort()) {
-        const { epoch, last } = yield* this.take(operation, path);
+        const { epoch, last } = yield* this.take(operation, path, kept);
         changes.push({ path, kind, epoch, base: last });
       }
       if (this.has("staged late")) yield* this.stage(wish);
@@ -82,7 +84,13 @@ export class Replica {
   }
 
   /** Takes the baton of a path. Resolves its owner first if that has not finished. */
-  private *take(operation: Operation, path: Path): Program<Baton> {
+  private *take(operation: Operation, path: Path, kept: Baton | undefined): Program<Baton> {
+    if (kept) {
+      const next = { epoch: kept.epoch + 1, owner: operation, last: kept.owner };
+      const isTaken = yield* call.moveBaton(path, kept, next);
+      yield* call.settleInMemory(kept.owner);
+      if (isTaken) return next;
+    }
     for (let attempt = 0; attempt < TRIES; attempt++) {
       const seen = yield* call.look(path);
       if (!seen) {
@@ -174,7 +182,11 @@ export class Replica {
     return false;
   }
 
-  private *finishOwn({ operation, changes: asked }: Wish, changes: readonly Change[]): Program {
+  private *finishOwn({ operation, changes: asked, next }: Wish, changes: readonly Change[]): Program {
+    if (next) {
+      const [{ epoch, base }] = changes as [Change];
+      return yield* this.change(next, { epoch, owner: operation, last: base });
+    }
     if (this.asDirectory({ operation, changes: asked })) {
       for (const { path, kind } of changes) if (kind !== "look") yield* this.finish(operation, path);
       yield* call.removeDirectory(call.committed(operation));

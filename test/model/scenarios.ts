@@ -33,6 +33,8 @@ const write = (operation: Operation, ...paths: Path[]): Wish => ({
   changes: Object.fromEntries(paths.map((path) => [path, "write"])),
 });
 
+const TWICE: Wish = { ...write("A1", "p"), next: write("A2", "p") };
+
 type Make = (replica: Replica) => Scenario;
 
 const of = (state: State, ...programs: (() => Program)[]): Scenario => ({ start: state, programs });
@@ -145,6 +147,24 @@ const SCENARIOS = {
       () => by.change(write("A1", "p")),
       () => by.end("B", "A"),
       () => by.checkpoint("B"),
+    ),
+  "a kept baton and a writer": (by) =>
+    of(
+      world({ files: ["p"] }),
+      () => by.change(TWICE),
+      () => by.change(write("B1", "p")),
+    ),
+  "a kept baton and a checkpoint": (by) =>
+    of(
+      world({ files: ["p"] }),
+      () => by.change(TWICE),
+      () => by.checkpoint("A"),
+    ),
+  "a kept baton of a writer that is declared dead": (by) =>
+    of(
+      world({ files: ["p"] }),
+      () => by.change(TWICE),
+      () => by.end("B", "A"),
     ),
   "three writers": (by) =>
     of(

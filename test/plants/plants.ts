@@ -22,6 +22,7 @@ export const SUITES = {
     env: { SAFEFILE_TEST_CUTS_UNRECOVERED: "5", SAFEFILE_TEST_FILE_SYSTEMS: "ext4,xfs" },
     needsDisk: true,
   },
+  "kept batons": { file: "test/protocol/kept-batons.test.js", env: {}, only: "survivor|cache" },
   "stale guess": { file: "test/protocol/stale-guess.test.js", env: {} },
   interleavings: { file: "test/protocol/interleaving.test.js", env: { SAFEFILE_TEST_INTERLEAVINGS: "40" } },
   contended: {
@@ -135,11 +136,11 @@ export const PLANTS: readonly Plant[] = [
     name: "the live file is looked up before its baton is taken",
     file: "services/protocol/attempt.js",
     text: `const [created, renamed, found] = await this.volume.inOrder([
-            () => this.volume.create(this.name),
+            () => this.volume.create(this.name, LIKELY_MODE),
             () => this.allBatons.rename(seen, next),
             () => this.volume.find(part.path),`,
     planted: `const [created, found, renamed] = await this.volume.inOrder([
-            () => this.volume.create(this.name),
+            () => this.volume.create(this.name, LIKELY_MODE),
             () => this.volume.find(part.path),
             () => this.allBatons.rename(seen, next),`,
     suite: "stale guess",
@@ -164,10 +165,26 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "a rival operation is looked at, but not fenced",
     file: "services/protocol/resolver.js",
-    text: 'await went(this.volume.rename(this.volume.control(stagedName(operation)), fenced), ["ENOENT"]);',
-    planted: "await this.volume.stat(this.volume.control(stagedName(operation)));",
+    text: "await fenceStaged(this.volume, operation);",
+    planted: "await isStaged(this.volume, operation);",
     suite: "interleavings",
     says: /seed \d+/,
+  },
+  {
+    name: "an operation that keeps its baton counts as resolved",
+    file: "services/pipeline/commit.js",
+    text: "if (isKept)",
+    planted: "if (false)",
+    suite: "kept batons",
+    says: /I1: the baton does not name the acknowledged change/,
+  },
+  {
+    name: "a reader believes its cache while the baton is unfinished",
+    file: "services/query/lineage.js",
+    text: "isNewest: head.record.operation === baton.owner",
+    planted: "isNewest: true",
+    suite: "kept batons",
+    says: /2 !== 3/,
   },
   {
     name: "a baton is taken without resolving its owner",

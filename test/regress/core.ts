@@ -143,6 +143,7 @@ async function startCore(root: string, redisUrl: string, options: CoreOptions) {
   /** Waits until Redis knows everything that was committed so far. */
   const announced = () => announcer.drained(AbortSignal.timeout(5000));
   const close = async (): Promise<void> => {
+    await engine.batons.kept.passAllOn();
     await announced();
     leases.close();
     index.close();
@@ -161,7 +162,10 @@ export class World {
   ) {}
 
   static async start(t: TestContext): Promise<World> {
-    const cleanup = Cleanup.of(t);
+    return await World.within(Cleanup.of(t));
+  }
+
+  static async within(cleanup: Cleanup): Promise<World> {
     return new World(cleanup, await tempVolume(cleanup), await startRedis({ cleanup }));
   }
 

@@ -3,6 +3,7 @@ import type { Engine } from "../../services/engine.js";
 import type { FilePath } from "../../services/model/path.js";
 import { pathHash } from "../../services/model/path.js";
 import { openFormat } from "../../services/protocol/format.js";
+import { isInnerDirectory } from "../../services/protocol/staging.js";
 import { Client } from "./client.js";
 import type { Flavour } from "./fake-disk.js";
 import { FakeVolume } from "./fake-volume.js";
@@ -176,7 +177,9 @@ function checkLeftovers(world: World, last: Replica): void {
   ];
   const own = last.engine?.incarnation.id;
   // The staging directory of a replica that died before it had identified itself stays, and must be empty.
-  for (const each of names("staging")) assert.deepEqual(names(`staging/${each}`), [], "something of the dead is left");
+  const staged = (directory: string): string[] =>
+    names(directory).flatMap((name) => (isInnerDirectory(name) ? staged(`${directory}/${name}`) : [name]));
+  for (const each of names("staging")) assert.deepEqual(staged(`staging/${each}`), [], "something of the dead is left");
   assert(names("staging").includes(own ?? ""));
   assert.deepEqual(names("committed"), [], "decided operations are not finished");
 }

@@ -1,0 +1,81 @@
+/**
+ * The NFS client of Linux replaces a file that is in use on its mount by two renames: first the file goes to
+ * `.nfs<inode><count>` (a "silly rename"), then the new one takes its name (nfs_rename in fs/nfs/dir.c). Between them,
+ * other hosts find no file. If the second one fails, as it does for a fenced operation, the path stays empty (I2).
+ */
+import { dirname } from "node:path";
+import { NameGates } from "./name-gates.js";
+import { type Handle, type LiveName, type Name, type Volume, went } from "./volume.js";
+
+/** The type of NFS in statfs(2). */
+export const NFS = 0x6969;
+
+const isLive = (name: Name): name is LiveName => "path" in name;
+
+/** Wraps a volume, so that this process never uses a live file while it replaces it. */
+export function withoutSillyRenames<Real extends Volume>(real: Real): Real {
+  const gates = new NameGates();
+  const use = <T>(name: Name, call: () => Promise<T>): Promise<T> =>
+    isLive(name) ? gates.use(name.path, call) : call();
+  const guarded: Partial<Volume> = {
+    find: (path) => gates.use(path, () => real.find(path)),
+    refresh: (path) => gates.use(path, () => real.refresh(path)),
+    peek: (path) => gates.use(path, () => real.peek(path)),
+    examine: (path, sizeBytes) => gates.use(path, () => real.examine(path, sizeBytes)),
+    dryRun: (path) => gates.use(path, () => real.dryRun(path)),
+    stat: (name) => use(name, () => real.stat(name)),
+    xattrs: (name) => use(name, () => real.xattrs(name)),
+    acl: (name) => use(name, () => real.acl(name)),
+    copyDurably: (source, target) => use(source, () => real.copyDurably(source, target)),
+    openRead: (name) =>
+      use(name, async () => {
+        const handle = await real.openRead(name);
+        return isLive(name) ? revocable(gates, name.path, handle) : handle;
+      }),
+    rename: (source, target) =>
+      isLive(target) ? gates.change(target.path, () => replace(real, source, target)) : real.rename(source, target),
+  };
+  return Object.assign(Object.create(real) as Real, guarded);
+}
+
+/** A file that is closed when its path is replaced. Reads then fail with ESTALE, as when another host replaces it. */
+function revocable(gates: NameGates, path: string, real: Handle): Handle {
+  let closing: Promise<void> | undefined;
+  const close = (): Promise<void> => {
+    closing ??= Promise.resolve(real[Symbol.asyncDispose]()).then(forget);
+    return closing;
+  };
+  const forget = gates.hold(path, close);
+  const use = <T>(call: () => Promise<T>): Promise<T> =>
+    gates.use(path, async () => {
+      if (closing) throw Object.assign(new Error("ESTALE: the file was replaced"), { code: "ESTALE" });
+      return await call();
+    });
+  const guarded: Partial<Handle> = {
+    read: (into, position) => use(() => real.read(into, position)),
+    stat: () => use(() => real.stat()),
+    inspect: (sizeBytes) => use(() => real.inspect(sizeBytes)),
+    [Symbol.asyncDispose]: close,
+  };
+  return Object.assign(Object.create(real) as Handle, guarded);
+}
+
+/** Another program on this mount may have the file open. If only the first rename happened, the file gets its name back. */
+async function replace(volume: Volume, source: Name, target: LiveName): Promise<void> {
+  // The client makes the silly name of the inode that it remembers, which `peek` finds without asking the server.
+  const known = await volume.peek(target.path).catch(() => undefined);
+  try {
+    await volume.rename(source, target);
+  } catch (error) {
+    if (known?.type === "file") await putBack(volume, known.inode, target);
+    throw error;
+  }
+}
+
+async function putBack(volume: Volume, inode: bigint, target: LiveName): Promise<void> {
+  if (await volume.stat(target)) return;
+  const directory = dirname(target.at);
+  const prefix = `.nfs${inode.toString(16).padStart(16, "0")}`;
+  const silly = (await volume.list({ at: directory }))?.find((name) => name.startsWith(prefix));
+  if (silly) await went(volume.link({ at: `${directory}/${silly}` }, target), ["EEXIST", "ENOENT"]);
+}

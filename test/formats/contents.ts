@@ -1,0 +1,6 @@
+/** The revisions of each path in the volumes of this folder, oldest first; undefined is a delete. */
+export const CONTENTS: Readonly<Record<string, readonly (string | undefined)[]>> = {
+  "team/größe.bin": ["too large for the journal\n".repeat(4000), "small\n"],
+  "deleted.txt": ["was here\n", undefined],
+  "team/notes.txt": ["first\n", "second\n", "third\n"],
+};

@@ -1,0 +1,35 @@
+/**
+ * Writes a volume for formats.test.ts: `node dist/test/formats/main.js ARCHIVE local|network [first]`, as root. With
+ * `first`, version 0.1 writes it. The replica is killed in the end, so that the next one has something to recover.
+ */
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { Cleanup } from "../cluster/cleanup.js";
+import { startRedis } from "../cluster/redis.js";
+import { startReplica } from "../cluster/replica.js";
+import { tempVolume } from "../cluster/volume.js";
+import { firstVersion } from "../redis/first-version.js";
+import { connect } from "../system/world.js";
+import { CONTENTS } from "./contents.js";
+
+/** Gives the replica a host name and a boot id that no machine has. */
+const ELSEWHERE = `hostname fixture && cat /proc/sys/kernel/random/uuid > boot &&
+mount --bind boot /proc/sys/kernel/random/boot_id && exec "$@"`;
+
+const [archive, volumeKind, version] = process.argv.slice(2);
+assert(archive && volumeKind, "name the archive and the kind of the volume");
+const cleanup = new Cleanup();
+try {
+  const volume = await tempVolume(cleanup);
+  const main = version && ((await firstVersion(cleanup)) ?? assert.fail("this needs the git history"));
+  const under = ["unshare", "--uts", "--mount", "sh", "-c", ELSEWHERE, "sh"];
+  const redis = [(await startRedis({ cleanup })).url];
+  const replica = await startReplica({ cleanup, volume, redis, under, config: { volumeKind }, ...(main && { main }) });
+  const { client } = connect(cleanup, replica);
+  for (const [path, texts] of Object.entries(CONTENTS))
+    for (const text of texts) await (text === undefined ? client.remove(path) : client.write(path, Buffer.from(text)));
+  await replica.kill();
+  execFileSync("tar", ["--format=posix", "--numeric-owner", "-czf", archive, "-C", volume, "."]);
+} finally {
+  await cleanup.end();
+}
