@@ -1,18 +1,22 @@
 /**
  * `make bench-network`: durable overwrites of 4 KiB through a replica on GlusterFS and on CephFS, beside the loop that
- * people write by hand, in alternating rounds on the same mount. ROUNDS (5) is their number.
+ * people write by hand, in alternating rounds on the same mount. ROUNDS (5) is their number. Then it counts
+ * requests to the server, and what programs get that read past the service.
  */
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { schema } from "../../services/config/config.js";
 import { Cleanup } from "../../test/cluster/cleanup.js";
 import { Cluster } from "../../test/crash/cluster.js";
 import { CephFs } from "../../test/network/cephfs.js";
 import { GlusterFs } from "../../test/network/glusterfs.js";
-import { Hosts } from "../../test/network/hosts.js";
+import { mountOnTwoHosts, newDirectory, type Start } from "../../test/network/shared-volume.js";
 import { HandLoop } from "../contenders/hand-loop.js";
+import { plainReaders } from "./plain-readers.js";
+import { requests } from "./requests.js";
 
 const ROUNDS = Number(process.env.ROUNDS || 5);
-const ROUND_MS = 1_500;
+const ROUND_MS = 3_000;
+/** As in the other benchmarks: V8 compiles a replica's code during its first thousands of calls. */
+const WARM_MS = 15_000;
 const PATHS = 48;
 const CALLERS = [1, 16];
 const BYTES = Buffer.alloc(4096, "x");
@@ -20,13 +24,12 @@ const BYTES = Buffer.alloc(4096, "x");
 type Write = (file: string) => Promise<unknown>;
 
 /** Overwrites a second by `callers`, each of which has files of its own. */
-async function rate(write: Write, callers: number): Promise<number> {
+async function rate(write: Write, callers: number, ms = ROUND_MS): Promise<number> {
   const each = PATHS / callers;
   const startMs = performance.now();
   let count = 0;
   const call = async (caller: number): Promise<void> => {
-    for (let n = 0; performance.now() < startMs + ROUND_MS; n++, count++)
-      await write(`d/${caller + callers * (n % each)}`);
+    for (let n = 0; performance.now() < startMs + ms; n++, count++) await write(`d/${caller + callers * (n % each)}`);
   };
   await Promise.all(Array.from({ length: callers }, (_, caller) => call(caller)));
   return (count * 1000) / (performance.now() - startMs);
@@ -35,20 +38,21 @@ async function rate(write: Write, callers: number): Promise<number> {
 const median = (numbers: readonly number[]): number =>
   numbers.toSorted((left, right) => left - right)[numbers.length >> 1] as number;
 
-async function measure(name: string, start: typeof GlusterFs.start | typeof CephFs.start): Promise<void> {
+async function measure(name: string, start: Start): Promise<void> {
   const cleanup = new Cleanup();
   try {
-    const directory = await mkdtemp(`${tmpdir()}/safefile-bench-`);
-    cleanup.defer(() => rm(directory, { recursive: true, force: true }));
-    const volume = await start(cleanup, await Hosts.start(cleanup, 1), directory);
-    const [mount] = volume.mounts;
-    const { running } = await Cluster.start(cleanup, 1, {}, `${mount}`);
+    const { volume } = await mountOnTwoHosts(cleanup, start);
+    const [mount] = await newDirectory(volume);
+    // The defaults, in place of the short terms of tests.
+    const { heartbeatMs, leaseMs, incarnationDeadMs } = schema.parse({});
+    const { running } = await Cluster.start(cleanup, 1, { heartbeatMs, leaseMs, incarnationDeadMs }, mount);
     const loop = new HandLoop(`${mount}/by-hand`);
     const hand: Write = (file) => loop.write(file, BYTES);
     const safefile: Write = async (file) => running[0]?.client.write(file, BYTES);
     // The second time replaces files.
     for (const write of [hand, safefile, hand, safefile])
       await Promise.all(Array.from({ length: PATHS }, (_, at) => write(`d/${at}`)));
+    for (const write of [hand, safefile]) await rate(write, 16, WARM_MS);
     for (const callers of CALLERS) {
       const rounds: { readonly hand: number; readonly safefile: number }[] = [];
       for (let round = 0; round < ROUNDS; round++)
@@ -59,6 +63,9 @@ async function measure(name: string, start: typeof GlusterFs.start | typeof Ceph
         `${name}, ${callers} callers: Safefile ${median(bySafefile).toFixed(0)} a second, by hand ${median(byHand).toFixed(0)}: ${ratio.toFixed(2)} times\n`,
       );
     }
+    await running[0]?.replica.stop();
+    for (const line of [await requests(volume), ...(await plainReaders(volume))])
+      process.stdout.write(`${name}, ${line}\n`);
   } finally {
     await cleanup.end();
   }

@@ -15,6 +15,8 @@ export interface RedisOptions {
   readonly dir?: string;
   /** Default: a free port. Give the old one to a server that restarts. */
   readonly port?: number;
+  /** A Unix socket on which it listens, too. */
+  readonly socket?: string | undefined;
 }
 
 export interface Redis {
@@ -41,7 +43,7 @@ export async function startRedis(options: RedisOptions): Promise<Redis> {
   let failure: unknown;
   for (let attempt = 0; attempt < START_ATTEMPTS_MAX; attempt++) {
     try {
-      const redis = await startOn(options.port ?? (await freePort()), dir, options.appendonly ?? false);
+      const redis = await startOn(options.port ?? (await freePort()), dir, options);
       options.cleanup.defer(() => redis.kill());
       return redis;
     } catch (reason) {
@@ -53,13 +55,13 @@ export async function startRedis(options: RedisOptions): Promise<Redis> {
   throw new Error(`redis-server did not start in ${START_ATTEMPTS_MAX} attempts`, { cause: failure });
 }
 
-async function startOn(port: number, dir: string, appendonly: boolean): Promise<Redis> {
+async function startOn(port: number, dir: string, { appendonly, socket }: RedisOptions): Promise<Redis> {
+  const listen = ["--bind", "127.0.0.1", "--port", String(port), ...(socket ? ["--unixsocket", socket] : [])];
   const durable = appendonly ? ["--appendonly", "yes", "--appendfsync", "always"] : ["--appendonly", "no"];
-  const child = spawn(
-    redisServer(),
-    ["--bind", "127.0.0.1", "--port", String(port), "--dir", dir, "--save", "", "--daemonize", "no", ...durable],
-    { cwd: dir, stdio: ["ignore", "pipe", "pipe"] },
-  );
+  const child = spawn(redisServer(), [...listen, "--dir", dir, "--save", "", "--daemonize", "no", ...durable], {
+    cwd: dir,
+    stdio: ["ignore", "pipe", "pipe"],
+  });
   endWithParent(child);
   let output = "";
   const keep = (chunk: Buffer) => {

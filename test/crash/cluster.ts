@@ -21,6 +21,8 @@ export interface Place {
   readonly volume: string;
   /** The beginning of the command that runs it. */
   readonly under?: readonly string[];
+  /** For a replica in another network namespace: the Unix sockets of Redis, the same at all places, and its own. */
+  readonly sockets?: { readonly redis: string; readonly own: string };
 }
 
 /** Replicas over one volume and one Redis, with a client for each. */
@@ -43,7 +45,7 @@ export class Cluster {
     where?: string | readonly Place[],
   ): Promise<Cluster> {
     const places = typeof where === "object" ? where : [{ volume: where ?? (await tempVolume(cleanup)) }];
-    const redis = await startRedis({ cleanup });
+    const redis = await startRedis({ cleanup, socket: places[0]?.sockets?.redis });
     const cluster = new Cluster(cleanup, redis, { ...SETTINGS, ...config }, places);
     for (let at = 0; at < replicas; at++) await cluster.add();
     return cluster;
@@ -85,12 +87,13 @@ export class Cluster {
   async add(at = this.running.length, other: Readonly<Record<string, unknown>> = {}): Promise<Running> {
     const { cleanup, redis } = this;
     const config = { ...this.config, ...other };
+    const { sockets, ...place } = this.placeOf(at);
     const replica = await startReplica({
       cleanup,
-      ...this.placeOf(at),
-      redis: [redis.url],
+      ...place,
+      redis: [sockets?.redis ?? redis.url],
       config,
-      env: { SAFEFILE_LOG_LEVEL: "info" },
+      env: { SAFEFILE_LOG_LEVEL: "info", ...(sockets && { SAFEFILE_LISTEN: `unix:${sockets.own}` }) },
       readyMsMax: READY_MS_MAX,
     });
     // The client makes no repeats, because the test must see every answer.

@@ -11,6 +11,7 @@ const ANSWER_MS_MAX = 90_000 * Number(process.env.SLOWNESS || 1);
 const EXIT_MS = 50;
 
 export interface Recording {
+  /** It takes longer if a mishap has not had its turn yet. */
   readonly seconds: number;
   readonly callers: number;
   readonly paths: number;
@@ -36,6 +37,9 @@ const KILLS: readonly Mishap[] = [0, 1].map((at) => ({
 
 export interface Recorded {
   readonly history: History;
+  /** The replicas, which still run, and the paths that were changed. */
+  readonly cluster: Cluster;
+  readonly paths: readonly string[];
   readonly kills: number;
   /** The longest that a caller waited for an answer, with all repeats, from a mishap to the next: in ms, by name. */
   readonly pauses: ReadonlyMap<string, number>;
@@ -82,7 +86,7 @@ export async function record(cleanup: Cleanup, recording: Recording): Promise<Re
   for (const caller of all)
     for (const [reason, count] of caller.failures) failures.set(reason, (failures.get(reason) ?? 0) + count);
   const pauses = pausesOf(history, happened);
-  return { history, kills: happened.length, pauses, failures, misheard, gaps: watched.gaps };
+  return { history, cluster, paths: names, kills: happened.length, pauses, failures, misheard, gaps: watched.gaps };
 }
 
 interface Happened {
@@ -99,9 +103,10 @@ async function happenInTurn(
   const untilMs = performance.now() + seconds * 1000;
   const happened: Happened[] = [];
   for (;;) {
-    const leftMs = untilMs - performance.now();
+    const isOwed = happened.length < mishaps.length;
+    const leftMs = isOwed ? Number.POSITIVE_INFINITY : untilMs - performance.now();
     await sleep(Math.max(0, Math.min(leftMs, killSeconds * 1000)));
-    if (until.aborted || performance.now() >= untilMs) return happened;
+    if (until.aborted || (!isOwed && performance.now() >= untilMs)) return happened;
     const { name, happen } = mishaps[happened.length % mishaps.length] as Mishap;
     happened.push({ name, atNs: nowNs() });
     await happen(cluster);

@@ -4,7 +4,7 @@ import { hexOf } from "./history.js";
 
 const PAUSE_MS = 25;
 /** How long a watcher may wait for changes of dead replicas, whose operations must be resolved first. */
-const LATE_MS_MAX = 30_000;
+const LATE_MS_MAX = 30_000 * Number(process.env.SLOWNESS || 1);
 
 /** Watches all changes while replicas are killed, and compares the events with the history of each path. */
 export class Watched {

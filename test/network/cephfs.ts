@@ -62,6 +62,12 @@ export class CephFs implements SharedVolume {
     }
   }
 
+  /** Those of the object server include the journal writes of the metadata server. */
+  async requests(): Promise<number> {
+    const counters = async (name: string) => JSON.parse(await this.serve("ceph", "tell", name, "perf", "dump"));
+    return (await counters("mds.a")).mds.request + (await counters("osd.0")).osd.op;
+  }
+
   async restartServer(): Promise<void> {
     for (const name of ["osd.0", "mds.a"])
       await kill(Number(await readFile(`${this.directory}/run/${name}.pid`, "utf8")));

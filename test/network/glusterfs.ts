@@ -10,6 +10,8 @@ const START_MS_MAX = 30_000;
 
 /** GlusterFS with one brick and Gluster's own defaults, mounted by FUSE. */
 export class GlusterFs implements SharedVolume {
+  private counting: Promise<unknown> | undefined;
+
   private constructor(
     private readonly daemon: number,
     readonly mounts: readonly string[],
@@ -57,6 +59,14 @@ export class GlusterFs implements SharedVolume {
       await this.tell("volume", "start", NAME, "force");
       await sleep(100);
     }
+  }
+
+  async requests(): Promise<number> {
+    this.counting ??= this.tell("volume", "profile", NAME, "start");
+    await this.counting;
+    const table = await this.tell("volume", "profile", NAME, "info", "cumulative");
+    // FORGET is no request: the brick drops an inode from its own cache.
+    return [...table.matchAll(/ (\d+) +(?!FORGET)[A-Z]+$/gm)].reduce((sum, [, calls]) => sum + Number(calls), 0);
   }
 
   /** The process that holds the files; 0 when none runs. */

@@ -1,26 +1,44 @@
 /**
- * `make test-nfs`: the stress of network.test.ts on a real NFS client of the kernel. MINUTES (2) is its length. Where
+ * `make test-nfs`: network.test.ts on a real NFS client of the kernel. MINUTES (2) is the length of the stress. Where
  * this kernel has no NFS, scripts/test-nfs.sh runs it in an emulated machine, which is 10 to 30 times slower: SLOWNESS.
  */
+
+import { inspect } from "node:util";
+import { plainReaders } from "../../bench/network/plain-readers.js";
+import { requests } from "../../bench/network/requests.js";
 import { Cleanup } from "../cluster/cleanup.js";
+import { CASES, runCase } from "./cases.js";
 import { Nfs } from "./nfs.js";
+import { mountOnTwoHosts } from "./shared-volume.js";
 import { stress } from "./stress.js";
 
 const seconds = Number(process.env.MINUTES || 2) * 60;
 const slowness = Number(process.env.SLOWNESS || 1);
 const config = { heartbeatMs: 250 * slowness, incarnationDeadMs: 20_000 * slowness, leaseMs: 1_000 * slowness };
+const say = (line: string): void =>
+  void process.stdout.write(`${process.uptime().toFixed(0).padStart(5)} s  ${line}\n`);
+let [passed, failed] = [0, 0];
+
+async function check(title: string, run: () => Promise<void>): Promise<void> {
+  try {
+    await run();
+    passed += 1;
+    say(`passed: ${title}`);
+  } catch (error) {
+    failed += 1;
+    say(`FAILED: ${title}\n${inspect(error)}`);
+  }
+}
+
 const cleanup = new Cleanup();
-let isPassed = false;
 try {
-  const lines = await stress(cleanup, Nfs.start, {
-    seconds,
-    callers: slowness > 1 ? 3 : 8,
-    killSeconds: 5 * slowness,
-    config,
-  });
-  process.stdout.write(`${lines.join("\n")}\nThe answers on NFS are linearizable.\n`);
-  isPassed = true;
+  const mounted = await mountOnTwoHosts(cleanup, Nfs.start);
+  for (const [title, run] of Object.entries(CASES)) await check(title, () => runCase(mounted.volume, run));
+  for (const line of [await requests(mounted.volume), ...(await plainReaders(mounted.volume))]) say(line);
+  const recording = { seconds, callers: slowness > 1 ? 4 : 8, killSeconds: 3 * slowness, config };
+  await check("answers are linearizable, whatever fails", () => stress(cleanup, mounted, recording, say));
 } finally {
   await cleanup.end();
 }
-process.exit(isPassed ? 0 : 1);
+process.stdout.write(`${passed} passed, ${failed} failed, 0 skipped\n`);
+process.exit(failed > 0 ? 1 : 0);

@@ -1,8 +1,10 @@
 import { spawnSync } from "node:child_process";
 import { test } from "node:test";
 import { Cleanup } from "../cluster/cleanup.js";
+import { CASES, runCase } from "./cases.js";
 import { CephFs } from "./cephfs.js";
 import { GlusterFs } from "./glusterfs.js";
+import { mountOnTwoHosts } from "./shared-volume.js";
 import { stress } from "./stress.js";
 
 const SECONDS = Number(process.env.SAFEFILE_TEST_NETWORK_SECONDS || 45);
@@ -14,13 +16,15 @@ const FILE_SYSTEMS = [
 for (const { name, start, needs } of FILE_SYSTEMS) {
   const missing = needs.filter((program) => spawnSync("which", [program]).status !== 0);
   const skip = missing.length > 0 && `not installed: ${missing.join(", ")}`;
-  const timeout = 240_000 + SECONDS * 2_000;
+  const timeout = 400_000 + SECONDS * 2_000;
 
-  test(`I3, I5: replicas of two hosts on ${name} give linearizable answers, whatever fails`, {
-    skip,
-    timeout,
-  }, async (t) => {
-    const lines = await stress(Cleanup.of(t), start, { seconds: SECONDS, callers: 8, killSeconds: 5 });
-    for (const line of lines) t.diagnostic(line);
+  test(`replicas of two hosts on ${name}`, { skip, timeout }, async (t) => {
+    const mounted = await mountOnTwoHosts(Cleanup.of(t), start);
+    for (const [title, run] of Object.entries(CASES)) await t.test(title, () => runCase(mounted.volume, run));
+    await t.test("I3, I5: answers are linearizable, whatever fails", { timeout }, (each) =>
+      stress(Cleanup.of(each), mounted, { seconds: SECONDS, callers: 8, killSeconds: 5 }, (line) =>
+        each.diagnostic(line),
+      ),
+    );
   });
 }

@@ -1,5 +1,5 @@
 import { spawn } from "node:child_process";
-import { mkdir } from "node:fs/promises";
+import { mkdir, readFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Cleanup, endWithParent } from "../cluster/cleanup.js";
 import { command, type Hosts, SERVER } from "./hosts.js";
@@ -51,6 +51,10 @@ export class Nfs implements SharedVolume {
   private threads(count: number): Promise<string> {
     const where = ["--target", String(this.daemon), "--net", "--mount"];
     return command("nsenter", ...where, "rpc.nfsd", ...VERSIONS, String(count));
+  }
+
+  async requests(): Promise<number> {
+    return Number(/^rpc (\d+)/m.exec(await readFile(`/proc/${this.daemon}/net/rpc/nfsd`, "utf8"))?.[1]);
   }
 
   async restartServer(): Promise<void> {

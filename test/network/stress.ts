@@ -1,13 +1,15 @@
 import assert from "node:assert/strict";
-import { mkdtemp, rm } from "node:fs/promises";
-import { tmpdir } from "node:os";
+import { readFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
+import { isReason, type SafefileClient } from "@safefile/client";
+import { unless } from "../../services/volume/volume.js";
 import type { Cleanup } from "../cluster/cleanup.js";
-import type { Running } from "../crash/cluster.js";
+import type { Cluster, Running } from "../crash/cluster.js";
+import { hexOf, sha256Of } from "../linear/history.js";
 import { Judge } from "../linear/judge.js";
 import { type Mishap, type Recording, record } from "../linear/record.js";
-import { Hosts } from "./hosts.js";
-import type { SharedVolume } from "./shared-volume.js";
+import type { Hosts } from "./hosts.js";
+import { type Mounted, newDirectory } from "./shared-volume.js";
 
 const CUT_SECONDS = 20;
 /** Each replica has its own processes, so that it cannot see those of the other, as on another host. */
@@ -20,34 +22,53 @@ async function cutOff(hosts: Hosts, at: number): Promise<void> {
 }
 
 /**
- * Mounts a network file system on two hosts. Callers then change and read a few files through a replica on each, while a
- * replica is killed, the file server is restarted, and a host is cut off. Throws if the answers are not linearizable.
- * Returns lines that tell what happened.
+ * Callers change and read a few files through a replica on each of two hosts, while a replica is killed, the file server
+ * is restarted, and a host is cut off. Throws if the answers are not linearizable, or if a mount shows other bytes in the
+ * end. `say` gets lines that tell what happens.
  */
 export async function stress(
   cleanup: Cleanup,
-  start: (cleanup: Cleanup, hosts: Hosts, directory: string) => Promise<SharedVolume>,
+  { hosts, volume, directory }: Mounted,
   recording: Pick<Recording, "seconds" | "callers" | "killSeconds" | "config">,
-): Promise<string[]> {
+  say: (line: string) => void,
+): Promise<void> {
   const judge = Judge.build();
   assert(typeof judge !== "string", String(judge));
-  const directory = await mkdtemp(`${tmpdir()}/safefile-network-`);
-  cleanup.defer(() => rm(directory, { recursive: true, force: true }));
-  const hosts = await Hosts.start(cleanup, 2);
-  const volume = await start(cleanup, hosts, directory);
-  const mishaps: Mishap[] = [
-    { name: "replica killed", happen: ({ running }) => (running[0] as Running).replica.kill() },
-    { name: "file server restarted", happen: () => volume.restartServer() },
-    { name: `host cut off for ${CUT_SECONDS} s`, happen: () => cutOff(hosts, 1) },
+  const mishap = (name: string, happen: Mishap["happen"]): Mishap => ({
+    name,
+    happen: (cluster) => {
+      say(name);
+      return happen(cluster);
+    },
+  });
+  const mishaps = [
+    mishap("replica killed", ({ running }) => (running[0] as Running).replica.kill()),
+    mishap("file server restarted", () => volume.restartServer()),
+    mishap(`host cut off for ${CUT_SECONDS} s`, () => cutOff(hosts, 1)),
   ];
-  const places = volume.mounts.map((mount) => ({ volume: mount, under: UNDER }));
+  const roots = await newDirectory(volume);
+  const places = roots.map((root, at) => ({
+    volume: root,
+    under: [...hosts.in(hosts.host(at)), ...UNDER],
+    sockets: { redis: `${directory}/redis.sock`, own: `${directory}/replica-${at}.sock` },
+  }));
   const recorded = await record(cleanup, { ...recording, paths: 4, places, mishaps });
+  const failed = [...recorded.failures].map(([reason, count]) => `${count} ${reason}`).join(", ");
+  say(`${recorded.history.calls.length} calls, ${recorded.kills} mishaps; failed: ${failed || "none"}`);
+  for (const [name, ms] of recorded.pauses) say(`longest pause of a caller, ${name}: ${ms} ms`);
   const { isLinearizable, reasons } = judge.judge(recorded.history);
   assert(isLinearizable, reasons);
   assert.deepEqual(recorded.misheard, []);
-  const failed = [...recorded.failures].map(([reason, count]) => `${count} ${reason}`).join(", ");
-  return [
-    `${recorded.history.calls.length} calls, ${recorded.kills} mishaps; failed: ${failed || "none"}`,
-    ...[...recorded.pauses].map(([name, ms]) => `longest pause of a caller, ${name}: ${ms} ms`),
-  ];
+  assert(!recorded.failures.has("INTERNAL"), "an outage was answered INTERNAL");
+  for (const path of recorded.paths) await assertSameBytes(recorded.cluster, roots, path);
+}
+
+/** Every mount shows the newest revision, once its replica has looked past the caches of that host. */
+async function assertSameBytes({ clients }: Cluster, roots: readonly string[], path: string): Promise<void> {
+  const { value: newest } = await (clients[0] as SafefileClient).revisions(path).next();
+  for (const [at, client] of clients.entries()) {
+    await client.stat(path).catch((error: unknown) => assert(isReason(error, "PATH_NOT_FOUND"), String(error)));
+    const bytes = await unless(["ENOENT"], readFile(`${roots[at]}/${path}`));
+    assert.equal(bytes ? sha256Of(bytes) : "", newest && hexOf(newest.sha256), `${path} on mount ${at}`);
+  }
 }

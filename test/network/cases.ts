@@ -1,0 +1,101 @@
+/** What the caches and habits of a network file system's client could break, each brought about on purpose. */
+
+import assert from "node:assert/strict";
+import { open, readdir, readFile } from "node:fs/promises";
+import type { FilePath } from "../../services/model/path.js";
+import { Cleanup } from "../cluster/cleanup.js";
+import { startRedis } from "../cluster/redis.js";
+import { type Core, refusal, type Tamper, World } from "../regress/core.js";
+import { newDirectory, type SharedVolume } from "./shared-volume.js";
+
+/** The cores of two replicas, each with its own mount of an empty volume. */
+export interface Pair {
+  readonly one: Core;
+  readonly other: Core;
+  readonly roots: readonly [string, string];
+  /** Replaces calls of `one`. */
+  readonly tamper: Tamper;
+  /** Starts a replica beside `other` with a lock server of its own. It overtakes `one` as if that one's lease had run out. */
+  rival(): Promise<Core>;
+}
+
+export async function runCase<T>(volume: SharedVolume, run: (pair: Pair) => Promise<T>): Promise<T> {
+  const cleanup = new Cleanup();
+  try {
+    const roots = await newDirectory(volume);
+    const tamper: Tamper = {};
+    const config = { volumeKind: "network", batonKeepMs: 10_000 } as const;
+    const world = await World.within(cleanup);
+    const one = await world.on(roots[0]).core({ config, tamper });
+    const other = await world.on(roots[1]).core({ config });
+    const rival = async () => world.on(roots[1]).core({ config, lockUrl: (await startRedis({ cleanup })).url });
+    return await run({ one, other, roots, tamper, rival });
+  } finally {
+    await cleanup.end();
+  }
+}
+
+const FILE = "d/file" as FilePath;
+const WHOLE = { recursive: true, after: new Uint8Array(), count: 100 };
+const listed = async (core: Core): Promise<string[]> =>
+  (await core.listing.page("", WHOLE)).files.map(({ path }) => path);
+
+/** Lets `other` fence a write of `one` right before its rename, while `hold` keeps the file open on the host of `one`. */
+async function fencedWhileOpen(
+  { one, rival, roots, tamper }: Pair,
+  hold: () => Promise<AsyncDisposable>,
+): Promise<void> {
+  const other = await rival();
+  await one.write(FILE, "first");
+  {
+    await using _held = await hold();
+    tamper.rename = async (real, source, target) => {
+      if (target.at.endsWith("/file")) await other.write(FILE, "acknowledged");
+      await real.rename(source, target);
+    };
+    assert.equal((await refusal(one.write(FILE, "fenced"))).reason, "LOCK_FENCED");
+  }
+  for (const [at, core] of [one, other].entries()) {
+    await core.volume.refresh(FILE);
+    assert.equal(await readFile(`${roots[at]}/${FILE}`, "utf8"), "acknowledged");
+    assert.equal((await core.files.stat(FILE)).revision, 2);
+  }
+}
+
+export const CASES: Readonly<Record<string, (pair: Pair) => Promise<void>>> = {
+  async "reads and listings find what the other host has acknowledged"({ one, other }) {
+    assert.deepEqual(await listed(other), []);
+    assert.equal(await other.files.peek(FILE), undefined);
+    for (const [at, text] of ["a", "bb", "bb", "cc"].entries()) {
+      await one.write(FILE, text);
+      assert.deepEqual(await listed(other), ["d", FILE]);
+      assert.equal((await other.files.stat(FILE)).revision, at + 1);
+    }
+    await one.write("d/new", "new");
+    await one.remove(FILE);
+    assert.deepEqual(await listed(other), ["d", "d/new"]);
+    await one.write("top", "new");
+    assert.deepEqual(await listed(other), ["d", "d/new", "top"]);
+  },
+
+  "I2: a fenced writer leaves the file alone that its replica reads": (pair) =>
+    fencedWhileOpen(pair, async () => (await pair.one.files.open(FILE)).handle),
+
+  "I2: a fenced writer leaves the file alone that another program on its host reads": (pair) =>
+    fencedWhileOpen(pair, () => open(`${pair.roots[0]}/${FILE}`)),
+
+  async "I2: a file that the replica reads is replaced by a single rename"({ one, roots }) {
+    await one.write(FILE, "first");
+    await using _held = (await one.files.open(FILE)).handle;
+    await one.write(FILE, "second");
+    assert.deepEqual(await readdir(`${roots[0]}/d`), ["file"]);
+  },
+
+  async "a file that another program reads can be deleted and made again"({ one, other, roots }) {
+    await one.write(FILE, "first");
+    await using _held = await open(`${roots[0]}/${FILE}`);
+    await one.remove(FILE);
+    await other.write(FILE, "again");
+    assert.equal((await one.files.stat(FILE)).revision, 3);
+  },
+};
