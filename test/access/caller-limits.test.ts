@@ -102,15 +102,19 @@ test("streams and locks count until they end", async (t) => {
 });
 
 test("without any setting, an identity gets half of a replica, and a caller without a name all of it", async (t) => {
-  const { as, greedy, modest } = await start(t, { watchersMax: 6, operationsMax: 8, locksMax: 4 });
+  const { as, greedy, modest } = await start(t, { watchersMax: 6, operationsMax: 8, locksMax: 4, restoresMax: 2 });
   const ends = await Promise.all(times(3, () => watch(t, greedy)));
   assert.equal(await limitOf(watch(t, greedy)), "watchersMax");
   for (const end of ends) await end();
   const unnamed = as();
   for (let count = 0; count < 6; count++) await until(async () => !(await limitOf(watch(t, unnamed))), WAIT_MS);
 
+  const asOf = { operation: (await greedy.write("second", DATA)).operationId };
+  await greedy.remove("second");
   const [held] = [await lock(modest, "busy"), await lock(modest, "second")];
   assert.equal(await limitOf(lock(modest, "third")), "locksMax");
+  await greedy.startRestore("second", { asOf });
+  assert.equal(await limitOf(greedy.startRestore("second", { asOf })), "restoresMax");
   const refused: string[] = [];
   const writes = times(12, async () => {
     const limit = await limitOf(greedy.write("busy", DATA, { lockWaitMs: WAIT_MS }));

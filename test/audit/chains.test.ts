@@ -23,10 +23,10 @@ const LIMITS = { auditKeepMs: 16 * DAY_MS, auditBytesMax: 65_536 };
 const ulid = monotonicFactory();
 const callOf = (path: string): CallEntry => ({ kind: "call", identity: "cn:alice", method: "M", paths: [path] });
 
-async function open(t: TestContext) {
+async function open(t: TestContext, kind: "local" | "network" = "local") {
   const cleanup = Cleanup.of(t);
   const root = await tempVolume(cleanup);
-  const volume = await PosixVolume.open(root, "local", assert.ifError);
+  const volume = await PosixVolume.open(root, kind, assert.ifError);
   cleanup.defer(() => volume.close());
   const directory = path.join(root, ".safefile/audit");
   const filesOf = (chain: string) =>
@@ -77,18 +77,19 @@ test("each manipulation is found, or is one that the manual says needs an anchor
     for (const segment of await segmentsOf(volume, chain)) {
       const { frames = [] } = (await readSegment(volume, segment)) ?? {};
       const id = incarnationBytes(incarnationOfChain(chain));
-      const write = (some: readonly Frame[]) => () =>
-        writeFileSync(
-          path.join(root, ".safefile", segment.name),
-          Buffer.concat(some.flatMap((each) => [encodeHeader(each, id), each.payload])),
-        );
+      const problemsWith = (some: readonly Frame[]): Promise<string> => {
+        const bytes = Buffer.concat(some.flatMap((each) => [encodeHeader(each, id), each.payload]));
+        writeFileSync(path.join(root, ".safefile", segment.name), bytes);
+        return problems();
+      };
       for (const [at, frame] of frames.entries()) {
         if (decodeEntry(frame.payload)?.kind !== "call") continue;
         const payload = Buffer.from(Buffer.from(frame.payload).toString().replace("alice", "other"));
-        assert.match(await after(write(frames.with(at, { ...frame, payload }))), /does not have the hash/);
-        assert.match(await after(write(frames.toSpliced(at, 1))), /are missing/);
-        assert.match(await after(write(frames.toSpliced(at, 0, frame))), /follows entry/);
+        assert.match(await problemsWith(frames.with(at, { ...frame, payload })), /does not have the hash/);
+        assert.match(await problemsWith(frames.toSpliced(at, 1)), /are missing/);
+        assert.match(await problemsWith(frames.toSpliced(at, 0, frame)), /follows entry/);
       }
+      assert.equal(await problemsWith(frames), "");
     }
 
   const files = filesOf(old.chain);
@@ -202,7 +203,7 @@ test("retention keeps the limits through restarts, and is told from a manipulati
 });
 
 test("a listing is in order and complete when clocks were set back, from any entry on", async (t) => {
-  const { volume, list } = await open(t);
+  const { volume, list } = await open(t, "network");
   for (const step of [7, 11, 0]) {
     await using writer = new ChainWriter(volume, ulid(), LIMITS);
     for (let at = 0; at < 30; at++) writer.append(callOf(`${step} ${at}`), 1_000 + ((at * step) % 70));

@@ -38,7 +38,7 @@ const completed = (volume: string, { incarnation }: Replica): Promise<void> =>
   until(() => existsSync(path.join(volume, `.safefile/audit/${incarnation}r`)), WAIT_MS);
 
 /** Compares the trail with the history of the files. Returns the events. */
-async function assertOneEntryEach(client: SafefileClient, directory: string) {
+async function assertOneEntryEach(client: SafefileClient, directory: string, { orTwo = false } = {}) {
   const committed: string[] = [];
   for (const path of pathsIn(directory)) {
     try {
@@ -48,7 +48,8 @@ async function assertOneEntryEach(client: SafefileClient, directory: string) {
     }
   }
   const events = (await eventsOf(client, { path: directory })).filter(({ outcome }) => outcome === Outcome.COMMITTED);
-  assert.deepEqual(events.map(({ paths, operationId }) => `${paths} ${operationId}`).sort(), committed.sort());
+  const recorded = events.map(({ paths, operationId }) => `${paths} ${operationId}`).sort();
+  assert.deepEqual(orTwo ? [...new Set(recorded)] : recorded, committed.sort());
   assert.deepEqual(await problemsOf(client), []);
   return events;
 }
@@ -90,6 +91,19 @@ test("a change that is killed at its commit point gets an entry only if it has p
     events.map(({ paths, requestId, recovered }) => [paths, requestId, recovered]),
     [[["after"], "after", true]],
   );
+});
+
+test("on a network volume, a replica that wakes up after its chain was completed breaks nothing", async (t) => {
+  const cleanup = Cleanup.of(t);
+  const guarded = await Guarded.prepare(cleanup, "permit (principal, action, resource);", { web: [] });
+  const settings = { ...SETTINGS, volumeKind: "network", incarnationDeadMs: 1_000 };
+  const [survivor, victim] = await Promise.all([guarded.start(settings), guarded.start(settings)]);
+  await writeUntil(clientOf(cleanup, victim), "d", 40, async () => {
+    victim.signal("SIGSTOP");
+    await completed(guarded.volume, victim).finally(() => victim.signal("SIGCONT"));
+  });
+  await victim.exited;
+  await assertOneEntryEach(clientOf(cleanup, survivor), "d", { orTwo: true });
 });
 
 test("after a power cut the trail is intact and has each change", { skip: whyNoDisk("ext4") }, async (t) => {

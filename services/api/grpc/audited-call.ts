@@ -49,6 +49,7 @@ export class AuditedCall {
   private paths: readonly string[] = [];
   private said: Pick<CallEntry, "requestId" | "lockId" | "note"> | undefined;
   private isAdministration = false;
+  private isAdmitted = false;
   private hasBegun = false;
   private hasCommitted = false;
 
@@ -81,8 +82,12 @@ export class AuditedCall {
     return this.auditing.auditReads || this.isAdministration || !READ.test(this.method.name);
   }
 
-  /** Records the start of a watch, and of an administrator's act. The act must wait for the promise: no journal has it. */
+  /**
+   * Called when the call is admitted. Records the start of a watch, and of an administrator's act. The act must wait for
+   * the promise, since no journal has it.
+   */
   begin(): Promise<void> | undefined {
+    this.isAdmitted = true;
     const isAct = this.isAdministration && !READ.test(this.method.name);
     this.hasBegun = isAct || (isWatch(this.method) && this.isRecorded);
     if (!this.hasBegun) return undefined;
@@ -128,7 +133,7 @@ export class AuditedCall {
     if (!READ.test(this.method.name) && !this.isAdministration && !this.hasCommitted) entry.outcome = outcome;
     const { trail } = this.auditing;
     // A download that was broken off has shown content, so it must not vanish in a count.
-    const mayHaveRead = READ.test(this.method.name) && !isRefusal(failure);
+    const mayHaveRead = this.isAdmitted && READ.test(this.method.name);
     if (this.hasBegun || mayHaveRead || outcome !== "NOT_COMMITTED") trail.record(entry);
     else trail.failures.add(entry, this.peer.host);
   }

@@ -269,7 +269,7 @@ export class Calls {
             audit?.note(message);
             rights.admit(message);
           }
-          return pace?.(message, ended.signal);
+          return pace?.(message, AbortSignal.any([ended.signal, (drained ?? ended).signal]));
         };
         const isStream = drained && streamsRequests(method);
         const input = isStream ? readable(call, drained.signal, admit) : readableOne(call.request);
