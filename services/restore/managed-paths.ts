@@ -8,6 +8,8 @@ import type { Revisions } from "../query/revisions.js";
 
 const PAGE = 500;
 
+const byBytes = (left: string, right: string): number => Buffer.compare(Buffer.from(left), Buffer.from(right));
+
 /**
  * Lists all paths of a tree that have revisions, deleted ones too. Only the index has such a list, and it hears of a
  * change a moment after the caller was answered. So the latest paths are read from the journals.
@@ -39,6 +41,23 @@ export class ManagedPaths {
     // A journal also holds records of changes that did not commit, so each path is checked.
     for (const path of behind) if (path.startsWith(prefix) && (await this.isManaged(path))) yield path;
     if (!sameLog(building, await this.building())) throw new IndexUnavailableError();
+  }
+
+  /**
+   * The first `count` paths at and below `tree` that follow `after` in byte order. They include every path that has
+   * revisions, and perhaps some that have none. Throws INDEX_UNAVAILABLE like `within`.
+   */
+  async page(tree: FilePath | "", after: string, count: number): Promise<FilePath[]> {
+    const prefix = tree === "" ? "" : `${tree}/`;
+    const building = await this.building();
+    const behind = [...(await this.tails.paths())].filter((path) => path.startsWith(prefix));
+    const indexed = await this.index.paths(prefix, after, count);
+    if (!sameLog(building, await this.building())) throw new IndexUnavailableError();
+    const paths = new Set([...(tree === "" ? [] : [tree]), ...indexed, ...behind]);
+    return [...paths]
+      .filter((path) => byBytes(path, after) > 0)
+      .sort(byBytes)
+      .slice(0, count);
   }
 
   private async isManaged(path: FilePath): Promise<boolean> {

@@ -42,7 +42,7 @@ export class Restores {
   constructor(
     private readonly incarnation: Incarnation,
     private readonly journals: Journals,
-    private readonly managed: ManagedPaths,
+    readonly managed: ManagedPaths,
     private readonly files: Files,
     private readonly listing: Listing,
     private readonly revisions: Revisions,

@@ -5,6 +5,7 @@ import path from "node:path";
 import test from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { SafefileClient } from "@safefile/client";
+import { VERSION } from "../../services/model/version.js";
 import { Cleanup } from "../cluster/cleanup.js";
 import { startRedis } from "../cluster/redis.js";
 import { startReplica } from "../cluster/replica.js";
@@ -87,4 +88,13 @@ test("log --limit shows the newest revisions with their callers, and labels cann
     all.map(({ identity }) => identity),
     ["token:ci", "token:ci", "token:ci"],
   );
+});
+
+test("version shows that of the replica, and that of the command even without a replica", async (t) => {
+  const { replica, address, run } = await served(t);
+  assert.equal((await run("version")).stdout, `client ${VERSION}\nserver ${VERSION} at ${address}\n`);
+  await replica.kill();
+  const alone = await run("version", "--json");
+  assert.deepEqual([alone.code, JSON.parse(alone.stdout)], [5, { client: VERSION, server: null }]);
+  assert.deepEqual(await run("version", "--client"), { code: 0, stdout: `client ${VERSION}\n`, stderr: "" });
 });

@@ -311,6 +311,14 @@ test("a restore is watched to its end, and its state determines the exit code", 
   assert.deepEqual(fake.unhit, []);
 });
 
+test("a replica of the first release tells no version, and undo does not trust its lists", async (t) => {
+  const { run } = await start(t);
+  assert.match((await run("version")).stdout, /^server too old to tell its version/m);
+  const { code, stderr } = await run("undo", "team", "--label", "agent=bot");
+  assert.equal(code, 1);
+  assert.match(stderr, /too old for undo/);
+});
+
 async function start(t: TestContext) {
   const cleanup = Cleanup.of(t);
   const fake = await FakeServer.start(cleanup);

@@ -8,6 +8,8 @@ export interface CommandContext {
   readonly client: SafefileClient;
   /** The address of the service, for messages. */
   readonly address: string;
+  /** From --volume, for requests that a command builds itself. */
+  readonly volume?: string;
   readonly output: Output;
   readonly progress: ProgressWish;
   /** From --timeout. The client has it as its default deadline. */

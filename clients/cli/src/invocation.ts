@@ -53,7 +53,16 @@ export class Invocation {
     const options = await clientOptions(access, signal);
     const client = new SafefileClient({ ...options, volume, deadlineMs: timeoutMs, idleMs: timeoutMs });
     try {
-      return await work({ client, address: this.address, output: this.output, progress, timeoutMs, signal, now });
+      return await work({
+        client,
+        volume,
+        address: this.address,
+        output: this.output,
+        progress,
+        timeoutMs,
+        signal,
+        now,
+      });
     } finally {
       client.close();
     }

@@ -1,6 +1,7 @@
 import { Command, CommanderError } from "commander";
 import { addAccessOptions } from "./access.js";
 import { addAdministration } from "./commands/administration.js";
+import { addAgents } from "./commands/agents.js";
 import { addChanges } from "./commands/changes.js";
 import { addLocks } from "./commands/locks.js";
 import { addReads } from "./commands/reads.js";
@@ -64,7 +65,7 @@ export function programOf(around: Surroundings, isUsageJson = false) {
   command.setOptionValueWithSource("progress", undefined, "default");
 
   const invocation = new Invocation(command, around);
-  for (const add of [addChanges, addReads, addRestores, addLocks, addAdministration, addSetup])
+  for (const add of [addChanges, addReads, addRestores, addLocks, addAgents, addAdministration, addSetup])
     add(command, invocation);
   return { command, invocation };
 }

@@ -1,17 +1,24 @@
 import { create } from "@bufbuild/protobuf";
 import { type Revision, RevisionSchema } from "../../gen/safefile/v1/common_pb.js";
-import { ListRevisionsResponseSchema } from "../../gen/safefile/v1/recovery_service_pb.js";
+import { type ListRevisionsRequest, ListRevisionsResponseSchema } from "../../gen/safefile/v1/recovery_service_pb.js";
+import { eachOf } from "../../model/each.js";
+import { revisionsOf } from "../../query/revisions.js";
 import { fitting, Room } from "../grpc/answer-size.js";
-import { canonicalPath } from "../grpc/canonical-path.js";
+import { canonicalDirectory, canonicalPath } from "../grpc/canonical-path.js";
 import { checkPageSize, checkVolume, refuse } from "../grpc/fields.js";
 import { toRevision } from "../grpc/messages.js";
 import { fromPageToken, toPageToken } from "../grpc/page-token.js";
 import type { RecoveryHandler, RecoveryParts } from "./parts.js";
 
+/** How many records are read at the same time. Each may have a megabyte. */
+const READ_PARALLEL = 16;
+
 export const listRevisions =
-  ({ mutations, revisions: history }: RecoveryParts): RecoveryHandler<"listRevisions"> =>
+  (parts: RecoveryParts): RecoveryHandler<"listRevisions"> =>
   async (request) => {
+    const { mutations, revisions: history } = parts;
     checkVolume(request.volume, mutations.volumeName);
+    if (request.tree) return await newestOfTree(parts, request);
     const path = canonicalPath(request.path);
     const token = fromPageToken(request.pageToken);
     if (!/^[0-9]{0,15}$/.test(token)) refuse("page_token", "must be the next_page_token of an earlier answer");
@@ -30,3 +37,19 @@ export const listRevisions =
       nextPageToken: last > 1n ? toPageToken(String(last)) : "",
     });
   };
+
+/** One page with the newest revision of each path of a tree. Its token is the last path that it covers. */
+async function newestOfTree({ mutations, revisions: history, restores }: RecoveryParts, request: ListRevisionsRequest) {
+  const size = checkPageSize(request.pageSize);
+  const paths = await restores.managed.page(canonicalDirectory(request.path), fromPageToken(request.pageToken), size);
+  const found: (Revision | undefined)[] = [];
+  await eachOf(paths, READ_PARALLEL, async (path, at) => {
+    const head = await history.head(path);
+    const info = head && revisionsOf(path, head).at(-1);
+    found[at] = info && toRevision(mutations.volumeName, info);
+  });
+  const newest = found.filter((revision) => revision !== undefined);
+  const revisions = fitting(RevisionSchema, newest);
+  const last = revisions.length < newest.length ? revisions.at(-1)?.path : paths[size - 1];
+  return create(ListRevisionsResponseSchema, { revisions, nextPageToken: toPageToken(last ?? "") });
+}

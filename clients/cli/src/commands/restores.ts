@@ -1,8 +1,9 @@
-import { type Command, Option } from "commander";
+import { type Command, InvalidArgumentError, Option } from "commander";
 import type { Invocation } from "../invocation.js";
 import { restore, watchRestore } from "../restore.js";
+import { undo } from "../undo/undo.js";
 import { parseWhen } from "../when.js";
-import { repeated } from "./options.js";
+import { pair, repeated } from "./options.js";
 
 /** Adds the commands that bring many files back. */
 export function addRestores(program: Command, { connected, around }: Invocation): void {
@@ -36,4 +37,24 @@ export function addRestores(program: Command, { connected, around }: Invocation)
     .description("show the progress of a restore until it ends")
     .option("--cursor <cursor>", "continue after this event")
     .action(connected(watchRestore));
+  program
+    .command("undo [path]")
+    .description("take back all changes with a label, in the volume or below a path; later changes of others stay")
+    .requiredOption(
+      "--label <key=value>",
+      "the label, such as agent=importer-7; if repeated, a change needs all",
+      distinctPair,
+    )
+    .option("--since <time>", "only changes since 2026-05-04T13:00:00Z, or of the last 10m, 2h, 1d", (text) =>
+      parseWhen(text, around.now()),
+    )
+    .option("--dry-run", "only print what would be done")
+    .action(connected(undo));
+}
+
+/** A second value for a key would silently replace the first. */
+function distinctPair(text: string, before: Readonly<Record<string, string>> = {}): Readonly<Record<string, string>> {
+  const labels = pair(text, before);
+  if (Object.keys(labels).length > Object.keys(before).length) return labels;
+  throw new InvalidArgumentError("A change has one value for each key: run undo once for each value.");
 }

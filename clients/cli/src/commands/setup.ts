@@ -5,6 +5,7 @@ import { EXIT } from "../failure.js";
 import { health } from "../health.js";
 import type { Invocation } from "../invocation.js";
 import { type PolicyFlags, policy } from "../policy.js";
+import { version } from "../version.js";
 import { repeated } from "./options.js";
 
 /** Adds the commands that set up and check an installation. */
@@ -15,6 +16,11 @@ export function addSetup(program: Command, invocation: Invocation): void {
     .description("ask whether a replica serves: exit code 0 if it does, 5 if not")
     .option("--wait", "ask again until it serves, for at most --timeout")
     .action(connected(health));
+  program
+    .command("version")
+    .description("show the versions of this command and of the replica")
+    .option("--client", "only that of this command; needs no server")
+    .action((flags) => version(invocation, flags));
   program
     .command("doctor <dir>")
     .description("test whether a directory can be a volume; needs no server, leaves nothing behind")

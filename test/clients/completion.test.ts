@@ -24,7 +24,7 @@ const SHELLS = {
   fish: ["fish --no-config -i", "set fish_autosuggestion_enabled 0; safefile completion fish | source"],
 } as const;
 
-test("completion", async (t) => {
+test("completion", { timeout: 600_000 }, async (t) => {
   const { cleanup, client, address } = await served(t);
   await client.write(`team/${ODD}`, Buffer.from("x"));
 

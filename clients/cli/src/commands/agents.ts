@@ -1,0 +1,28 @@
+import { type Command, InvalidArgumentError, Option } from "commander";
+import type { Invocation } from "../invocation.js";
+import type { McpFlags } from "../mcp/server.js";
+
+/** The service takes no longer value of a label. */
+const NAME_LENGTH_MAX = 256;
+
+/** Adds the command for agents. */
+export function addAgents(program: Command, { connected }: Invocation): void {
+  const agent = new Option("--agent <name>", "the name of the agent; each change gets the label agent=NAME");
+  program
+    .command("mcp")
+    .description("serve the volume to an agent by the Model Context Protocol, on stdin and stdout")
+    .addOption(agent.env("SAFEFILE_AGENT").argParser(agentName).makeOptionMandatory())
+    .option("--read-only", "offer no tool that changes a file")
+    .action(
+      connected(async (context, flags: McpFlags) => {
+        // Loaded here, so that other commands start without the SDK.
+        const { serve } = await import("../mcp/server.js");
+        await serve(context, flags);
+      }),
+    );
+}
+
+function agentName(text: string): string {
+  if (text.trim() !== "" && text.length <= NAME_LENGTH_MAX) return text;
+  throw new InvalidArgumentError(`Give a name of 1 to ${NAME_LENGTH_MAX} characters.`);
+}

@@ -1,0 +1,85 @@
+/** The tools that change files. None of them replaces text that the agent has not seen. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { isReason } from "@safefile/client";
+import { z } from "zod";
+import { filePath } from "../command-context.js";
+import { CliError } from "../failure.js";
+import { planOf } from "../undo/plan.js";
+import { Reversal } from "../undo/reversal.js";
+import { editsOf } from "./replacements.js";
+import { readText, TEXT_BYTES_MAX, tooLarge } from "./text-file.js";
+import { bareEtag, PATH, quotedEtag, TEXT, tool } from "./tool.js";
+
+/** An attempt of a patch fails only when another change of the file succeeds. */
+const ATTEMPTS_MAX = 20;
+const BACKOFF_MS = 20;
+const EDITS_MAX = 100;
+const ETAG = z.string().min(1).optional();
+
+export const write = tool({
+  description:
+    "Create a text file with its parent directories, or replace all of its content. To replace a file, read all of it " +
+    "first and give its etag: the write fails if the file has changed since.",
+  input: z.strictObject({
+    path: PATH,
+    text: TEXT.describe("The whole content, written exactly as given"),
+    etag: ETAG.describe("From read, or from your last write. Leave it out only to create a new file"),
+  }),
+  async run({ client, labels, signal }, { path: typed, text, etag }) {
+    const path = filePath(typed);
+    const bytes = Buffer.from(text);
+    if (bytes.length > TEXT_BYTES_MAX) throw tooLarge("The text");
+    const condition = etag === undefined ? { ifRevision: 0 } : { etag: quotedEtag(etag) };
+    const { file } = await client.write(path, bytes, { ...condition, labels, signal });
+    return { path, revision: Number(file?.revision), etag: file && bareEtag(file.etag) };
+  },
+});
+
+export const patch = tool({
+  description:
+    "Replace pieces of a text file: all of them or none. Each oldText must occur exactly once in the file as it is " +
+    "before the edits. What others have changed elsewhere in the file is kept.",
+  input: z.strictObject({
+    path: PATH,
+    edits: z
+      .array(z.strictObject({ oldText: TEXT.min(1), newText: TEXT }))
+      .min(1)
+      .max(EDITS_MAX),
+    etag: ETAG.describe("From read. With it, the patch fails if anything in the file has changed since"),
+  }),
+  async run(context, { path: typed, edits, etag }) {
+    const { client, labels, signal } = context;
+    const path = filePath(typed);
+    for (let attempt = 1; ; attempt++) {
+      const live = await readText(context, path);
+      const options = { etag: etag === undefined ? live.etag : quotedEtag(etag), labels, signal };
+      try {
+        const { file } = await client.patch(path, editsOf(live.text, edits), options);
+        // An agent that gave no etag does not know the whole content, so it gets none with which to replace it.
+        return { path, revision: Number(file?.revision), etag: etag && file && bareEtag(file.etag) };
+      } catch (error) {
+        if (!isReason(error, "PRECONDITION_FAILED") || etag !== undefined || attempt === ATTEMPTS_MAX) throw error;
+        await sleep(Math.random() * attempt * BACKOFF_MS, undefined, { signal });
+      }
+    }
+  },
+});
+
+export const undo = tool({
+  description:
+    "Take back your last change of a file; call it again for the one before. A file that you created is deleted. " +
+    "It fails if somebody else has changed the file since.",
+  input: z.strictObject({ path: PATH }),
+  async run(context, { path: typed }) {
+    const { labels } = context;
+    const { path, step, obstacle } = await planOf(context, filePath(typed), { labels }, 1);
+    if (step === undefined) {
+      const why = obstacle ? `${obstacle}. Use diff and patch to remove only your part` : "it has no change of yours";
+      throw new CliError(`${path} stays as it is: ${why}.`);
+    }
+    const reversal = new Reversal(context, labels);
+    await reversal.clear(path, step);
+    await reversal.bring(path, step);
+    return step.to === "nothing" ? { path, deleted: true } : { path, restoredRevision: Number(step.toRevision) };
+  },
+});

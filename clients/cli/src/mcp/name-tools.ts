@@ -1,0 +1,71 @@
+/** The tools that find files. */
+import { FileOpsService } from "@safefile/client";
+import { z } from "zod";
+import { type CommandContext, volumePath } from "../command-context.js";
+import { type LeftOut, leftOutOf } from "../left-out.js";
+import { entryDocument } from "../shown.js";
+import { type Answer, TEXT, tool } from "./tool.js";
+
+/** An answer ends with the page on which it reaches this many entries. */
+const PAGE_SIZE = 200;
+/** A search that finds little still answers soon, with a cursor. */
+const PAGES_MAX = 100;
+
+const PLACE = {
+  path: TEXT.default("").describe("A directory. Default: the root of the volume"),
+  cursor: z.string().default("").describe("The nextCursor of the answer before, with the other arguments as they were"),
+};
+
+export const list = tool({
+  description: "List a directory. If the answer has nextCursor, there is more.",
+  input: z.strictObject({ ...PLACE, recursive: z.boolean().default(false).describe("Everything below it, too") }),
+  run: (context, listing) => entriesOf(context, listing, () => true),
+});
+
+export const search = tool({
+  description:
+    "Find files and directories by name, at any depth. It does not look into files. If the answer has nextCursor, " +
+    "the search is not finished, even when it has found nothing yet.",
+  input: z.strictObject({
+    pattern: TEXT.min(1).describe(
+      "A piece of the path, in any case: budget. Or its end, with * for any text: *.md, notes/*.txt. No other wildcards",
+    ),
+    ...PLACE,
+  }),
+  run: (context, { pattern, ...place }) => entriesOf(context, { ...place, recursive: true }, matcherOf(pattern)),
+});
+
+/** Uses no regular expression, which would take very long with many stars. */
+function matcherOf(pattern: string): (path: string) => boolean {
+  const pieces = pattern.normalize("NFC").toLowerCase().replaceAll("**/", "*").split("*");
+  const ending = pieces.length > 1 ? pieces.pop()! : "";
+  return (path) => {
+    let rest = path.toLowerCase();
+    for (const piece of pieces) {
+      if (!rest.includes(piece)) return false;
+      rest = rest.slice(rest.indexOf(piece) + piece.length);
+    }
+    return rest.endsWith(ending);
+  };
+}
+
+async function entriesOf(
+  { client, volume, signal }: CommandContext,
+  listing: { readonly path: string; readonly recursive: boolean; readonly cursor: string },
+  matches: (path: string) => boolean,
+): Promise<Answer> {
+  const request = { volume, path: volumePath(listing.path), recursive: listing.recursive, pageSize: PAGE_SIZE };
+  const entries: object[] = [];
+  const leftOut: LeftOut[] = [];
+  let pageToken = listing.cursor;
+  for (let pages = 0; pages < PAGES_MAX && entries.length + leftOut.length < PAGE_SIZE; pages++) {
+    const page = await client.call(FileOpsService.method.listFiles, { ...request, pageToken }, { signal });
+    for (const { path, type, sizeBytes, updateTime } of page.files.map(entryDocument)) {
+      if (matches(path)) entries.push({ path, type, sizeBytes, updateTime });
+    }
+    leftOut.push(...page.leftOut.map((entry) => leftOutOf(entry)));
+    pageToken = page.nextPageToken;
+    if (pageToken === "") break;
+  }
+  return { entries, leftOut: leftOut.length > 0 ? leftOut : undefined, nextCursor: pageToken || undefined };
+}

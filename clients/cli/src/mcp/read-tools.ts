@@ -1,0 +1,75 @@
+/** The tools that read contents and history. */
+import { RecoveryService } from "@safefile/client";
+import { createTwoFilesPatch, FILE_HEADERS_ONLY } from "diff";
+import { z } from "zod";
+import { filePath } from "../command-context.js";
+import { CliError } from "../failure.js";
+import { revisionDocument } from "../shown.js";
+import { PART_LENGTH_MAX, partOf, readText } from "./text-file.js";
+import { bareEtag, PATH, quotedEtag, REVISION, tool } from "./tool.js";
+
+/** The time of a comparison grows with the square of the differences, and other calls wait meanwhile. */
+const DIFF_MS_MAX = 5_000;
+const OFFSET = z.int().min(0).default(0).describe("The nextOffset of the answer before");
+
+export const read = tool({
+  description:
+    `Read a UTF-8 text file or one of its revisions. Answers with facts as JSON, then up to ${PART_LENGTH_MAX} ` +
+    "characters of text. If the facts have nextOffset, the text goes on: call again with it and the etag.",
+  input: z.strictObject({
+    path: PATH,
+    revision: REVISION.optional().describe("From history. Default: the file as it is now"),
+    offset: OFFSET,
+    etag: z.string().optional().describe("With offset: the etag of the first part, so that all parts fit together"),
+  }),
+  async run(context, { path: typed, revision, offset, etag }) {
+    const path = filePath(typed);
+    const file = await readText(context, path, revision);
+    if (etag && file.etag && quotedEtag(etag) !== file.etag) {
+      throw new CliError(
+        `${path} has changed since you read its first part. Read it again from the start, without etag.`,
+      );
+    }
+    // Only the first part has the etag. That of a later part would allow a write over a beginning that has changed.
+    const shown = offset === 0 && file.etag ? bareEtag(file.etag) : undefined;
+    return { path, revision: file.revision, etag: shown, ...partOf(file.text, offset) };
+  },
+});
+
+export const history = tool({
+  description: "List the revisions of a file, newest first, with who made each. The file may be deleted.",
+  input: z.strictObject({
+    path: PATH,
+    limit: z.int().min(1).max(100).default(20),
+    cursor: z.string().default("").describe("The nextCursor of the answer before, for older revisions"),
+  }),
+  async run({ client, volume, signal }, { path: typed, limit, cursor }) {
+    const request = { volume, path: filePath(typed), pageSize: limit, pageToken: cursor };
+    const page = await client.call(RecoveryService.method.listRevisions, request, { signal });
+    const revisions = page.revisions.map((each) => {
+      const { revision, kind, createTime, sizeBytes, identity, labels } = revisionDocument(each);
+      return { revision, kind, createTime, sizeBytes, identity, labels };
+    });
+    return { path: request.path, revisions, nextCursor: page.nextPageToken || undefined };
+  },
+});
+
+export const diff = tool({
+  description: "Compare a revision of a text file with another one, or with the file as it is now, as a unified diff.",
+  input: z.strictObject({
+    path: PATH,
+    from: z.int().min(0).describe("The older revision; 0 stands for an empty file"),
+    to: REVISION.optional().describe("The newer revision. Default: the file as it is now"),
+    offset: OFFSET,
+  }),
+  async run(context, { path: typed, from, to, offset }) {
+    const path = filePath(typed);
+    const older = from === 0 ? "" : (await readText(context, path, from)).text;
+    const newer = (await readText(context, path, to)).text;
+    if (older === newer) return { path, identical: true };
+    const options = { context: 3, timeout: DIFF_MS_MAX, headerOptions: FILE_HEADERS_ONLY };
+    const text = createTwoFilesPatch(path, path, older, newer, `r${from}`, to ? `r${to}` : "now", options);
+    if (text === undefined) throw new CliError("The two differ too much for a diff. Read each of them instead.");
+    return { path, identical: false, ...partOf(text, offset) };
+  },
+});

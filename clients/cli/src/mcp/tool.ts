@@ -1,0 +1,30 @@
+import { z } from "zod";
+import type { CommandContext } from "../command-context.js";
+
+/** What a tool works with. Its signal is that of the one call. */
+export interface AgentContext extends CommandContext {
+  /** Each change carries them. */
+  readonly labels: Readonly<Record<string, string>>;
+}
+
+/** Facts, which are sent as JSON, and perhaps content. */
+export type Answer = Readonly<Record<string, unknown>> & { readonly text?: string };
+
+export interface Tool<Input extends z.ZodObject = z.ZodObject> {
+  readonly description: string;
+  /** Strict, so that a misspelt precondition is refused and not ignored. */
+  readonly input: Input;
+  run(context: AgentContext, input: z.output<Input>): Promise<Answer>;
+}
+
+/** Infers the type of a tool's input from its schema. */
+export const tool = <Input extends z.ZodObject>(definition: Tool<Input>): Tool => definition;
+
+/** JSON can carry half a character, which UTF-8 would silently turn into U+FFFD. */
+export const TEXT = z.string().refine((text) => !/\p{Cs}/u.test(text), "has half of a surrogate pair");
+export const PATH = TEXT.describe("Relative to the root of the volume, such as team/notes.md");
+export const REVISION = z.int().min(1);
+
+/** Models tend to drop the quotation marks of an etag, so tools use etags without them. */
+export const bareEtag = (etag: string): string => etag.replaceAll('"', "");
+export const quotedEtag = (etag: string): string => `"${bareEtag(etag)}"`;
