@@ -1,11 +1,20 @@
+import { isMessage } from "@bufbuild/protobuf";
 import * as grpc from "@grpc/grpc-js";
 import { ArgumentInvalidError, CallEndedError } from "../../errors/index.js";
+import { UploadFileRequestSchema } from "../../gen/safefile/v1/file_ops_service_pb.js";
 import { Unreadable } from "./definition.js";
+import { roundTrip } from "./round-trip.js";
 
 export function readableOne(request: object): object {
   if (request instanceof Unreadable)
     throw new ArgumentInvalidError({ field: "request", problem: "is not a well-formed message of this RPC" });
   return request;
+}
+
+/** Whether this begins an upload of which only the end of the stream says that it is complete. */
+function isOpenEnded(message: object): boolean {
+  if (!isMessage(message, UploadFileRequestSchema) || message.part.case !== "header") return false;
+  return message.part.value.sizeBytes === undefined && message.part.value.sha256.length === 0;
 }
 
 /** The requests of a stream, until the caller ends it. Throws when the call is cancelled or the replica drains. */
@@ -19,6 +28,7 @@ export async function* readable(
   let leave = (): void => undefined;
   const end = (): void => leave();
   drained.addEventListener("abort", end, { once: true });
+  let needsTrueEnd = false;
   try {
     for (;;) {
       const next = await new Promise<IteratorResult<object>>((resolve, reject) => {
@@ -28,6 +38,7 @@ export async function* readable(
       });
       if (next.done) break;
       const message = readableOne(next.value);
+      needsTrueEnd ||= isOpenEnded(message);
       const paced = admit(message);
       if (paced) await paced;
       yield message;
@@ -35,9 +46,10 @@ export async function* readable(
   } finally {
     drained.removeEventListener("abort", end);
   }
+  // A client on Node cancels by an end and then a reset, which may come in a later packet.
+  if (needsTrueEnd) await roundTrip(call);
   // The requests of a cancelled call end like those of a finished one, and grpc-js reports the cancellation only later.
-  // Sending the headers makes it check at once. A cancellation that arrives in two packets, an end and a reset, still
-  // looks like a finished call. That is why an upload declares its size.
+  // Sending the headers makes it check at once.
   call.sendMetadata(new grpc.Metadata());
   await new Promise((resolve) => setImmediate(resolve));
   if (call.cancelled) throw new CallEndedError();

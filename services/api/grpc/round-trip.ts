@@ -1,0 +1,18 @@
+import type { Http2Session } from "node:http2";
+
+/** The newest PING of each connection. One is under way at a time: Node refuses the eleventh, also for a keepalive. */
+const pings = new WeakMap<Http2Session, Promise<void>>();
+
+/**
+ * Returns when the caller has answered a PING, so that all it had sent before has arrived; or when its connection takes
+ * no more PINGs. The keepalive ends a connection that does not answer.
+ */
+export async function roundTrip(call: object): Promise<void> {
+  // grpc-js does not show the connection of a call.
+  const { session } = (call as { call: { stream: { session?: Http2Session } } }).call.stream;
+  if (!session) return;
+  const ping = () => new Promise<void>((resolve) => (session.destroyed ? resolve() : session.ping(() => resolve())));
+  const answered = (pings.get(session) ?? Promise.resolve()).then(ping);
+  pings.set(session, answered);
+  await answered;
+}
