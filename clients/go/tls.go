@@ -49,7 +49,9 @@ func (c *fileCredentials) config() (*tls.Config, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s and %s: %w", c.files.Certificate, c.files.Key, err)
 		}
-		found.Certificates = []tls.Certificate{pair}
+		// Go would hold back one of Certificates whose authority the server does not name, and the server could not say
+		// what is wrong with it.
+		found.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
 	}
 	return found, nil
 }

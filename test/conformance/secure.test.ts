@@ -113,6 +113,20 @@ for (const { name, missing, cwd, build, driver: command } of languages()) {
       );
     });
 
+    test("an upload that is refused while it sends gets the server's reason at its first attempt", async () => {
+      const { address, ca } = await replica;
+      const call = await open("sending", {
+        addresses: [address],
+        ca,
+        serverName: undefined,
+        retry: { attemptsMax: 1 },
+      });
+      const args = { path: "a", content: { fill: { size: 1_000_000, seed: 1 } }, source: "bytes" };
+      // The refusal races with the next chunk.
+      for (let round = 0; round < 10; round++)
+        assert.equal(refused(await call("upload", args)).code, "UNAUTHENTICATED");
+    });
+
     test("a server with another name gets no call", async () => {
       const before = fake.seen.length;
       const call = await open("name", { serverName: "other.test" });

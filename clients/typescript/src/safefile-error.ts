@@ -56,6 +56,8 @@ const DETAILS_KEY = "grpc-status-details-bin";
 const DOMAIN = "safefile";
 /** What grpc-js puts before the message of a call for which there was no token. */
 const PLUGIN_FAILED = /^Getting metadata from plugin failed with error: /;
+/** grpc-js reports these as INTERNAL. They also hit a call that begins just as the server renews its connection. */
+const STREAM_BROKE = /^(Received RST_STREAM with code [012]\b|Write error: )/;
 const OUTCOMES: readonly OutcomeName[] = ["NOT_COMMITTED", "COMMITTED", "UNKNOWN"];
 
 /** A failed call: why it failed, and what became of the file. */
@@ -121,7 +123,8 @@ export class SafefileError extends Error {
     const [bytes] = error.metadata?.get(DETAILS_KEY) ?? [];
     const found = bytes instanceof Buffer ? decode(bytes) : undefined;
     const said = error.details?.replace(PLUGIN_FAILED, "");
-    return new SafefileError(error.code, found?.message || said || error.message, {
+    const isBroken = error.code === Code.INTERNAL && !found && STREAM_BROKE.test(error.details);
+    return new SafefileError(isBroken ? Code.UNAVAILABLE : error.code, found?.message || said || error.message, {
       ...(found ? factsOf(found) : {}),
       cause: error,
     });

@@ -114,7 +114,8 @@ class _Stream:
     """A call that sends messages.
 
     When a message cannot be sent, the gRPC library replaces the status of the call by an INTERNAL of its own, before or
-    after the server's status has come. So this class notes every status, and reports that of the server.
+    after the server's status has come. A callback sees only the first of the two, and the awaited call only the last. So
+    this class looks at both, and reports that of the server.
     """
 
     def __init__(
@@ -156,6 +157,8 @@ class _Stream:
         except TimeoutError as error:
             raise _Expired from error
         except grpc.aio.AioRpcError as error:
+            if error.details() != _SEND_FAILED:
+                raise
             raise (self._status or _unavailable()) from error
 
     def _note(self, call: Any) -> None:
