@@ -20,6 +20,7 @@ import { LockFeed } from "./client-locks/feed.js";
 import { LockRecords } from "./client-locks/records.js";
 import { clockNotices } from "./clock-notices.js";
 import type { Config } from "./config/config.js";
+import { ContentRules } from "./content/content-rules.js";
 import { buildEngine, type Engine } from "./engine.js";
 import { meaningOf, type SafeOperationError } from "./errors/index.js";
 import { Ledger } from "./incidents/ledger.js";
@@ -113,6 +114,7 @@ export async function assemble(config: Config, log: Logger, life: Life): Promise
   // Before anything is begun, because a replica with a wrong file must not start.
   const access = await openAccess(config, files);
   const redisLogin = await openRedisLogin(config, files);
+  const contentRules = await ContentRules.open(config, files);
   const connect = connectAs(() => redisLogin.value);
   const failStop = (reason: string): void => {
     if (!parts) {
@@ -155,7 +157,7 @@ export async function assemble(config: Config, log: Logger, life: Life): Promise
   );
   const watched = notices.observer(isMeasured ? observer : unobserved);
   const engine = await buildEngine(
-    { volume, host: thisHost(volume.bootId), index, leases, lockRecords, observer: watched },
+    { volume, host: thisHost(volume.bootId), index, leases, lockRecords, observer: watched, contentRules },
     config,
     {
       leave: failStop,
@@ -226,8 +228,19 @@ function serve(engine: Engine, notices: Notices, config: Config, log: Logger, li
     change,
     claim,
     config,
+    engine.contents,
   );
-  const mutations = new Mutations(volumeName, config, submit, engine.uploads, files, life, leases, clientLocks);
+  const mutations = new Mutations(
+    volumeName,
+    config,
+    submit,
+    engine.uploads,
+    files,
+    life,
+    leases,
+    clientLocks,
+    engine.contents,
+  );
   const reading = new Reading(volumeName, files, revisions, engine.store, config.readsMax);
   const onWatchError = (error: unknown): void => log.warn({ error: String(error) }, "watches of files");
   const chains = new Chains(revisions, heads);

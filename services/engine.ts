@@ -5,6 +5,7 @@ import { ClientLocks } from "./client-locks/client-locks.js";
 import { Fence } from "./client-locks/fence.js";
 import { LockRecords } from "./client-locks/records.js";
 import type { Config } from "./config/config.js";
+import type { ContentRules } from "./content/content-rules.js";
 import type { Index } from "./index/index.js";
 import { Announcer } from "./indexing/announcer.js";
 import { Rebuild, type Rebuilt } from "./indexing/rebuild.js";
@@ -19,6 +20,7 @@ import { DIRECTORY_MODE, type Intent, isCreateOnly, type Operation } from "./mod
 import type { FilePath } from "./model/path.js";
 import { Backup } from "./pipeline/backup.js";
 import { Commit } from "./pipeline/commit.js";
+import { Contents } from "./pipeline/contents.js";
 import { Execute } from "./pipeline/execute.js";
 import { Lock } from "./pipeline/lock.js";
 import { type Observer, Pipeline } from "./pipeline/pipeline.js";
@@ -39,6 +41,7 @@ import { stagedNameIn } from "./protocol/staging.js";
 import { Files } from "./query/files.js";
 import { Lineage } from "./query/lineage.js";
 import { Listing } from "./query/listing.js";
+import { Outcomes } from "./query/outcomes.js";
 import { Revisions } from "./query/revisions.js";
 import { Replay } from "./recovery/replay.js";
 import { Survivor } from "./recovery/survivor.js";
@@ -56,6 +59,7 @@ export interface Outside {
   /** The files of client locks on the volume. Lock servers that lost their data get the locks back from them. */
   readonly lockRecords?: LockRecords;
   readonly observer: Observer;
+  readonly contentRules?: ContentRules | undefined;
 }
 
 /** Receives what the engine has to report outside of any call. */
@@ -80,7 +84,7 @@ export type Engine = Awaited<ReturnType<typeof buildEngine>>;
 
 /** Builds all that lies between the API and the volume: stages, journal, index, reads. It recovers nothing yet. */
 export async function buildEngine(outside: Outside, config: Config, told: Told) {
-  const { volume, host, index, leases, observer, lockRecords = new LockRecords(volume) } = outside;
+  const { volume, host, index, leases, observer, contentRules, lockRecords = new LockRecords(volume) } = outside;
   const incarnation = await Incarnation.begin(volume, host, await layoutOf(volume));
   leases.incarnation = incarnation.id;
   const writer = await JournalWriter.open(
@@ -108,7 +112,13 @@ export async function buildEngine(outside: Outside, config: Config, told: Told) 
     told.warn("committed changes could not be indexed; they are sent again", error),
   );
 
-  const validate = new Validate(volume, batons);
+  const files = new Files(volume, batons, heads, new Lineage(volume, journals, batons, heads));
+  const listing = new Listing(volume, files, config.listEntriesMax);
+  const revisions = new Revisions(index, batons, heads, resolver, files);
+  const contents =
+    contentRules && new Contents(contentRules, volume, store, files, new Outcomes(index, journals, heads, revisions));
+
+  const validate = new Validate(volume, batons, contents);
   const recover = new Recover(volume, store, (error) => {
     told.unfinished?.();
     told.warn("a change has ended, but what it left on the volume is not finished yet", error);
@@ -130,8 +140,8 @@ export async function buildEngine(outside: Outside, config: Config, told: Told) 
   const clientLocks = new ClientLocks(leases, lockRecords, fence, config);
   const lock = new Lock(leases, index, announcer, begin, recover.run.bind(recover), clientLocks);
   const backup = new Backup(volume, journals, heads, store, config);
-  const execute = new Execute(volume, store, config);
-  const verify = new Verify();
+  const execute = new Execute(volume, store, config, contents);
+  const verify = new Verify(contents);
   const clock = new Clock(
     volume,
     volume.control(incarnationName(incarnation.id)),
@@ -153,9 +163,6 @@ export async function buildEngine(outside: Outside, config: Config, told: Told) 
     config.operationsMax,
   );
 
-  const files = new Files(volume, batons, heads, new Lineage(volume, journals, batons, heads));
-  const listing = new Listing(volume, files, config.listEntriesMax);
-  const revisions = new Revisions(index, batons, heads, resolver, files);
   const rebuild = new Rebuild(index, journals, checkpoints, batons, resolver, config.recoverParallel);
   index.onMissing = () => {
     rebuild
@@ -216,6 +223,7 @@ export async function buildEngine(outside: Outside, config: Config, told: Told) 
     checkpoints,
     checkpointer,
     uploads,
+    contents,
   };
 }
 

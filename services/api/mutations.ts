@@ -1,11 +1,12 @@
 import type { ClientLocks } from "../client-locks/client-locks.js";
 import { endedUnder } from "../client-locks/ended.js";
-import { LockLostError, type SafeOperationError } from "../errors/index.js";
+import { ContentRejectedError, LockLostError, type SafeOperationError } from "../errors/index.js";
 import type { MutationResult } from "../gen/safefile/v1/common_pb.js";
 import type { Leases } from "../leases/leases.js";
 import { leaseTrees } from "../leases/tree-lease.js";
 import { type Check, type Intent, isBrief, type Lease, type Precondition } from "../model/operation-request.js";
 import type { FilePath } from "../model/path.js";
+import type { Contents } from "../pipeline/contents.js";
 import { checkEdits } from "../pipeline/given.js";
 import type { Finished } from "../pipeline/pipeline.js";
 import { checkCondition, checkPreconditions } from "../pipeline/preconditions.js";
@@ -53,6 +54,8 @@ export class Mutations {
     private readonly gate: Gate,
     private readonly leases: Leases,
     private readonly locks: Pick<ClientLocks, "assertLasts" | "using">,
+    /** Undefined without content rules. */
+    readonly contents?: Contents,
   ) {}
 
   /** Throws when the replica takes no changes. Handlers call it before they receive contents. */
@@ -99,6 +102,17 @@ export class Mutations {
 
   /** Submits a change, and checks what `validate_only` can check without a lock. */
   async finish(change: Change, options: Options, context: CallContext): Promise<Finished> {
+    try {
+      return await this.carryOut(change, options, context);
+    } catch (error) {
+      if (!(error instanceof ContentRejectedError) || context.rights.mayRead(error.details.path)) throw error;
+      // For every other change, the caller has sent the whole content or has the right to read it.
+      const isAppend = change.intents.some(({ path, kind }) => path === error.details.path && kind === "APPEND");
+      throw isAppend ? error.withoutDetails() : error;
+    }
+  }
+
+  private async carryOut(change: Change, options: Options, context: CallContext): Promise<Finished> {
     this.enter();
     const finished = await this.attempt(change, options, context).catch((error: unknown) => {
       // The operation's own lease ran out, as after a pause of this process. Nothing was changed and all bytes are in
@@ -110,7 +124,7 @@ export class Mutations {
     if (options.validateOnly) {
       if (options.underLock !== undefined)
         await this.locks.assertLasts(options.underLock, context.facts.get("path") ?? "", context.caller.identity);
-      await this.checkUnlocked(change);
+      await this.checkUnlocked(change, context.signal);
     }
     return finished;
   }
@@ -132,7 +146,7 @@ export class Mutations {
   }
 
   /** Checks the conditions for `validate_only`. Nothing is locked, so the answer may be out of date at once. */
-  private async checkUnlocked({ intents, checks = [] }: Change): Promise<void> {
+  private async checkUnlocked({ intents, checks = [] }: Change, signal: AbortSignal): Promise<void> {
     for (const intent of intents) {
       const found = await this.files.peek(intent.path);
       checkPreconditions(intent, found);
@@ -141,5 +155,6 @@ export class Mutations {
       if (source?.from === "patch") checkEdits(source.edits, found?.sizeBytes ?? 0);
     }
     for (const check of checks) checkCondition(check, await this.files.peek(check.path));
+    for (const intent of intents) await this.contents?.checkExpected(intent, signal);
   }
 }

@@ -3,8 +3,10 @@
  * from `safefile.yaml`, or the file that SAFEFILE_CONFIG names. SAFEFILE_* variables override it: `leaseMs` is
  * SAFEFILE_LEASE_MS.
  */
+
 import { z } from "zod";
 import { accessProblems, accessSettings } from "./access.js";
+import { contentSettings } from "./content.js";
 import { number } from "./fields.js";
 import { ConfigError, readConfigFile, type Written } from "./file.js";
 import { redisProblems, redisSettings } from "./redis.js";
@@ -124,6 +126,8 @@ export const schema = z.strictObject({
     100_000,
     "Concurrent reads in one replica. Each holds a file descriptor and a chunk in memory.",
   ),
+
+  ...contentSettings,
 
   leaseMs: number(
     10_000,

@@ -3,6 +3,7 @@ export * from "./audit.js";
 export * from "./backup.js";
 export * from "./caller-limit.js";
 export * from "./client-lock.js";
+export * from "./content-rejected.js";
 export * from "./errno.js";
 export * from "./lock.js";
 export * from "./recovery.js";

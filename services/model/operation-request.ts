@@ -24,8 +24,14 @@ export type Source =
   | { readonly from: "bytes"; readonly bytes: Uint8Array; readonly sha256: Uint8Array }
   /** Received into `uploads/` before the operation began. */
   | { readonly from: "upload"; readonly uploadId: string; readonly sizeBytes: number; readonly sha256: Uint8Array }
-  /** The content of an earlier revision, for a rollback or a restore. */
-  | { readonly from: "revision"; readonly revision: number; readonly sizeBytes: number; find(): Promise<Content> }
+  /** The content of an earlier revision of `path`, for a rollback or a restore. */
+  | {
+      readonly from: "revision";
+      readonly path: FilePath;
+      readonly revision: number;
+      readonly sizeBytes: number;
+      find(): Promise<Content>;
+    }
   /** The present content, for a change of attributes. */
   | { readonly from: "base" }
   /** The present content followed by `bytes`; a missing file counts as empty. */
@@ -58,6 +64,8 @@ export interface Intent {
   readonly kind: ChangeKind;
   /** Undefined for a delete and for directories: the path then holds no file. */
   readonly source: Source | undefined;
+  /** Whether the request states a SHA-256 for the bytes that it brings. A content rule may ask for one. */
+  readonly hasDigest?: boolean;
   /** Permission bits; undefined keeps those of the source or of the present file. */
   readonly mode: number | undefined;
   /** The modification time; undefined means the present time, `"keep"` that of the source. */

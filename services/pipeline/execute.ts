@@ -9,6 +9,7 @@ import { appendWithHoles } from "../volume/holes.js";
 import type { Handle, Volume } from "../volume/volume.js";
 import { inlineBytesOf } from "./backup.js";
 import type { Base, PathBase } from "./base.js";
+import type { Contents } from "./contents.js";
 import { type Given, give } from "./given.js";
 import type { LockedOperation } from "./locked-operation.js";
 import type { Plan } from "./plan.js";
@@ -41,6 +42,7 @@ export class Execute {
       readonly recordBytesMax: number;
       readonly uploadBytesMax: number;
     },
+    private readonly contents: Contents | undefined,
   ) {
     this.rights = new Rights(volume);
   }
@@ -138,19 +140,21 @@ export class Execute {
       return { sha256, sizeBytes: bytes.length, body: { inline: bytes }, attributes: base.content, held: bytes };
     }
     const given = await give(source, base, bases, this.store);
-    const written = await this.pour(given, handle, inlineBytesMax, path);
+    const written = await this.pour(given, handle, inlineBytesMax, base.intent);
     if (source.from === "patch" && source.sha256 && !sameBytes(source.sha256, written.sha256))
       throw new ChecksumMismatchError({ field: "sha256", path });
     return written;
   }
 
   /** Writes the chunks into the staged file. A small content is only gathered, for the record and `Handle.fill`. */
-  private async pour({ chunks, known, attributes }: Given, handle: Handle, inlineBytesMax: number, path: string) {
+  private async pour({ chunks, known, attributes }: Given, handle: Handle, inlineBytesMax: number, intent: Intent) {
+    const rules = this.contents?.rulesOf(intent);
     const digest = createHash("sha256");
     let small: Uint8Array[] | undefined = [];
     let sizeBytes = 0;
     try {
       for await (const chunk of chunks) {
+        rules?.checkSize(known?.content.sizeBytes ?? sizeBytes + chunk.length);
         if (sizeBytes + chunk.length > this.limits.uploadBytesMax)
           throw new LimitExceededError({ field: "data", limit: `${this.limits.uploadBytesMax} bytes in one file` });
         if (!known) digest.update(chunk);
@@ -164,7 +168,7 @@ export class Execute {
       }
     } catch (error) {
       if (!(error instanceof ContentCorruptError)) throw error;
-      const { path: of = path, revision = 0 } = known ?? {};
+      const { path: of = intent.path, revision = 0 } = known ?? {};
       throw new RevisionCorruptError({ path: of, revision, where: error.where }, error);
     }
     const held = small?.length === 1 ? small[0] : small && Buffer.concat(small);

@@ -71,7 +71,7 @@ export function checkEdits(edits: readonly Edit[], sizeBytes: number): void {
 }
 
 /** Applies `edits` to `chunks` in one pass. The edits are sorted and do not overlap. */
-async function* edited(chunks: AsyncIterable<Uint8Array>, edits: readonly Edit[]): AsyncGenerator<Uint8Array> {
+export async function* edited(chunks: AsyncIterable<Uint8Array>, edits: readonly Edit[]): AsyncGenerator<Uint8Array> {
   let next = 0;
   let start = 0;
   /** The offset behind the last edit, where the old content goes on. */

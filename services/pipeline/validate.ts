@@ -4,6 +4,7 @@ import type { Intent, Operation } from "../model/operation-request.js";
 import { pathHash } from "../model/path.js";
 import type { Batons } from "../protocol/baton.js";
 import { codeOf, NotPlainError, type Stat, type Volume } from "../volume/volume.js";
+import type { Contents } from "./contents.js";
 import type { Plan } from "./plan.js";
 import { needsFile } from "./preconditions.js";
 
@@ -14,12 +15,15 @@ export class Validate {
   constructor(
     private readonly volume: Volume,
     private readonly batons: Batons,
+    private readonly contents: Contents | undefined,
   ) {}
 
   async run(operation: Operation): Promise<Plan> {
     operation.signal.throwIfAborted();
     checkDistinct(operation);
     await eachOf(operation.intents, PARALLEL, (intent) => this.checkLive(intent, operation.validateOnly));
+    const { contents } = this;
+    if (contents) await eachOf(operation.intents, PARALLEL, (intent) => contents.checkSent(intent, operation));
     return { operation } as Plan;
   }
 

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { sameBytes } from "../model/content.js";
 import { eachOf } from "../model/each.js";
+import type { Contents } from "./contents.js";
 import type { LockedOperation } from "./locked-operation.js";
 import type { Staged, StagedFile } from "./staged.js";
 
@@ -13,10 +14,16 @@ export interface Verified extends Staged {
   readonly [verified]: true;
 }
 
-/** Fifth stage: compares what reads back from the staged files with what was received, before they are published. */
+/** Fifth stage: compares what reads back from the staged files with what was received, and with the content rules. */
 export class Verify {
+  constructor(private readonly contents: Contents | undefined) {}
+
   async run(locked: LockedOperation, staged: Staged): Promise<Verified> {
-    await eachOf(staged.files, PARALLEL, async (file) => file && (await this.check(file)));
+    await eachOf(staged.files, PARALLEL, async (file) => {
+      if (!file) return;
+      await this.check(file);
+      if (this.contents) await this.contents.checkStaged(file, locked.plan.operation.signal);
+    });
     locked.assertHeld();
     return staged as Verified;
   }

@@ -74,7 +74,7 @@ export class RestoreJob {
     readonly request: RestoreRequest,
     readonly requestId: string,
     readonly traceId: string,
-    private readonly means: Pick<Means, "files" | "listing" | "revisions" | "change">,
+    private readonly means: Pick<Means, "contents" | "files" | "listing" | "revisions" | "change">,
     /** Takes a lease on the target tree, so that other changes in it come before the whole restore or after it. */
     private readonly claim: (tree: FilePath | "") => Promise<TreeLease>,
     private readonly parallel: number,

@@ -15,6 +15,7 @@ import type { FilePath } from "../model/path.js";
 import type { Receipt } from "../model/receipt.js";
 import type { OperationRecord } from "../model/record.js";
 import { shareOf } from "../model/tally.js";
+import type { Contents } from "../pipeline/contents.js";
 import { isDamage } from "../protocol/heads.js";
 import type { Incarnation } from "../protocol/incarnation.js";
 import type { Files } from "../query/files.js";
@@ -56,6 +57,7 @@ export class Restores {
     /** Takes a lease on a tree while it is restored. */
     private readonly claim: (tree: FilePath | "", job: RestoreJob) => Promise<TreeLease>,
     private readonly limits: RestoreLimits,
+    private readonly contents: Contents | undefined,
   ) {}
 
   /** The time right after `operation` committed. Throws INVALID_ARGUMENT when no journal holds that operation. */
@@ -128,6 +130,7 @@ export class Restores {
         files: this.files,
         listing: this.listing,
         revisions: this.revisions,
+        contents: this.contents,
         change: (intent, each, standing) => this.change(intent, job, each, standing),
       },
       (tree) => this.claim(tree, job),

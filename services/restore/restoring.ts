@@ -4,6 +4,7 @@ import type { FileInfo } from "../model/file-info.js";
 import type { Intent, Lease } from "../model/operation-request.js";
 import { type FilePath, pathHash } from "../model/path.js";
 import type { Receipt } from "../model/receipt.js";
+import type { Contents } from "../pipeline/contents.js";
 import { outsideSinceMs } from "../protocol/heads.js";
 import type { Files } from "../query/files.js";
 import type { Listing } from "../query/listing.js";
@@ -30,6 +31,8 @@ export interface Means {
   readonly files: Files;
   readonly listing: Listing;
   readonly revisions: Revisions;
+  /** Undefined without content rules. */
+  readonly contents?: Contents | undefined;
   change(intent: Intent, requestId: string, standing: Lease | undefined): Promise<Receipt>;
   /** The permission bits of a directory at the point, when a restored file lay in it; undefined when not known. */
   modeOf(path: FilePath): Promise<number | undefined>;
@@ -108,19 +111,27 @@ export class Restoring {
     const mtimeNs = keepTimes ? found.mtimeNs : undefined;
     const isDated = mtimeNs === undefined || live?.mtimeNs === mtimeNs;
     if (live && isDated && (isIt || (await this.isSame(live, path, content)))) return { action: "UNCHANGED" as const };
-    if (dryRun) return { action: "RESTORED" as const };
-    if (live?.type === "directory" && deleteExtra) await this.makeWay(path);
-    if (!live) await this.makeParents(path, source.path);
     const intent: Intent = {
       path,
       kind: "RESTORE",
-      source: { from: "revision", revision: source.revision, sizeBytes: content.sizeBytes, find: async () => content },
+      source: {
+        from: "revision",
+        path: source.path,
+        revision: source.revision,
+        sizeBytes: content.sizeBytes,
+        find: async () => content,
+      },
       mode: source.mode,
       mtimeNs,
       // Another change may create the file before this one gets its lease.
       createOnly: keepExisting,
       precondition,
     };
+    // Before anything is removed or made for a file that is then rejected.
+    await this.means.contents?.checkExpected(intent);
+    if (dryRun) return { action: "RESTORED" as const };
+    if (live?.type === "directory" && deleteExtra) await this.makeWay(path);
+    if (!live) await this.makeParents(path, source.path);
     try {
       return { action: "RESTORED" as const, revision: await this.change(intent) };
     } catch (error) {

@@ -1,3 +1,4 @@
+import { Globs } from "../content/globs.js";
 import type { FileInfo } from "../model/file-info.js";
 import { type FilePath, problemOfPath } from "../model/path.js";
 import { isDamage, outsideSinceMs } from "../protocol/heads.js";
@@ -6,7 +7,6 @@ import type { Listing } from "../query/listing.js";
 import type { Revisions } from "../query/revisions.js";
 import { type Point, type Then, Timeline } from "../query/timeline.js";
 import { directoryThen } from "./directory.js";
-import { Globs } from "./globs.js";
 import type { ManagedPaths } from "./managed-paths.js";
 import type { RestoreRequest } from "./request.js";
 import type { Selected, Source } from "./selected.js";

@@ -1,6 +1,7 @@
 import { createHash, type Hash } from "node:crypto";
 import { SafeOperationError, UploadDiffersError, UploadOffsetError, UploadTakenOverError } from "../errors/index.js";
 import type { OperationId } from "../model/operation.js";
+import { readHandle } from "../store/store.js";
 import { appendWithHoles } from "../volume/holes.js";
 import { codeOf, type Handle, went } from "../volume/volume.js";
 import type { KeptFiles, TrustedUpload } from "./kept-files.js";
@@ -66,6 +67,11 @@ export class KeptUpload implements AsyncDisposable {
   /** Where the next chunk must begin. Undefined before the first chunk, which may begin at any byte that is held. */
   get nextOffset(): number | undefined {
     return this.due;
+  }
+
+  /** The bytes that are held. */
+  async *read(): AsyncGenerator<Uint8Array> {
+    yield* this.file ? readHandle(this.file.handle, 0, this.received) : this.small;
   }
 
   /** Takes over the bytes of an earlier stream, which cannot commit after that. */

@@ -79,7 +79,8 @@ function allErrors(text: string): SafeOperationError[] {
   };
   return Object.values(errors as Record<string, unknown>).flatMap((each) => {
     if (typeof each !== "function" || !(each.prototype instanceof SafeOperationError)) return [];
-    const error = Reflect.construct(each, [details, "NOT_FOUND"]) as SafeOperationError;
+    const second = each === errors.CallerLimitError ? 200 : "NOT_FOUND";
+    const error = Reflect.construct(each, [details, second]) as SafeOperationError;
     // The base classes of the families have no reason of their own.
     return typeof error.reason === "string" && grpc.status[error.status] !== undefined ? [error] : [];
   });

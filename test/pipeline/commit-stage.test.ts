@@ -176,7 +176,9 @@ test("the records of a restore, a delete and other kinds of changes", async () =
   const changeOf = async (path: PathBase) => (await start(path).run()).record?.changes[0];
   const restored = await changeOf(
     baseOf({
-      intent: intentOf({ source: { from: "revision", revision: 2, sizeBytes: 3, find: async () => CONTENT } }),
+      intent: intentOf({
+        source: { from: "revision", path: "f" as FilePath, revision: 2, sizeBytes: 3, find: async () => CONTENT },
+      }),
     }),
   );
   assert.deepEqual([restored?.sourceRevision, restored?.backupRevision, restored?.directoryMode], [2, 0, 0]);

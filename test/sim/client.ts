@@ -221,7 +221,13 @@ export class Client {
     if (source !== undefined) {
       const { content: kept } = await engine.revisions.find(path as FilePath, source);
       if (!kept) throw new Violation(`I4: revision ${source} of ${path} has lost its content`);
-      return { from: "revision", revision: source, sizeBytes: kept.sizeBytes, find: async () => kept };
+      return {
+        from: "revision",
+        path: path as FilePath,
+        revision: source,
+        sizeBytes: kept.sizeBytes,
+        find: async () => kept,
+      };
     }
     const upload = held.use(engine.uploads.begin());
     await upload.write(Buffer.from(content));

@@ -140,7 +140,8 @@ export class ExecuteTransaction {
         checkSha256(sha256, digest, path, `${field}.write.sha256`);
         const mode = checkMode(action.value.mode, `${field}.write.mode`);
         const mtimeNs = checkUpdateTime(action.value.updateTime, `${field}.write.update_time`);
-        return one({ kind: "WRITE", source: { from: "bytes", bytes: data, sha256: digest }, mode, mtimeNs });
+        const source = { from: "bytes" as const, bytes: data, sha256: digest };
+        return one({ kind: "WRITE", source, mode, mtimeNs, hasDigest: sha256.length > 0 });
       }
       case "append":
         return one(fromAppend(action.value.data, undefined, `${field}.append.data`));
@@ -196,7 +197,7 @@ export class ExecuteTransaction {
       return content ?? refuse(field, `${revision} has no content`);
     };
     const { mode, sizeBytes } = await find();
-    return { kind: "ROLLBACK" as const, source: { from: "revision" as const, revision, sizeBytes, find }, mode };
+    return { kind: "ROLLBACK" as const, source: { from: "revision" as const, path, revision, sizeBytes, find }, mode };
   }
 }
 

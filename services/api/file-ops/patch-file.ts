@@ -44,6 +44,7 @@ export function fromEdits(
   return {
     kind: "PATCH",
     source: { from: "patch", edits: read, sha256: sha256.length > 0 ? sha256 : undefined },
+    hasDigest: sha256.length > 0,
     mode: undefined,
   };
 }

@@ -3,6 +3,7 @@ import { crc32c } from "@node-rs/crc32";
 import {
   AlreadyExistsError,
   ChecksumMismatchError,
+  ContentRejectedError,
   LimitExceededError,
   PreconditionFailedError,
   RequestIdReusedError,
@@ -16,6 +17,7 @@ import {
   type UploadHeader,
 } from "../../gen/safefile/v1/file_ops_service_pb.js";
 import { sameBytes } from "../../model/content.js";
+import { allOf } from "../../model/each.js";
 import type { Source } from "../../model/operation-request.js";
 import { ownedId } from "../../model/owned-id.js";
 import type { FilePath } from "../../model/path.js";
@@ -41,6 +43,7 @@ import {
 import { toResult } from "../grpc/messages.js";
 import type { Mutations } from "../mutations.js";
 import type { FileOpsHandler, FileOpsParts } from "./parts.js";
+import { UploadCheck } from "./upload-check.js";
 
 export interface UploadLimits {
   readonly uploadIdleMs: number;
@@ -54,6 +57,8 @@ interface Wanted {
   readonly path: FilePath;
   readonly options: Options;
   readonly context: CallContext;
+  /** Undefined when no content rule applies. */
+  readonly check: UploadCheck | undefined;
 }
 
 /** Receives all bytes of an upload before it submits the change, so that a slow client never holds a lease. */
@@ -73,7 +78,8 @@ export class UploadFile {
     const header = first.part.value;
     const path = this.checkHeader(header);
     const options = fromOptions(header.options, this.mutations.limits);
-    const wanted = { header, path, options, context };
+    const wanted = { header, path, options, context, check: this.checkOf(path, options, context) };
+    await wanted.check?.header(header);
     const result = await (header.uploadId ? this.kept(messages, wanted) : this.once(messages, wanted));
     return create(UploadFileResponseSchema, { result });
   }
@@ -88,6 +94,14 @@ export class UploadFile {
     return canonicalPath(header.path, "header.path");
   }
 
+  private checkOf(path: FilePath, { requestId }: Options, { caller, signal }: CallContext): UploadCheck | undefined {
+    const { contents } = this.mutations;
+    const rules = contents?.rules.at(path);
+    if (!contents || !rules) return undefined;
+    const request = { requestId, identity: caller.identity };
+    return new UploadCheck(rules, (error) => contents.isExcused(error, request, path), signal);
+  }
+
   /** An upload without an id. Its bytes are dropped when the stream breaks. */
   private async once(messages: Messages, wanted: Wanted): Promise<MutationResult> {
     const { header, path, options, context } = wanted;
@@ -96,13 +110,14 @@ export class UploadFile {
       const message = await this.next(messages, context.signal);
       if (!message) break;
       const { data } = this.checkChunk(message, upload.sizeBytes, path);
-      await upload.write(data);
+      await allOf([wanted.check?.chunk(data, upload.sizeBytes), upload.write(data)]);
     }
     const wantedBytes = header.sizeBytes;
     if (wantedBytes !== undefined && BigInt(upload.sizeBytes) !== wantedBytes)
       throw new ChecksumMismatchError({ field: "header.size_bytes", path });
     const source = await upload.finish();
     checkSha256(header.sha256, source.sha256, path, "header.sha256");
+    await wanted.check?.end(source.sha256);
     const intent = writeOf(wanted, source);
     return await this.mutations.run(intent, options, context);
   }
@@ -124,8 +139,15 @@ export class UploadFile {
       // Checked again: another stream may have changed the upload meanwhile.
       const late = refusalOf(wanted, first, upload.sizeBytes);
       if (late) throw late;
-      if (first) await this.receive(messages, first, upload, wanted, signal);
-      return await this.commit(upload, wanted);
+      try {
+        await wanted.check?.held(() => upload.read());
+        if (first) await this.receive(messages, first, upload, wanted, signal);
+        return await this.commit(upload, wanted);
+      } catch (error) {
+        // Kept bytes would make the corrected content fail, because it differs from them.
+        if (error instanceof ContentRejectedError) upload.drop();
+        throw error;
+      }
     });
   }
 
@@ -133,7 +155,7 @@ export class UploadFile {
     messages: Messages,
     first: ContentChunk,
     upload: KeptUpload,
-    { header, path }: Wanted,
+    { header, path, check }: Wanted,
     signal: AbortSignal,
   ): Promise<void> {
     for (let chunk: ContentChunk | undefined = first; chunk; ) {
@@ -141,7 +163,8 @@ export class UploadFile {
         upload.drop();
         throw new ChecksumMismatchError({ field: "header.size_bytes", path });
       }
-      await upload.write(chunk.data, Number(chunk.offset));
+      const offset = Number(chunk.offset);
+      await allOf([upload.write(chunk.data, offset), check?.chunk(chunk.data, offset)]);
       const message = await this.next(messages, signal);
       chunk = message && this.checkChunk(message, upload.nextOffset, path);
     }
@@ -161,6 +184,7 @@ export class UploadFile {
       upload.drop();
       throw new ChecksumMismatchError({ field: digestIsWrong ? "header.sha256" : "header.size_bytes", path });
     }
+    await wanted.check?.end(source.sha256);
     const intent = writeOf(wanted, source);
     // A change that the pipeline refuses takes the bytes with it. Refused here, they stay for another try.
     const refusal = await this.refusalByPrecondition(wanted);
@@ -252,6 +276,7 @@ const writeOf = ({ header, path }: Wanted, source: Source) => ({
   path,
   kind: "WRITE" as const,
   source,
+  hasDigest: header.sha256.length > 0,
   mode: header.mode,
   mtimeNs: checkUpdateTime(header.updateTime, "header.update_time"),
 });

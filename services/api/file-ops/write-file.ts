@@ -18,19 +18,20 @@ export const writeFile =
     if (request.data.length > writeBytesMax)
       refuse("data", `must be at most ${writeBytesMax} bytes; use UploadFile for more`);
     checkSha256(request.sha256, undefined, path);
+    const hasDigest = request.sha256.length > 0;
     mutations.enter();
     const small = request.data.length <= mutations.limits.inlineBytesMax;
     if (small) {
       const sha256 = createHash("sha256").update(request.data).digest();
       checkSha256(request.sha256, sha256, path);
       const source = { from: "bytes" as const, bytes: request.data, sha256 };
-      const result = await mutations.run({ path, kind: "WRITE", source, mode, mtimeNs }, options, context);
+      const result = await mutations.run({ path, kind: "WRITE", source, mode, mtimeNs, hasDigest }, options, context);
       return create(WriteFileResponseSchema, { result });
     }
     await using upload = mutations.uploads.begin();
     await upload.write(request.data);
     const source = await upload.finish();
     checkSha256(request.sha256, source.sha256, path);
-    const result = await mutations.run({ path, kind: "WRITE", source, mode, mtimeNs }, options, context);
+    const result = await mutations.run({ path, kind: "WRITE", source, mode, mtimeNs, hasDigest }, options, context);
     return create(WriteFileResponseSchema, { result });
   };

@@ -16,7 +16,13 @@ export const rollbackFile =
     const info = await revisions.find(path, revision);
     const content = info.content;
     if (!content) refuse("revision", `${revision} has no content`);
-    const source = { from: "revision" as const, revision, sizeBytes: content.sizeBytes, find: async () => content };
+    const source = {
+      from: "revision" as const,
+      path,
+      revision,
+      sizeBytes: content.sizeBytes,
+      find: async () => content,
+    };
     const intent = { path, kind: "ROLLBACK" as const, source, mode: content.mode };
     return create(RollbackFileResponseSchema, { result: await mutations.run(intent, options, context) });
   };

@@ -10,7 +10,7 @@ function withBelow(glob: string): string[] {
   return WILD.test(last) ? [plain] : [plain, `${plain}/**`];
 }
 
-/** Selects paths of a tree by the request's globs, which are relative to that tree. */
+/** Selects paths of a tree by globs, which are relative to that tree. */
 export class Globs {
   private readonly isIncluded: (relative: string) => boolean;
   private readonly isExcluded: (relative: string) => boolean;

@@ -1,0 +1,55 @@
+import type { PathRules } from "../../content/path-rules.js";
+import type { Scan } from "../../content/scan.js";
+import type { UploadHeader } from "../../gen/safefile/v1/file_ops_service_pb.js";
+
+/** Applies content rules to an upload while it arrives, so that it ends as soon as it cannot pass any more. */
+export class UploadCheck {
+  private readonly scan: Scan;
+  private isOver = false;
+
+  constructor(
+    private readonly rules: PathRules,
+    /** Whether the upload may go on after this error. */
+    private readonly isExcused: (error: unknown) => Promise<boolean>,
+    signal: AbortSignal,
+  ) {
+    this.scan = rules.beginScan(signal);
+  }
+
+  header({ sizeBytes = 0n, sha256 }: UploadHeader): Promise<void> {
+    return this.step(async () => {
+      this.rules.checkSize(Number(sizeBytes));
+      if (sha256.length > 0) this.rules.checkDigest(sha256);
+      else this.rules.checkWithoutDigest();
+    });
+  }
+
+  /** Checks the bytes that an earlier stream has left. That one may have had other rules. */
+  held(read: () => AsyncIterable<Uint8Array>): Promise<void> {
+    return this.step(() => this.scan.read(read));
+  }
+
+  chunk(data: Uint8Array, offset: number): Promise<void> {
+    return this.step(async () => {
+      this.rules.checkSize(offset + data.length);
+      await this.scan.write(data, offset);
+    });
+  }
+
+  end(sha256: Uint8Array): Promise<void> {
+    return this.step(async () => {
+      await this.scan.end();
+      this.rules.scanned(sha256);
+    });
+  }
+
+  private async step(check: () => Promise<void>): Promise<void> {
+    if (this.isOver) return;
+    try {
+      await check();
+    } catch (error) {
+      if (!(await this.isExcused(error))) throw error;
+      this.isOver = true;
+    }
+  }
+}

@@ -1,0 +1,46 @@
+import jsonc from "jsonc-parser";
+import { MalformedError, type Parsed, placeAt } from "./parsed.js";
+
+const PROBLEMS: Readonly<Record<string, string>> = {
+  InvalidSymbol: "this is no value; a text needs double quotation marks",
+  PropertyNameExpected: "a key must follow, or the comma before this must go",
+  ValueExpected: "a value is missing",
+  ColonExpected: "a colon is missing",
+  CommaExpected: "a comma is missing",
+  CloseBraceExpected: "a closing } is missing",
+  CloseBracketExpected: "a closing ] is missing",
+  EndOfFileExpected: "more follows after the end of the value",
+  InvalidCommentToken: "comments are not allowed",
+  UnexpectedEndOfString: "a text has no closing quotation mark",
+  UnexpectedEndOfNumber: "a number is incomplete",
+  InvalidUnicode: "\\u needs four hexadecimal digits",
+  InvalidEscapeCharacter: "a backslash begins no known escape",
+  InvalidCharacter: "a control character in a text must be escaped",
+};
+
+/** Parses JSON as RFC 8259 has it. `JSON.parse` alone often names no place, and takes a key twice. */
+export function parseJson(text: string): Parsed[] {
+  const refuse = (problem: string, offset: number): never => {
+    throw new MalformedError(problem, placeAt(text, offset));
+  };
+  if (text.startsWith("\ufeff")) refuse("it begins with a byte-order mark; save it as UTF-8 without one", 0);
+  const objects: Set<string>[] = [];
+  const visitor: jsonc.JSONVisitor = {
+    onObjectBegin: () => void objects.push(new Set()),
+    onObjectEnd: () => void objects.pop(),
+    onObjectProperty: (key, offset) => {
+      // Readers differ in which of the two they take, and a schema sees only one.
+      if (objects.at(-1)?.has(key)) refuse(`the key ${JSON.stringify(key)} is there twice`, offset);
+      objects.at(-1)?.add(key);
+    },
+    onError: (code, offset) => refuse(PROBLEMS[jsonc.printParseErrorCode(code)] ?? "this is not allowed", offset),
+  };
+  jsonc.visit(text, visitor, { disallowComments: true });
+  return [{ value: () => JSON.parse(text), placeOf: (keys) => placeAt(text, offsetOf(text, keys)) }];
+}
+
+function offsetOf(text: string, keys: readonly string[]): number {
+  let node = jsonc.parseTree(text);
+  for (const key of keys) node = node && jsonc.findNodeAtLocation(node, [node.type === "array" ? Number(key) : key]);
+  return (node?.parent?.type === "property" ? node.parent : node)?.offset ?? 0;
+}

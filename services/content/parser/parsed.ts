@@ -1,0 +1,29 @@
+export interface Place {
+  readonly line: number;
+  readonly column?: number;
+}
+
+/** One well-formed document. */
+export interface Parsed {
+  /** Its data in the types of JSON. */
+  value(): unknown;
+  /** Where the value with these keys and indexes is written, or the nearest one above it. */
+  placeOf(keys: readonly string[]): Place | undefined;
+}
+
+/** A text is not well-formed. */
+export class MalformedError extends Error {
+  constructor(
+    problem: string,
+    readonly place: Place,
+  ) {
+    super(problem);
+  }
+}
+
+export function placeAt(text: string, offset: number): Place {
+  let [line, start] = [1, 0];
+  for (const { 0: end, index } of text.slice(0, offset).matchAll(/\r\n?|\n/g))
+    [line, start] = [line + 1, index + end.length];
+  return { line, column: offset - start + 1 };
+}

@@ -1,0 +1,62 @@
+import { parse, TomlError } from "smol-toml";
+import { MalformedError, type Parsed, type Place } from "./parsed.js";
+
+/** How much text the search for a line may parse. After that, the error names the value alone. */
+const SEARCH_CHARS_MAX = 32 * 1024 * 1024;
+
+const tableOf = (text: string): unknown => parse(text, { integersAsBigInt: "asNeeded" });
+
+export function parseToml(source: string): Parsed[] {
+  const text = source.replace(/^\ufeff/, "");
+  try {
+    const table = tableOf(text);
+    return [{ value: () => asJson(table), placeOf: (keys) => placeOf(text, keys) }];
+  } catch (error) {
+    if (!(error instanceof TomlError)) throw error;
+    const { message, line, column } = error;
+    // The lines behind the first quote the content.
+    throw new MalformedError(message.replace(/^Invalid TOML document: |\n.*/gs, ""), { line, column });
+  }
+}
+
+/** A schema knows dates only as text, and one kind of number. */
+function asJson(value: unknown): unknown {
+  if (typeof value === "bigint") return Number(value);
+  if (value instanceof Date) return value.toISOString();
+  if (Array.isArray(value)) return value.map(asJson);
+  if (typeof value !== "object" || value === null) return value;
+  return Object.fromEntries(Object.entries(value).map(([key, each]) => [key, asJson(each)]));
+}
+
+/** The library keeps no places. So this searches for the longest beginning of the text that lacks the value. */
+function placeOf(text: string, keys: readonly string[]): Place | undefined {
+  const lines = text.split(/(?<=\n)/);
+  let leftChars = SEARCH_CHARS_MAX;
+  let lacking = 0;
+  for (let [low, high] = [0, lines.length]; high - low > 1; ) {
+    const middle = (low + high) >> 1;
+    let count = middle;
+    let isThere: boolean | undefined;
+    // A beginning that ends within a value of several lines does not parse.
+    for (; count > low; count--) {
+      const beginning = lines.slice(0, count).join("");
+      leftChars -= beginning.length;
+      if (leftChars < 0) return undefined;
+      isThere = has(beginning, keys);
+      if (isThere !== undefined) break;
+    }
+    if (isThere === false) lacking = count;
+    [low, high] = isThere ? [low, count] : [middle, high];
+  }
+  return { line: lacking + 1 };
+}
+
+/** Undefined when the text does not parse. */
+function has(text: string, keys: readonly string[]): boolean | undefined {
+  try {
+    const below = (value: unknown, key: string) => Object.getOwnPropertyDescriptor(value ?? {}, key)?.value;
+    return keys.reduce(below, tableOf(text)) !== undefined;
+  } catch {
+    return undefined;
+  }
+}

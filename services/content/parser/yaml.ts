@@ -1,0 +1,78 @@
+import { type Document, isAlias, isMap, isNode, isScalar, isSeq, parseAllDocuments, visit } from "yaml";
+import { MalformedError, type Parsed, placeAt } from "./parsed.js";
+
+/** The library's default of 100 refuses long files of CI jobs. This still stops aliases that multiply each other. */
+const ALIASES_MAX = 10_000;
+/** YAML allows none of these anywhere, but the library takes them. */
+// biome-ignore lint/suspicious/noControlCharactersInRegex: control characters are what it refuses
+const CONTROL = /[\x00-\x08\x0b\x0c\x0e-\x1f]/;
+
+type Refuse = (problem: string, offset: number) => never;
+
+const offsetOfNode = (node: unknown): number => (isNode(node) ? (node.range?.[0] ?? 0) : 0);
+
+/** Parses all documents of a YAML 1.2 stream. Empty ones, as behind a last `---`, count only when all are empty. */
+export function parseYaml(source: string): Parsed[] {
+  // The library does not take a lone carriage return for the line break that it is.
+  const text = source.replace(/^\ufeff/, "").replace(/\r(?!\n)/g, "\n");
+  const refuse: Refuse = (problem, offset) => {
+    throw new MalformedError(problem, placeAt(text, offset));
+  };
+  if (CONTROL.test(text)) refuse("a control character must be escaped", text.search(CONTROL));
+  // The library's own search for repeated keys takes quadratic time.
+  const documents = parseAllDocuments(text, { prettyErrors: false, merge: true, uniqueKeys: false, logLevel: "error" });
+  const [error] = "empty" in documents ? documents.errors : documents.flatMap(({ errors }) => errors);
+  if (error) refuse(error.message, error.pos[0]);
+  const parsed: Parsed[] = [];
+  for (const document of documents) {
+    checkNames(document, refuse);
+    const { contents } = document;
+    if (!contents || (isScalar(contents) && contents.value === null && !contents.source)) continue;
+    parsed.push({ value: () => dataOf(document, refuse), placeOf: (keys) => placeAt(text, offsetOf(document, keys)) });
+  }
+  return parsed.length > 0 ? parsed : [{ value: () => null, placeOf: () => ({ line: 1 }) }];
+}
+
+/** Refuses a key that is there twice, and an alias without its anchor. */
+function checkNames(document: Document, refuse: Refuse): void {
+  const anchors = new Map<string, unknown>();
+  const keysOf = new Map<unknown, Set<string>>();
+  visit(document, {
+    Node(_, node) {
+      if (isAlias(node) && !anchors.has(node.source))
+        refuse(`the alias *${node.source} has no anchor before it`, offsetOfNode(node));
+      if (node.anchor) anchors.set(node.anchor, node);
+    },
+    Pair(_, { key }, above) {
+      const named = isAlias(key) ? anchors.get(key.source) : key;
+      // The merge key `<<` is a symbol.
+      if (!isScalar(named) || typeof named.value === "symbol" || !isMap(above.at(-1))) return;
+      // Long numbers that differ may be rounded to one value.
+      const name = String(typeof named.value === "number" ? named.source : named.value);
+      const keys = keysOf.get(above.at(-1)) ?? new Set();
+      if (keys.has(name)) refuse(`the key ${JSON.stringify(name)} is there twice`, offsetOfNode(key));
+      keysOf.set(above.at(-1), keys.add(name));
+    },
+  });
+}
+
+function dataOf(document: Document, refuse: Refuse): unknown {
+  try {
+    return document.toJS({ maxAliasCount: ALIASES_MAX });
+  } catch (error) {
+    return refuse((error as Error).message, offsetOfNode(document.contents));
+  }
+}
+
+function offsetOf(document: Document, keys: readonly string[]): number {
+  let node: unknown = document.contents;
+  let offset = offsetOfNode(node);
+  for (const name of keys) {
+    if (isAlias(node)) node = node.resolve(document);
+    const pair = isMap(node) ? node.items.find(({ key }) => isScalar(key) && String(key.value) === name) : undefined;
+    node = isSeq(node) ? node.items[Number(name)] : pair?.value;
+    if (!pair && !node) break;
+    offset = offsetOfNode(pair?.key ?? node);
+  }
+  return offset;
+}
