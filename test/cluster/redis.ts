@@ -32,6 +32,10 @@ export interface Redis {
   stop(): Promise<void>;
 }
 
+/** The rights of a replica's user, as docs/redis.md has them. */
+export const REDIS_RIGHTS =
+  "~safefile:* resetchannels &safefile:* -@all +@read +@write +@pubsub +@connection -@dangerous +eval +evalsha +info +time";
+
 const START_ATTEMPTS_MAX = 10;
 const START_MS_MAX = 60_000;
 const STOP_MS_MAX = 5_000;
@@ -150,7 +154,7 @@ export function freePort(): Promise<number> {
 
 let server: string | undefined;
 
-function redisServer(): string {
+export function redisServer(): string {
   server ??=
     process.env.REDIS_SERVER_BIN ??
     execFileSync(fileURLToPath(new URL("../../../scripts/ensure-redis.sh", import.meta.url)), {

@@ -126,7 +126,7 @@ export async function startReplica(options: ReplicaOptions): Promise<Replica> {
     await kill();
     throw new Error(`The replica ${first}:\n${logs.slice(-LOG_CHARS_MAX)}`);
   }
-  const pid = options.under ? childOf(child.pid!) : child.pid!;
+  const pid = options.under?.includes("--fork") ? childOf(child.pid!) : child.pid!;
   return {
     ...first,
     pid,

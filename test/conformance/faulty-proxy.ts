@@ -2,6 +2,7 @@ import type { EventEmitter } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { DescMethod } from "@bufbuild/protobuf";
 import * as grpc from "@grpc/grpc-js";
+import { roundTrip } from "../../services/api/grpc/round-trip.js";
 import { SERVICES } from "../../services/api/grpc/server.js";
 import { alteredMessages, restated, statusOf } from "./altered.js";
 import { type Fault, faultSchema } from "./fault.js";
@@ -25,6 +26,13 @@ export interface Seen {
   messages: number;
 }
 
+/** TLS on both sides of a proxy. The token of a call passes through it. */
+export interface ProxyTls {
+  readonly server: grpc.ServerCredentials;
+  readonly upstream: grpc.ChannelCredentials;
+  readonly serverName: string;
+}
+
 type Raw = grpc.ServerDuplexStream<Buffer, Buffer>;
 const same = (bytes: Buffer) => bytes;
 
@@ -37,14 +45,20 @@ export class FaultyProxy {
   #faults: Array<{ fault: Fault; skip: number; left: number }> = [];
   #port = 0;
 
-  constructor(address: string) {
+  constructor(
+    address: string,
+    private readonly tls?: ProxyTls,
+  ) {
     const options = {
       "grpc.max_receive_message_length": MESSAGE_BYTES_MAX,
       "grpc.max_send_message_length": MESSAGE_BYTES_MAX,
       "grpc.enable_retries": 0,
     };
     this.#server = new grpc.Server(options);
-    this.#upstream = new grpc.Client(address, grpc.credentials.createInsecure(), options);
+    this.#upstream = new grpc.Client(address, tls?.upstream ?? grpc.credentials.createInsecure(), {
+      ...options,
+      ...(tls && { "grpc.ssl_target_name_override": tls.serverName }),
+    });
     this.#relay = new Relay(() => this.#port);
     // On the wire a unary call is a stream with one message, so all RPCs pass as streams of bytes.
     for (const method of SERVICES.flatMap((service) => service.methods)) {
@@ -67,8 +81,10 @@ export class FaultyProxy {
 
   async start(): Promise<void> {
     this.#port = await new Promise<number>((resolve, reject) =>
-      this.#server.bindAsync("127.0.0.1:0", grpc.ServerCredentials.createInsecure(), (error, port) =>
-        error ? reject(error) : resolve(port),
+      this.#server.bindAsync(
+        "127.0.0.1:0",
+        this.tls?.server ?? grpc.ServerCredentials.createInsecure(),
+        (error, port) => (error ? reject(error) : resolve(port)),
       ),
     );
     await this.#relay.start();
@@ -183,6 +199,7 @@ export class FaultyProxy {
     }
     // When the client cancels, grpc-js ends the messages as if they had ended in order, and reports the cancellation a
     // moment later. Sending the headers makes it check. To pass that end on would ask the service for a commit.
+    if (method.name === "UploadFile") await roundTrip(call);
     call.sendMetadata(new grpc.Metadata());
     await new Promise((resolve) => setImmediate(resolve));
     if (!call.cancelled) up.end();

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { type CallStep, type Case, GOLDEN, type Step } from "./case.js";
 import type { Answer, Driver } from "./driver.js";
 import type { Fault } from "./fault.js";
-import { FaultyProxy, type Seen } from "./faulty-proxy.js";
+import { FaultyProxy, type ProxyTls, type Seen } from "./faulty-proxy.js";
 import { differences, filled } from "./match.js";
 import { normal } from "./normal.js";
 
@@ -13,6 +13,10 @@ export interface Service {
   readonly volume: string;
   readonly a: string;
   readonly b: string;
+  /** For replicas that speak TLS. */
+  readonly proxyTls?: ProxyTls;
+  /** Arguments with which every client is opened. */
+  readonly credentials?: object;
 }
 
 /** A local port where no server listens. */
@@ -55,7 +59,10 @@ class Run {
     private readonly directory: string,
     plant: Case["plants"][number] | undefined,
   ) {
-    this.#proxies = { a: new FaultyProxy(service.a), b: new FaultyProxy(service.b) };
+    this.#proxies = {
+      a: new FaultyProxy(service.a, service.proxyTls),
+      b: new FaultyProxy(service.b, service.proxyTls),
+    };
     this.#golden = plant !== undefined && "golden" in plant ? plant.golden : "";
     if (plant !== undefined && "on" in plant) for (const proxy of this.#both) proxy.misbehave(plant);
   }
@@ -146,7 +153,7 @@ class Run {
     const address = { a: this.#proxies.a.address, b: this.#proxies.b.address, nobody: NOBODY };
     // The client named "other" is connected to the second replica.
     const known = client === "other" ? (["b"] as const) : this.one.addresses;
-    const args = { addresses: known.map((name) => address[name]), ...this.one.settings };
+    const args = { addresses: known.map((name) => address[name]), ...this.service.credentials, ...this.one.settings };
     const { error } = await this.#withinTime(
       this.driver.tell({ verb: "open", client: this.#named(client), args }),
       "open",

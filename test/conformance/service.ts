@@ -1,14 +1,18 @@
+import { fileURLToPath } from "node:url";
 import type { Cleanup } from "../cluster/cleanup.js";
 import { startRedis } from "../cluster/redis.js";
 import { startReplica } from "../cluster/replica.js";
 import { tempVolume } from "../cluster/volume.js";
 import type { Service } from "./run.js";
 
+export const CONTENT_RULES = fileURLToPath(new URL("../../../test/conformance/content-rules.yaml", import.meta.url));
+
 /** Starts two replicas of one volume. */
 export async function startService(cleanup: Cleanup): Promise<Service> {
   const [volume, redis] = await Promise.all([tempVolume(cleanup), startRedis({ cleanup })]);
+  const config = { contentRulesFile: CONTENT_RULES };
   // One after the other, because the first one creates the format of the volume.
-  const a = await startReplica({ cleanup, volume, redis: [redis.url] });
-  const b = await startReplica({ cleanup, volume, redis: [redis.url] });
+  const a = await startReplica({ cleanup, volume, redis: [redis.url], config });
+  const b = await startReplica({ cleanup, volume, redis: [redis.url], config });
   return { volume, a: a.address, b: b.address };
 }

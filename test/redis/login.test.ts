@@ -9,17 +9,13 @@ import { createServer } from "node:tls";
 import { Redis as RedisClient } from "ioredis";
 import { Authority } from "../cluster/authority.js";
 import { Cleanup } from "../cluster/cleanup.js";
-import { startRedis } from "../cluster/redis.js";
+import { REDIS_RIGHTS, startRedis } from "../cluster/redis.js";
 import { startReplica } from "../cluster/replica.js";
 import { tempVolume } from "../cluster/volume.js";
 import { connect } from "../system/world.js";
 
 const cleanup = new Cleanup();
 after(() => cleanup.end());
-
-/** As docs/redis.md has them. */
-const RIGHTS =
-  "~safefile:* resetchannels &safefile:* -@all +@read +@write +@pubsub +@connection -@dangerous +eval +evalsha +info +time";
 
 /** Speaks TLS for a Redis that may have been built without it. Lets in only clients with a certificate. */
 async function startTls(authority: Authority, redisPort: number): Promise<number> {
@@ -52,7 +48,7 @@ test("a replica logs in to Redis with a certificate, a user and a password that 
   const admin = new RedisClient(redis.url);
   cleanup.defer(async () => admin.disconnect());
   const setUser = (...rules: string[]) => admin.call("ACL", "SETUSER", "safefile", ...rules);
-  await setUser("on", ">first, @/:", ...RIGHTS.split(" "));
+  await setUser("on", ">first, @/:", ...REDIS_RIGHTS.split(" "));
   await admin.call("ACL", "SETUSER", "default", "-@write", "-eval", "-evalsha");
 
   const authority = new Authority(cleanup);

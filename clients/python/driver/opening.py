@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pathlib import Path
 from typing import Any
 
 from driver.arguments import Arguments
@@ -25,6 +26,9 @@ def client_arguments(args: Arguments) -> tuple[list[str], dict[str, Any]]:
     tokens = args.take("tokens")
     if tokens is not None:
         keywords["token"] = lambda: tokens.pop(0) if len(tokens) > 1 else tokens[0]
+    token_file = args.take("tokenFile")
+    if token_file is not None:
+        keywords["token"] = Path(token_file).read_text
     return addresses, keywords
 
 

@@ -207,3 +207,23 @@
     - { do: write, with: { path: a, content: { text: x } }, error: { outcome: COMMITTED } }
   plants:
     - { on: WriteFile, refuse: { code: INTERNAL, reason: INTERNAL, metadata: { outcome: NOT_COMMITTED } } }
+
+- name: content-rejected
+  shows: a content rule's rejection has its line, and reaches a client that is still uploading
+  steps:
+    - do: write
+      with: { path: ruled.json, content: { text: "{\n,}" } }
+      error:
+        {
+          code: INVALID_ARGUMENT,
+          reason: CONTENT_REJECTED,
+          outcome: NOT_COMMITTED,
+          metadata: { rule: json, line: "2" },
+        }
+    - do: upload
+      with: { path: ruled.json, content: { fill: { size: 4000000, seed: 1 } }, source: bytes }
+      error: { reason: CONTENT_REJECTED, outcome: NOT_COMMITTED, metadata: { check: format } }
+    - { wire: { on: UploadFile, calls: 1 } }
+    - { file: { path: ruled.json, text: null } }
+  plants:
+    - { on: WriteFile, restate: { metadata: { line: "1" } } }

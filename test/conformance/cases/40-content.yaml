@@ -184,6 +184,27 @@
   plants:
     - { on: UploadFile, skip: 1, refuse: { code: INTERNAL, reason: INTERNAL } }
 
+- name: upload-fails-over
+  shows: an upload goes on at the next replica when its own is gone
+  addresses: [a, b]
+  steps:
+    - { fault: { on: UploadFile, times: 1, breakAfterBytes: 5000000 } }
+    # Holds the second attempt until the replica has left.
+    - { fault: { on: UploadFile, skip: 1, delayMs: 5000, refuse: { code: UNAVAILABLE } } }
+    - {
+        do: upload,
+        with: { path: big, content: { fill: { size: 6000000, seed: 7 } }, source: file },
+        later: true,
+        as: sent,
+      }
+    - { until: { on: UploadFile, calls: 2 } }
+    - { leave: a }
+    - join: sent
+      expect: { result: { revision: { revision: 1, sha256: { $sha256: { fill: { size: 6000000, seed: 7 } } } } } }
+    - { wire: { on: UploadFile, callsAtLeast: 3, goesOnFrom: 65536 } }
+  plants:
+    - { on: UploadFile, lose: { code: INTERNAL, reason: INTERNAL } }
+
 - name: upload-goes-on-later
   shows: another process resumes an upload by its id
   steps:

@@ -1,3 +1,4 @@
+import { readFileSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { context, propagation } from "@opentelemetry/api";
 import { type CallOptions, SafefileClient } from "@safefile/client";
@@ -36,9 +37,10 @@ export class Parties {
     return await context.with(propagation.extract(context.active(), { traceparent }), run);
   }
 
-  #open(name: string, { tokens, ...settings }: { tokens?: string[] }): object {
+  #open(name: string, { tokens, tokenFile, ...settings }: { tokens?: string[]; tokenFile?: string }): object {
     const token = tokens && { token: () => (tokens.length > 1 ? tokens.shift()! : tokens[0]!) };
-    const client = new SafefileClient({ ...settings, ...token });
+    const fromFile = tokenFile && { token: () => readFileSync(tokenFile, "utf8") };
+    const client = new SafefileClient({ ...settings, ...token, ...fromFile });
     this.#parties.set(name, new Party(client));
     return {};
   }

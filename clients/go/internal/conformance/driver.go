@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -145,6 +146,7 @@ func open(c *call) (any, error) {
 		ServerName  string        `json:"serverName"`
 		Token       string        `json:"token"`
 		Tokens      []string      `json:"tokens"`
+		TokenFile   string        `json:"tokenFile"`
 	}
 	if err := c.decode(&args); err != nil {
 		return nil, err
@@ -170,6 +172,12 @@ func open(c *call) (any, error) {
 	}
 	if len(args.Tokens) > 0 {
 		options = append(options, safefile.WithTokenSource(inTurn(args.Tokens)))
+	}
+	if args.TokenFile != "" {
+		options = append(options, safefile.WithTokenSource(func(context.Context) (string, error) {
+			token, err := os.ReadFile(args.TokenFile)
+			return string(token), err
+		}))
 	}
 	client, err := safefile.New(strings.Join(args.Addresses, ","), options...)
 	if err != nil {

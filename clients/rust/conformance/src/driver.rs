@@ -44,12 +44,17 @@ impl Driver {
             ..unless_given
         };
         let tokens = args.texts("tokens")?;
+        let token = match args.text("tokenFile")? {
+            Some(file) => Some(Token::from_fn(move || std::future::ready(std::fs::read_to_string(&file)))),
+            None if tokens.is_empty() => args.text("token")?.map(Token::from),
+            None => Some(in_turn(tokens)),
+        };
         let access = Access {
             ca: args.text("ca")?.map(Into::into),
             certificate: args.text("certificate")?.map(Into::into),
             key: args.text("key")?.map(Into::into),
             server_name: args.text("serverName")?,
-            token: if tokens.is_empty() { args.text("token")?.map(Token::from) } else { Some(in_turn(tokens)) },
+            token,
         };
         args.end()?;
         lock(&self.clients).insert(name.into(), Client::with_access(options, access)?);

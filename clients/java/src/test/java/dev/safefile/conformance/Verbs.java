@@ -3,6 +3,9 @@ package dev.safefile.conformance;
 import com.google.gson.JsonObject;
 import dev.safefile.client.RetryPolicy;
 import dev.safefile.client.SafefileClient;
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.HashMap;
@@ -35,7 +38,8 @@ final class Verbs {
                 "key",
                 "serverName",
                 "token",
-                "tokens");
+                "tokens",
+                "tokenFile");
         add("close", this::close);
         add("golden", Golden::decode, "kind", "file");
         new ReadVerbs(this).add();
@@ -68,6 +72,7 @@ final class Verbs {
             args.ifText("serverName", options::serverName);
             args.ifText("token", options::token);
             if (args.has("tokens")) options.token(inTurn(args.texts("tokens")));
+            args.ifText("tokenFile", file -> options.token(() -> textOf(file)));
             if (args.has("retry")) {
                 options.retry(policy(new Args(args.get("retry").getAsJsonObject(), null)));
             }
@@ -81,6 +86,14 @@ final class Verbs {
     private static Supplier<String> inTurn(List<String> tokens) {
         AtomicInteger asked = new AtomicInteger();
         return () -> tokens.get(Math.min(asked.getAndIncrement(), tokens.size() - 1));
+    }
+
+    private static String textOf(String file) {
+        try {
+            return Files.readString(Path.of(file));
+        } catch (IOException error) {
+            throw new UncheckedIOException(error);
+        }
     }
 
     private static RetryPolicy policy(Args args) {
