@@ -364,6 +364,7 @@ impl Client {
                     path,
                     page_size: options.page_size.unwrap_or(PAGE_SIZE),
                     page_token,
+                    ..Default::default()
                 };
                 let stub = |channel, request| async move { recovery(channel).list_revisions(request).await };
                 let page = client.call(request, &options.call, stub).await?;
