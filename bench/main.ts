@@ -1,4 +1,5 @@
 /** `make bench` and `make bench-quick`: compares Safefile with what people would use instead, in interleaved rounds. */
+
 import { mkdtemp, rm } from "node:fs/promises";
 import { loadavg, tmpdir } from "node:os";
 import path from "node:path";
@@ -8,6 +9,7 @@ import type { ContenderName } from "./contenders/index.js";
 import { auditEntries } from "./figures/audit.js";
 import { callerLimits } from "./figures/caller-limits.js";
 import { type Figure, figuresTable, type Measure } from "./figures/figure.js";
+import { listing } from "./figures/listing.js";
 import { memory } from "./figures/memory.js";
 import { replay } from "./figures/replay.js";
 import { revisions } from "./figures/revisions.js";
@@ -77,6 +79,7 @@ const FIGURES: Readonly<Record<string, Measure>> = {
   revisions,
   replay,
   trees,
+  listing,
   "audit entries": auditEntries,
   "caller limits": callerLimits,
 };

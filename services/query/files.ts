@@ -40,13 +40,25 @@ export class Files {
   /** Like `peek`, but one damaged record does not fail the whole listing: its file is reported with revision 0. */
   async peekAnyway(path: FilePath): Promise<FileInfo | undefined> {
     try {
-      return await this.peek(path);
+      return (await this.peekQuickly(path)) ?? (await this.peek(path));
     } catch (error) {
       if (!isDamage(error)) throw error;
     }
     await using live = await unless(["ENOENT", "ENOTDIR"], this.volume.locate(path)).catch(gone);
     const stats = live && (await this.volume.stat(live));
     return stats && noRevisionOf(path, stats, true);
+  }
+
+  /** `peek` in two calls, for a file without a history or one that this replica has seen. Undefined for all others. */
+  private async peekQuickly(path: FilePath): Promise<FileInfo | undefined> {
+    if (this.volume.kind === "network") return undefined;
+    const stat = await unless(["ENOENT", "ENOTDIR"], this.volume.peek(path)).catch(gone);
+    if (stat?.type !== "file") return undefined;
+    // After the look at the file: a change that made it has left a baton by then.
+    const baton = await this.batons.see(pathHash(path));
+    if (!baton) return noRevisionOf(path, stat, false);
+    const head = await this.heads.headAt(path, baton.last);
+    return head && this.heads.hasSeen(head, stat) ? { ...plainOf(path, stat), ...revisionOf(head) } : undefined;
   }
 
   /** Opens the live file and finds out which revision it is. The caller has to close the handle. */

@@ -1,12 +1,15 @@
-import { LimitExceededError, PathNotFoundError, PathNotPlainError } from "../errors/index.js";
+import { PathNotFoundError, PathNotPlainError } from "../errors/index.js";
+import { eachOf } from "../model/each.js";
 import { problemOfName } from "../model/entry-name.js";
 import type { FileInfo } from "../model/file-info.js";
 import { type FilePath, problemOfPath } from "../model/path.js";
 import { bytesOf, type LiveEntry } from "../volume/live-entries.js";
 import { type EntryType, NotPlainError, unless, type Volume } from "../volume/volume.js";
+import { Directories } from "./directories.js";
 import type { Files } from "./files.js";
 
-const PEEK_PARALLEL = 8;
+/** Enough to keep the volume's thread and the event loop busy at the same time. */
+const PEEK_PARALLEL = 32;
 
 /** An entry of another program whose name no request can carry. Listings report it, and AdoptFile gives it a path. */
 export interface LeftOut {
@@ -27,19 +30,18 @@ export interface Page {
 
 type Found = { readonly path: FilePath } | LeftOut;
 
-/** An entry with the bytes of its name, by which entries are sorted. */
-interface Named extends LiveEntry {
-  readonly bytes: Uint8Array;
-}
-
 /** Lists live directories in pages. Paths are sorted by component, so a directory comes right before its content. */
 export class Listing {
+  private readonly directories: Directories;
+
   constructor(
-    private readonly volume: Volume,
+    volume: Volume,
     private readonly files: Files,
     /** The most entries of one directory; a larger one is refused with LIMIT_EXCEEDED. */
-    private readonly entriesMax: number,
-  ) {}
+    entriesMax: number,
+  ) {
+    this.directories = new Directories(volume, entriesMax);
+  }
 
   /** Returns up to `count` entries after `after`. Entries with unusable names count and are reported, never skipped. */
   async page(
@@ -53,11 +55,11 @@ export class Listing {
     }
     const wanted = found.slice(0, options.count);
     const paths = wanted.flatMap((each) => (isLeftOut(each) ? [] : [each.path]));
-    const files: FileInfo[] = [];
-    for (let at = 0; at < paths.length; at += PEEK_PARALLEL) {
-      const peeked = await Promise.all(paths.slice(at, at + PEEK_PARALLEL).map((path) => this.files.peekAnyway(path)));
-      files.push(...peeked.filter((info) => info !== undefined));
-    }
+    const peeked: (FileInfo | undefined)[] = [];
+    await eachOf(paths, PEEK_PARALLEL, async (path, at) => {
+      peeked[at] = await this.files.peekAnyway(path);
+    });
+    const files = peeked.filter((info) => info !== undefined);
     // Entries removed meanwhile are missing from the page. The next page begins after the last name that was found.
     const last = found.length > options.count ? wanted.at(-1) : undefined;
     return { files, leftOut: wanted.filter(isLeftOut), next: last && bytesOfPath(last) };
@@ -82,9 +84,8 @@ export class Listing {
     isTop: boolean,
   ): AsyncGenerator<Found> {
     const [from = NOTHING, ...rest] = after;
-    for (const entry of await this.entries(directory, isTop)) {
-      const order = Buffer.compare(entry.bytes, from);
-      if (order < 0) continue;
+    for (const entry of await this.entries(directory, from, isTop)) {
+      const order = Buffer.compare(bytesOf(entry), from);
       const found = inDirectory(directory, entry);
       if (order > 0) yield found;
       if (recursive && entry.type === "directory" && !isLeftOut(found))
@@ -92,13 +93,9 @@ export class Listing {
     }
   }
 
-  private async entries(directory: FilePath | "", isTop: boolean): Promise<Named[]> {
+  private async entries(directory: FilePath | "", from: Uint8Array, isTop: boolean): Promise<readonly LiveEntry[]> {
     try {
-      const entries = (await unless(isTop ? [] : ["ENOENT", "ENOTDIR"], this.volume.listLive(directory))) ?? [];
-      if (entries.length > this.entriesMax)
-        throw new LimitExceededError({ field: "path", limit: `${this.entriesMax} entries in one directory` });
-      // Sorted by bytes, as page tokens are compared. JavaScript sorts by UTF-16, which differs beyond U+FFFF.
-      return entries.map(named).sort((left, right) => Buffer.compare(left.bytes, right.bytes));
+      return (await unless(isTop ? [] : ["ENOENT", "ENOTDIR"], this.directories.read(directory, from))) ?? [];
     } catch (error) {
       if (error instanceof NotPlainError && !isTop) return [];
       if (error instanceof NotPlainError) throw new PathNotPlainError({ path: directory, what: error.what });
@@ -116,14 +113,12 @@ const SLASH = "/".charCodeAt(0);
 
 export const isLeftOut = (found: Found): found is LeftOut => "problem" in found;
 
-const named = (entry: LiveEntry): Named => ({ ...entry, bytes: bytesOf(entry) });
-
 /** Turns an entry of `directory` into a path, or says why no request can name it. */
-function inDirectory(directory: FilePath | "", entry: Named): Found {
+function inDirectory(directory: FilePath | "", entry: LiveEntry): Found {
   const path = directory === "" ? entry.name : `${directory}/${entry.name}`;
-  const problem = problemOfName(entry.bytes) ?? problemOfPath(path);
+  const problem = (entry.bytes ? problemOfName(entry.bytes) : problemOfPath(entry.name)) ?? problemOfPath(path);
   if (problem === undefined) return { path: path as FilePath };
-  return { directory, name: entry.bytes, type: entry.type, problem };
+  return { directory, name: bytesOf(entry), type: entry.type, problem };
 }
 
 function bytesOfPath(found: Found): Uint8Array {
