@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { open, readdir, readFile } from "node:fs/promises";
 import type { FilePath } from "../../services/model/path.js";
+import { isStale } from "../../services/volume/steady.js";
 import { Cleanup } from "../cluster/cleanup.js";
 import { startRedis } from "../cluster/redis.js";
 import { type Core, refusal, type Tamper, World } from "../regress/core.js";
@@ -39,6 +40,14 @@ const FILE = "d/file" as FilePath;
 const WHOLE = { recursive: true, after: new Uint8Array(), count: 100 };
 const listed = async (core: Core): Promise<string[]> =>
   (await core.listing.page("", WHOLE)).files.map(({ path }) => path);
+
+/** Opens a file as another program does. GlusterFS may answer ESTALE to the close of a file that is gone. */
+async function holdOpen(file: string): Promise<AsyncDisposable> {
+  const handle = await open(file);
+  return {
+    [Symbol.asyncDispose]: () => handle.close().catch((error: unknown) => assert(isStale(error), String(error))),
+  };
+}
 
 /** Lets `other` fence a write of `one` right before its rename, while `hold` keeps the file open on the host of `one`. */
 async function fencedWhileOpen(
@@ -82,7 +91,7 @@ export const CASES: Readonly<Record<string, (pair: Pair) => Promise<void>>> = {
     fencedWhileOpen(pair, async () => (await pair.one.files.open(FILE)).handle),
 
   "I2: a fenced writer leaves the file alone that another program on its host reads": (pair) =>
-    fencedWhileOpen(pair, () => open(`${pair.roots[0]}/${FILE}`)),
+    fencedWhileOpen(pair, () => holdOpen(`${pair.roots[0]}/${FILE}`)),
 
   async "I2: a file that the replica reads is replaced by a single rename"({ one, roots }) {
     await one.write(FILE, "first");
@@ -93,7 +102,7 @@ export const CASES: Readonly<Record<string, (pair: Pair) => Promise<void>>> = {
 
   async "a file that another program reads can be deleted and made again"({ one, other, roots }) {
     await one.write(FILE, "first");
-    await using _held = await open(`${roots[0]}/${FILE}`);
+    await using _held = await holdOpen(`${roots[0]}/${FILE}`);
     await one.remove(FILE);
     await other.write(FILE, "again");
     assert.equal((await one.files.stat(FILE)).revision, 3);
