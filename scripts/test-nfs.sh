@@ -1,15 +1,20 @@
 #!/usr/bin/env bash
 # Runs dist/test/network/main.js on a kernel with an NFS server and client: this one, or Debian's in an emulated machine,
 # which sees this machine's files read-only below a layer in memory. Needs root; the emulation also needs Debian's
-# packages qemu-system-x86, busybox-static, kmod and cpio.
+# packages qemu-system-x86, busybox-static, kmod and cpio. Both ways need nfs-kernel-server and nfs-common.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 here=$PWD
 run=(node --enable-source-maps dist/test/network/main.js)
+need() {
+  command -v "$1" >/dev/null || { echo "$1 is missing. On Debian: apt-get install $2" >&2 && exit 1; }
+}
+need rpc.nfsd nfs-kernel-server
 test/linear/judge/build.sh >/dev/null
 
 if { modprobe -a nfsd nfsv4 2>/dev/null || true; } && grep -q nfsd /proc/filesystems; then exec "${run[@]}"; fi
 
+for program in qemu-system-x86_64 busybox depmod cpio; do need "$program" "qemu-system-x86 busybox-static kmod cpio"; done
 machine=$here/.tools/machine
 mkdir -p "$machine"
 kernel=$machine/kernel
@@ -50,7 +55,7 @@ mkdir -p /lib/modules && mount --bind '$kernel/lib/modules' /lib/modules
 modprobe -a ext4 nfsd nfsv4 veth; ip link set lo up; hostname emulated
 mkfs.ext4 -q -F /dev/vda; mount /dev/vda /mnt; mkdir /mnt/tmp; export TMPDIR=/mnt/tmp
 cd '$here'
-export MINUTES=${MINUTES:-4} SLOWNESS=8
+export MINUTES=${MINUTES:-8} SLOWNESS=8 NODE_COMPILE_CACHE=/run/compiled
 ${run[@]} </dev/null
 echo "exit code \$?"
 sync; echo o >/proc/sysrq-trigger; sleep 10
@@ -60,9 +65,9 @@ chmod +x "$first/init"
 (cd "$first" && find . | cpio -o -H newc --quiet | gzip -1) >"$machine/first.gz"
 rm -f "$machine/disk" && truncate -s 4G "$machine/disk"
 
-qemu-system-x86_64 -accel tcg,thread=multi -cpu max -M q35 -m 4096 -smp 2 -nodefaults -no-reboot -display none \
+qemu-system-x86_64 -accel tcg,thread=multi -cpu Nehalem -M q35 -m 4096 -smp 2 -nodefaults -no-reboot -display none \
   -serial stdio -kernel "$kernel/boot/vmlinuz-$version" -initrd "$machine/first.gz" \
-  -append "console=ttyS0 quiet panic=-1 sysrq_always_enabled=1 random.trust_cpu=on" -device virtio-rng-pci \
+  -append "console=ttyS0 quiet mitigations=off panic=-1 sysrq_always_enabled=1 random.trust_cpu=on" -device virtio-rng-pci \
   -fsdev local,id=root,path=/,security_model=none,readonly=on,multidevs=remap \
   -device virtio-9p-pci,fsdev=root,mount_tag=root \
   -drive "file=$machine/disk,format=raw,if=virtio,cache=unsafe" </dev/null | tee "$machine/output"

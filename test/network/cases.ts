@@ -85,6 +85,10 @@ export const CASES: Readonly<Record<string, (pair: Pair) => Promise<void>>> = {
     assert.deepEqual(await listed(other), ["d", "d/new"]);
     await one.write("top", "new");
     assert.deepEqual(await listed(other), ["d", "d/new", "top"]);
+    const late = () => other.listing.page("late" as FilePath, WHOLE);
+    await assert.rejects(late(), { reason: "PATH_NOT_FOUND" });
+    await one.write("late/file", "new");
+    assert.equal((await late()).files.length, 1);
   },
 
   "I2: a fenced writer leaves the file alone that its replica reads": (pair) =>

@@ -32,6 +32,7 @@ for (const [type, options, result, says] of [
   ["tmpfs", ["rw"], "warn", /memory/],
   ["nfs4", ["rw", "hard", "local_lock=none"], "warn", /not tested.*vers=4\.1.*lookupcache=none.*actimeo=1.*async/],
   ["nfs4", ["rw", "vers=4.2", "acdirmax=1", "lookupcache=none"], "warn", /^(?!.*mount it with).*async/],
+  ["nfs4", ["rw", "vers=4.2"], "warn", /^(?!.*not tested).*nosharecache/],
   ["nfs", ["rw", "vers=3"], "warn", /4\.1/],
   ["nfs4", ["rw", "soft", "vers=4.2"], "warn", /soft.*lookupcache=none/],
   ["nfs4", ["rw", "softreval"], "warn", /softreval/],

@@ -52,7 +52,7 @@ const ADVICE: readonly Advice[] = [
       },
       { option: "actimeo=1", set: /^(noac|acdirmax=[01])$/, why: "other hosts' changes show within a second" },
     ],
-    more: "This host cannot see whether the server exports it async, which loses synced data: check that it says sync.",
+    more: "If other programs on this host keep files open, give the replica a mount of its own with nosharecache: an NFS client does not replace an open file atomically. This host cannot see whether the server exports it async, which loses synced data: check that it says sync.",
   },
   {
     type: /^ceph$/,
@@ -93,9 +93,11 @@ export function judge({ point, type, source, options }: Mount): Finding {
   }
   const risks = RISKS.filter(([pattern]) => options.some((option) => pattern.test(option))).map(([, risk]) => risk);
   const change = risks.length > 0 ? [`Change the mount options: ${risks.join("; ")}.`] : [];
+  // Still a warning, because of what this host cannot see.
+  const isTestedNfs = type === "nfs4" && options.includes("vers=4.2");
   if (type === "overlay")
     change.push("An overlay copies files on their first change; use a directory of a real file system.");
-  else if (!TESTED.has(type) && !TESTED_SHARED.has(type) && !LOCAL.has(type))
+  else if (!TESTED.has(type) && !TESTED_SHARED.has(type) && !LOCAL.has(type) && !isTestedNfs)
     change.push("The commit protocol is not tested on this type: trust the checks here, not the name.");
   const advice = adviceFor(type, options).join(" ");
   if (TESTED_SHARED.has(type) && change.length === 0)
