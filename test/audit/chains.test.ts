@@ -202,6 +202,20 @@ test("retention keeps the limits through restarts, and is told from a manipulati
   assert.match(await problems(), /are missing/);
 });
 
+test("the record of a removal outlasts its own chain while a seal names what was removed", async (t) => {
+  t.mock.timers.enable({ apis: ["Date"], now: Date.now() });
+  const { directory, begin, problems } = await open(t);
+  await (await begin(1)).trail.close();
+  const witness = await begin(0);
+  for (let round = 0; round < 3; round++) {
+    t.mock.timers.tick(LIMITS.auditKeepMs + 1);
+    const { chain, trail } = await begin(1);
+    await trail.retain();
+    await trail.close();
+    assert.deepEqual([readdirSync(directory).sort(), await problems()], [[witness.chain, chain], ""]);
+  }
+});
+
 test("a listing is in order and complete when clocks were set back, from any entry on", async (t) => {
   const { volume, list } = await open(t, "network");
   for (const step of [7, 11, 0]) {
