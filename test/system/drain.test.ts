@@ -20,7 +20,7 @@ import { startRedis } from "../cluster/redis.js";
 import { type Replica, startReplica } from "../cluster/replica.js";
 import { tempVolume } from "../cluster/volume.js";
 import { wish } from "../leases/wish.js";
-import { admin, file, LARGE, recovery } from "./bad-case.js";
+import { admin, file, LARGE, locking, recovery } from "./bad-case.js";
 import { health } from "./health.js";
 import { type Answer, ask, type RawClient } from "./raw.js";
 import { connect } from "./world.js";
@@ -66,17 +66,9 @@ async function hold({ volume, keys }: World): Promise<() => Promise<void>> {
   };
 }
 
-/** Waits until the lock server has refused a few requests for leases. Then a change waits in the pipeline. */
-async function someoneWaits({ keys }: World): Promise<void> {
-  const asked = async () => {
-    const stats = await keys.info("commandstats");
-    return [...stats.matchAll(/^cmdstat_eval(?:sha)?:calls=(\d+)/gm)].reduce(
-      (sum, [, calls]) => sum + Number(calls),
-      0,
-    );
-  };
-  const before = await asked();
-  while ((await asked()) < before + 4) await sleep(20);
+/** Waits until a change is in the pipeline, and waits there for its lease. */
+async function someoneWaits({ second }: World): Promise<void> {
+  while ((await second.client.call(locking.getWaitGraph, {})).edges.length === 0) await sleep(20);
 }
 
 interface Said {
