@@ -1,6 +1,8 @@
 /** What a caller that sends ten times its limit does to the latency of another one. */
+import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
-import { isReason, type SafefileClient } from "@safefile/client";
+import { parentPort, Worker, workerData } from "node:worker_threads";
+import { isReason, SafefileClient } from "@safefile/client";
 import { clientOf } from "../../test/audit/events.js";
 import { Guarded } from "../../test/system/guarded.js";
 import { contentOf } from "../contender.js";
@@ -32,15 +34,25 @@ function send(client: SafefileClient, name: string, perSecond: number): Promise<
   return Promise.all(Array.from({ length: (perSecond * ROUND_MS) / 1_000 }, write));
 }
 
+// The greedy caller has a thread of its own. Otherwise the others would wait for its client, and not for the replica.
+if (parentPort) {
+  const client = new SafefileClient({ address: workerData as string, token: "greedy" });
+  parentPort.on("message", async (perSecond: number) =>
+    parentPort?.postMessage(await send(client, "greedy", perSecond)),
+  );
+}
+
 export const callerLimits: Measure = async (cleanup) => {
   const callers = Object.fromEntries(["greedy", ...OTHERS].map((name) => [name, []]));
   const guarded = await Guarded.prepare(cleanup, "permit (principal, action, resource);", callers);
   const replica = await guarded.start({ callerCallsPerSecondMax: LIMIT });
-  const greedy = clientOf(cleanup, replica, "greedy");
+  const greedy = new Worker(new URL(import.meta.url), { workerData: replica.address });
+  cleanup.defer(() => greedy.terminate());
   const others = OTHERS.map((name) => ({ name, client: clientOf(cleanup, replica, name) }));
   const p99Ms = async (factor: number): Promise<number> => {
+    greedy.postMessage(factor * LIMIT);
     const sent = others.map(({ name, client }) => send(client, name, OTHERS_PER_SECOND));
-    const [, ...latencies] = await Promise.all([send(greedy, "greedy", factor * LIMIT), ...sent]);
+    const [, ...latencies] = await Promise.all([once(greedy, "message"), ...sent]);
     const sorted = latencies.flat().sort((left, right) => left - right);
     return sorted[Math.ceil(0.99 * sorted.length) - 1] as number;
   };
