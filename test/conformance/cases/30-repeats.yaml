@@ -145,6 +145,8 @@
 - name: deadline
   shows: a call ends at its deadline, with an unknown outcome
   steps:
+    # Connects first: a call that has not left the client may be NOT_COMMITTED.
+    - { do: stat, with: { path: a }, error: { code: NOT_FOUND } }
     - { fault: { on: WriteFile, times: 1, delayMs: 3000 } }
     - {
         do: write,
@@ -171,6 +173,8 @@
 - name: cancel
   shows: a caller can cancel a call
   steps:
+    # Connects first: a call that has not left the client may be NOT_COMMITTED.
+    - { do: stat, with: { path: a }, error: { code: NOT_FOUND } }
     - { fault: { on: WriteFile, times: 1, delayMs: 5000 } }
     - {
         do: write,

@@ -65,6 +65,16 @@
   plants:
     - { on: ReadFile, drop: nothing }
 
+- name: read-begins-again
+  shows: a read into memory begins again when its connection breaks
+  steps:
+    - { do: write, with: { path: a, content: { fill: { size: 1000000, seed: 2 } } } }
+    - { fault: { on: ReadFile, times: 1, breakAfterBytes: 900000 } }
+    - { do: read, with: { path: a }, expect: { content: { sha256: { $sha256: { fill: { size: 1000000, seed: 2 } } } } } }
+    - { wire: { on: ReadFile, calls: 2 } }
+  plants:
+    - { on: ReadFile, skip: 1, refuse: { code: INTERNAL } }
+
 - name: download-left
   shows: a download that is left early does not disturb other calls
   steps:

@@ -49,7 +49,7 @@ export class Writer {
   private async run(): Promise<void> {
     for (; !this.isStopped && this.rounds < ROUNDS_MAX; this.rounds++) {
       await this.call("append", { path: this.path, content: { text: "x" } });
-      await this.call("download", { path: this.path });
+      await this.call("read", { path: this.path });
       await sleep(PAUSE_MS);
     }
   }
