@@ -114,8 +114,8 @@ class _Stream:
     """A call that sends messages.
 
     When a message cannot be sent, the gRPC library replaces the status of the call by an INTERNAL of its own, before or
-    after the server's status has come. A callback sees only the first of the two, and the awaited call only the last. So
-    this class looks at both, and reports that of the server.
+    after the server's status has come. A callback sees only the first of the two, and the awaited call only the last.
+    So this class looks at both, and reports that of the server.
     """
 
     def __init__(
