@@ -5,6 +5,7 @@ import { NamedFileError } from "./access/named-files.js";
 import { ListenError } from "./api/grpc/server.js";
 import { type Config, ConfigError, loadConfig } from "./config/config.js";
 import { VolumeUnavailableError } from "./errors/index.js";
+import { EXIT_CONFIG, EXIT_CUT_OFF, EXIT_LEFT } from "./exit-codes.js";
 import { volumeError } from "./protocol/client-error.js";
 import { FormatError } from "./protocol/format.js";
 import { runRecover } from "./recover-command.js";
@@ -14,11 +15,6 @@ import { shutdownTelemetry } from "./telemetry/register.js";
 import { pulse } from "./volume/pulse.js";
 import { VolumeRefusedError } from "./volume/volume.js";
 
-/** EX_SOFTWARE of sysexits(3): the replica left because it could not keep a promise; start it again. */
-const EXIT_LEFT = 70;
-/** EX_TEMPFAIL: a second signal came, or something did not end in time; another replica resolves what is left. */
-const EXIT_CUT_OFF = 75;
-const EXIT_CONFIG = 78;
 /** When the process ends, it does not wait for file calls that take longer. Its exit code is then that of a kill. */
 const HUNG_MS = 1_000;
 

@@ -1,4 +1,4 @@
-import { spawn } from "node:child_process";
+import { type SpawnOptions, spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
@@ -8,6 +8,7 @@ export interface ProgramOptions {
   readonly cleanup: Cleanup;
   /** Relative to dist/. */
   readonly main: string;
+  readonly args?: readonly string[];
   readonly cwd: string;
   readonly env?: Readonly<Record<string, string>>;
 }
@@ -24,13 +25,19 @@ export interface Program {
 const WAIT_MS_MAX = 60_000;
 
 /** Starts a program of the project as `make` does. Settings of the test itself do not reach it. */
-export function startProgram({ cleanup, main, cwd, env }: ProgramOptions): Program {
+export function startProgram({ cleanup, main, args = [], cwd, env }: ProgramOptions): Program {
   const inherited = Object.entries(process.env).filter(([name]) => !/^(SAFEFILE_|OTEL_|NODE_TEST_CONTEXT$)/.test(name));
-  const child = spawn(process.execPath, [fileURLToPath(new URL(`../../${main}`, import.meta.url))], {
-    cwd,
-    env: { ...Object.fromEntries(inherited), ...env },
-    stdio: ["ignore", "pipe", "pipe"],
-  });
+  const words = [process.execPath, fileURLToPath(new URL(`../../${main}`, import.meta.url)), ...args];
+  return startCommand(cleanup, words, { cwd, env: { ...Object.fromEntries(inherited), ...env } });
+}
+
+/** Starts any command, which gets SIGTERM when the test ends. */
+export function startCommand(
+  cleanup: Cleanup,
+  words: readonly string[],
+  options: Pick<SpawnOptions, "cwd" | "env"> = {},
+): Program {
+  const child = spawn(words[0]!, words.slice(1), { ...options, stdio: ["ignore", "pipe", "pipe"] });
   endWithParent(child);
   let output = "";
   let over = false;
@@ -62,7 +69,8 @@ export function startProgram({ cleanup, main, cwd, env }: ProgramOptions): Progr
       for (;;) {
         const found = pattern.exec(output);
         if (found) return found;
-        if (over || performance.now() > untilMs) throw new Error(`${main} did not say ${pattern}:\n${output}`);
+        if (over || performance.now() > untilMs)
+          throw new Error(`${words.join(" ")} did not say ${pattern}:\n${output}`);
         await sleep(20);
       }
     },

@@ -27,7 +27,7 @@ test("`make run` serves ./data, and the next run finds the files of the one befo
   first.signal("SIGTERM");
   assert.equal(await first.exited, 0, first.output());
   for (const pid of pids) assert.equal(isRunning(pid), false, `process ${pid}`);
-  assert.deepEqual(await readdir(path.join(dir, ".run")), ["redis"]);
+  assert.deepEqual(await readdir(path.join(dir, ".run")), ["redis", "run.json"]);
 
   const later = await connect(cleanup, start(cleanup, dir));
   const revisions: number[] = [];
@@ -53,7 +53,7 @@ test("a second run on the same data is refused, and so is one on a port in use",
   const third = start(cleanup, elsewhere, { SAFEFILE_LISTEN: address });
   assert.equal(await third.exited, 1);
   assert.match(third.output(), new RegExp(`^${address} is taken by another program\\. Stop that, or choose another`));
-  assert.deepEqual(await readdir(path.join(elsewhere, ".run")), [], "it holds nothing when it has ended");
+  assert.deepEqual(await readdir(path.join(elsewhere, ".run")), ["run.json"], "it started no Redis");
 });
 
 test("a replica that dies is restarted at its address, and a run that dies does not hinder the next one", async (t) => {

@@ -1,0 +1,53 @@
+import { existsSync } from "node:fs";
+import { mkdir } from "node:fs/promises";
+import path from "node:path";
+import type { Config } from "../config/config.js";
+import { FormatError, openFormat } from "../protocol/format.js";
+import { PosixVolume } from "../volume/posix.js";
+import { codeOf, VolumeRefusedError } from "../volume/volume.js";
+import { livingReplica } from "./living-replica.js";
+import { checkListen } from "./port.js";
+import { findRedis } from "./redis-program.js";
+import { RunFile } from "./run-file.js";
+import { StartError } from "./start-error.js";
+import { supervise } from "./supervisor.js";
+
+/**
+ * Serves a volume with a Redis of its own. The files of Redis are on the volume, so that a snapshot or a container needs
+ * no second directory, and a restored volume never meets the index of a later one.
+ */
+export async function serveEmbedded(config: Config): Promise<void> {
+  const volume = path.resolve(config.volumeRoot);
+  const state = path.join(volume, ".safefile/server");
+  const redisProgram = findRedis(process.env);
+  const checkAddresses = () => checkListen(config.listen, "--listen 127.0.0.1:7430");
+  // A refused start leaves a new directory as it was. On a used one, the replica of a killed server may hold the port.
+  if (!existsSync(state)) await checkAddresses();
+  const runFile = await takeVolume(config, volume, state).catch((error: Error) => {
+    if (error instanceof VolumeRefusedError || error instanceof FormatError) throw new StartError(error.message);
+    if (codeOf(error) === undefined) throw error;
+    throw new StartError(
+      `${state} cannot be written (${codeOf(error)}). The server's own Redis keeps its files there: ` +
+        "make the volume writable, or name another Redis with --redis.",
+    );
+  });
+  await checkAddresses();
+  const invitation = (address: string) => `Safefile is ready at ${address}. Its volume is ${volume}.`;
+  await supervise({ config, volume, state, runFile, redisProgram, invitation });
+}
+
+/** Replicas with different Redis servers would share neither leases nor the index, so this one must be alone. */
+async function takeVolume(config: Config, root: string, state: string): Promise<RunFile> {
+  // A failed flush also rejects its call, and nothing is acknowledged here.
+  const volume = await PosixVolume.open(root, config.volumeKind, () => undefined);
+  await openFormat(volume);
+  await mkdir(state, { recursive: true, mode: 0o700 });
+  const runFile = await RunFile.take(path.join(state, "run.json"), root, "safefile-server");
+  const other = await livingReplica(volume, config.heartbeatMs);
+  await volume.close();
+  if (!other) return runFile;
+  throw new StartError(
+    `A replica (process ${other.pid} on ${other.host}) serves ${root}. ` +
+      "All replicas of a volume need the same Redis: name it with --redis or --config.",
+  );
+}

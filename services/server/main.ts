@@ -1,0 +1,79 @@
+/** The command `safefile-server`. Its arguments become variables, which the replica reads with its other settings. */
+import { existsSync } from "node:fs";
+import { Command, InvalidArgumentError } from "commander";
+import { type Config, loadConfig } from "../config/config.js";
+import { readConfigFile } from "../config/file.js";
+import { redisSettings } from "../config/redis.js";
+import { variableOf } from "../config/variables.js";
+import { EXIT_CONFIG } from "../exit-codes.js";
+import { VERSION } from "../model/version.js";
+import { NODE_ARGUMENTS, REPLICA_MAIN } from "../node-arguments.js";
+import { StartError, stopWith } from "./start-error.js";
+
+interface Options {
+  readonly config?: string;
+  readonly listen?: string;
+  readonly redis?: string;
+}
+
+const { env } = process;
+
+/** Variables are trimmed, and an empty one counts as not set. Such an argument would silently mean something else. */
+function exact(value: string): string {
+  if (value !== "" && value === value.trim()) return value;
+  throw new InvalidArgumentError("It is empty, or begins or ends with a space.");
+}
+
+const listed = (value: string, before?: string): string => (before ? `${before},${exact(value)}` : exact(value));
+
+/** Whether the user gave a setting, even with its default value. */
+const isGiven = (key: string): boolean =>
+  Boolean(env[variableOf(key)]?.trim()) || readConfigFile(env.SAFEFILE_CONFIG?.trim() || undefined).has(key);
+
+function settings(directory: string | undefined, options: Options): Config {
+  if (directory) env.SAFEFILE_VOLUME_ROOT = directory;
+  if (options.config) env.SAFEFILE_CONFIG = options.config;
+  if (options.listen) env.SAFEFILE_LISTEN = options.listen;
+  if (options.redis) env.SAFEFILE_REDIS_URLS = options.redis;
+  const config = loadConfig(env);
+  if (!isGiven("volumeRoot"))
+    throw new StartError("Name the volume's directory, as an argument or as the setting volumeRoot. --help says more.");
+  // It is not made here: a mistyped name or a missing mount would become an empty volume.
+  if (!existsSync(config.volumeRoot))
+    throw new StartError(
+      `${JSON.stringify(config.volumeRoot)} does not exist, or this user cannot reach it. Create or mount the directory first.`,
+    );
+  return config;
+}
+
+/** Replaces this process, so that the replica itself gets the signals and gives the exit code. */
+const become = (...args: string[]): never => process.execve!(process.execPath, [process.execPath, ...args], env);
+
+const DIRECTORY = "the volume, which must exist (setting: volumeRoot)";
+const program: Command = new Command("safefile-server")
+  .description("Serves a directory as a Safefile volume. Starts a Redis of its own where none is configured.")
+  .argument("[DIR]", DIRECTORY, exact)
+  .option("--listen <ADDRESS>", "host:port or unix:PATH; repeatable (default: 127.0.0.1:7420)", listed)
+  .option("--redis <URL>", "a Redis that all replicas of the volume share; give 1, 3 or 5", listed)
+  .option("--config <FILE>", "the file of settings (default: ./safefile.yaml, if it exists)", exact)
+  .version(VERSION)
+  .addHelpText("after", "\nArguments win over SAFEFILE_* variables, and those over the file. SIGTERM drains.")
+  .configureHelp({ showGlobalOptions: true })
+  .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : EXIT_CONFIG))
+  .action(async (directory: string | undefined, options: Options) => {
+    const config = settings(directory, options);
+    if (Object.keys(redisSettings).some(isGiven)) become(...NODE_ARGUMENTS, REPLICA_MAIN);
+    const { serveEmbedded } = await import("./embedded.js");
+    await serveEmbedded(config);
+  });
+
+program
+  .command("recover")
+  .description("recover the volume after a power cut, and end; needs no Redis")
+  .argument("[DIR]", DIRECTORY, exact)
+  .action((directory: string | undefined) => {
+    settings(directory, program.opts());
+    become(REPLICA_MAIN, "recover");
+  });
+
+await program.parseAsync().catch((error: unknown) => stopWith(error, EXIT_CONFIG));

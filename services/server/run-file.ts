@@ -1,0 +1,96 @@
+import type { ChildProcess } from "node:child_process";
+import { constants, fstatSync, ftruncateSync, openSync, readFileSync, readlinkSync, writeSync } from "node:fs";
+import { constants as os } from "node:os";
+import { setTimeout as sleep } from "node:timers/promises";
+import { getSystemErrorName } from "node:util";
+import koffi from "koffi";
+import { jsonFields } from "./json-fields.js";
+import { StartError } from "./start-error.js";
+
+const ORPHAN_STOP_MS_MAX = 15_000;
+const LOCK_EX = 2;
+const LOCK_NB = 4;
+const flock = koffi.load("libc.so.6").func("int flock(int fd, int operation)");
+
+/** Identifies a process even after its number was given to another one. */
+interface ProcessName {
+  readonly pid: number;
+  /** Clock ticks from the start of the host to that of the process. */
+  readonly startTicks: string;
+}
+
+function nameOf(pid: number): ProcessName | undefined {
+  try {
+    // The fields after the command's name, which may hold anything, count from 3; the start time is field 22.
+    const stat = readFileSync(`/proc/${pid}/stat`, "utf8");
+    const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
+    return fields[0] === "Z" ? undefined : { pid, startTicks: fields[19] ?? "" };
+  } catch {
+    return undefined;
+  }
+}
+
+const isAlive = ({ pid, startTicks }: ProcessName): boolean => nameOf(pid)?.startTicks === startTicks;
+
+/**
+ * A locked file that names this run and its child processes. It refuses a second run, also from another container, and
+ * a later run uses it to end what a killed one left running. The kernel releases the lock when this process ends.
+ */
+export class RunFile {
+  #children: ProcessName[] = [];
+  /** The process ids in the file mean nothing after a restart of the host, in another container, or in a copy of it. */
+  readonly #scope: string;
+
+  private constructor(private readonly fd: number) {
+    const { dev, ino } = fstatSync(fd, { bigint: true });
+    const bootId = readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
+    this.#scope = `${bootId} ${readlinkSync("/proc/self/ns/pid")} ${dev}:${ino}`;
+  }
+
+  /** Throws StartError while another run holds the file. `command` is how the user starts a run. */
+  static async take(file: string, volume: string, command: string): Promise<RunFile> {
+    const fd = openSync(file, constants.O_RDWR | constants.O_CREAT | constants.O_NOFOLLOW, 0o600);
+    const errno = flock(fd, LOCK_EX | LOCK_NB) === 0 ? 0 : koffi.errno();
+    const taken = new RunFile(fd);
+    const fields = jsonFields(readFileSync(fd, "utf8"));
+    const holder = fields.scope === taken.#scope ? (fields as { pid: number; children: ProcessName[] }) : undefined;
+    if (errno === os.errno.EWOULDBLOCK)
+      throw new StartError(
+        holder
+          ? `Another \`${command}\` (process ${holder.pid}) serves ${volume}. Use that one, or end it with: kill ${holder.pid}`
+          : `Another \`${command}\` serves ${volume}, perhaps in another container or on another host. Use that one, or end it.`,
+      );
+    if (errno !== 0)
+      throw new StartError(`${file} cannot be locked (${getSystemErrorName(-errno)}): its file system needs flock.`);
+    // The last one first: that is the replica, which needs Redis to stop in good order.
+    for (const child of holder?.children.toReversed() ?? []) await endOrphan(child, command);
+    taken.#write();
+    return taken;
+  }
+
+  /** Adds a child process to the file, and removes those that have ended. */
+  add({ pid }: ChildProcess): void {
+    const name = pid === undefined ? undefined : nameOf(pid);
+    this.#children = [...this.#children.filter(isAlive), ...(name ? [name] : [])];
+    this.#write();
+  }
+
+  /** Empties the file. If it were removed, two later runs could lock two different files of this name. */
+  release(): void {
+    ftruncateSync(this.fd, 0);
+  }
+
+  /** One write covers the old text, so a kill leaves the old one or the new one. */
+  #write(): void {
+    const text = JSON.stringify({ scope: this.#scope, pid: process.pid, children: this.#children });
+    writeSync(this.fd, text.padEnd(fstatSync(this.fd).size), 0);
+  }
+}
+
+async function endOrphan(child: ProcessName, command: string): Promise<void> {
+  if (!isAlive(child)) return;
+  process.stdout.write(`Ending process ${child.pid}, which an earlier \`${command}\` left behind.\n`);
+  process.kill(child.pid, "SIGTERM");
+  for (const untilMs = performance.now() + ORPHAN_STOP_MS_MAX; isAlive(child); await sleep(50))
+    if (performance.now() > untilMs) process.kill(child.pid, "SIGKILL");
+}
