@@ -2,7 +2,8 @@
 # Needed beforehand: make, bash, npm with any Node from 18 on. The Node that runs Safefile comes with `npm ci`.
 
 SHELL := /usr/bin/env bash
-.SHELLFLAGS := -euo pipefail -c
+# Without --norc, bash reads its startup files when stdin is a socket, and those fail under -u.
+.SHELLFLAGS := --norc -euo pipefail -c
 .DEFAULT_GOAL := help
 MAKEFLAGS += --no-print-directory
 
@@ -13,7 +14,7 @@ export PATH := $(bin):$(path_outside)
 # Set only for recipes, and looked up there: `make help` must work before `make setup`.
 redis = export REDIS_SERVER_BIN="$$(scripts/ensure-redis.sh)"
 
-.PHONY: help setup build generate docs vendor check check-lint check-types check-protos check-docs test test-quick test-nfs conformance crash plants linear sim model coverage mutate run recover demo bench bench-quick bench-locks bench-network bench-peers profile soak clean
+.PHONY: help setup build packages install-times generate docs vendor check check-lint check-types check-protos check-docs test test-quick test-nfs conformance crash plants linear sim model coverage mutate run recover demo bench bench-quick bench-locks bench-network bench-peers profile soak clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-13s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
@@ -33,6 +34,14 @@ build: setup ## compile everything into dist/
 	@# The command has its own copy of what it shares with the replica. As a reference, tsc would leave it out of dist/.
 	@tsc -b clients/cli/services && tsc -b
 	@if [ -f clients/cli/dist/main.js ]; then chmod +x clients/cli/dist/main.js && ln -sfn ../../clients/cli/dist/main.js "$(bin)/safefile"; fi
+
+# ONLY="server client" for some; REPOSITORY=https://HOST/PATH names the repository in them. See docs/install.md.
+packages: build ## build all packages into dist/packages, with checksums and a bill of materials
+	@rm -rf dist/packages && node dist/scripts/packages/main.js dist/packages $(ONLY)
+
+# ONLY=npm, clients or container for a part.
+install-times: build ## install each package with empty caches, one at a time, and print its time and size
+	@$(redis) && node --test --test-concurrency=1 --test-reporter=tap dist/test/install/$(or $(ONLY),*).test.js | sed -nu 's/^ *# installed: //p; /^ *not ok /p; /# SKIP/p'
 
 generate: setup ## generate code from proto/
 	@scripts/generate.sh
@@ -138,4 +147,4 @@ soak: build ## an hour of mixed load with a kill every minute; judges every answ
 	@$(redis) && exec node --enable-source-maps dist/bench/soak/main.js
 
 clean: ## remove what was built; packages, ./data and ./.tools stay
-	@rm -rf dist clients/typescript/dist clients/cli/dist clients/cli/services/dist
+	@rm -rf dist lib clients/cli/lib clients/typescript/dist clients/cli/dist clients/cli/services/dist

@@ -18,7 +18,7 @@ const TEST_MS_MAX = 120_000;
 /** How many of the slowest files are listed at the end. */
 const SLOWEST = 10;
 /** The limit for the whole run, in case a test file does not exit. */
-const RUN_MS_MAX = Number(process.env.SAFEFILE_TEST_MINUTES ?? 40) * 60_000;
+const RUN_MS_MAX = Number(process.env.SAFEFILE_TEST_MINUTES ?? 75) * 60_000;
 
 const root = path.resolve(import.meta.dirname, "..");
 const words = process.argv.slice(2);

@@ -1,0 +1,51 @@
+/** The compiled code of each npm package. */
+import { chmodSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import path from "node:path";
+import { fileURLToPath } from "node:url";
+
+export const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
+
+/** The directory of each npm package in the repository. */
+export const NPM_PACKAGES = { server: ".", cli: "clients/cli", client: "clients/typescript" } as const;
+export type NpmPackage = keyof typeof NPM_PACKAGES;
+
+export const readSource = (file: string): string => readFileSync(path.join(ROOT, file), "utf8");
+
+/** Modules are found by their sources, because the compiler never removes the output of a deleted one. */
+const modulesIn = (sources: string): string[] =>
+  readdirSync(path.join(ROOT, sources), { recursive: true, encoding: "utf8" }).filter((file) =>
+    /(?<!\.test|\.d)\.ts$/.test(file),
+  );
+
+/** Writes the code of a package below its directory `into`. */
+export function writeContents(name: NpmPackage, into: string): void {
+  const lib = path.join(into, "lib");
+  const copy = (modules: readonly string[], from: string, to: string, extension = ".js"): void => {
+    for (const file of modules.map((source) => source.replace(/\.ts$/, extension))) {
+      const target = path.join(into, to, file);
+      // The command carries its own client, so that npm never asks a registry for a package of that name.
+      const client = path.relative(path.dirname(target), path.join(lib, "client/index.js"));
+      const code = readSource(path.join(from, file)).replace(/^\/\/# sourceMappingURL=.*$/m, "");
+      mkdirSync(path.dirname(target), { recursive: true });
+      writeFileSync(target, name === "client" ? code : code.replaceAll('"@safefile/client"', `"${client}"`));
+    }
+  };
+  const client = modulesIn("clients/typescript/src");
+  if (name === "client") {
+    for (const extension of [".js", ".d.ts"]) copy(client, "clients/typescript/dist", "dist", extension);
+    return;
+  }
+  rmSync(lib, { recursive: true, force: true });
+  copy(client, "clients/typescript/dist", "lib/client");
+  copy(modulesIn("clients/cli/src"), "clients/cli/dist", "lib/cli/dist");
+  const { files } = JSON.parse(readSource("clients/cli/services/tsconfig.json")) as { files: string[] };
+  const shared = files.map((file) => path.relative("../../../services", file));
+  copy(shared, "clients/cli/services/dist", "lib/cli/services/dist");
+  const { version, type, imports } = JSON.parse(readSource("clients/cli/package.json"));
+  writeFileSync(path.join(lib, "cli/package.json"), `${JSON.stringify({ version, type, imports })}\n`);
+  chmodSync(path.join(lib, "cli/dist/main.js"), 0o755);
+  if (name === "cli") return;
+  copy(modulesIn("services"), "dist/services", "lib/services");
+  // From a git URL, npm installs only the package at the root. So that one exports the client, too.
+  copy(client, "clients/typescript/dist", "lib/client", ".d.ts");
+}
