@@ -1,0 +1,102 @@
+/** Installs the server, the command and the TypeScript client by the lines of the docs, and uses them. */
+import assert from "node:assert/strict";
+import { readFile, writeFile } from "node:fs/promises";
+import path from "node:path";
+import test, { type TestContext } from "node:test";
+import { VERSION } from "../../services/model/version.js";
+import { Cleanup } from "../cluster/cleanup.js";
+import { startCommand } from "../demo/program.js";
+import { BASH, buildPackages, codeOf, freshClone, newUser, type Place, ROOT, report, SLOW, shell } from "./machine.js";
+
+const CLIENT_README = "clients/typescript/README.md";
+const [FROM_GIT = "", SERVE = ""] = codeOf("README.md", "npm install").split("\n");
+
+test("a new user installs", SLOW, async (t) => {
+  const shared = Cleanup.of(t);
+  const PACKAGES = await buildPackages(shared, ["server", "cli", "client", "archive"]);
+  const REPOSITORY = `file://${await freshClone(shared)}`;
+  const install = async (t: TestContext, cleanup: Cleanup, name: string, script: string): Promise<Place> => {
+    const user = await newUser(cleanup, { PACKAGES, REPOSITORY });
+    const beginMs = performance.now();
+    user.env.PATH = await shell(`{\n${script}\n} >&2; printf %s "$PATH"`, user);
+    report(t, name, performance.now() - beginMs, Number.parseInt(await shell("du -sB1 .", user), 10));
+    return user;
+  };
+
+  // The clients below use this server.
+  const host = await install(t, shared, "server, from package", codeOf("docs/install.md", "safefile-server-"));
+  const address = await serve(shared, host);
+  await t.test("the server from its package", SLOW, () => quickStart(host, address));
+
+  await t.test("the server from git", SLOW, async (t) => {
+    const cleanup = Cleanup.of(t);
+    assert.equal(codeOf("docs/install.md", "git+").trim(), FROM_GIT);
+    const user = await install(t, cleanup, "server, from git", FROM_GIT);
+    await quickStart(user, await serve(cleanup, user));
+    const list =
+      "cd global/lib/node_modules/@safefile/server; find . -name node_modules -prune -o -type f -print | sort";
+    assert.equal(await shell(list, user), await shell(list, host));
+
+    // In one step, npm either succeeds or says what to do. It must not leave a broken link and report success.
+    await shell('npm install --global --prefix other --allow-git=all --prefer-offline "git+$REPOSITORY"', user).then(
+      async () => assert.equal(await shell("other/bin/safefile-server -V", user), `${VERSION}\n`),
+      (error: Error) => assert.match(error.message, /Run 'npm pack' with the URL/),
+    );
+  });
+
+  await t.test("the archive, whose commands say what they lack", SLOW, async (t) => {
+    const cleanup = Cleanup.of(t);
+    const user = await install(t, cleanup, "server, from archive", codeOf("docs/install.md", "tar -xzf"));
+    await quickStart(user, await serve(cleanup, user));
+    await shell("rm -r safefile/node_modules/node-linux-*; ln -s $(command -v getconf readlink) safefile/bin", user);
+    await assert.rejects(shell('PATH="$PWD/safefile/bin" safefile-server data', user), /needs Node 24.*found none/);
+    await assert.rejects(shell("rm -r safefile/lib; safefile ls", user), /packed without its build/);
+  });
+
+  await t.test("the command alone", SLOW, async (t) => {
+    const script = codeOf("clients/cli/README.md", "npm install");
+    const user = await install(t, Cleanup.of(t), "command, from package", script);
+    assert.equal(await shell(`safefile cat team/notes.txt --address ${address}`, user), "first\n");
+    await loadsEverything(user);
+  });
+
+  for (const [source, words] of Object.entries({ package: "$PACKAGES", git: "$REPOSITORY" }))
+    await t.test(`the TypeScript client from ${source}`, SLOW, async (t) => {
+      const user = await install(t, Cleanup.of(t), `typescript client, from ${source}`, codeOf(CLIENT_README, words));
+      const save = (file: string, page: string) =>
+        writeFile(path.join(user.cwd, file), codeOf(page, "new SafefileClient").replace("127.0.0.1:7420", address));
+      await save("main.mjs", CLIENT_README);
+      assert.equal(await shell("node main.mjs", user), "first\n");
+      const before = await notesOf(host);
+      await save("try.mjs", "README.md");
+      await shell("node try.mjs", user);
+      assert.equal(await notesOf(host), `${before}third\n`);
+      await save("typed.mts", CLIENT_README);
+      await shell('"$1/node_modules/.bin/tsc" --noEmit --strict --module nodenext --types node typed.mts', user, ROOT);
+      // In a project, npm puts Node beside the package and not into it.
+      if (source === "git") assert.equal(await shell("node_modules/.bin/safefile-server -V", user), `${VERSION}\n`);
+    });
+});
+
+const notesOf = (user: Place): Promise<string> => readFile(path.join(user.cwd, "data/team/notes.txt"), "utf8");
+
+async function serve(cleanup: Cleanup, { cwd, env }: Place): Promise<string> {
+  const words = [...BASH, SERVE.replace("safefile-server", "exec safefile-server")];
+  const server = startCommand(cleanup, words, { cwd, env: { ...env, SAFEFILE_LISTEN: "127.0.0.1:0" } });
+  return (await server.waitFor(/^Safefile is ready at (\S+)\. /m))[1]!;
+}
+
+async function quickStart(user: Place, address: string): Promise<void> {
+  user.env.SAFEFILE_ADDRESS = address;
+  await shell(codeOf("README.md", "safefile put"), user);
+  assert.equal(await notesOf(user), "first\n");
+  assert.equal(await shell("safefile cat team/notes.txt --revision 2", user), "second\n");
+  await assert.rejects(shell("echo late | safefile put - team/notes.txt --if-revision 1", user), /exit 4$/);
+  await loadsEverything(user);
+}
+
+/** These need the command's manifest, and what it shares with the server. */
+async function loadsEverything(user: Place): Promise<void> {
+  assert.ok((await shell("safefile --version", user)).includes(VERSION));
+  await shell('safefile policy check "$1/docs/policies.cedar"', user, ROOT);
+}
