@@ -18,6 +18,9 @@ export interface Language {
   readonly example: readonly string[] | undefined;
 }
 
+/** Test files that run at the same time build the same client. A lock on its script makes them take turns. */
+const inTurn = (command: readonly string[]): string[] => ["flock", "--close", command[1]!, ...command];
+
 /** A client whose folder has the script `dev.sh` for all tasks. */
 function other(folder: string, name = folder, driver = "driver"): Language {
   const cwd = path.join(ROOT, "clients", folder);
@@ -29,7 +32,7 @@ function other(folder: string, name = folder, driver = "driver"): Language {
     missing: status === 0 ? undefined : stdout.trim() || "its toolchain is not here",
     cwd,
     driver: dev(driver),
-    build: dev("build"),
+    build: inTurn(dev("build")),
     test: name === folder ? dev("test") : undefined,
     check: name === folder ? dev("check") : undefined,
     example: name === folder ? dev("example") : undefined,
@@ -62,7 +65,7 @@ function typescriptLowest(): Language {
     ...rest,
     name: "typescript-lowest",
     missing: platform === "linux-x64" ? undefined : `old versions of Node for ${platform} are not in the npm registry`,
-    build: [...script, "install"],
+    build: inTurn([...script, "install"]),
     driver: [...script, "run", ...driver.slice(1)],
     example: [...script, "run", ...example!.slice(1)],
     test: [...script, "test"],

@@ -70,7 +70,11 @@
   steps:
     - { do: write, with: { path: a, content: { fill: { size: 1000000, seed: 2 } } } }
     - { fault: { on: ReadFile, times: 1, breakAfterBytes: 900000 } }
-    - { do: read, with: { path: a }, expect: { content: { sha256: { $sha256: { fill: { size: 1000000, seed: 2 } } } } } }
+    - {
+        do: read,
+        with: { path: a },
+        expect: { content: { sha256: { $sha256: { fill: { size: 1000000, seed: 2 } } } } },
+      }
     - { wire: { on: ReadFile, calls: 2 } }
   plants:
     - { on: ReadFile, skip: 1, refuse: { code: INTERNAL } }
