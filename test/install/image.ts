@@ -76,7 +76,9 @@ export class Images {
    */
   async start(cleanup: Cleanup, spec: ContainerSpec, dir: string, network: readonly string[]): Promise<Container> {
     const { config } = JSON.parse(await this.shell("buildah inspect --type image localhost/safefile")).Docker;
-    const create = () => this.shell("buildah from --pull-never localhost/safefile");
+    // With both the image's VOLUME and a --volume at one place, buildah may mount either.
+    const create = () =>
+      this.shell('c=$(buildah from --pull-never localhost/safefile); buildah config --volume /data- "$c"; echo "$c"');
     const root = await this.shell(`buildah mount ${await create()}`);
     const options = ["--cap-drop=all", "--no-hosts", `--hostname=${spec.name}`];
     for (const [key, value] of Object.entries(spec.env ?? {})) options.push(`--env=${key}=${value}`);

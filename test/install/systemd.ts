@@ -3,8 +3,15 @@ import { startCommand } from "../demo/program.js";
 import { descendantsOf, type Images } from "./image.js";
 import { BASH, run, shell } from "./machine.js";
 
-/** Prints a new cgroup below the current one, in each hierarchy where systemd keeps track of its services. */
-const MAKE_CGROUPS = `make() { [ -z "$1" ] || mktemp -d "$1$(sed -n "s/^[0-9]*:$2://p" /proc/self/cgroup)/safefile-XXXXXX"; }
+/**
+ * Prints a new cgroup below the current one, in each hierarchy where systemd keeps track of its services. They have one
+ * name, because systemd-nspawn repeats the path of one hierarchy in the other.
+ */
+const MAKE_CGROUPS = `make() {
+    [ -n "$1" ] || return 0
+    cgroup="$1$(sed -n "s/^[0-9]*:$2://p" /proc/self/cgroup)/safefile-$$"
+    mkdir "$cgroup" && echo "$cgroup"
+  }
   make "$(findmnt -nfo TARGET -t cgroup2)" ""
   make "$(findmnt -nfo TARGET -t cgroup -O name=systemd)" name=systemd`;
 
