@@ -5,7 +5,9 @@ import { runCase } from "../../test/network/cases.js";
 import type { SharedVolume } from "../../test/network/shared-volume.js";
 import { HandLoop } from "../contenders/hand-loop.js";
 
-const WRITES = 60;
+const WRITES_MAX = 60;
+/** On CephFS, readers that never pause can hold up a writer for a long time. */
+const READ_MS_MAX = 10_000 * Number(process.env.SLOWNESS || 1);
 const SIZE_BYTES = 4096;
 
 /**
@@ -24,13 +26,16 @@ export function plainReaders(volume: SharedVolume): Promise<string[]> {
       await write(Buffer.alloc(SIZE_BYTES, 1));
       const done = new AbortController();
       const reading = Promise.all(roots.map((root) => readUntil(`${root}/${path}`, done.signal)));
+      const limit = setTimeout(() => done.abort(), READ_MS_MAX);
+      let writes = 0;
       try {
-        for (let at = 0; at < WRITES; at++) await write(Buffer.alloc(SIZE_BYTES, at + 2));
+        for (; writes < WRITES_MAX && !done.signal.aborted; writes++) await write(Buffer.alloc(SIZE_BYTES, writes + 2));
       } finally {
+        clearTimeout(limit);
         done.abort();
       }
       const [same, other] = await reading;
-      lines.push(`plain reads during ${WRITES} writes, ${name}: on that host ${same}; on the other ${other}`);
+      lines.push(`plain reads during ${writes} writes, ${name}: on that host ${same}; on the other ${other}`);
     }
     return lines;
   });
