@@ -73,6 +73,7 @@ function start(path: PathBase, ...looked: [Looked?, NewDirectory?]) {
     batonOf: () => ({ epoch: 4, last: LAST }),
     commit: async (live: unknown) => step(live ? "commit at the live name" : "commit"),
     published: [] as Looked[],
+    keepBaton: () => false,
     finish: async () => {
       step("finish");
       attempt.published[0] = stats;
