@@ -12,7 +12,7 @@ import { startService } from "./service.js";
 import { Table } from "./table.js";
 
 /** The first build downloads and compiles everything that it needs. */
-const BUILD_MS_MAX = 15 * 60_000;
+const BUILD_MS_MAX = 25 * 60_000;
 /** How many cases of one language run at the same time. Its driver must keep them apart. */
 const CONCURRENCY = 4;
 /** How much of the output of a failed command is shown: its end says what failed. */
