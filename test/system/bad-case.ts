@@ -218,6 +218,19 @@ export const PATHS: readonly {
     root: false,
     call: (path) => ask(recovery.rollbackFile, { path, revision: 1n }),
   },
+  { rpc: "GetRevision", field: "path", root: false, call: (path) => ask(recovery.getRevision, { path, revision: 1n }) },
+  {
+    rpc: "DiffRevisions",
+    field: "path",
+    root: false,
+    call: (path) => ask(recovery.diffRevisions, { path, baseRevision: 1n }),
+  },
+  {
+    rpc: "UndeleteFile",
+    field: "path",
+    root: false,
+    call: (path) => ask(recovery.undeleteFile, { path, revision: 1n }),
+  },
   { rpc: "StartRestore", field: "path", root: false, call: (path) => restore({ path }) },
   { rpc: "StartRestore of a tree", field: "path", root: true, call: (path) => restore({ path, tree: true }) },
   {

@@ -43,9 +43,10 @@ function fullName(method: DescMethod): string {
   return `${method.parent.typeName}.${method.name}`;
 }
 
-test("proto/implemented.txt names only existing RPCs, and not all of them", () => {
+test("proto/implemented.txt names only existing RPCs", () => {
   assert.ok(implemented.has("safefile.v1.FileOpsService.WriteFile"));
-  assert.ok(implemented.size < METHODS.length);
+  const listed = readFileSync(new URL("proto/implemented.txt", root), "utf8").match(/^\S+Service\.\w+$/gm);
+  assert.deepEqual(listed, [...implemented]);
 });
 
 for (const method of METHODS) {

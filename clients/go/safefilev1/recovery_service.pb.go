@@ -721,7 +721,7 @@ type DiffRevisionsRequest struct {
 	Volume string `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
 	// The path.
 	Path string `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
-	// The older side. Zero means the revision before the newest.
+	// The older side. Zero means the revision before `target_revision`, or before the newest when that is zero, too.
 	BaseRevision int64 `protobuf:"varint,3,opt,name=base_revision,json=baseRevision,proto3" json:"base_revision,omitempty"`
 	// The newer side. Zero means the live file.
 	TargetRevision int64 `protobuf:"varint,4,opt,name=target_revision,json=targetRevision,proto3" json:"target_revision,omitempty"`
@@ -799,18 +799,20 @@ func (x *DiffRevisionsRequest) GetContextLines() int32 {
 // The difference.
 type DiffRevisionsResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The older side.
+	// The older side. Unset when that is the time before the first revision.
 	Base *Revision `protobuf:"bytes,1,opt,name=base,proto3" json:"base,omitempty"`
 	// The newer side. Unset when that is the live file and another program has changed it.
 	Target *Revision `protobuf:"bytes,2,opt,name=target,proto3" json:"target,omitempty"`
 	// True when the bytes are the same. The mode may still differ.
 	Identical bool `protobuf:"varint,3,opt,name=identical,proto3" json:"identical,omitempty"`
-	// True when one side is not UTF-8 text, or is too large to compare by line. `diff` is then empty.
+	// True when one side has over 8 MiB, or is neither UTF-8 nor UTF-16 with a byte-order mark. `diff` is then empty.
 	Binary bool `protobuf:"varint,4,opt,name=binary,proto3" json:"binary,omitempty"`
 	// A unified diff, UTF-8, at most 1 MiB.
 	Diff string `protobuf:"bytes,5,opt,name=diff,proto3" json:"diff,omitempty"`
 	// True when `diff` was longer and has been cut.
-	Truncated     bool `protobuf:"varint,6,opt,name=truncated,proto3" json:"truncated,omitempty"`
+	Truncated bool `protobuf:"varint,6,opt,name=truncated,proto3" json:"truncated,omitempty"`
+	// What `diff` does not show, for people: why it is empty, or that only encoding or line endings differ.
+	Note          string `protobuf:"bytes,7,opt,name=note,proto3" json:"note,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -885,6 +887,13 @@ func (x *DiffRevisionsResponse) GetTruncated() bool {
 		return x.Truncated
 	}
 	return false
+}
+
+func (x *DiffRevisionsResponse) GetNote() string {
+	if x != nil {
+		return x.Note
+	}
+	return ""
 }
 
 // The revision to go back to.
@@ -2410,9 +2419,16 @@ type VerifyStoreRequest struct {
 	// The volume. Empty means the replica's only volume.
 	Volume string `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
 	// Verifies only revisions of this path and the paths below it. Empty means the whole store, with journals and packs.
-	Path          string `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Path string `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
+	// Only reports: repairs nothing and records no incident.
+	DryRun bool `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// Continues the last unfinished verification of the whole store, if there is one; its findings are sent again. Not
+	// with `path` or `dry_run`.
+	Resume bool `protobuf:"varint,4,opt,name=resume,proto3" json:"resume,omitempty"`
+	// Limits reading. Zero means the replica's setting verifyBytesPerSecond. Negative is INVALID_ARGUMENT.
+	BytesPerSecond int64 `protobuf:"varint,5,opt,name=bytes_per_second,json=bytesPerSecond,proto3" json:"bytes_per_second,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *VerifyStoreRequest) Reset() {
@@ -2457,6 +2473,27 @@ func (x *VerifyStoreRequest) GetPath() string {
 		return x.Path
 	}
 	return ""
+}
+
+func (x *VerifyStoreRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+func (x *VerifyStoreRequest) GetResume() bool {
+	if x != nil {
+		return x.Resume
+	}
+	return false
+}
+
+func (x *VerifyStoreRequest) GetBytesPerSecond() int64 {
+	if x != nil {
+		return x.BytesPerSecond
+	}
+	return 0
 }
 
 // The progress of a verification.
@@ -2537,7 +2574,9 @@ type VerifyFinding struct {
 	// The offset of the problem in that file.
 	Offset int64 `protobuf:"varint,5,opt,name=offset,proto3" json:"offset,omitempty"`
 	// A sentence that describes it, for people.
-	Message       string `protobuf:"bytes,6,opt,name=message,proto3" json:"message,omitempty"`
+	Message string `protobuf:"bytes,6,opt,name=message,proto3" json:"message,omitempty"`
+	// True when it was repaired from another copy.
+	Repaired      bool `protobuf:"varint,7,opt,name=repaired,proto3" json:"repaired,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2614,6 +2653,13 @@ func (x *VerifyFinding) GetMessage() string {
 	return ""
 }
 
+func (x *VerifyFinding) GetRepaired() bool {
+	if x != nil {
+		return x.Repaired
+	}
+	return false
+}
+
 // The result of a verification.
 type VerifySummary struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2624,7 +2670,13 @@ type VerifySummary struct {
 	// How many findings were sent. Zero means that everything is right.
 	Findings int64 `protobuf:"varint,3,opt,name=findings,proto3" json:"findings,omitempty"`
 	// How long it took.
-	Duration      *durationpb.Duration `protobuf:"bytes,4,opt,name=duration,proto3" json:"duration,omitempty"`
+	Duration *durationpb.Duration `protobuf:"bytes,4,opt,name=duration,proto3" json:"duration,omitempty"`
+	// How many findings were repaired.
+	Repaired int64 `protobuf:"varint,5,opt,name=repaired,proto3" json:"repaired,omitempty"`
+	// How many CORRUPT and MISSING findings were not repaired.
+	Damaged int64 `protobuf:"varint,6,opt,name=damaged,proto3" json:"damaged,omitempty"`
+	// True when this continued an earlier verification. The counts then include that one.
+	Resumed       bool `protobuf:"varint,7,opt,name=resumed,proto3" json:"resumed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2685,6 +2737,27 @@ func (x *VerifySummary) GetDuration() *durationpb.Duration {
 		return x.Duration
 	}
 	return nil
+}
+
+func (x *VerifySummary) GetRepaired() int64 {
+	if x != nil {
+		return x.Repaired
+	}
+	return 0
+}
+
+func (x *VerifySummary) GetDamaged() int64 {
+	if x != nil {
+		return x.Damaged
+	}
+	return 0
+}
+
+func (x *VerifySummary) GetResumed() bool {
+	if x != nil {
+		return x.Resumed
+	}
+	return false
 }
 
 // One event of a verification.
@@ -3241,14 +3314,15 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\rbase_revision\x18\x03 \x01(\x03R\fbaseRevision\x12'\n" +
 	"\x0ftarget_revision\x18\x04 \x01(\x03R\x0etargetRevision\x12(\n" +
 	"\rcontext_lines\x18\x05 \x01(\x05H\x00R\fcontextLines\x88\x01\x01B\x10\n" +
-	"\x0e_context_lines\"\xd9\x01\n" +
+	"\x0e_context_lines\"\xed\x01\n" +
 	"\x15DiffRevisionsResponse\x12)\n" +
 	"\x04base\x18\x01 \x01(\v2\x15.safefile.v1.RevisionR\x04base\x12-\n" +
 	"\x06target\x18\x02 \x01(\v2\x15.safefile.v1.RevisionR\x06target\x12\x1c\n" +
 	"\tidentical\x18\x03 \x01(\bR\tidentical\x12\x16\n" +
 	"\x06binary\x18\x04 \x01(\bR\x06binary\x12\x12\n" +
 	"\x04diff\x18\x05 \x01(\tR\x04diff\x12\x1c\n" +
-	"\ttruncated\x18\x06 \x01(\bR\ttruncated\"\x95\x01\n" +
+	"\ttruncated\x18\x06 \x01(\bR\ttruncated\x12\x12\n" +
+	"\x04note\x18\a \x01(\tR\x04note\"\x95\x01\n" +
 	"\x13RollbackFileRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x126\n" +
@@ -3376,16 +3450,19 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\n" +
 	"restore_id\x18\x01 \x01(\tR\trestoreId\"G\n" +
 	"\x15CancelRestoreResponse\x12.\n" +
-	"\arestore\x18\x01 \x01(\v2\x14.safefile.v1.RestoreR\arestore\"@\n" +
+	"\arestore\x18\x01 \x01(\v2\x14.safefile.v1.RestoreR\arestore\"\x9b\x01\n" +
 	"\x12VerifyStoreRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
-	"\x04path\x18\x02 \x01(\tR\x04path\"w\n" +
+	"\x04path\x18\x02 \x01(\tR\x04path\x12\x17\n" +
+	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x12\x16\n" +
+	"\x06resume\x18\x04 \x01(\bR\x06resume\x12(\n" +
+	"\x10bytes_per_second\x18\x05 \x01(\x03R\x0ebytesPerSecond\"w\n" +
 	"\x0eVerifyProgress\x12\x1d\n" +
 	"\n" +
 	"bytes_done\x18\x01 \x01(\x03R\tbytesDone\x12\x1f\n" +
 	"\vbytes_total\x18\x02 \x01(\x03R\n" +
 	"bytesTotal\x12%\n" +
-	"\x0erevisions_done\x18\x03 \x01(\x03R\rrevisionsDone\"\xc6\x01\n" +
+	"\x0erevisions_done\x18\x03 \x01(\x03R\rrevisionsDone\"\xe2\x01\n" +
 	"\rVerifyFinding\x124\n" +
 	"\aproblem\x18\x01 \x01(\x0e2\x1a.safefile.v1.VerifyProblemR\aproblem\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1a\n" +
@@ -3393,12 +3470,16 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\n" +
 	"store_name\x18\x04 \x01(\tR\tstoreName\x12\x16\n" +
 	"\x06offset\x18\x05 \x01(\x03R\x06offset\x12\x18\n" +
-	"\amessage\x18\x06 \x01(\tR\amessage\"\x96\x01\n" +
+	"\amessage\x18\x06 \x01(\tR\amessage\x12\x1a\n" +
+	"\brepaired\x18\a \x01(\bR\brepaired\"\xe6\x01\n" +
 	"\rVerifySummary\x12\x14\n" +
 	"\x05bytes\x18\x01 \x01(\x03R\x05bytes\x12\x1c\n" +
 	"\trevisions\x18\x02 \x01(\x03R\trevisions\x12\x1a\n" +
 	"\bfindings\x18\x03 \x01(\x03R\bfindings\x125\n" +
-	"\bduration\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\bduration\"\xc9\x01\n" +
+	"\bduration\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\bduration\x12\x1a\n" +
+	"\brepaired\x18\x05 \x01(\x03R\brepaired\x12\x18\n" +
+	"\adamaged\x18\x06 \x01(\x03R\adamaged\x12\x18\n" +
+	"\aresumed\x18\a \x01(\bR\aresumed\"\xc9\x01\n" +
 	"\x13VerifyStoreResponse\x129\n" +
 	"\bprogress\x18\x01 \x01(\v2\x1b.safefile.v1.VerifyProgressH\x00R\bprogress\x126\n" +
 	"\afinding\x18\x02 \x01(\v2\x1a.safefile.v1.VerifyFindingH\x00R\afinding\x126\n" +

@@ -58,12 +58,14 @@ type RecoveryServiceClient interface {
 	// Reads the content of a revision. BACKUP_VERSION when there is no such revision, REVISION_CORRUPT when its content
 	// does not match its digest.
 	ReadRevision(ctx context.Context, in *ReadRevisionRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ReadRevisionResponse], error)
-	// Compares two revisions of a path.
+	// Compares two revisions of a path, or one with the live file. A side without a file, such as a delete, counts as an
+	// empty text. BACKUP_VERSION when there is no such revision.
 	DiffRevisions(ctx context.Context, in *DiffRevisionsRequest, opts ...grpc.CallOption) (*DiffRevisionsResponse, error)
 	// Gives a file the content and mode of an earlier revision, as a new revision. BACKUP_VERSION when there is no such
 	// revision.
 	RollbackFile(ctx context.Context, in *RollbackFileRequest, opts ...grpc.CallOption) (*RollbackFileResponse, error)
-	// Brings a deleted file back, as a new revision. ALREADY_EXISTS when something is at the path.
+	// Brings a deleted file back, as a new revision. ALREADY_EXISTS when something is at the path, BACKUP_VERSION when
+	// no content is kept.
 	UndeleteFile(ctx context.Context, in *UndeleteFileRequest, opts ...grpc.CallOption) (*UndeleteFileResponse, error)
 	// Protects a revision from retention, or removes that protection. The file does not change.
 	PinRevision(ctx context.Context, in *PinRevisionRequest, opts ...grpc.CallOption) (*PinRevisionResponse, error)
@@ -82,7 +84,8 @@ type RecoveryServiceClient interface {
 	// Stops a restore once the files that are under way are done. Restored files stay restored. RECOVERY_RESTORE when the
 	// restore is not known or has ended.
 	CancelRestore(ctx context.Context, in *CancelRestoreRequest, opts ...grpc.CallOption) (*CancelRestoreResponse, error)
-	// Reads all stored contents and compares them with their digests, without changing anything. Ends with a summary.
+	// Compares journals, objects, packs and live files with their digests. Repairs stored contents of which a sound copy
+	// exists, and records an incident for other damage. Never changes a live file. Ends with a summary.
 	VerifyStore(ctx context.Context, in *VerifyStoreRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[VerifyStoreResponse], error)
 	// Removes the revisions that the configured retention does not keep. The newest revision, the one before it and
 	// pinned ones always stay.
@@ -309,12 +312,14 @@ type RecoveryServiceServer interface {
 	// Reads the content of a revision. BACKUP_VERSION when there is no such revision, REVISION_CORRUPT when its content
 	// does not match its digest.
 	ReadRevision(*ReadRevisionRequest, grpc.ServerStreamingServer[ReadRevisionResponse]) error
-	// Compares two revisions of a path.
+	// Compares two revisions of a path, or one with the live file. A side without a file, such as a delete, counts as an
+	// empty text. BACKUP_VERSION when there is no such revision.
 	DiffRevisions(context.Context, *DiffRevisionsRequest) (*DiffRevisionsResponse, error)
 	// Gives a file the content and mode of an earlier revision, as a new revision. BACKUP_VERSION when there is no such
 	// revision.
 	RollbackFile(context.Context, *RollbackFileRequest) (*RollbackFileResponse, error)
-	// Brings a deleted file back, as a new revision. ALREADY_EXISTS when something is at the path.
+	// Brings a deleted file back, as a new revision. ALREADY_EXISTS when something is at the path, BACKUP_VERSION when
+	// no content is kept.
 	UndeleteFile(context.Context, *UndeleteFileRequest) (*UndeleteFileResponse, error)
 	// Protects a revision from retention, or removes that protection. The file does not change.
 	PinRevision(context.Context, *PinRevisionRequest) (*PinRevisionResponse, error)
@@ -333,7 +338,8 @@ type RecoveryServiceServer interface {
 	// Stops a restore once the files that are under way are done. Restored files stay restored. RECOVERY_RESTORE when the
 	// restore is not known or has ended.
 	CancelRestore(context.Context, *CancelRestoreRequest) (*CancelRestoreResponse, error)
-	// Reads all stored contents and compares them with their digests, without changing anything. Ends with a summary.
+	// Compares journals, objects, packs and live files with their digests. Repairs stored contents of which a sound copy
+	// exists, and records an incident for other damage. Never changes a live file. Ends with a summary.
 	VerifyStore(*VerifyStoreRequest, grpc.ServerStreamingServer[VerifyStoreResponse]) error
 	// Removes the revisions that the configured retention does not keep. The newest revision, the one before it and
 	// pinned ones always stay.

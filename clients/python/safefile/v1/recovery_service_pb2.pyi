@@ -144,20 +144,22 @@ class DiffRevisionsRequest(_message.Message):
     def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., base_revision: _Optional[int] = ..., target_revision: _Optional[int] = ..., context_lines: _Optional[int] = ...) -> None: ...
 
 class DiffRevisionsResponse(_message.Message):
-    __slots__ = ("base", "target", "identical", "binary", "diff", "truncated")
+    __slots__ = ("base", "target", "identical", "binary", "diff", "truncated", "note")
     BASE_FIELD_NUMBER: _ClassVar[int]
     TARGET_FIELD_NUMBER: _ClassVar[int]
     IDENTICAL_FIELD_NUMBER: _ClassVar[int]
     BINARY_FIELD_NUMBER: _ClassVar[int]
     DIFF_FIELD_NUMBER: _ClassVar[int]
     TRUNCATED_FIELD_NUMBER: _ClassVar[int]
+    NOTE_FIELD_NUMBER: _ClassVar[int]
     base: _common_pb2.Revision
     target: _common_pb2.Revision
     identical: bool
     binary: bool
     diff: str
     truncated: bool
-    def __init__(self, base: _Optional[_Union[_common_pb2.Revision, _Mapping]] = ..., target: _Optional[_Union[_common_pb2.Revision, _Mapping]] = ..., identical: _Optional[bool] = ..., binary: _Optional[bool] = ..., diff: _Optional[str] = ..., truncated: _Optional[bool] = ...) -> None: ...
+    note: str
+    def __init__(self, base: _Optional[_Union[_common_pb2.Revision, _Mapping]] = ..., target: _Optional[_Union[_common_pb2.Revision, _Mapping]] = ..., identical: _Optional[bool] = ..., binary: _Optional[bool] = ..., diff: _Optional[str] = ..., truncated: _Optional[bool] = ..., note: _Optional[str] = ...) -> None: ...
 
 class RollbackFileRequest(_message.Message):
     __slots__ = ("volume", "path", "options", "revision")
@@ -407,12 +409,18 @@ class CancelRestoreResponse(_message.Message):
     def __init__(self, restore: _Optional[_Union[Restore, _Mapping]] = ...) -> None: ...
 
 class VerifyStoreRequest(_message.Message):
-    __slots__ = ("volume", "path")
+    __slots__ = ("volume", "path", "dry_run", "resume", "bytes_per_second")
     VOLUME_FIELD_NUMBER: _ClassVar[int]
     PATH_FIELD_NUMBER: _ClassVar[int]
+    DRY_RUN_FIELD_NUMBER: _ClassVar[int]
+    RESUME_FIELD_NUMBER: _ClassVar[int]
+    BYTES_PER_SECOND_FIELD_NUMBER: _ClassVar[int]
     volume: str
     path: str
-    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ...) -> None: ...
+    dry_run: bool
+    resume: bool
+    bytes_per_second: int
+    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., dry_run: _Optional[bool] = ..., resume: _Optional[bool] = ..., bytes_per_second: _Optional[int] = ...) -> None: ...
 
 class VerifyProgress(_message.Message):
     __slots__ = ("bytes_done", "bytes_total", "revisions_done")
@@ -425,32 +433,40 @@ class VerifyProgress(_message.Message):
     def __init__(self, bytes_done: _Optional[int] = ..., bytes_total: _Optional[int] = ..., revisions_done: _Optional[int] = ...) -> None: ...
 
 class VerifyFinding(_message.Message):
-    __slots__ = ("problem", "path", "revision", "store_name", "offset", "message")
+    __slots__ = ("problem", "path", "revision", "store_name", "offset", "message", "repaired")
     PROBLEM_FIELD_NUMBER: _ClassVar[int]
     PATH_FIELD_NUMBER: _ClassVar[int]
     REVISION_FIELD_NUMBER: _ClassVar[int]
     STORE_NAME_FIELD_NUMBER: _ClassVar[int]
     OFFSET_FIELD_NUMBER: _ClassVar[int]
     MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    REPAIRED_FIELD_NUMBER: _ClassVar[int]
     problem: VerifyProblem
     path: str
     revision: int
     store_name: str
     offset: int
     message: str
-    def __init__(self, problem: _Optional[_Union[VerifyProblem, str]] = ..., path: _Optional[str] = ..., revision: _Optional[int] = ..., store_name: _Optional[str] = ..., offset: _Optional[int] = ..., message: _Optional[str] = ...) -> None: ...
+    repaired: bool
+    def __init__(self, problem: _Optional[_Union[VerifyProblem, str]] = ..., path: _Optional[str] = ..., revision: _Optional[int] = ..., store_name: _Optional[str] = ..., offset: _Optional[int] = ..., message: _Optional[str] = ..., repaired: _Optional[bool] = ...) -> None: ...
 
 class VerifySummary(_message.Message):
-    __slots__ = ("bytes", "revisions", "findings", "duration")
+    __slots__ = ("bytes", "revisions", "findings", "duration", "repaired", "damaged", "resumed")
     BYTES_FIELD_NUMBER: _ClassVar[int]
     REVISIONS_FIELD_NUMBER: _ClassVar[int]
     FINDINGS_FIELD_NUMBER: _ClassVar[int]
     DURATION_FIELD_NUMBER: _ClassVar[int]
+    REPAIRED_FIELD_NUMBER: _ClassVar[int]
+    DAMAGED_FIELD_NUMBER: _ClassVar[int]
+    RESUMED_FIELD_NUMBER: _ClassVar[int]
     bytes: int
     revisions: int
     findings: int
     duration: _duration_pb2.Duration
-    def __init__(self, bytes: _Optional[int] = ..., revisions: _Optional[int] = ..., findings: _Optional[int] = ..., duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
+    repaired: int
+    damaged: int
+    resumed: bool
+    def __init__(self, bytes: _Optional[int] = ..., revisions: _Optional[int] = ..., findings: _Optional[int] = ..., duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., repaired: _Optional[int] = ..., damaged: _Optional[int] = ..., resumed: _Optional[bool] = ...) -> None: ...
 
 class VerifyStoreResponse(_message.Message):
     __slots__ = ("progress", "finding", "summary")

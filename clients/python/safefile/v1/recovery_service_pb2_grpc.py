@@ -155,7 +155,8 @@ class RecoveryServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def DiffRevisions(self, request, context):
-        """Compares two revisions of a path.
+        """Compares two revisions of a path, or one with the live file. A side without a file, such as a delete, counts as an
+        empty text. BACKUP_VERSION when there is no such revision.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -170,7 +171,8 @@ class RecoveryServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def UndeleteFile(self, request, context):
-        """Brings a deleted file back, as a new revision. ALREADY_EXISTS when something is at the path.
+        """Brings a deleted file back, as a new revision. ALREADY_EXISTS when something is at the path, BACKUP_VERSION when
+        no content is kept.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -224,7 +226,8 @@ class RecoveryServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def VerifyStore(self, request, context):
-        """Reads all stored contents and compares them with their digests, without changing anything. Ends with a summary.
+        """Compares journals, objects, packs and live files with their digests. Repairs stored contents of which a sound copy
+        exists, and records an incident for other damage. Never changes a live file. Ends with a summary.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

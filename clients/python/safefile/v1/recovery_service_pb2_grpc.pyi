@@ -50,13 +50,17 @@ class RecoveryServiceStub:
     does not match its digest.
     """
     DiffRevisions: _grpc.UnaryUnaryMultiCallable[_recovery_service_pb2.DiffRevisionsRequest, _recovery_service_pb2.DiffRevisionsResponse]
-    """Compares two revisions of a path."""
+    """Compares two revisions of a path, or one with the live file. A side without a file, such as a delete, counts as an
+    empty text. BACKUP_VERSION when there is no such revision.
+    """
     RollbackFile: _grpc.UnaryUnaryMultiCallable[_recovery_service_pb2.RollbackFileRequest, _recovery_service_pb2.RollbackFileResponse]
     """Gives a file the content and mode of an earlier revision, as a new revision. BACKUP_VERSION when there is no such
     revision.
     """
     UndeleteFile: _grpc.UnaryUnaryMultiCallable[_recovery_service_pb2.UndeleteFileRequest, _recovery_service_pb2.UndeleteFileResponse]
-    """Brings a deleted file back, as a new revision. ALREADY_EXISTS when something is at the path."""
+    """Brings a deleted file back, as a new revision. ALREADY_EXISTS when something is at the path, BACKUP_VERSION when
+    no content is kept.
+    """
     PinRevision: _grpc.UnaryUnaryMultiCallable[_recovery_service_pb2.PinRevisionRequest, _recovery_service_pb2.PinRevisionResponse]
     """Protects a revision from retention, or removes that protection. The file does not change."""
     StartRestore: _grpc.UnaryUnaryMultiCallable[_recovery_service_pb2.StartRestoreRequest, _recovery_service_pb2.StartRestoreResponse]
@@ -78,7 +82,9 @@ class RecoveryServiceStub:
     restore is not known or has ended.
     """
     VerifyStore: _grpc.UnaryStreamMultiCallable[_recovery_service_pb2.VerifyStoreRequest, _recovery_service_pb2.VerifyStoreResponse]
-    """Reads all stored contents and compares them with their digests, without changing anything. Ends with a summary."""
+    """Compares journals, objects, packs and live files with their digests. Repairs stored contents of which a sound copy
+    exists, and records an incident for other damage. Never changes a live file. Ends with a summary.
+    """
     ApplyRetention: _grpc.UnaryUnaryMultiCallable[_recovery_service_pb2.ApplyRetentionRequest, _recovery_service_pb2.ApplyRetentionResponse]
     """Removes the revisions that the configured retention does not keep. The newest revision, the one before it and
     pinned ones always stay.
@@ -113,13 +119,17 @@ class RecoveryServiceAsyncStub(RecoveryServiceStub):
     does not match its digest.
     """
     DiffRevisions: _aio.UnaryUnaryMultiCallable[_recovery_service_pb2.DiffRevisionsRequest, _recovery_service_pb2.DiffRevisionsResponse]  # type: ignore[assignment]
-    """Compares two revisions of a path."""
+    """Compares two revisions of a path, or one with the live file. A side without a file, such as a delete, counts as an
+    empty text. BACKUP_VERSION when there is no such revision.
+    """
     RollbackFile: _aio.UnaryUnaryMultiCallable[_recovery_service_pb2.RollbackFileRequest, _recovery_service_pb2.RollbackFileResponse]  # type: ignore[assignment]
     """Gives a file the content and mode of an earlier revision, as a new revision. BACKUP_VERSION when there is no such
     revision.
     """
     UndeleteFile: _aio.UnaryUnaryMultiCallable[_recovery_service_pb2.UndeleteFileRequest, _recovery_service_pb2.UndeleteFileResponse]  # type: ignore[assignment]
-    """Brings a deleted file back, as a new revision. ALREADY_EXISTS when something is at the path."""
+    """Brings a deleted file back, as a new revision. ALREADY_EXISTS when something is at the path, BACKUP_VERSION when
+    no content is kept.
+    """
     PinRevision: _aio.UnaryUnaryMultiCallable[_recovery_service_pb2.PinRevisionRequest, _recovery_service_pb2.PinRevisionResponse]  # type: ignore[assignment]
     """Protects a revision from retention, or removes that protection. The file does not change."""
     StartRestore: _aio.UnaryUnaryMultiCallable[_recovery_service_pb2.StartRestoreRequest, _recovery_service_pb2.StartRestoreResponse]  # type: ignore[assignment]
@@ -141,7 +151,9 @@ class RecoveryServiceAsyncStub(RecoveryServiceStub):
     restore is not known or has ended.
     """
     VerifyStore: _aio.UnaryStreamMultiCallable[_recovery_service_pb2.VerifyStoreRequest, _recovery_service_pb2.VerifyStoreResponse]  # type: ignore[assignment]
-    """Reads all stored contents and compares them with their digests, without changing anything. Ends with a summary."""
+    """Compares journals, objects, packs and live files with their digests. Repairs stored contents of which a sound copy
+    exists, and records an incident for other damage. Never changes a live file. Ends with a summary.
+    """
     ApplyRetention: _aio.UnaryUnaryMultiCallable[_recovery_service_pb2.ApplyRetentionRequest, _recovery_service_pb2.ApplyRetentionResponse]  # type: ignore[assignment]
     """Removes the revisions that the configured retention does not keep. The newest revision, the one before it and
     pinned ones always stay.
@@ -197,7 +209,9 @@ class RecoveryServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _recovery_service_pb2.DiffRevisionsRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_recovery_service_pb2.DiffRevisionsResponse, _abc.Awaitable[_recovery_service_pb2.DiffRevisionsResponse]]:
-        """Compares two revisions of a path."""
+        """Compares two revisions of a path, or one with the live file. A side without a file, such as a delete, counts as an
+        empty text. BACKUP_VERSION when there is no such revision.
+        """
 
     @_abc_1.abstractmethod
     def RollbackFile(
@@ -215,7 +229,9 @@ class RecoveryServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _recovery_service_pb2.UndeleteFileRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_recovery_service_pb2.UndeleteFileResponse, _abc.Awaitable[_recovery_service_pb2.UndeleteFileResponse]]:
-        """Brings a deleted file back, as a new revision. ALREADY_EXISTS when something is at the path."""
+        """Brings a deleted file back, as a new revision. ALREADY_EXISTS when something is at the path, BACKUP_VERSION when
+        no content is kept.
+        """
 
     @_abc_1.abstractmethod
     def PinRevision(
@@ -279,7 +295,9 @@ class RecoveryServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _recovery_service_pb2.VerifyStoreRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_abc.Iterator[_recovery_service_pb2.VerifyStoreResponse], _abc.AsyncIterator[_recovery_service_pb2.VerifyStoreResponse]]:
-        """Reads all stored contents and compares them with their digests, without changing anything. Ends with a summary."""
+        """Compares journals, objects, packs and live files with their digests. Repairs stored contents of which a sound copy
+        exists, and records an incident for other damage. Never changes a live file. Ends with a summary.
+        """
 
     @_abc_1.abstractmethod
     def ApplyRetention(

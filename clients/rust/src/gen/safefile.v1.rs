@@ -2594,7 +2594,7 @@ pub struct DiffRevisionsRequest {
     /// The path.
     #[prost(string, tag="2")]
     pub path: ::prost::alloc::string::String,
-    /// The older side. Zero means the revision before the newest.
+    /// The older side. Zero means the revision before `target_revision`, or before the newest when that is zero, too.
     #[prost(int64, tag="3")]
     pub base_revision: i64,
     /// The newer side. Zero means the live file.
@@ -2607,7 +2607,7 @@ pub struct DiffRevisionsRequest {
 /// The difference.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct DiffRevisionsResponse {
-    /// The older side.
+    /// The older side. Unset when that is the time before the first revision.
     #[prost(message, optional, tag="1")]
     pub base: ::core::option::Option<Revision>,
     /// The newer side. Unset when that is the live file and another program has changed it.
@@ -2616,7 +2616,7 @@ pub struct DiffRevisionsResponse {
     /// True when the bytes are the same. The mode may still differ.
     #[prost(bool, tag="3")]
     pub identical: bool,
-    /// True when one side is not UTF-8 text, or is too large to compare by line. `diff` is then empty.
+    /// True when one side has over 8 MiB, or is neither UTF-8 nor UTF-16 with a byte-order mark. `diff` is then empty.
     #[prost(bool, tag="4")]
     pub binary: bool,
     /// A unified diff, UTF-8, at most 1 MiB.
@@ -2625,6 +2625,9 @@ pub struct DiffRevisionsResponse {
     /// True when `diff` was longer and has been cut.
     #[prost(bool, tag="6")]
     pub truncated: bool,
+    /// What `diff` does not show, for people: why it is empty, or that only encoding or line endings differ.
+    #[prost(string, tag="7")]
+    pub note: ::prost::alloc::string::String,
 }
 /// The revision to go back to.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -2989,6 +2992,16 @@ pub struct VerifyStoreRequest {
     /// Verifies only revisions of this path and the paths below it. Empty means the whole store, with journals and packs.
     #[prost(string, tag="2")]
     pub path: ::prost::alloc::string::String,
+    /// Only reports: repairs nothing and records no incident.
+    #[prost(bool, tag="3")]
+    pub dry_run: bool,
+    /// Continues the last unfinished verification of the whole store, if there is one; its findings are sent again. Not
+    /// with `path` or `dry_run`.
+    #[prost(bool, tag="4")]
+    pub resume: bool,
+    /// Limits reading. Zero means the replica's setting verifyBytesPerSecond. Negative is INVALID_ARGUMENT.
+    #[prost(int64, tag="5")]
+    pub bytes_per_second: i64,
 }
 /// The progress of a verification.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -3024,6 +3037,9 @@ pub struct VerifyFinding {
     /// A sentence that describes it, for people.
     #[prost(string, tag="6")]
     pub message: ::prost::alloc::string::String,
+    /// True when it was repaired from another copy.
+    #[prost(bool, tag="7")]
+    pub repaired: bool,
 }
 /// The result of a verification.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
@@ -3040,6 +3056,15 @@ pub struct VerifySummary {
     /// How long it took.
     #[prost(message, optional, tag="4")]
     pub duration: ::core::option::Option<::prost_types::Duration>,
+    /// How many findings were repaired.
+    #[prost(int64, tag="5")]
+    pub repaired: i64,
+    /// How many CORRUPT and MISSING findings were not repaired.
+    #[prost(int64, tag="6")]
+    pub damaged: i64,
+    /// True when this continued an earlier verification. The counts then include that one.
+    #[prost(bool, tag="7")]
+    pub resumed: bool,
 }
 /// One event of a verification.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -1,0 +1,95 @@
+import { Diffs, SIDE_BYTES_MAX } from "../../diff/diffs.js";
+import { PathNotFoundError } from "../../errors/index.js";
+import { sameBytes } from "../../model/content.js";
+import type { RevisionInfo } from "../../model/file-info.js";
+import type { FilePath } from "../../model/path.js";
+import { digestOf, readHandle } from "../../store/store.js";
+import { canonicalPath } from "../grpc/canonical-path.js";
+import { checkPosition, checkVolume, refuse } from "../grpc/fields.js";
+import { toRevision } from "../grpc/messages.js";
+import type { RecoveryHandler, RecoveryParts } from "./parts.js";
+
+const CONTEXT_LINES = 3;
+const CONTEXT_LINES_MAX = 100;
+
+/** One side of a comparison. */
+interface Side {
+  readonly revision?: RevisionInfo | undefined;
+  /** Undefined where there is no file. */
+  readonly file?: {
+    readonly sizeBytes: number;
+    sha256(): Promise<Uint8Array>;
+    chunks(): AsyncIterable<Uint8Array>;
+  };
+}
+
+export function diffRevisions(parts: RecoveryParts): RecoveryHandler<"diffRevisions"> {
+  const { mutations, revisions } = parts;
+  const diffs = new Diffs();
+  return async (request, { signal }) => {
+    checkVolume(request.volume, mutations.volumeName);
+    const path = canonicalPath(request.path);
+    const baseWanted = checkPosition(request.baseRevision, "base_revision");
+    const targetWanted = checkPosition(request.targetRevision, "target_revision");
+    const contextLines = Math.min(request.contextLines ?? CONTEXT_LINES, CONTEXT_LINES_MAX);
+    if (contextLines < 0) refuse("context_lines", "must not be negative");
+
+    await using held = new AsyncDisposableStack();
+    const baseNumber = baseWanted || (await revisions.find(path, targetWanted)).revision - 1;
+    const base = baseNumber > 0 ? await stored(parts, path, baseNumber) : {};
+    const target = await (targetWanted > 0 ? stored(parts, path, targetWanted) : live(parts, path, held));
+    const shown = ({ revision }: Side) => revision && toRevision(mutations.volumeName, revision);
+    const sides = { base: shown(base), target: shown(target) };
+    if (await areIdentical(base, target)) return { ...sides, identical: true };
+
+    const [baseBytes, targetBytes] = [base.file?.sizeBytes ?? 0, target.file?.sizeBytes ?? 0];
+    if (Math.max(baseBytes, targetBytes) > SIDE_BYTES_MAX)
+      return {
+        ...sides,
+        binary: true,
+        note: `A side has over ${SIDE_BYTES_MAX >> 20} MiB, too much to compare by line.`,
+      };
+    const read = async () => ({ path, contextLines, base: await bytesOf(base), target: await bytesOf(target) });
+    const { binary, diff, truncated, note } = await diffs.compare(baseBytes + targetBytes, read, signal);
+    return { ...sides, binary, diff, truncated, note };
+  };
+}
+
+async function stored({ revisions, reading }: RecoveryParts, path: FilePath, number: number): Promise<Side> {
+  const revision = await revisions.find(path, number);
+  const { content } = revision;
+  if (!content) return { revision };
+  async function* chunks(): AsyncGenerator<Uint8Array> {
+    for await (const { part } of reading.revision({ path, offset: 0, limit: 0 }, number))
+      if (part.case === "chunk") yield part.value.data;
+  }
+  return { revision, file: { sizeBytes: content.sizeBytes, sha256: async () => content.sha256, chunks } };
+}
+
+async function live(parts: RecoveryParts, path: FilePath, held: AsyncDisposableStack): Promise<Side> {
+  const opened = await parts.mutations.files.open(path).catch((error: unknown) => {
+    if (!(error instanceof PathNotFoundError)) throw error;
+  });
+  if (!opened) {
+    const newest = await parts.revisions.find(path, 0);
+    return newest.content ? {} : { revision: newest };
+  }
+  const handle = held.use(opened.handle);
+  const { revision, sizeBytes } = opened.info;
+  if (revision > 0) return await stored(parts, path, revision);
+  return {
+    file: { sizeBytes, sha256: () => digestOf(handle, sizeBytes), chunks: () => readHandle(handle, 0, sizeBytes) },
+  };
+}
+
+async function areIdentical({ file: base }: Side, { file: target }: Side): Promise<boolean> {
+  if (!base || !target) return base === target;
+  return base.sizeBytes === target.sizeBytes && sameBytes(await base.sha256(), await target.sha256());
+}
+
+async function bytesOf({ file }: Side): Promise<Uint8Array | undefined> {
+  if (!file) return undefined;
+  const chunks: Uint8Array[] = [];
+  for await (const chunk of file.chunks()) chunks.push(chunk);
+  return Buffer.concat(chunks);
+}

@@ -1,0 +1,44 @@
+import { AlreadyExistsError, BackupVersionError } from "../../errors/index.js";
+import type { RevisionInfo } from "../../model/file-info.js";
+import type { FilePath } from "../../model/path.js";
+import type { Revisions } from "../../query/revisions.js";
+import { canonicalPath } from "../grpc/canonical-path.js";
+import { checkPosition, checkVolume, fromOptions, refuse } from "../grpc/fields.js";
+import type { RecoveryHandler, RecoveryParts } from "./parts.js";
+
+/** The content is nearly always in one of the two newest revisions. */
+const PAGE = 2;
+
+export const undeleteFile =
+  ({ mutations, revisions }: RecoveryParts): RecoveryHandler<"undeleteFile"> =>
+  async (request, context) => {
+    checkVolume(request.volume, mutations.volumeName);
+    const path = canonicalPath(request.path);
+    const options = fromOptions(request.options, mutations.limits);
+    const wanted = checkPosition(request.revision, "revision");
+    mutations.enter();
+    const info = wanted > 0 ? await revisions.find(path, wanted) : await newestWithContent(revisions, path);
+    if (!info) {
+      const found = await mutations.files.peek(path);
+      throw found ? new AlreadyExistsError({ path, found }) : new BackupVersionError({ path, revision: wanted });
+    }
+    const { content, revision } = info;
+    if (!content) refuse("revision", `${revision} has no content`);
+    const { sizeBytes, mode } = content;
+    const source = { from: "revision" as const, path, revision, sizeBytes, find: async () => content };
+    const { precondition } = options;
+    const intents = [{ path, kind: "ROLLBACK" as const, source, mode, createOnly: true, precondition }];
+    // A repeated call finds another newest revision, its own, and must still count as the same request (I5).
+    const asked = ["undelete", path, wanted, precondition];
+    return { result: await mutations.runAbout(path, { intents, asked }, options, context) };
+  };
+
+async function newestWithContent(history: Revisions, path: FilePath): Promise<RevisionInfo | undefined> {
+  if (!(await history.head(path))) return undefined;
+  for (let before = 0; ; ) {
+    const { revisions, more } = await history.page(path, before, PAGE);
+    const found = revisions.find(({ content }) => content);
+    if (found || !more) return found;
+    before = revisions.at(-1)?.revision ?? 1;
+  }
+}

@@ -1,0 +1,35 @@
+/** A content as text. */
+export interface Text {
+  readonly text: string;
+  readonly encoding: "UTF-8" | "UTF-16LE" | "UTF-16BE";
+}
+
+/**
+ * Decodes UTF-8, and UTF-16 with a byte-order mark. Returns undefined for anything else: a guess of a code page could
+ * show the wrong letters. A mark of UTF-8 stays in the text, so that `patch` can apply the diff to the file.
+ */
+export function textOf(bytes: Uint8Array): Text | undefined {
+  const mark = ((bytes[0] ?? 0) << 8) | (bytes[1] ?? 0);
+  const encoding = mark === 0xfffe ? "UTF-16LE" : mark === 0xfeff ? "UTF-16BE" : "UTF-8";
+  try {
+    const text = new TextDecoder(encoding, { fatal: true, ignoreBOM: encoding === "UTF-8" }).decode(bytes);
+    return text.includes("\0") ? undefined : { text, encoding };
+  } catch {
+    return undefined;
+  }
+}
+
+const withoutMark = (text: string): string => text.replace(/^\ufeff/, "");
+const withLineFeeds = (text: string): string => withoutMark(text).replace(/\r\n?/g, "\n");
+
+/** Sentences about differences that a person cannot see in a diff. The bytes of the two sides differ. */
+export function notesOn(base: Text, target: Text): string[] {
+  const encodings = [...new Set([base, target].filter(({ text }) => text !== "").map(({ encoding }) => encoding))];
+  const notes: string[] = [];
+  if (encodings.length > 1) notes.push(`The encoding changed from ${base.encoding} to ${target.encoding}.`);
+  else if (encodings[0]?.startsWith("UTF-16")) notes.push(`The file is in ${encodings[0]}; the diff is in UTF-8.`);
+  if (withoutMark(base.text) === withoutMark(target.text))
+    notes.push(encodings.length > 1 ? "The text is the same." : "Only the byte-order mark differs.");
+  else if (withLineFeeds(base.text) === withLineFeeds(target.text)) notes.push("Only the line endings differ.");
+  return notes;
+}
