@@ -37,10 +37,12 @@ const (
 	ReplicaState_REPLICA_STATE_SERVING ReplicaState = 2
 	// It finishes its changes before it ends.
 	ReplicaState_REPLICA_STATE_DRAINING ReplicaState = 3
-	// It ended by itself after an error of the volume.
+	// It ended by itself after an error of the volume. Not sent yet: such a replica shows as dead.
 	ReplicaState_REPLICA_STATE_FAILED ReplicaState = 4
 	// It has no heartbeat any more. Another replica finishes or stops its changes.
 	ReplicaState_REPLICA_STATE_DEAD ReplicaState = 5
+	// It was drained, and has ended.
+	ReplicaState_REPLICA_STATE_STOPPED ReplicaState = 6
 )
 
 // Enum value maps for ReplicaState.
@@ -52,6 +54,7 @@ var (
 		3: "REPLICA_STATE_DRAINING",
 		4: "REPLICA_STATE_FAILED",
 		5: "REPLICA_STATE_DEAD",
+		6: "REPLICA_STATE_STOPPED",
 	}
 	ReplicaState_value = map[string]int32{
 		"REPLICA_STATE_UNSPECIFIED": 0,
@@ -60,6 +63,7 @@ var (
 		"REPLICA_STATE_DRAINING":    3,
 		"REPLICA_STATE_FAILED":      4,
 		"REPLICA_STATE_DEAD":        5,
+		"REPLICA_STATE_STOPPED":     6,
 	}
 )
 
@@ -234,7 +238,12 @@ func (x *GetVersionResponse) GetVersion() string {
 type GetReportRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The volume. Empty means the replica's only volume.
-	Volume        string `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	Volume string `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	// How far to look back, from a minute to 7 days; INVALID_ARGUMENT otherwise. Unset means an hour. The window is
+	// extended backwards to the beginning of a step.
+	Window *durationpb.Duration `protobuf:"bytes,2,opt,name=window,proto3" json:"window,omitempty"`
+	// Also returns the activity of each step of the window, for charts.
+	IncludeSeries bool `protobuf:"varint,3,opt,name=include_series,json=includeSeries,proto3" json:"include_series,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -276,7 +285,421 @@ func (x *GetReportRequest) GetVolume() string {
 	return ""
 }
 
-// One replica.
+func (x *GetReportRequest) GetWindow() *durationpb.Duration {
+	if x != nil {
+		return x.Window
+	}
+	return nil
+}
+
+func (x *GetReportRequest) GetIncludeSeries() bool {
+	if x != nil {
+		return x.IncludeSeries
+	}
+	return false
+}
+
+// How long something took. All times are zero when `count` is. Percentiles are within 5 % of the measured value.
+type DurationSummary struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// How many times were measured.
+	Count int64 `protobuf:"varint,1,opt,name=count,proto3" json:"count,omitempty"`
+	// Their mean, in milliseconds.
+	MeanMs float64 `protobuf:"fixed64,2,opt,name=mean_ms,json=meanMs,proto3" json:"mean_ms,omitempty"`
+	// Their median, in milliseconds.
+	P50Ms float64 `protobuf:"fixed64,3,opt,name=p50_ms,json=p50Ms,proto3" json:"p50_ms,omitempty"`
+	// Their 95th percentile, in milliseconds.
+	P95Ms float64 `protobuf:"fixed64,4,opt,name=p95_ms,json=p95Ms,proto3" json:"p95_ms,omitempty"`
+	// Their 99th percentile, in milliseconds.
+	P99Ms float64 `protobuf:"fixed64,5,opt,name=p99_ms,json=p99Ms,proto3" json:"p99_ms,omitempty"`
+	// The longest, in milliseconds.
+	MaxMs         float64 `protobuf:"fixed64,6,opt,name=max_ms,json=maxMs,proto3" json:"max_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DurationSummary) Reset() {
+	*x = DurationSummary{}
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DurationSummary) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DurationSummary) ProtoMessage() {}
+
+func (x *DurationSummary) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DurationSummary.ProtoReflect.Descriptor instead.
+func (*DurationSummary) Descriptor() ([]byte, []int) {
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *DurationSummary) GetCount() int64 {
+	if x != nil {
+		return x.Count
+	}
+	return 0
+}
+
+func (x *DurationSummary) GetMeanMs() float64 {
+	if x != nil {
+		return x.MeanMs
+	}
+	return 0
+}
+
+func (x *DurationSummary) GetP50Ms() float64 {
+	if x != nil {
+		return x.P50Ms
+	}
+	return 0
+}
+
+func (x *DurationSummary) GetP95Ms() float64 {
+	if x != nil {
+		return x.P95Ms
+	}
+	return 0
+}
+
+func (x *DurationSummary) GetP99Ms() float64 {
+	if x != nil {
+		return x.P99Ms
+	}
+	return 0
+}
+
+func (x *DurationSummary) GetMaxMs() float64 {
+	if x != nil {
+		return x.MaxMs
+	}
+	return 0
+}
+
+// How calls or operations ended.
+type ResultSummary struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The RPC, such as "WriteFile", or the kind of operation, such as "WRITE". Empty for the sum of all.
+	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	// How many succeeded.
+	Succeeded int64 `protobuf:"varint,2,opt,name=succeeded,proto3" json:"succeeded,omitempty"`
+	// How many were rightly refused, such as for a precondition, a missing file, a held lock or a policy, or cancelled.
+	Rejected int64 `protobuf:"varint,3,opt,name=rejected,proto3" json:"rejected,omitempty"`
+	// How many failed because of the service, its volume or Redis.
+	Failed int64 `protobuf:"varint,4,opt,name=failed,proto3" json:"failed,omitempty"`
+	// succeeded / (succeeded + failed), from 0 to 1. Unset when both are zero.
+	SuccessRate *float64 `protobuf:"fixed64,5,opt,name=success_rate,json=successRate,proto3,oneof" json:"success_rate,omitempty"`
+	// The response times of all of them.
+	Duration *DurationSummary `protobuf:"bytes,6,opt,name=duration,proto3" json:"duration,omitempty"`
+	// The rejected and failed ones by the name of their ErrorReason, such as "LOCK_TIMEOUT".
+	Reasons       map[string]int64 `protobuf:"bytes,7,rep,name=reasons,proto3" json:"reasons,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResultSummary) Reset() {
+	*x = ResultSummary{}
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResultSummary) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResultSummary) ProtoMessage() {}
+
+func (x *ResultSummary) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResultSummary.ProtoReflect.Descriptor instead.
+func (*ResultSummary) Descriptor() ([]byte, []int) {
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *ResultSummary) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ResultSummary) GetSucceeded() int64 {
+	if x != nil {
+		return x.Succeeded
+	}
+	return 0
+}
+
+func (x *ResultSummary) GetRejected() int64 {
+	if x != nil {
+		return x.Rejected
+	}
+	return 0
+}
+
+func (x *ResultSummary) GetFailed() int64 {
+	if x != nil {
+		return x.Failed
+	}
+	return 0
+}
+
+func (x *ResultSummary) GetSuccessRate() float64 {
+	if x != nil && x.SuccessRate != nil {
+		return *x.SuccessRate
+	}
+	return 0
+}
+
+func (x *ResultSummary) GetDuration() *DurationSummary {
+	if x != nil {
+		return x.Duration
+	}
+	return nil
+}
+
+func (x *ResultSummary) GetReasons() map[string]int64 {
+	if x != nil {
+		return x.Reasons
+	}
+	return nil
+}
+
+// What one replica, or all of them, did within some time.
+type Activity struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Calls, without watches, health checks and GetReport. A stream is one call.
+	Calls *ResultSummary `protobuf:"bytes,1,opt,name=calls,proto3" json:"calls,omitempty"`
+	// Operations: changes of one or many paths, also those of WriteFiles and of restores. Without `validate_only`.
+	Operations *ResultSummary `protobuf:"bytes,2,opt,name=operations,proto3" json:"operations,omitempty"`
+	// How long operations waited for their leases.
+	LockWait *DurationSummary `protobuf:"bytes,3,opt,name=lock_wait,json=lockWait,proto3" json:"lock_wait,omitempty"`
+	// How long operations held their leases.
+	LockHold *DurationSummary `protobuf:"bytes,4,opt,name=lock_hold,json=lockHold,proto3" json:"lock_hold,omitempty"`
+	// How many operations found another operation or a lock in their way.
+	LocksContended int64 `protobuf:"varint,5,opt,name=locks_contended,json=locksContended,proto3" json:"locks_contended,omitempty"`
+	// locks_contended / lock_wait.count, from 0 to 1. Unset when no lease was asked for.
+	ContentionRate *float64 `protobuf:"fixed64,6,opt,name=contention_rate,json=contentionRate,proto3,oneof" json:"contention_rate,omitempty"`
+	// How many operations met a fault after they had their lease, and had to be completed or undone.
+	Recoveries int64 `protobuf:"varint,7,opt,name=recoveries,proto3" json:"recoveries,omitempty"`
+	// The share of those whose caller got a certain outcome, from 0 to 1. Unset when there were none.
+	RecoveryRate *float64 `protobuf:"fixed64,8,opt,name=recovery_rate,json=recoveryRate,proto3,oneof" json:"recovery_rate,omitempty"`
+	// The size of the contents that operations committed, in bytes.
+	WrittenBytes int64 `protobuf:"varint,9,opt,name=written_bytes,json=writtenBytes,proto3" json:"written_bytes,omitempty"`
+	// Processor time, user and system, in seconds.
+	ProcessorSeconds float64 `protobuf:"fixed64,10,opt,name=processor_seconds,json=processorSeconds,proto3" json:"processor_seconds,omitempty"`
+	// The most resident memory that one replica had, in bytes.
+	MemoryBytesMax int64 `protobuf:"varint,11,opt,name=memory_bytes_max,json=memoryBytesMax,proto3" json:"memory_bytes_max,omitempty"`
+	// The longest delay of a replica's event loop, in milliseconds.
+	EventLoopDelayMsMax float64 `protobuf:"fixed64,12,opt,name=event_loop_delay_ms_max,json=eventLoopDelayMsMax,proto3" json:"event_loop_delay_ms_max,omitempty"`
+	// How long replicas ran, added up, in seconds. Zero means that none reported on this time.
+	UptimeSeconds float64 `protobuf:"fixed64,13,opt,name=uptime_seconds,json=uptimeSeconds,proto3" json:"uptime_seconds,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Activity) Reset() {
+	*x = Activity{}
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Activity) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Activity) ProtoMessage() {}
+
+func (x *Activity) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Activity.ProtoReflect.Descriptor instead.
+func (*Activity) Descriptor() ([]byte, []int) {
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Activity) GetCalls() *ResultSummary {
+	if x != nil {
+		return x.Calls
+	}
+	return nil
+}
+
+func (x *Activity) GetOperations() *ResultSummary {
+	if x != nil {
+		return x.Operations
+	}
+	return nil
+}
+
+func (x *Activity) GetLockWait() *DurationSummary {
+	if x != nil {
+		return x.LockWait
+	}
+	return nil
+}
+
+func (x *Activity) GetLockHold() *DurationSummary {
+	if x != nil {
+		return x.LockHold
+	}
+	return nil
+}
+
+func (x *Activity) GetLocksContended() int64 {
+	if x != nil {
+		return x.LocksContended
+	}
+	return 0
+}
+
+func (x *Activity) GetContentionRate() float64 {
+	if x != nil && x.ContentionRate != nil {
+		return *x.ContentionRate
+	}
+	return 0
+}
+
+func (x *Activity) GetRecoveries() int64 {
+	if x != nil {
+		return x.Recoveries
+	}
+	return 0
+}
+
+func (x *Activity) GetRecoveryRate() float64 {
+	if x != nil && x.RecoveryRate != nil {
+		return *x.RecoveryRate
+	}
+	return 0
+}
+
+func (x *Activity) GetWrittenBytes() int64 {
+	if x != nil {
+		return x.WrittenBytes
+	}
+	return 0
+}
+
+func (x *Activity) GetProcessorSeconds() float64 {
+	if x != nil {
+		return x.ProcessorSeconds
+	}
+	return 0
+}
+
+func (x *Activity) GetMemoryBytesMax() int64 {
+	if x != nil {
+		return x.MemoryBytesMax
+	}
+	return 0
+}
+
+func (x *Activity) GetEventLoopDelayMsMax() float64 {
+	if x != nil {
+		return x.EventLoopDelayMsMax
+	}
+	return 0
+}
+
+func (x *Activity) GetUptimeSeconds() float64 {
+	if x != nil {
+		return x.UptimeSeconds
+	}
+	return 0
+}
+
+// One step of a window.
+type ActivityStep struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// When it begins. The last step is not over yet.
+	StartTime *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
+	// What all replicas did.
+	Activity      *Activity `protobuf:"bytes,2,opt,name=activity,proto3" json:"activity,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ActivityStep) Reset() {
+	*x = ActivityStep{}
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ActivityStep) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ActivityStep) ProtoMessage() {}
+
+func (x *ActivityStep) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ActivityStep.ProtoReflect.Descriptor instead.
+func (*ActivityStep) Descriptor() ([]byte, []int) {
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *ActivityStep) GetStartTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.StartTime
+	}
+	return nil
+}
+
+func (x *ActivityStep) GetActivity() *Activity {
+	if x != nil {
+		return x.Activity
+	}
+	return nil
+}
+
+// One run of a replica. For one that has ended, what is under way, memory and rates are zero.
 type ReplicaReport struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The id of its present run.
@@ -289,7 +712,7 @@ type ReplicaReport struct {
 	State ReplicaState `protobuf:"varint,4,opt,name=state,proto3,enum=safefile.v1.ReplicaState" json:"state,omitempty"`
 	// When it started.
 	StartTime *timestamppb.Timestamp `protobuf:"bytes,5,opt,name=start_time,json=startTime,proto3" json:"start_time,omitempty"`
-	// The time of its last heartbeat.
+	// When it last reported.
 	HeartbeatTime *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=heartbeat_time,json=heartbeatTime,proto3" json:"heartbeat_time,omitempty"`
 	// Operations under way.
 	OperationsActive int64 `protobuf:"varint,7,opt,name=operations_active,json=operationsActive,proto3" json:"operations_active,omitempty"`
@@ -299,17 +722,25 @@ type ReplicaReport struct {
 	StreamsOpen int64 `protobuf:"varint,9,opt,name=streams_open,json=streamsOpen,proto3" json:"streams_open,omitempty"`
 	// Resident memory in bytes.
 	MemoryBytes int64 `protobuf:"varint,10,opt,name=memory_bytes,json=memoryBytes,proto3" json:"memory_bytes,omitempty"`
-	// The size of its journal on the volume, in bytes.
+	// How many bytes it has written to its journal.
 	JournalBytes int64 `protobuf:"varint,11,opt,name=journal_bytes,json=journalBytes,proto3" json:"journal_bytes,omitempty"`
 	// How many bytes of the journal would have to be replayed after a crash.
-	ReplayBytes   int64 `protobuf:"varint,12,opt,name=replay_bytes,json=replayBytes,proto3" json:"replay_bytes,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	ReplayBytes int64 `protobuf:"varint,12,opt,name=replay_bytes,json=replayBytes,proto3" json:"replay_bytes,omitempty"`
+	// What it did within the window.
+	Activity *Activity `protobuf:"bytes,13,opt,name=activity,proto3" json:"activity,omitempty"`
+	// Its calls a second, over the last few seconds.
+	CallsPerSecond float64 `protobuf:"fixed64,14,opt,name=calls_per_second,json=callsPerSecond,proto3" json:"calls_per_second,omitempty"`
+	// Its operations a second, over the last few seconds.
+	OperationsPerSecond float64 `protobuf:"fixed64,15,opt,name=operations_per_second,json=operationsPerSecond,proto3" json:"operations_per_second,omitempty"`
+	// How many processor cores it kept busy, over the last few seconds.
+	ProcessorCores float64 `protobuf:"fixed64,16,opt,name=processor_cores,json=processorCores,proto3" json:"processor_cores,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ReplicaReport) Reset() {
 	*x = ReplicaReport{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[3]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -321,7 +752,7 @@ func (x *ReplicaReport) String() string {
 func (*ReplicaReport) ProtoMessage() {}
 
 func (x *ReplicaReport) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[3]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -334,7 +765,7 @@ func (x *ReplicaReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaReport.ProtoReflect.Descriptor instead.
 func (*ReplicaReport) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{3}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ReplicaReport) GetIncarnation() string {
@@ -421,7 +852,35 @@ func (x *ReplicaReport) GetReplayBytes() int64 {
 	return 0
 }
 
-// One Redis server.
+func (x *ReplicaReport) GetActivity() *Activity {
+	if x != nil {
+		return x.Activity
+	}
+	return nil
+}
+
+func (x *ReplicaReport) GetCallsPerSecond() float64 {
+	if x != nil {
+		return x.CallsPerSecond
+	}
+	return 0
+}
+
+func (x *ReplicaReport) GetOperationsPerSecond() float64 {
+	if x != nil {
+		return x.OperationsPerSecond
+	}
+	return 0
+}
+
+func (x *ReplicaReport) GetProcessorCores() float64 {
+	if x != nil {
+		return x.ProcessorCores
+	}
+	return 0
+}
+
+// One Redis server, as the replica that answers sees it.
 type RedisReport struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Its address, without credentials.
@@ -440,7 +899,7 @@ type RedisReport struct {
 
 func (x *RedisReport) Reset() {
 	*x = RedisReport{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[4]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -452,7 +911,7 @@ func (x *RedisReport) String() string {
 func (*RedisReport) ProtoMessage() {}
 
 func (x *RedisReport) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[4]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -465,7 +924,7 @@ func (x *RedisReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RedisReport.ProtoReflect.Descriptor instead.
 func (*RedisReport) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{4}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *RedisReport) GetAddress() string {
@@ -527,14 +986,21 @@ type VolumeReport struct {
 	// The number of revisions.
 	Revisions int64 `protobuf:"varint,10,opt,name=revisions,proto3" json:"revisions,omitempty"`
 	// The size of journals, objects and packs, in bytes.
-	StoreBytes    int64 `protobuf:"varint,11,opt,name=store_bytes,json=storeBytes,proto3" json:"store_bytes,omitempty"`
+	StoreBytes int64 `protobuf:"varint,11,opt,name=store_bytes,json=storeBytes,proto3" json:"store_bytes,omitempty"`
+	// The sizes of the contents of all revisions, added up, in bytes.
+	LogicalBytes int64 `protobuf:"varint,12,opt,name=logical_bytes,json=logicalBytes,proto3" json:"logical_bytes,omitempty"`
+	// When `paths`, `revisions`, `store_bytes` and `logical_bytes` were counted. Unset, and they are zero, until the first
+	// count has ended.
+	CountTime *timestamppb.Timestamp `protobuf:"bytes,13,opt,name=count_time,json=countTime,proto3" json:"count_time,omitempty"`
+	// How long the volume last took to replace a small file, for the replica that answers.
+	Latency       *durationpb.Duration `protobuf:"bytes,14,opt,name=latency,proto3" json:"latency,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *VolumeReport) Reset() {
 	*x = VolumeReport{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[5]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -546,7 +1012,7 @@ func (x *VolumeReport) String() string {
 func (*VolumeReport) ProtoMessage() {}
 
 func (x *VolumeReport) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[5]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -559,7 +1025,7 @@ func (x *VolumeReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeReport.ProtoReflect.Descriptor instead.
 func (*VolumeReport) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{5}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *VolumeReport) GetVolume() string {
@@ -639,6 +1105,27 @@ func (x *VolumeReport) GetStoreBytes() int64 {
 	return 0
 }
 
+func (x *VolumeReport) GetLogicalBytes() int64 {
+	if x != nil {
+		return x.LogicalBytes
+	}
+	return 0
+}
+
+func (x *VolumeReport) GetCountTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.CountTime
+	}
+	return nil
+}
+
+func (x *VolumeReport) GetLatency() *durationpb.Duration {
+	if x != nil {
+		return x.Latency
+	}
+	return nil
+}
+
 // The state of the service.
 type GetReportResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -646,7 +1133,7 @@ type GetReportResponse struct {
 	SnapshotTime *timestamppb.Timestamp `protobuf:"bytes,1,opt,name=snapshot_time,json=snapshotTime,proto3" json:"snapshot_time,omitempty"`
 	// The volume.
 	Volume *VolumeReport `protobuf:"bytes,2,opt,name=volume,proto3" json:"volume,omitempty"`
-	// The replicas, the one that answers first.
+	// The replica that answers, the others that run, then those that ended within the window; at most 200.
 	Replicas []*ReplicaReport `protobuf:"bytes,3,rep,name=replicas,proto3" json:"replicas,omitempty"`
 	// The Redis servers.
 	Redis []*RedisReport `protobuf:"bytes,4,rep,name=redis,proto3" json:"redis,omitempty"`
@@ -658,13 +1145,29 @@ type GetReportResponse struct {
 	LocksWaiting int64 `protobuf:"varint,7,opt,name=locks_waiting,json=locksWaiting,proto3" json:"locks_waiting,omitempty"`
 	// The number of restores that have not ended.
 	RestoresActive int64 `protobuf:"varint,8,opt,name=restores_active,json=restoresActive,proto3" json:"restores_active,omitempty"`
-	unknownFields  protoimpl.UnknownFields
-	sizeCache      protoimpl.SizeCache
+	// When the window begins. It ends at `snapshot_time`.
+	WindowStartTime *timestamppb.Timestamp `protobuf:"bytes,9,opt,name=window_start_time,json=windowStartTime,proto3" json:"window_start_time,omitempty"`
+	// What all replicas did within the window.
+	Activity *Activity `protobuf:"bytes,10,opt,name=activity,proto3" json:"activity,omitempty"`
+	// The calls of `activity` by RPC, the most frequent first.
+	Methods []*ResultSummary `protobuf:"bytes,11,rep,name=methods,proto3" json:"methods,omitempty"`
+	// The operations of `activity` by kind, the most frequent first.
+	Kinds []*ResultSummary `protobuf:"bytes,12,rep,name=kinds,proto3" json:"kinds,omitempty"`
+	// The length of a step: a minute for windows up to 6 hours, 10 minutes up to 2 days, otherwise an hour.
+	Step *durationpb.Duration `protobuf:"bytes,13,opt,name=step,proto3" json:"step,omitempty"`
+	// Every step of the window, oldest first. Only with `include_series`.
+	Series []*ActivityStep `protobuf:"bytes,14,rep,name=series,proto3" json:"series,omitempty"`
+	// The incidents that began within the window, by kind, such as "REPLICA_DEAD".
+	Incidents map[string]int64 `protobuf:"bytes,15,rep,name=incidents,proto3" json:"incidents,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// A sentence for each part of this report that is missing or incomplete.
+	Warnings      []string `protobuf:"bytes,16,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GetReportResponse) Reset() {
 	*x = GetReportResponse{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[6]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -676,7 +1179,7 @@ func (x *GetReportResponse) String() string {
 func (*GetReportResponse) ProtoMessage() {}
 
 func (x *GetReportResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[6]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -689,7 +1192,7 @@ func (x *GetReportResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetReportResponse.ProtoReflect.Descriptor instead.
 func (*GetReportResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{6}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *GetReportResponse) GetSnapshotTime() *timestamppb.Timestamp {
@@ -748,6 +1251,62 @@ func (x *GetReportResponse) GetRestoresActive() int64 {
 	return 0
 }
 
+func (x *GetReportResponse) GetWindowStartTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.WindowStartTime
+	}
+	return nil
+}
+
+func (x *GetReportResponse) GetActivity() *Activity {
+	if x != nil {
+		return x.Activity
+	}
+	return nil
+}
+
+func (x *GetReportResponse) GetMethods() []*ResultSummary {
+	if x != nil {
+		return x.Methods
+	}
+	return nil
+}
+
+func (x *GetReportResponse) GetKinds() []*ResultSummary {
+	if x != nil {
+		return x.Kinds
+	}
+	return nil
+}
+
+func (x *GetReportResponse) GetStep() *durationpb.Duration {
+	if x != nil {
+		return x.Step
+	}
+	return nil
+}
+
+func (x *GetReportResponse) GetSeries() []*ActivityStep {
+	if x != nil {
+		return x.Series
+	}
+	return nil
+}
+
+func (x *GetReportResponse) GetIncidents() map[string]int64 {
+	if x != nil {
+		return x.Incidents
+	}
+	return nil
+}
+
+func (x *GetReportResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
 // The events to watch.
 type WatchEventsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -768,7 +1327,7 @@ type WatchEventsRequest struct {
 
 func (x *WatchEventsRequest) Reset() {
 	*x = WatchEventsRequest{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[7]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -780,7 +1339,7 @@ func (x *WatchEventsRequest) String() string {
 func (*WatchEventsRequest) ProtoMessage() {}
 
 func (x *WatchEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[7]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -793,7 +1352,7 @@ func (x *WatchEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchEventsRequest.ProtoReflect.Descriptor instead.
 func (*WatchEventsRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{7}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *WatchEventsRequest) GetVolume() string {
@@ -839,7 +1398,7 @@ type ReplicaChange struct {
 
 func (x *ReplicaChange) Reset() {
 	*x = ReplicaChange{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[8]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -851,7 +1410,7 @@ func (x *ReplicaChange) String() string {
 func (*ReplicaChange) ProtoMessage() {}
 
 func (x *ReplicaChange) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[8]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -864,7 +1423,7 @@ func (x *ReplicaChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplicaChange.ProtoReflect.Descriptor instead.
 func (*ReplicaChange) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{8}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ReplicaChange) GetIncarnation() string {
@@ -903,7 +1462,7 @@ type LimitNotice struct {
 
 func (x *LimitNotice) Reset() {
 	*x = LimitNotice{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[9]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -915,7 +1474,7 @@ func (x *LimitNotice) String() string {
 func (*LimitNotice) ProtoMessage() {}
 
 func (x *LimitNotice) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[9]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -928,7 +1487,7 @@ func (x *LimitNotice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitNotice.ProtoReflect.Descriptor instead.
 func (*LimitNotice) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{9}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *LimitNotice) GetLimit() string {
@@ -961,7 +1520,7 @@ type EventGap struct {
 
 func (x *EventGap) Reset() {
 	*x = EventGap{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[10]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -973,7 +1532,7 @@ func (x *EventGap) String() string {
 func (*EventGap) ProtoMessage() {}
 
 func (x *EventGap) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[10]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -986,7 +1545,7 @@ func (x *EventGap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventGap.ProtoReflect.Descriptor instead.
 func (*EventGap) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{10}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{14}
 }
 
 // Sent when the watch begins, and when there was no event for a while. Its token is newer than that of the last event.
@@ -998,7 +1557,7 @@ type EventHeartbeat struct {
 
 func (x *EventHeartbeat) Reset() {
 	*x = EventHeartbeat{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[11]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1010,7 +1569,7 @@ func (x *EventHeartbeat) String() string {
 func (*EventHeartbeat) ProtoMessage() {}
 
 func (x *EventHeartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[11]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1023,7 +1582,7 @@ func (x *EventHeartbeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventHeartbeat.ProtoReflect.Descriptor instead.
 func (*EventHeartbeat) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{11}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{15}
 }
 
 // One event.
@@ -1055,7 +1614,7 @@ type WatchEventsResponse struct {
 
 func (x *WatchEventsResponse) Reset() {
 	*x = WatchEventsResponse{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[12]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1067,7 +1626,7 @@ func (x *WatchEventsResponse) String() string {
 func (*WatchEventsResponse) ProtoMessage() {}
 
 func (x *WatchEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[12]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1080,7 +1639,7 @@ func (x *WatchEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchEventsResponse.ProtoReflect.Descriptor instead.
 func (*WatchEventsResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{12}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *WatchEventsResponse) GetResumeToken() string {
@@ -1261,7 +1820,7 @@ type ListAuditEventsRequest struct {
 
 func (x *ListAuditEventsRequest) Reset() {
 	*x = ListAuditEventsRequest{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[13]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1273,7 +1832,7 @@ func (x *ListAuditEventsRequest) String() string {
 func (*ListAuditEventsRequest) ProtoMessage() {}
 
 func (x *ListAuditEventsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[13]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1286,7 +1845,7 @@ func (x *ListAuditEventsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditEventsRequest.ProtoReflect.Descriptor instead.
 func (*ListAuditEventsRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{13}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ListAuditEventsRequest) GetVolume() string {
@@ -1398,7 +1957,7 @@ type AuditEvent struct {
 
 func (x *AuditEvent) Reset() {
 	*x = AuditEvent{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[14]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1410,7 +1969,7 @@ func (x *AuditEvent) String() string {
 func (*AuditEvent) ProtoMessage() {}
 
 func (x *AuditEvent) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[14]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1423,7 +1982,7 @@ func (x *AuditEvent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditEvent.ProtoReflect.Descriptor instead.
 func (*AuditEvent) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{14}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *AuditEvent) GetEventId() string {
@@ -1590,7 +2149,7 @@ type ListAuditEventsResponse struct {
 
 func (x *ListAuditEventsResponse) Reset() {
 	*x = ListAuditEventsResponse{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[15]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1602,7 +2161,7 @@ func (x *ListAuditEventsResponse) String() string {
 func (*ListAuditEventsResponse) ProtoMessage() {}
 
 func (x *ListAuditEventsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[15]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1615,7 +2174,7 @@ func (x *ListAuditEventsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListAuditEventsResponse.ProtoReflect.Descriptor instead.
 func (*ListAuditEventsResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{15}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *ListAuditEventsResponse) GetEvents() []*AuditEvent {
@@ -1660,7 +2219,7 @@ type VerifyAuditRequest struct {
 
 func (x *VerifyAuditRequest) Reset() {
 	*x = VerifyAuditRequest{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[16]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1672,7 +2231,7 @@ func (x *VerifyAuditRequest) String() string {
 func (*VerifyAuditRequest) ProtoMessage() {}
 
 func (x *VerifyAuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[16]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1685,7 +2244,7 @@ func (x *VerifyAuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyAuditRequest.ProtoReflect.Descriptor instead.
 func (*VerifyAuditRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{16}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *VerifyAuditRequest) GetVolume() string {
@@ -1725,7 +2284,7 @@ type VerifyAuditResponse struct {
 
 func (x *VerifyAuditResponse) Reset() {
 	*x = VerifyAuditResponse{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[17]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1737,7 +2296,7 @@ func (x *VerifyAuditResponse) String() string {
 func (*VerifyAuditResponse) ProtoMessage() {}
 
 func (x *VerifyAuditResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[17]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1750,7 +2309,7 @@ func (x *VerifyAuditResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyAuditResponse.ProtoReflect.Descriptor instead.
 func (*VerifyAuditResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{17}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *VerifyAuditResponse) GetProblems() []string {
@@ -1821,7 +2380,7 @@ type DrainReplicaRequest struct {
 
 func (x *DrainReplicaRequest) Reset() {
 	*x = DrainReplicaRequest{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[18]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1833,7 +2392,7 @@ func (x *DrainReplicaRequest) String() string {
 func (*DrainReplicaRequest) ProtoMessage() {}
 
 func (x *DrainReplicaRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[18]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1846,7 +2405,7 @@ func (x *DrainReplicaRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainReplicaRequest.ProtoReflect.Descriptor instead.
 func (*DrainReplicaRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{18}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *DrainReplicaRequest) GetIncarnation() string {
@@ -1894,7 +2453,7 @@ type DrainReplicaResponse struct {
 
 func (x *DrainReplicaResponse) Reset() {
 	*x = DrainReplicaResponse{}
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[19]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1906,7 +2465,7 @@ func (x *DrainReplicaResponse) String() string {
 func (*DrainReplicaResponse) ProtoMessage() {}
 
 func (x *DrainReplicaResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_admin_service_proto_msgTypes[19]
+	mi := &file_safefile_v1_admin_service_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1919,7 +2478,7 @@ func (x *DrainReplicaResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainReplicaResponse.ProtoReflect.Descriptor instead.
 func (*DrainReplicaResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{19}
+	return file_safefile_v1_admin_service_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *DrainReplicaResponse) GetIncarnation() string {
@@ -1957,9 +2516,55 @@ const file_safefile_v1_admin_service_proto_rawDesc = "" +
 	"\x1fsafefile/v1/admin_service.proto\x12\vsafefile.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18safefile/v1/common.proto\x1a\x18safefile/v1/errors.proto\"\x13\n" +
 	"\x11GetVersionRequest\".\n" +
 	"\x12GetVersionResponse\x12\x18\n" +
-	"\aversion\x18\x01 \x01(\tR\aversion\"*\n" +
+	"\aversion\x18\x01 \x01(\tR\aversion\"\x84\x01\n" +
 	"\x10GetReportRequest\x12\x16\n" +
-	"\x06volume\x18\x01 \x01(\tR\x06volume\"\xf8\x03\n" +
+	"\x06volume\x18\x01 \x01(\tR\x06volume\x121\n" +
+	"\x06window\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x06window\x12%\n" +
+	"\x0einclude_series\x18\x03 \x01(\bR\rincludeSeries\"\x9c\x01\n" +
+	"\x0fDurationSummary\x12\x14\n" +
+	"\x05count\x18\x01 \x01(\x03R\x05count\x12\x17\n" +
+	"\amean_ms\x18\x02 \x01(\x01R\x06meanMs\x12\x15\n" +
+	"\x06p50_ms\x18\x03 \x01(\x01R\x05p50Ms\x12\x15\n" +
+	"\x06p95_ms\x18\x04 \x01(\x01R\x05p95Ms\x12\x15\n" +
+	"\x06p99_ms\x18\x05 \x01(\x01R\x05p99Ms\x12\x15\n" +
+	"\x06max_ms\x18\x06 \x01(\x01R\x05maxMs\"\xe7\x02\n" +
+	"\rResultSummary\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1c\n" +
+	"\tsucceeded\x18\x02 \x01(\x03R\tsucceeded\x12\x1a\n" +
+	"\brejected\x18\x03 \x01(\x03R\brejected\x12\x16\n" +
+	"\x06failed\x18\x04 \x01(\x03R\x06failed\x12&\n" +
+	"\fsuccess_rate\x18\x05 \x01(\x01H\x00R\vsuccessRate\x88\x01\x01\x128\n" +
+	"\bduration\x18\x06 \x01(\v2\x1c.safefile.v1.DurationSummaryR\bduration\x12A\n" +
+	"\areasons\x18\a \x03(\v2'.safefile.v1.ResultSummary.ReasonsEntryR\areasons\x1a:\n" +
+	"\fReasonsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01B\x0f\n" +
+	"\r_success_rate\"\x8e\x05\n" +
+	"\bActivity\x120\n" +
+	"\x05calls\x18\x01 \x01(\v2\x1a.safefile.v1.ResultSummaryR\x05calls\x12:\n" +
+	"\n" +
+	"operations\x18\x02 \x01(\v2\x1a.safefile.v1.ResultSummaryR\n" +
+	"operations\x129\n" +
+	"\tlock_wait\x18\x03 \x01(\v2\x1c.safefile.v1.DurationSummaryR\blockWait\x129\n" +
+	"\tlock_hold\x18\x04 \x01(\v2\x1c.safefile.v1.DurationSummaryR\blockHold\x12'\n" +
+	"\x0flocks_contended\x18\x05 \x01(\x03R\x0elocksContended\x12,\n" +
+	"\x0fcontention_rate\x18\x06 \x01(\x01H\x00R\x0econtentionRate\x88\x01\x01\x12\x1e\n" +
+	"\n" +
+	"recoveries\x18\a \x01(\x03R\n" +
+	"recoveries\x12(\n" +
+	"\rrecovery_rate\x18\b \x01(\x01H\x01R\frecoveryRate\x88\x01\x01\x12#\n" +
+	"\rwritten_bytes\x18\t \x01(\x03R\fwrittenBytes\x12+\n" +
+	"\x11processor_seconds\x18\n" +
+	" \x01(\x01R\x10processorSeconds\x12(\n" +
+	"\x10memory_bytes_max\x18\v \x01(\x03R\x0ememoryBytesMax\x124\n" +
+	"\x17event_loop_delay_ms_max\x18\f \x01(\x01R\x13eventLoopDelayMsMax\x12%\n" +
+	"\x0euptime_seconds\x18\r \x01(\x01R\ruptimeSecondsB\x12\n" +
+	"\x10_contention_rateB\x10\n" +
+	"\x0e_recovery_rate\"|\n" +
+	"\fActivityStep\x129\n" +
+	"\n" +
+	"start_time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\tstartTime\x121\n" +
+	"\bactivity\x18\x02 \x01(\v2\x15.safefile.v1.ActivityR\bactivity\"\xb2\x05\n" +
 	"\rReplicaReport\x12 \n" +
 	"\vincarnation\x18\x01 \x01(\tR\vincarnation\x12\x12\n" +
 	"\x04host\x18\x02 \x01(\tR\x04host\x12\x18\n" +
@@ -1974,13 +2579,17 @@ const file_safefile_v1_admin_service_proto_rawDesc = "" +
 	"\fmemory_bytes\x18\n" +
 	" \x01(\x03R\vmemoryBytes\x12#\n" +
 	"\rjournal_bytes\x18\v \x01(\x03R\fjournalBytes\x12!\n" +
-	"\freplay_bytes\x18\f \x01(\x03R\vreplayBytes\"\xa6\x01\n" +
+	"\freplay_bytes\x18\f \x01(\x03R\vreplayBytes\x121\n" +
+	"\bactivity\x18\r \x01(\v2\x15.safefile.v1.ActivityR\bactivity\x12(\n" +
+	"\x10calls_per_second\x18\x0e \x01(\x01R\x0ecallsPerSecond\x122\n" +
+	"\x15operations_per_second\x18\x0f \x01(\x01R\x13operationsPerSecond\x12'\n" +
+	"\x0fprocessor_cores\x18\x10 \x01(\x01R\x0eprocessorCores\"\xa6\x01\n" +
 	"\vRedisReport\x12\x18\n" +
 	"\aaddress\x18\x01 \x01(\tR\aaddress\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\x12\x1c\n" +
 	"\treachable\x18\x03 \x01(\bR\treachable\x12\x16\n" +
 	"\x06voting\x18\x04 \x01(\bR\x06voting\x123\n" +
-	"\alatency\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\alatency\"\xdb\x02\n" +
+	"\alatency\x18\x05 \x01(\v2\x19.google.protobuf.DurationR\alatency\"\xf0\x03\n" +
 	"\fVolumeReport\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x1b\n" +
 	"\tvolume_id\x18\x02 \x01(\tR\bvolumeId\x12%\n" +
@@ -1997,7 +2606,11 @@ const file_safefile_v1_admin_service_proto_rawDesc = "" +
 	"\trevisions\x18\n" +
 	" \x01(\x03R\trevisions\x12\x1f\n" +
 	"\vstore_bytes\x18\v \x01(\x03R\n" +
-	"storeBytes\"\x8f\x03\n" +
+	"storeBytes\x12#\n" +
+	"\rlogical_bytes\x18\f \x01(\x03R\flogicalBytes\x129\n" +
+	"\n" +
+	"count_time\x18\r \x01(\v2\x1a.google.protobuf.TimestampR\tcountTime\x123\n" +
+	"\alatency\x18\x0e \x01(\v2\x19.google.protobuf.DurationR\alatency\"\xfb\x06\n" +
 	"\x11GetReportResponse\x12?\n" +
 	"\rsnapshot_time\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\fsnapshotTime\x121\n" +
 	"\x06volume\x18\x02 \x01(\v2\x19.safefile.v1.VolumeReportR\x06volume\x126\n" +
@@ -2007,7 +2620,19 @@ const file_safefile_v1_admin_service_proto_rawDesc = "" +
 	"\n" +
 	"locks_held\x18\x06 \x01(\x03R\tlocksHeld\x12#\n" +
 	"\rlocks_waiting\x18\a \x01(\x03R\flocksWaiting\x12'\n" +
-	"\x0frestores_active\x18\b \x01(\x03R\x0erestoresActive\"\xb3\x01\n" +
+	"\x0frestores_active\x18\b \x01(\x03R\x0erestoresActive\x12F\n" +
+	"\x11window_start_time\x18\t \x01(\v2\x1a.google.protobuf.TimestampR\x0fwindowStartTime\x121\n" +
+	"\bactivity\x18\n" +
+	" \x01(\v2\x15.safefile.v1.ActivityR\bactivity\x124\n" +
+	"\amethods\x18\v \x03(\v2\x1a.safefile.v1.ResultSummaryR\amethods\x120\n" +
+	"\x05kinds\x18\f \x03(\v2\x1a.safefile.v1.ResultSummaryR\x05kinds\x12-\n" +
+	"\x04step\x18\r \x01(\v2\x19.google.protobuf.DurationR\x04step\x121\n" +
+	"\x06series\x18\x0e \x03(\v2\x19.safefile.v1.ActivityStepR\x06series\x12K\n" +
+	"\tincidents\x18\x0f \x03(\v2-.safefile.v1.GetReportResponse.IncidentsEntryR\tincidents\x12\x1a\n" +
+	"\bwarnings\x18\x10 \x03(\tR\bwarnings\x1a<\n" +
+	"\x0eIncidentsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\x03R\x05value:\x028\x01\"\xb3\x01\n" +
 	"\x12WatchEventsRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12=\n" +
 	"\fseverity_min\x18\x02 \x01(\x0e2\x1a.safefile.v1.EventSeverityR\vseverityMin\x12!\n" +
@@ -2110,14 +2735,15 @@ const file_safefile_v1_admin_service_proto_rawDesc = "" +
 	"\x13operations_finished\x18\x02 \x01(\x03R\x12operationsFinished\x12-\n" +
 	"\x12operations_aborted\x18\x03 \x01(\x03R\x11operationsAborted\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x04 \x01(\tR\trequestId*\xb4\x01\n" +
+	"request_id\x18\x04 \x01(\tR\trequestId*\xcf\x01\n" +
 	"\fReplicaState\x12\x1d\n" +
 	"\x19REPLICA_STATE_UNSPECIFIED\x10\x00\x12\x1c\n" +
 	"\x18REPLICA_STATE_RECOVERING\x10\x01\x12\x19\n" +
 	"\x15REPLICA_STATE_SERVING\x10\x02\x12\x1a\n" +
 	"\x16REPLICA_STATE_DRAINING\x10\x03\x12\x18\n" +
 	"\x14REPLICA_STATE_FAILED\x10\x04\x12\x16\n" +
-	"\x12REPLICA_STATE_DEAD\x10\x05*~\n" +
+	"\x12REPLICA_STATE_DEAD\x10\x05\x12\x19\n" +
+	"\x15REPLICA_STATE_STOPPED\x10\x06*~\n" +
 	"\rEventSeverity\x12\x1e\n" +
 	"\x1aEVENT_SEVERITY_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13EVENT_SEVERITY_INFO\x10\x01\x12\x1a\n" +
@@ -2146,82 +2772,107 @@ func file_safefile_v1_admin_service_proto_rawDescGZIP() []byte {
 }
 
 var file_safefile_v1_admin_service_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_safefile_v1_admin_service_proto_msgTypes = make([]protoimpl.MessageInfo, 20)
+var file_safefile_v1_admin_service_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_safefile_v1_admin_service_proto_goTypes = []any{
 	(ReplicaState)(0),               // 0: safefile.v1.ReplicaState
 	(EventSeverity)(0),              // 1: safefile.v1.EventSeverity
 	(*GetVersionRequest)(nil),       // 2: safefile.v1.GetVersionRequest
 	(*GetVersionResponse)(nil),      // 3: safefile.v1.GetVersionResponse
 	(*GetReportRequest)(nil),        // 4: safefile.v1.GetReportRequest
-	(*ReplicaReport)(nil),           // 5: safefile.v1.ReplicaReport
-	(*RedisReport)(nil),             // 6: safefile.v1.RedisReport
-	(*VolumeReport)(nil),            // 7: safefile.v1.VolumeReport
-	(*GetReportResponse)(nil),       // 8: safefile.v1.GetReportResponse
-	(*WatchEventsRequest)(nil),      // 9: safefile.v1.WatchEventsRequest
-	(*ReplicaChange)(nil),           // 10: safefile.v1.ReplicaChange
-	(*LimitNotice)(nil),             // 11: safefile.v1.LimitNotice
-	(*EventGap)(nil),                // 12: safefile.v1.EventGap
-	(*EventHeartbeat)(nil),          // 13: safefile.v1.EventHeartbeat
-	(*WatchEventsResponse)(nil),     // 14: safefile.v1.WatchEventsResponse
-	(*ListAuditEventsRequest)(nil),  // 15: safefile.v1.ListAuditEventsRequest
-	(*AuditEvent)(nil),              // 16: safefile.v1.AuditEvent
-	(*ListAuditEventsResponse)(nil), // 17: safefile.v1.ListAuditEventsResponse
-	(*VerifyAuditRequest)(nil),      // 18: safefile.v1.VerifyAuditRequest
-	(*VerifyAuditResponse)(nil),     // 19: safefile.v1.VerifyAuditResponse
-	(*DrainReplicaRequest)(nil),     // 20: safefile.v1.DrainReplicaRequest
-	(*DrainReplicaResponse)(nil),    // 21: safefile.v1.DrainReplicaResponse
-	(*timestamppb.Timestamp)(nil),   // 22: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),     // 23: google.protobuf.Duration
-	(*Incident)(nil),                // 24: safefile.v1.Incident
-	(ErrorReason)(0),                // 25: safefile.v1.ErrorReason
-	(Outcome)(0),                    // 26: safefile.v1.Outcome
+	(*DurationSummary)(nil),         // 5: safefile.v1.DurationSummary
+	(*ResultSummary)(nil),           // 6: safefile.v1.ResultSummary
+	(*Activity)(nil),                // 7: safefile.v1.Activity
+	(*ActivityStep)(nil),            // 8: safefile.v1.ActivityStep
+	(*ReplicaReport)(nil),           // 9: safefile.v1.ReplicaReport
+	(*RedisReport)(nil),             // 10: safefile.v1.RedisReport
+	(*VolumeReport)(nil),            // 11: safefile.v1.VolumeReport
+	(*GetReportResponse)(nil),       // 12: safefile.v1.GetReportResponse
+	(*WatchEventsRequest)(nil),      // 13: safefile.v1.WatchEventsRequest
+	(*ReplicaChange)(nil),           // 14: safefile.v1.ReplicaChange
+	(*LimitNotice)(nil),             // 15: safefile.v1.LimitNotice
+	(*EventGap)(nil),                // 16: safefile.v1.EventGap
+	(*EventHeartbeat)(nil),          // 17: safefile.v1.EventHeartbeat
+	(*WatchEventsResponse)(nil),     // 18: safefile.v1.WatchEventsResponse
+	(*ListAuditEventsRequest)(nil),  // 19: safefile.v1.ListAuditEventsRequest
+	(*AuditEvent)(nil),              // 20: safefile.v1.AuditEvent
+	(*ListAuditEventsResponse)(nil), // 21: safefile.v1.ListAuditEventsResponse
+	(*VerifyAuditRequest)(nil),      // 22: safefile.v1.VerifyAuditRequest
+	(*VerifyAuditResponse)(nil),     // 23: safefile.v1.VerifyAuditResponse
+	(*DrainReplicaRequest)(nil),     // 24: safefile.v1.DrainReplicaRequest
+	(*DrainReplicaResponse)(nil),    // 25: safefile.v1.DrainReplicaResponse
+	nil,                             // 26: safefile.v1.ResultSummary.ReasonsEntry
+	nil,                             // 27: safefile.v1.GetReportResponse.IncidentsEntry
+	(*durationpb.Duration)(nil),     // 28: google.protobuf.Duration
+	(*timestamppb.Timestamp)(nil),   // 29: google.protobuf.Timestamp
+	(*Incident)(nil),                // 30: safefile.v1.Incident
+	(ErrorReason)(0),                // 31: safefile.v1.ErrorReason
+	(Outcome)(0),                    // 32: safefile.v1.Outcome
 }
 var file_safefile_v1_admin_service_proto_depIdxs = []int32{
-	0,  // 0: safefile.v1.ReplicaReport.state:type_name -> safefile.v1.ReplicaState
-	22, // 1: safefile.v1.ReplicaReport.start_time:type_name -> google.protobuf.Timestamp
-	22, // 2: safefile.v1.ReplicaReport.heartbeat_time:type_name -> google.protobuf.Timestamp
-	23, // 3: safefile.v1.RedisReport.latency:type_name -> google.protobuf.Duration
-	22, // 4: safefile.v1.GetReportResponse.snapshot_time:type_name -> google.protobuf.Timestamp
-	7,  // 5: safefile.v1.GetReportResponse.volume:type_name -> safefile.v1.VolumeReport
-	5,  // 6: safefile.v1.GetReportResponse.replicas:type_name -> safefile.v1.ReplicaReport
-	6,  // 7: safefile.v1.GetReportResponse.redis:type_name -> safefile.v1.RedisReport
-	1,  // 8: safefile.v1.WatchEventsRequest.severity_min:type_name -> safefile.v1.EventSeverity
-	0,  // 9: safefile.v1.ReplicaChange.state_before:type_name -> safefile.v1.ReplicaState
-	0,  // 10: safefile.v1.ReplicaChange.state:type_name -> safefile.v1.ReplicaState
-	22, // 11: safefile.v1.WatchEventsResponse.event_time:type_name -> google.protobuf.Timestamp
-	1,  // 12: safefile.v1.WatchEventsResponse.severity:type_name -> safefile.v1.EventSeverity
-	24, // 13: safefile.v1.WatchEventsResponse.incident:type_name -> safefile.v1.Incident
-	10, // 14: safefile.v1.WatchEventsResponse.replica:type_name -> safefile.v1.ReplicaChange
-	11, // 15: safefile.v1.WatchEventsResponse.limit:type_name -> safefile.v1.LimitNotice
-	16, // 16: safefile.v1.WatchEventsResponse.audit:type_name -> safefile.v1.AuditEvent
-	12, // 17: safefile.v1.WatchEventsResponse.gap:type_name -> safefile.v1.EventGap
-	13, // 18: safefile.v1.WatchEventsResponse.heartbeat:type_name -> safefile.v1.EventHeartbeat
-	22, // 19: safefile.v1.ListAuditEventsRequest.start_time:type_name -> google.protobuf.Timestamp
-	22, // 20: safefile.v1.ListAuditEventsRequest.end_time:type_name -> google.protobuf.Timestamp
-	22, // 21: safefile.v1.AuditEvent.event_time:type_name -> google.protobuf.Timestamp
-	25, // 22: safefile.v1.AuditEvent.reason:type_name -> safefile.v1.ErrorReason
-	26, // 23: safefile.v1.AuditEvent.outcome:type_name -> safefile.v1.Outcome
-	16, // 24: safefile.v1.ListAuditEventsResponse.events:type_name -> safefile.v1.AuditEvent
-	22, // 25: safefile.v1.VerifyAuditResponse.start_time:type_name -> google.protobuf.Timestamp
-	22, // 26: safefile.v1.VerifyAuditResponse.removed_time:type_name -> google.protobuf.Timestamp
-	23, // 27: safefile.v1.DrainReplicaRequest.drain_wait:type_name -> google.protobuf.Duration
-	4,  // 28: safefile.v1.AdminService.GetReport:input_type -> safefile.v1.GetReportRequest
-	9,  // 29: safefile.v1.AdminService.WatchEvents:input_type -> safefile.v1.WatchEventsRequest
-	15, // 30: safefile.v1.AdminService.ListAuditEvents:input_type -> safefile.v1.ListAuditEventsRequest
-	18, // 31: safefile.v1.AdminService.VerifyAudit:input_type -> safefile.v1.VerifyAuditRequest
-	20, // 32: safefile.v1.AdminService.DrainReplica:input_type -> safefile.v1.DrainReplicaRequest
-	2,  // 33: safefile.v1.AdminService.GetVersion:input_type -> safefile.v1.GetVersionRequest
-	8,  // 34: safefile.v1.AdminService.GetReport:output_type -> safefile.v1.GetReportResponse
-	14, // 35: safefile.v1.AdminService.WatchEvents:output_type -> safefile.v1.WatchEventsResponse
-	17, // 36: safefile.v1.AdminService.ListAuditEvents:output_type -> safefile.v1.ListAuditEventsResponse
-	19, // 37: safefile.v1.AdminService.VerifyAudit:output_type -> safefile.v1.VerifyAuditResponse
-	21, // 38: safefile.v1.AdminService.DrainReplica:output_type -> safefile.v1.DrainReplicaResponse
-	3,  // 39: safefile.v1.AdminService.GetVersion:output_type -> safefile.v1.GetVersionResponse
-	34, // [34:40] is the sub-list for method output_type
-	28, // [28:34] is the sub-list for method input_type
-	28, // [28:28] is the sub-list for extension type_name
-	28, // [28:28] is the sub-list for extension extendee
-	0,  // [0:28] is the sub-list for field type_name
+	28, // 0: safefile.v1.GetReportRequest.window:type_name -> google.protobuf.Duration
+	5,  // 1: safefile.v1.ResultSummary.duration:type_name -> safefile.v1.DurationSummary
+	26, // 2: safefile.v1.ResultSummary.reasons:type_name -> safefile.v1.ResultSummary.ReasonsEntry
+	6,  // 3: safefile.v1.Activity.calls:type_name -> safefile.v1.ResultSummary
+	6,  // 4: safefile.v1.Activity.operations:type_name -> safefile.v1.ResultSummary
+	5,  // 5: safefile.v1.Activity.lock_wait:type_name -> safefile.v1.DurationSummary
+	5,  // 6: safefile.v1.Activity.lock_hold:type_name -> safefile.v1.DurationSummary
+	29, // 7: safefile.v1.ActivityStep.start_time:type_name -> google.protobuf.Timestamp
+	7,  // 8: safefile.v1.ActivityStep.activity:type_name -> safefile.v1.Activity
+	0,  // 9: safefile.v1.ReplicaReport.state:type_name -> safefile.v1.ReplicaState
+	29, // 10: safefile.v1.ReplicaReport.start_time:type_name -> google.protobuf.Timestamp
+	29, // 11: safefile.v1.ReplicaReport.heartbeat_time:type_name -> google.protobuf.Timestamp
+	7,  // 12: safefile.v1.ReplicaReport.activity:type_name -> safefile.v1.Activity
+	28, // 13: safefile.v1.RedisReport.latency:type_name -> google.protobuf.Duration
+	29, // 14: safefile.v1.VolumeReport.count_time:type_name -> google.protobuf.Timestamp
+	28, // 15: safefile.v1.VolumeReport.latency:type_name -> google.protobuf.Duration
+	29, // 16: safefile.v1.GetReportResponse.snapshot_time:type_name -> google.protobuf.Timestamp
+	11, // 17: safefile.v1.GetReportResponse.volume:type_name -> safefile.v1.VolumeReport
+	9,  // 18: safefile.v1.GetReportResponse.replicas:type_name -> safefile.v1.ReplicaReport
+	10, // 19: safefile.v1.GetReportResponse.redis:type_name -> safefile.v1.RedisReport
+	29, // 20: safefile.v1.GetReportResponse.window_start_time:type_name -> google.protobuf.Timestamp
+	7,  // 21: safefile.v1.GetReportResponse.activity:type_name -> safefile.v1.Activity
+	6,  // 22: safefile.v1.GetReportResponse.methods:type_name -> safefile.v1.ResultSummary
+	6,  // 23: safefile.v1.GetReportResponse.kinds:type_name -> safefile.v1.ResultSummary
+	28, // 24: safefile.v1.GetReportResponse.step:type_name -> google.protobuf.Duration
+	8,  // 25: safefile.v1.GetReportResponse.series:type_name -> safefile.v1.ActivityStep
+	27, // 26: safefile.v1.GetReportResponse.incidents:type_name -> safefile.v1.GetReportResponse.IncidentsEntry
+	1,  // 27: safefile.v1.WatchEventsRequest.severity_min:type_name -> safefile.v1.EventSeverity
+	0,  // 28: safefile.v1.ReplicaChange.state_before:type_name -> safefile.v1.ReplicaState
+	0,  // 29: safefile.v1.ReplicaChange.state:type_name -> safefile.v1.ReplicaState
+	29, // 30: safefile.v1.WatchEventsResponse.event_time:type_name -> google.protobuf.Timestamp
+	1,  // 31: safefile.v1.WatchEventsResponse.severity:type_name -> safefile.v1.EventSeverity
+	30, // 32: safefile.v1.WatchEventsResponse.incident:type_name -> safefile.v1.Incident
+	14, // 33: safefile.v1.WatchEventsResponse.replica:type_name -> safefile.v1.ReplicaChange
+	15, // 34: safefile.v1.WatchEventsResponse.limit:type_name -> safefile.v1.LimitNotice
+	20, // 35: safefile.v1.WatchEventsResponse.audit:type_name -> safefile.v1.AuditEvent
+	16, // 36: safefile.v1.WatchEventsResponse.gap:type_name -> safefile.v1.EventGap
+	17, // 37: safefile.v1.WatchEventsResponse.heartbeat:type_name -> safefile.v1.EventHeartbeat
+	29, // 38: safefile.v1.ListAuditEventsRequest.start_time:type_name -> google.protobuf.Timestamp
+	29, // 39: safefile.v1.ListAuditEventsRequest.end_time:type_name -> google.protobuf.Timestamp
+	29, // 40: safefile.v1.AuditEvent.event_time:type_name -> google.protobuf.Timestamp
+	31, // 41: safefile.v1.AuditEvent.reason:type_name -> safefile.v1.ErrorReason
+	32, // 42: safefile.v1.AuditEvent.outcome:type_name -> safefile.v1.Outcome
+	20, // 43: safefile.v1.ListAuditEventsResponse.events:type_name -> safefile.v1.AuditEvent
+	29, // 44: safefile.v1.VerifyAuditResponse.start_time:type_name -> google.protobuf.Timestamp
+	29, // 45: safefile.v1.VerifyAuditResponse.removed_time:type_name -> google.protobuf.Timestamp
+	28, // 46: safefile.v1.DrainReplicaRequest.drain_wait:type_name -> google.protobuf.Duration
+	4,  // 47: safefile.v1.AdminService.GetReport:input_type -> safefile.v1.GetReportRequest
+	13, // 48: safefile.v1.AdminService.WatchEvents:input_type -> safefile.v1.WatchEventsRequest
+	19, // 49: safefile.v1.AdminService.ListAuditEvents:input_type -> safefile.v1.ListAuditEventsRequest
+	22, // 50: safefile.v1.AdminService.VerifyAudit:input_type -> safefile.v1.VerifyAuditRequest
+	24, // 51: safefile.v1.AdminService.DrainReplica:input_type -> safefile.v1.DrainReplicaRequest
+	2,  // 52: safefile.v1.AdminService.GetVersion:input_type -> safefile.v1.GetVersionRequest
+	12, // 53: safefile.v1.AdminService.GetReport:output_type -> safefile.v1.GetReportResponse
+	18, // 54: safefile.v1.AdminService.WatchEvents:output_type -> safefile.v1.WatchEventsResponse
+	21, // 55: safefile.v1.AdminService.ListAuditEvents:output_type -> safefile.v1.ListAuditEventsResponse
+	23, // 56: safefile.v1.AdminService.VerifyAudit:output_type -> safefile.v1.VerifyAuditResponse
+	25, // 57: safefile.v1.AdminService.DrainReplica:output_type -> safefile.v1.DrainReplicaResponse
+	3,  // 58: safefile.v1.AdminService.GetVersion:output_type -> safefile.v1.GetVersionResponse
+	53, // [53:59] is the sub-list for method output_type
+	47, // [47:53] is the sub-list for method input_type
+	47, // [47:47] is the sub-list for extension type_name
+	47, // [47:47] is the sub-list for extension extendee
+	0,  // [0:47] is the sub-list for field type_name
 }
 
 func init() { file_safefile_v1_admin_service_proto_init() }
@@ -2231,7 +2882,9 @@ func file_safefile_v1_admin_service_proto_init() {
 	}
 	file_safefile_v1_common_proto_init()
 	file_safefile_v1_errors_proto_init()
-	file_safefile_v1_admin_service_proto_msgTypes[12].OneofWrappers = []any{
+	file_safefile_v1_admin_service_proto_msgTypes[4].OneofWrappers = []any{}
+	file_safefile_v1_admin_service_proto_msgTypes[5].OneofWrappers = []any{}
+	file_safefile_v1_admin_service_proto_msgTypes[16].OneofWrappers = []any{
 		(*WatchEventsResponse_Incident)(nil),
 		(*WatchEventsResponse_Replica)(nil),
 		(*WatchEventsResponse_Limit)(nil),
@@ -2246,7 +2899,7 @@ func file_safefile_v1_admin_service_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_safefile_v1_admin_service_proto_rawDesc), len(file_safefile_v1_admin_service_proto_rawDesc)),
 			NumEnums:      2,
-			NumMessages:   20,
+			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

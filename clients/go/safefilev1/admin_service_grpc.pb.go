@@ -36,7 +36,9 @@ const (
 // Shows the state of the service and its events, and drains replicas. It is for administrators: where the server has
 // policies, a caller without the right to administer gets PERMISSION_DENIED.
 type AdminServiceClient interface {
-	// Reports the present state of a volume and of the replicas that serve it.
+	// Reports the present state of a volume and of its replicas, and what they did within a window of time. The figures
+	// are kept on the volume for a week, so they outlast restarts. Those of other replicas are up to 5 s old, unless
+	// configured otherwise. It answers also while Redis does not.
 	GetReport(ctx context.Context, in *GetReportRequest, opts ...grpc.CallOption) (*GetReportResponse, error)
 	// Sends the incidents of all replicas of the volume, when they begin and when they are resolved. A new watch begins
 	// with a heartbeat. A watch can be resumed; then an event may come twice, and a gap shows where events are missing.
@@ -142,7 +144,9 @@ func (c *adminServiceClient) GetVersion(ctx context.Context, in *GetVersionReque
 // Shows the state of the service and its events, and drains replicas. It is for administrators: where the server has
 // policies, a caller without the right to administer gets PERMISSION_DENIED.
 type AdminServiceServer interface {
-	// Reports the present state of a volume and of the replicas that serve it.
+	// Reports the present state of a volume and of its replicas, and what they did within a window of time. The figures
+	// are kept on the volume for a week, so they outlast restarts. Those of other replicas are up to 5 s old, unless
+	// configured otherwise. It answers also while Redis does not.
 	GetReport(context.Context, *GetReportRequest) (*GetReportResponse, error)
 	// Sends the incidents of all replicas of the volume, when they begin and when they are resolved. A new watch begins
 	// with a heartbeat. A watch can be resumed; then an event may come twice, and a gap shows where events are missing.

@@ -21,6 +21,7 @@ class ReplicaState(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     REPLICA_STATE_DRAINING: _ClassVar[ReplicaState]
     REPLICA_STATE_FAILED: _ClassVar[ReplicaState]
     REPLICA_STATE_DEAD: _ClassVar[ReplicaState]
+    REPLICA_STATE_STOPPED: _ClassVar[ReplicaState]
 
 class EventSeverity(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = ()
@@ -34,6 +35,7 @@ REPLICA_STATE_SERVING: ReplicaState
 REPLICA_STATE_DRAINING: ReplicaState
 REPLICA_STATE_FAILED: ReplicaState
 REPLICA_STATE_DEAD: ReplicaState
+REPLICA_STATE_STOPPED: ReplicaState
 EVENT_SEVERITY_UNSPECIFIED: EventSeverity
 EVENT_SEVERITY_INFO: EventSeverity
 EVENT_SEVERITY_WARNING: EventSeverity
@@ -50,13 +52,96 @@ class GetVersionResponse(_message.Message):
     def __init__(self, version: _Optional[str] = ...) -> None: ...
 
 class GetReportRequest(_message.Message):
-    __slots__ = ("volume",)
+    __slots__ = ("volume", "window", "include_series")
     VOLUME_FIELD_NUMBER: _ClassVar[int]
+    WINDOW_FIELD_NUMBER: _ClassVar[int]
+    INCLUDE_SERIES_FIELD_NUMBER: _ClassVar[int]
     volume: str
-    def __init__(self, volume: _Optional[str] = ...) -> None: ...
+    window: _duration_pb2.Duration
+    include_series: bool
+    def __init__(self, volume: _Optional[str] = ..., window: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., include_series: _Optional[bool] = ...) -> None: ...
+
+class DurationSummary(_message.Message):
+    __slots__ = ("count", "mean_ms", "p50_ms", "p95_ms", "p99_ms", "max_ms")
+    COUNT_FIELD_NUMBER: _ClassVar[int]
+    MEAN_MS_FIELD_NUMBER: _ClassVar[int]
+    P50_MS_FIELD_NUMBER: _ClassVar[int]
+    P95_MS_FIELD_NUMBER: _ClassVar[int]
+    P99_MS_FIELD_NUMBER: _ClassVar[int]
+    MAX_MS_FIELD_NUMBER: _ClassVar[int]
+    count: int
+    mean_ms: float
+    p50_ms: float
+    p95_ms: float
+    p99_ms: float
+    max_ms: float
+    def __init__(self, count: _Optional[int] = ..., mean_ms: _Optional[float] = ..., p50_ms: _Optional[float] = ..., p95_ms: _Optional[float] = ..., p99_ms: _Optional[float] = ..., max_ms: _Optional[float] = ...) -> None: ...
+
+class ResultSummary(_message.Message):
+    __slots__ = ("name", "succeeded", "rejected", "failed", "success_rate", "duration", "reasons")
+    class ReasonsEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: int
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[int] = ...) -> None: ...
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    SUCCEEDED_FIELD_NUMBER: _ClassVar[int]
+    REJECTED_FIELD_NUMBER: _ClassVar[int]
+    FAILED_FIELD_NUMBER: _ClassVar[int]
+    SUCCESS_RATE_FIELD_NUMBER: _ClassVar[int]
+    DURATION_FIELD_NUMBER: _ClassVar[int]
+    REASONS_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    succeeded: int
+    rejected: int
+    failed: int
+    success_rate: float
+    duration: DurationSummary
+    reasons: _containers.ScalarMap[str, int]
+    def __init__(self, name: _Optional[str] = ..., succeeded: _Optional[int] = ..., rejected: _Optional[int] = ..., failed: _Optional[int] = ..., success_rate: _Optional[float] = ..., duration: _Optional[_Union[DurationSummary, _Mapping]] = ..., reasons: _Optional[_Mapping[str, int]] = ...) -> None: ...
+
+class Activity(_message.Message):
+    __slots__ = ("calls", "operations", "lock_wait", "lock_hold", "locks_contended", "contention_rate", "recoveries", "recovery_rate", "written_bytes", "processor_seconds", "memory_bytes_max", "event_loop_delay_ms_max", "uptime_seconds")
+    CALLS_FIELD_NUMBER: _ClassVar[int]
+    OPERATIONS_FIELD_NUMBER: _ClassVar[int]
+    LOCK_WAIT_FIELD_NUMBER: _ClassVar[int]
+    LOCK_HOLD_FIELD_NUMBER: _ClassVar[int]
+    LOCKS_CONTENDED_FIELD_NUMBER: _ClassVar[int]
+    CONTENTION_RATE_FIELD_NUMBER: _ClassVar[int]
+    RECOVERIES_FIELD_NUMBER: _ClassVar[int]
+    RECOVERY_RATE_FIELD_NUMBER: _ClassVar[int]
+    WRITTEN_BYTES_FIELD_NUMBER: _ClassVar[int]
+    PROCESSOR_SECONDS_FIELD_NUMBER: _ClassVar[int]
+    MEMORY_BYTES_MAX_FIELD_NUMBER: _ClassVar[int]
+    EVENT_LOOP_DELAY_MS_MAX_FIELD_NUMBER: _ClassVar[int]
+    UPTIME_SECONDS_FIELD_NUMBER: _ClassVar[int]
+    calls: ResultSummary
+    operations: ResultSummary
+    lock_wait: DurationSummary
+    lock_hold: DurationSummary
+    locks_contended: int
+    contention_rate: float
+    recoveries: int
+    recovery_rate: float
+    written_bytes: int
+    processor_seconds: float
+    memory_bytes_max: int
+    event_loop_delay_ms_max: float
+    uptime_seconds: float
+    def __init__(self, calls: _Optional[_Union[ResultSummary, _Mapping]] = ..., operations: _Optional[_Union[ResultSummary, _Mapping]] = ..., lock_wait: _Optional[_Union[DurationSummary, _Mapping]] = ..., lock_hold: _Optional[_Union[DurationSummary, _Mapping]] = ..., locks_contended: _Optional[int] = ..., contention_rate: _Optional[float] = ..., recoveries: _Optional[int] = ..., recovery_rate: _Optional[float] = ..., written_bytes: _Optional[int] = ..., processor_seconds: _Optional[float] = ..., memory_bytes_max: _Optional[int] = ..., event_loop_delay_ms_max: _Optional[float] = ..., uptime_seconds: _Optional[float] = ...) -> None: ...
+
+class ActivityStep(_message.Message):
+    __slots__ = ("start_time", "activity")
+    START_TIME_FIELD_NUMBER: _ClassVar[int]
+    ACTIVITY_FIELD_NUMBER: _ClassVar[int]
+    start_time: _timestamp_pb2.Timestamp
+    activity: Activity
+    def __init__(self, start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., activity: _Optional[_Union[Activity, _Mapping]] = ...) -> None: ...
 
 class ReplicaReport(_message.Message):
-    __slots__ = ("incarnation", "host", "version", "state", "start_time", "heartbeat_time", "operations_active", "operations_waiting", "streams_open", "memory_bytes", "journal_bytes", "replay_bytes")
+    __slots__ = ("incarnation", "host", "version", "state", "start_time", "heartbeat_time", "operations_active", "operations_waiting", "streams_open", "memory_bytes", "journal_bytes", "replay_bytes", "activity", "calls_per_second", "operations_per_second", "processor_cores")
     INCARNATION_FIELD_NUMBER: _ClassVar[int]
     HOST_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
@@ -69,6 +154,10 @@ class ReplicaReport(_message.Message):
     MEMORY_BYTES_FIELD_NUMBER: _ClassVar[int]
     JOURNAL_BYTES_FIELD_NUMBER: _ClassVar[int]
     REPLAY_BYTES_FIELD_NUMBER: _ClassVar[int]
+    ACTIVITY_FIELD_NUMBER: _ClassVar[int]
+    CALLS_PER_SECOND_FIELD_NUMBER: _ClassVar[int]
+    OPERATIONS_PER_SECOND_FIELD_NUMBER: _ClassVar[int]
+    PROCESSOR_CORES_FIELD_NUMBER: _ClassVar[int]
     incarnation: str
     host: str
     version: str
@@ -81,7 +170,11 @@ class ReplicaReport(_message.Message):
     memory_bytes: int
     journal_bytes: int
     replay_bytes: int
-    def __init__(self, incarnation: _Optional[str] = ..., host: _Optional[str] = ..., version: _Optional[str] = ..., state: _Optional[_Union[ReplicaState, str]] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., heartbeat_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., operations_active: _Optional[int] = ..., operations_waiting: _Optional[int] = ..., streams_open: _Optional[int] = ..., memory_bytes: _Optional[int] = ..., journal_bytes: _Optional[int] = ..., replay_bytes: _Optional[int] = ...) -> None: ...
+    activity: Activity
+    calls_per_second: float
+    operations_per_second: float
+    processor_cores: float
+    def __init__(self, incarnation: _Optional[str] = ..., host: _Optional[str] = ..., version: _Optional[str] = ..., state: _Optional[_Union[ReplicaState, str]] = ..., start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., heartbeat_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., operations_active: _Optional[int] = ..., operations_waiting: _Optional[int] = ..., streams_open: _Optional[int] = ..., memory_bytes: _Optional[int] = ..., journal_bytes: _Optional[int] = ..., replay_bytes: _Optional[int] = ..., activity: _Optional[_Union[Activity, _Mapping]] = ..., calls_per_second: _Optional[float] = ..., operations_per_second: _Optional[float] = ..., processor_cores: _Optional[float] = ...) -> None: ...
 
 class RedisReport(_message.Message):
     __slots__ = ("address", "role", "reachable", "voting", "latency")
@@ -98,7 +191,7 @@ class RedisReport(_message.Message):
     def __init__(self, address: _Optional[str] = ..., role: _Optional[str] = ..., reachable: _Optional[bool] = ..., voting: _Optional[bool] = ..., latency: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
 
 class VolumeReport(_message.Message):
-    __slots__ = ("volume", "volume_id", "format_version", "file_system", "reachable", "read_only", "bytes_total", "bytes_free", "paths", "revisions", "store_bytes")
+    __slots__ = ("volume", "volume_id", "format_version", "file_system", "reachable", "read_only", "bytes_total", "bytes_free", "paths", "revisions", "store_bytes", "logical_bytes", "count_time", "latency")
     VOLUME_FIELD_NUMBER: _ClassVar[int]
     VOLUME_ID_FIELD_NUMBER: _ClassVar[int]
     FORMAT_VERSION_FIELD_NUMBER: _ClassVar[int]
@@ -110,6 +203,9 @@ class VolumeReport(_message.Message):
     PATHS_FIELD_NUMBER: _ClassVar[int]
     REVISIONS_FIELD_NUMBER: _ClassVar[int]
     STORE_BYTES_FIELD_NUMBER: _ClassVar[int]
+    LOGICAL_BYTES_FIELD_NUMBER: _ClassVar[int]
+    COUNT_TIME_FIELD_NUMBER: _ClassVar[int]
+    LATENCY_FIELD_NUMBER: _ClassVar[int]
     volume: str
     volume_id: str
     format_version: int
@@ -121,10 +217,20 @@ class VolumeReport(_message.Message):
     paths: int
     revisions: int
     store_bytes: int
-    def __init__(self, volume: _Optional[str] = ..., volume_id: _Optional[str] = ..., format_version: _Optional[int] = ..., file_system: _Optional[str] = ..., reachable: _Optional[bool] = ..., read_only: _Optional[bool] = ..., bytes_total: _Optional[int] = ..., bytes_free: _Optional[int] = ..., paths: _Optional[int] = ..., revisions: _Optional[int] = ..., store_bytes: _Optional[int] = ...) -> None: ...
+    logical_bytes: int
+    count_time: _timestamp_pb2.Timestamp
+    latency: _duration_pb2.Duration
+    def __init__(self, volume: _Optional[str] = ..., volume_id: _Optional[str] = ..., format_version: _Optional[int] = ..., file_system: _Optional[str] = ..., reachable: _Optional[bool] = ..., read_only: _Optional[bool] = ..., bytes_total: _Optional[int] = ..., bytes_free: _Optional[int] = ..., paths: _Optional[int] = ..., revisions: _Optional[int] = ..., store_bytes: _Optional[int] = ..., logical_bytes: _Optional[int] = ..., count_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., latency: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
 
 class GetReportResponse(_message.Message):
-    __slots__ = ("snapshot_time", "volume", "replicas", "redis", "incidents_unresolved", "locks_held", "locks_waiting", "restores_active")
+    __slots__ = ("snapshot_time", "volume", "replicas", "redis", "incidents_unresolved", "locks_held", "locks_waiting", "restores_active", "window_start_time", "activity", "methods", "kinds", "step", "series", "incidents", "warnings")
+    class IncidentsEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: int
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[int] = ...) -> None: ...
     SNAPSHOT_TIME_FIELD_NUMBER: _ClassVar[int]
     VOLUME_FIELD_NUMBER: _ClassVar[int]
     REPLICAS_FIELD_NUMBER: _ClassVar[int]
@@ -133,6 +239,14 @@ class GetReportResponse(_message.Message):
     LOCKS_HELD_FIELD_NUMBER: _ClassVar[int]
     LOCKS_WAITING_FIELD_NUMBER: _ClassVar[int]
     RESTORES_ACTIVE_FIELD_NUMBER: _ClassVar[int]
+    WINDOW_START_TIME_FIELD_NUMBER: _ClassVar[int]
+    ACTIVITY_FIELD_NUMBER: _ClassVar[int]
+    METHODS_FIELD_NUMBER: _ClassVar[int]
+    KINDS_FIELD_NUMBER: _ClassVar[int]
+    STEP_FIELD_NUMBER: _ClassVar[int]
+    SERIES_FIELD_NUMBER: _ClassVar[int]
+    INCIDENTS_FIELD_NUMBER: _ClassVar[int]
+    WARNINGS_FIELD_NUMBER: _ClassVar[int]
     snapshot_time: _timestamp_pb2.Timestamp
     volume: VolumeReport
     replicas: _containers.RepeatedCompositeFieldContainer[ReplicaReport]
@@ -141,7 +255,15 @@ class GetReportResponse(_message.Message):
     locks_held: int
     locks_waiting: int
     restores_active: int
-    def __init__(self, snapshot_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., volume: _Optional[_Union[VolumeReport, _Mapping]] = ..., replicas: _Optional[_Iterable[_Union[ReplicaReport, _Mapping]]] = ..., redis: _Optional[_Iterable[_Union[RedisReport, _Mapping]]] = ..., incidents_unresolved: _Optional[int] = ..., locks_held: _Optional[int] = ..., locks_waiting: _Optional[int] = ..., restores_active: _Optional[int] = ...) -> None: ...
+    window_start_time: _timestamp_pb2.Timestamp
+    activity: Activity
+    methods: _containers.RepeatedCompositeFieldContainer[ResultSummary]
+    kinds: _containers.RepeatedCompositeFieldContainer[ResultSummary]
+    step: _duration_pb2.Duration
+    series: _containers.RepeatedCompositeFieldContainer[ActivityStep]
+    incidents: _containers.ScalarMap[str, int]
+    warnings: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, snapshot_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., volume: _Optional[_Union[VolumeReport, _Mapping]] = ..., replicas: _Optional[_Iterable[_Union[ReplicaReport, _Mapping]]] = ..., redis: _Optional[_Iterable[_Union[RedisReport, _Mapping]]] = ..., incidents_unresolved: _Optional[int] = ..., locks_held: _Optional[int] = ..., locks_waiting: _Optional[int] = ..., restores_active: _Optional[int] = ..., window_start_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., activity: _Optional[_Union[Activity, _Mapping]] = ..., methods: _Optional[_Iterable[_Union[ResultSummary, _Mapping]]] = ..., kinds: _Optional[_Iterable[_Union[ResultSummary, _Mapping]]] = ..., step: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., series: _Optional[_Iterable[_Union[ActivityStep, _Mapping]]] = ..., incidents: _Optional[_Mapping[str, int]] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class WatchEventsRequest(_message.Message):
     __slots__ = ("volume", "severity_min", "resume_token", "include_audit")

@@ -74,7 +74,9 @@ class AdminServiceServicer:
     """
 
     def GetReport(self, request, context):
-        """Reports the present state of a volume and of the replicas that serve it.
+        """Reports the present state of a volume and of its replicas, and what they did within a window of time. The figures
+        are kept on the volume for a week, so they outlast restarts. Those of other replicas are up to 5 s old, unless
+        configured otherwise. It answers also while Redis does not.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

@@ -36,7 +36,10 @@ class AdminServiceStub:
     @_typing.overload
     def __new__(cls, channel: _aio.Channel) -> AdminServiceAsyncStub: ...
     GetReport: _grpc.UnaryUnaryMultiCallable[_admin_service_pb2.GetReportRequest, _admin_service_pb2.GetReportResponse]
-    """Reports the present state of a volume and of the replicas that serve it."""
+    """Reports the present state of a volume and of its replicas, and what they did within a window of time. The figures
+    are kept on the volume for a week, so they outlast restarts. Those of other replicas are up to 5 s old, unless
+    configured otherwise. It answers also while Redis does not.
+    """
     WatchEvents: _grpc.UnaryStreamMultiCallable[_admin_service_pb2.WatchEventsRequest, _admin_service_pb2.WatchEventsResponse]
     """Sends the incidents of all replicas of the volume, when they begin and when they are resolved. A new watch begins
     with a heartbeat. A watch can be resumed; then an event may come twice, and a gap shows where events are missing.
@@ -68,7 +71,10 @@ class AdminServiceAsyncStub(AdminServiceStub):
 
     def __init__(self, channel: _aio.Channel) -> None: ...
     GetReport: _aio.UnaryUnaryMultiCallable[_admin_service_pb2.GetReportRequest, _admin_service_pb2.GetReportResponse]  # type: ignore[assignment]
-    """Reports the present state of a volume and of the replicas that serve it."""
+    """Reports the present state of a volume and of its replicas, and what they did within a window of time. The figures
+    are kept on the volume for a week, so they outlast restarts. Those of other replicas are up to 5 s old, unless
+    configured otherwise. It answers also while Redis does not.
+    """
     WatchEvents: _aio.UnaryStreamMultiCallable[_admin_service_pb2.WatchEventsRequest, _admin_service_pb2.WatchEventsResponse]  # type: ignore[assignment]
     """Sends the incidents of all replicas of the volume, when they begin and when they are resolved. A new watch begins
     with a heartbeat. A watch can be resumed; then an event may come twice, and a gap shows where events are missing.
@@ -103,7 +109,10 @@ class AdminServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _admin_service_pb2.GetReportRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_admin_service_pb2.GetReportResponse, _abc.Awaitable[_admin_service_pb2.GetReportResponse]]:
-        """Reports the present state of a volume and of the replicas that serve it."""
+        """Reports the present state of a volume and of its replicas, and what they did within a window of time. The figures
+        are kept on the volume for a week, so they outlast restarts. Those of other replicas are up to 5 s old, unless
+        configured otherwise. It answers also while Redis does not.
+        """
 
     @_abc_1.abstractmethod
     def WatchEvents(

@@ -761,9 +761,116 @@ pub struct GetReportRequest {
     /// The volume. Empty means the replica's only volume.
     #[prost(string, tag="1")]
     pub volume: ::prost::alloc::string::String,
+    /// How far to look back, from a minute to 7 days; INVALID_ARGUMENT otherwise. Unset means an hour. The window is
+    /// extended backwards to the beginning of a step.
+    #[prost(message, optional, tag="2")]
+    pub window: ::core::option::Option<::prost_types::Duration>,
+    /// Also returns the activity of each step of the window, for charts.
+    #[prost(bool, tag="3")]
+    pub include_series: bool,
 }
-/// One replica.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+/// How long something took. All times are zero when `count` is. Percentiles are within 5 % of the measured value.
+#[derive(Clone, Copy, PartialEq, ::prost::Message)]
+pub struct DurationSummary {
+    /// How many times were measured.
+    #[prost(int64, tag="1")]
+    pub count: i64,
+    /// Their mean, in milliseconds.
+    #[prost(double, tag="2")]
+    pub mean_ms: f64,
+    /// Their median, in milliseconds.
+    #[prost(double, tag="3")]
+    pub p50_ms: f64,
+    /// Their 95th percentile, in milliseconds.
+    #[prost(double, tag="4")]
+    pub p95_ms: f64,
+    /// Their 99th percentile, in milliseconds.
+    #[prost(double, tag="5")]
+    pub p99_ms: f64,
+    /// The longest, in milliseconds.
+    #[prost(double, tag="6")]
+    pub max_ms: f64,
+}
+/// How calls or operations ended.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ResultSummary {
+    /// The RPC, such as "WriteFile", or the kind of operation, such as "WRITE". Empty for the sum of all.
+    #[prost(string, tag="1")]
+    pub name: ::prost::alloc::string::String,
+    /// How many succeeded.
+    #[prost(int64, tag="2")]
+    pub succeeded: i64,
+    /// How many were rightly refused, such as for a precondition, a missing file, a held lock or a policy, or cancelled.
+    #[prost(int64, tag="3")]
+    pub rejected: i64,
+    /// How many failed because of the service, its volume or Redis.
+    #[prost(int64, tag="4")]
+    pub failed: i64,
+    /// succeeded / (succeeded + failed), from 0 to 1. Unset when both are zero.
+    #[prost(double, optional, tag="5")]
+    pub success_rate: ::core::option::Option<f64>,
+    /// The response times of all of them.
+    #[prost(message, optional, tag="6")]
+    pub duration: ::core::option::Option<DurationSummary>,
+    /// The rejected and failed ones by the name of their ErrorReason, such as "LOCK_TIMEOUT".
+    #[prost(map="string, int64", tag="7")]
+    pub reasons: ::std::collections::HashMap<::prost::alloc::string::String, i64>,
+}
+/// What one replica, or all of them, did within some time.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct Activity {
+    /// Calls, without watches, health checks and GetReport. A stream is one call.
+    #[prost(message, optional, tag="1")]
+    pub calls: ::core::option::Option<ResultSummary>,
+    /// Operations: changes of one or many paths, also those of WriteFiles and of restores. Without `validate_only`.
+    #[prost(message, optional, tag="2")]
+    pub operations: ::core::option::Option<ResultSummary>,
+    /// How long operations waited for their leases.
+    #[prost(message, optional, tag="3")]
+    pub lock_wait: ::core::option::Option<DurationSummary>,
+    /// How long operations held their leases.
+    #[prost(message, optional, tag="4")]
+    pub lock_hold: ::core::option::Option<DurationSummary>,
+    /// How many operations found another operation or a lock in their way.
+    #[prost(int64, tag="5")]
+    pub locks_contended: i64,
+    /// locks_contended / lock_wait.count, from 0 to 1. Unset when no lease was asked for.
+    #[prost(double, optional, tag="6")]
+    pub contention_rate: ::core::option::Option<f64>,
+    /// How many operations met a fault after they had their lease, and had to be completed or undone.
+    #[prost(int64, tag="7")]
+    pub recoveries: i64,
+    /// The share of those whose caller got a certain outcome, from 0 to 1. Unset when there were none.
+    #[prost(double, optional, tag="8")]
+    pub recovery_rate: ::core::option::Option<f64>,
+    /// The size of the contents that operations committed, in bytes.
+    #[prost(int64, tag="9")]
+    pub written_bytes: i64,
+    /// Processor time, user and system, in seconds.
+    #[prost(double, tag="10")]
+    pub processor_seconds: f64,
+    /// The most resident memory that one replica had, in bytes.
+    #[prost(int64, tag="11")]
+    pub memory_bytes_max: i64,
+    /// The longest delay of a replica's event loop, in milliseconds.
+    #[prost(double, tag="12")]
+    pub event_loop_delay_ms_max: f64,
+    /// How long replicas ran, added up, in seconds. Zero means that none reported on this time.
+    #[prost(double, tag="13")]
+    pub uptime_seconds: f64,
+}
+/// One step of a window.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ActivityStep {
+    /// When it begins. The last step is not over yet.
+    #[prost(message, optional, tag="1")]
+    pub start_time: ::core::option::Option<::prost_types::Timestamp>,
+    /// What all replicas did.
+    #[prost(message, optional, tag="2")]
+    pub activity: ::core::option::Option<Activity>,
+}
+/// One run of a replica. For one that has ended, what is under way, memory and rates are zero.
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ReplicaReport {
     /// The id of its present run.
     #[prost(string, tag="1")]
@@ -780,7 +887,7 @@ pub struct ReplicaReport {
     /// When it started.
     #[prost(message, optional, tag="5")]
     pub start_time: ::core::option::Option<::prost_types::Timestamp>,
-    /// The time of its last heartbeat.
+    /// When it last reported.
     #[prost(message, optional, tag="6")]
     pub heartbeat_time: ::core::option::Option<::prost_types::Timestamp>,
     /// Operations under way.
@@ -795,14 +902,26 @@ pub struct ReplicaReport {
     /// Resident memory in bytes.
     #[prost(int64, tag="10")]
     pub memory_bytes: i64,
-    /// The size of its journal on the volume, in bytes.
+    /// How many bytes it has written to its journal.
     #[prost(int64, tag="11")]
     pub journal_bytes: i64,
     /// How many bytes of the journal would have to be replayed after a crash.
     #[prost(int64, tag="12")]
     pub replay_bytes: i64,
+    /// What it did within the window.
+    #[prost(message, optional, tag="13")]
+    pub activity: ::core::option::Option<Activity>,
+    /// Its calls a second, over the last few seconds.
+    #[prost(double, tag="14")]
+    pub calls_per_second: f64,
+    /// Its operations a second, over the last few seconds.
+    #[prost(double, tag="15")]
+    pub operations_per_second: f64,
+    /// How many processor cores it kept busy, over the last few seconds.
+    #[prost(double, tag="16")]
+    pub processor_cores: f64,
 }
-/// One Redis server.
+/// One Redis server, as the replica that answers sees it.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RedisReport {
     /// Its address, without credentials.
@@ -857,6 +976,16 @@ pub struct VolumeReport {
     /// The size of journals, objects and packs, in bytes.
     #[prost(int64, tag="11")]
     pub store_bytes: i64,
+    /// The sizes of the contents of all revisions, added up, in bytes.
+    #[prost(int64, tag="12")]
+    pub logical_bytes: i64,
+    /// When `paths`, `revisions`, `store_bytes` and `logical_bytes` were counted. Unset, and they are zero, until the first
+    /// count has ended.
+    #[prost(message, optional, tag="13")]
+    pub count_time: ::core::option::Option<::prost_types::Timestamp>,
+    /// How long the volume last took to replace a small file, for the replica that answers.
+    #[prost(message, optional, tag="14")]
+    pub latency: ::core::option::Option<::prost_types::Duration>,
 }
 /// The state of the service.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -867,7 +996,7 @@ pub struct GetReportResponse {
     /// The volume.
     #[prost(message, optional, tag="2")]
     pub volume: ::core::option::Option<VolumeReport>,
-    /// The replicas, the one that answers first.
+    /// The replica that answers, the others that run, then those that ended within the window; at most 200.
     #[prost(message, repeated, tag="3")]
     pub replicas: ::prost::alloc::vec::Vec<ReplicaReport>,
     /// The Redis servers.
@@ -885,6 +1014,30 @@ pub struct GetReportResponse {
     /// The number of restores that have not ended.
     #[prost(int64, tag="8")]
     pub restores_active: i64,
+    /// When the window begins. It ends at `snapshot_time`.
+    #[prost(message, optional, tag="9")]
+    pub window_start_time: ::core::option::Option<::prost_types::Timestamp>,
+    /// What all replicas did within the window.
+    #[prost(message, optional, tag="10")]
+    pub activity: ::core::option::Option<Activity>,
+    /// The calls of `activity` by RPC, the most frequent first.
+    #[prost(message, repeated, tag="11")]
+    pub methods: ::prost::alloc::vec::Vec<ResultSummary>,
+    /// The operations of `activity` by kind, the most frequent first.
+    #[prost(message, repeated, tag="12")]
+    pub kinds: ::prost::alloc::vec::Vec<ResultSummary>,
+    /// The length of a step: a minute for windows up to 6 hours, 10 minutes up to 2 days, otherwise an hour.
+    #[prost(message, optional, tag="13")]
+    pub step: ::core::option::Option<::prost_types::Duration>,
+    /// Every step of the window, oldest first. Only with `include_series`.
+    #[prost(message, repeated, tag="14")]
+    pub series: ::prost::alloc::vec::Vec<ActivityStep>,
+    /// The incidents that began within the window, by kind, such as "REPLICA_DEAD".
+    #[prost(map="string, int64", tag="15")]
+    pub incidents: ::std::collections::HashMap<::prost::alloc::string::String, i64>,
+    /// A sentence for each part of this report that is missing or incomplete.
+    #[prost(string, repeated, tag="16")]
+    pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// The events to watch.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1183,10 +1336,12 @@ pub enum ReplicaState {
     Serving = 2,
     /// It finishes its changes before it ends.
     Draining = 3,
-    /// It ended by itself after an error of the volume.
+    /// It ended by itself after an error of the volume. Not sent yet: such a replica shows as dead.
     Failed = 4,
     /// It has no heartbeat any more. Another replica finishes or stops its changes.
     Dead = 5,
+    /// It was drained, and has ended.
+    Stopped = 6,
 }
 impl ReplicaState {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -1201,6 +1356,7 @@ impl ReplicaState {
             Self::Draining => "REPLICA_STATE_DRAINING",
             Self::Failed => "REPLICA_STATE_FAILED",
             Self::Dead => "REPLICA_STATE_DEAD",
+            Self::Stopped => "REPLICA_STATE_STOPPED",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -1212,6 +1368,7 @@ impl ReplicaState {
             "REPLICA_STATE_DRAINING" => Some(Self::Draining),
             "REPLICA_STATE_FAILED" => Some(Self::Failed),
             "REPLICA_STATE_DEAD" => Some(Self::Dead),
+            "REPLICA_STATE_STOPPED" => Some(Self::Stopped),
             _ => None,
         }
     }

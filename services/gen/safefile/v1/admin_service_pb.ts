@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file safefile/v1/admin_service.proto.
  */
 export const file_safefile_v1_admin_service: GenFile = /*@__PURE__*/
-  fileDesc("Ch9zYWZlZmlsZS92MS9hZG1pbl9zZXJ2aWNlLnByb3RvEgtzYWZlZmlsZS52MSITChFHZXRWZXJzaW9uUmVxdWVzdCIlChJHZXRWZXJzaW9uUmVzcG9uc2USDwoHdmVyc2lvbhgBIAEoCSIiChBHZXRSZXBvcnRSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCSLhAgoNUmVwbGljYVJlcG9ydBITCgtpbmNhcm5hdGlvbhgBIAEoCRIMCgRob3N0GAIgASgJEg8KB3ZlcnNpb24YAyABKAkSKAoFc3RhdGUYBCABKA4yGS5zYWZlZmlsZS52MS5SZXBsaWNhU3RhdGUSLgoKc3RhcnRfdGltZRgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASMgoOaGVhcnRiZWF0X3RpbWUYBiABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhkKEW9wZXJhdGlvbnNfYWN0aXZlGAcgASgDEhoKEm9wZXJhdGlvbnNfd2FpdGluZxgIIAEoAxIUCgxzdHJlYW1zX29wZW4YCSABKAMSFAoMbWVtb3J5X2J5dGVzGAogASgDEhUKDWpvdXJuYWxfYnl0ZXMYCyABKAMSFAoMcmVwbGF5X2J5dGVzGAwgASgDInsKC1JlZGlzUmVwb3J0Eg8KB2FkZHJlc3MYASABKAkSDAoEcm9sZRgCIAEoCRIRCglyZWFjaGFibGUYAyABKAgSDgoGdm90aW5nGAQgASgIEioKB2xhdGVuY3kYBSABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24i5AEKDFZvbHVtZVJlcG9ydBIOCgZ2b2x1bWUYASABKAkSEQoJdm9sdW1lX2lkGAIgASgJEhYKDmZvcm1hdF92ZXJzaW9uGAMgASgFEhMKC2ZpbGVfc3lzdGVtGAQgASgJEhEKCXJlYWNoYWJsZRgFIAEoCBIRCglyZWFkX29ubHkYBiABKAgSEwoLYnl0ZXNfdG90YWwYByABKAMSEgoKYnl0ZXNfZnJlZRgIIAEoAxINCgVwYXRocxgJIAEoAxIRCglyZXZpc2lvbnMYCiABKAMSEwoLc3RvcmVfYnl0ZXMYCyABKAMiqgIKEUdldFJlcG9ydFJlc3BvbnNlEjEKDXNuYXBzaG90X3RpbWUYASABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEikKBnZvbHVtZRgCIAEoCzIZLnNhZmVmaWxlLnYxLlZvbHVtZVJlcG9ydBIsCghyZXBsaWNhcxgDIAMoCzIaLnNhZmVmaWxlLnYxLlJlcGxpY2FSZXBvcnQSJwoFcmVkaXMYBCADKAsyGC5zYWZlZmlsZS52MS5SZWRpc1JlcG9ydBIcChRpbmNpZGVudHNfdW5yZXNvbHZlZBgFIAEoAxISCgpsb2Nrc19oZWxkGAYgASgDEhUKDWxvY2tzX3dhaXRpbmcYByABKAMSFwoPcmVzdG9yZXNfYWN0aXZlGAggASgDIoMBChJXYXRjaEV2ZW50c1JlcXVlc3QSDgoGdm9sdW1lGAEgASgJEjAKDHNldmVyaXR5X21pbhgCIAEoDjIaLnNhZmVmaWxlLnYxLkV2ZW50U2V2ZXJpdHkSFAoMcmVzdW1lX3Rva2VuGAMgASgJEhUKDWluY2x1ZGVfYXVkaXQYBCABKAgifwoNUmVwbGljYUNoYW5nZRITCgtpbmNhcm5hdGlvbhgBIAEoCRIvCgxzdGF0ZV9iZWZvcmUYAiABKA4yGS5zYWZlZmlsZS52MS5SZXBsaWNhU3RhdGUSKAoFc3RhdGUYAyABKA4yGS5zYWZlZmlsZS52MS5SZXBsaWNhU3RhdGUiRwoLTGltaXROb3RpY2USDQoFbGltaXQYASABKAkSEwoLbGltaXRfdmFsdWUYAiABKAkSFAoMYWN0dWFsX3ZhbHVlGAMgASgJIgoKCEV2ZW50R2FwIhAKDkV2ZW50SGVhcnRiZWF0IsIDChNXYXRjaEV2ZW50c1Jlc3BvbnNlEhQKDHJlc3VtZV90b2tlbhgBIAEoCRIuCgpldmVudF90aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghzZXZlcml0eRgDIAEoDjIaLnNhZmVmaWxlLnYxLkV2ZW50U2V2ZXJpdHkSDwoHbWVzc2FnZRgEIAEoCRIpCghpbmNpZGVudBgFIAEoCzIVLnNhZmVmaWxlLnYxLkluY2lkZW50SAASLQoHcmVwbGljYRgGIAEoCzIaLnNhZmVmaWxlLnYxLlJlcGxpY2FDaGFuZ2VIABIpCgVsaW1pdBgHIAEoCzIYLnNhZmVmaWxlLnYxLkxpbWl0Tm90aWNlSAASKAoFYXVkaXQYCCABKAsyFy5zYWZlZmlsZS52MS5BdWRpdEV2ZW50SAASJAoDZ2FwGAkgASgLMhUuc2FmZWZpbGUudjEuRXZlbnRHYXBIABIwCgloZWFydGJlYXQYCiABKAsyGy5zYWZlZmlsZS52MS5FdmVudEhlYXJ0YmVhdEgAEhYKDGF1ZGl0X2FuY2hvchgLIAEoCUgAQgcKBWV2ZW50It0BChZMaXN0QXVkaXRFdmVudHNSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIMCgRwYXRoGAIgASgJEhAKCGlkZW50aXR5GAMgASgJEg4KBm1ldGhvZBgEIAEoCRIuCgpzdGFydF90aW1lGAUgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEQoJcGFnZV9zaXplGAcgASgFEhIKCnBhZ2VfdG9rZW4YCCABKAkiwQMKCkF1ZGl0RXZlbnQSEAoIZXZlbnRfaWQYASABKAkSLgoKZXZlbnRfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEAoIaWRlbnRpdHkYAyABKAkSDAoEcGVlchgEIAEoCRIOCgZtZXRob2QYBSABKAkSDgoGdm9sdW1lGAYgASgJEg0KBXBhdGhzGAcgAygJEhIKCnBhdGhfY291bnQYCCABKAUSFAoMb3BlcmF0aW9uX2lkGAkgASgJEhIKCnJlcXVlc3RfaWQYCiABKAkSEAoIdHJhY2VfaWQYCyABKAkSDAoEY29kZRgMIAEoBRIoCgZyZWFzb24YDSABKA4yGC5zYWZlZmlsZS52MS5FcnJvclJlYXNvbhIlCgdvdXRjb21lGA4gASgOMhQuc2FmZWZpbGUudjEuT3V0Y29tZRIMCgRub3RlGA8gASgJEgwKBHJ1bGUYECABKAkSEgoKY2FsbF9jb3VudBgRIAEoAxINCgViZWd1bhgSIAEoCBIRCglyZWNvdmVyZWQYEyABKAgSEAoIcmVwbGF5ZWQYFCABKAgSDwoHbG9ja19pZBgVIAEoCSKFAQoXTGlzdEF1ZGl0RXZlbnRzUmVzcG9uc2USJwoGZXZlbnRzGAEgAygLMhcuc2FmZWZpbGUudjEuQXVkaXRFdmVudBIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkSFQoNZGFtYWdlZF9maWxlcxgDIAMoCRIRCglyZWNvcmRpbmcYBCABKAgiNQoSVmVyaWZ5QXVkaXRSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIPCgdhbmNob3JzGAIgAygJItoBChNWZXJpZnlBdWRpdFJlc3BvbnNlEhAKCHByb2JsZW1zGAEgAygJEhUKDXByb2JsZW1fY291bnQYAiABKAMSEwoLY2hhaW5fY291bnQYAyABKAMSEwoLZXZlbnRfY291bnQYBCABKAMSLgoKc3RhcnRfdGltZRgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASMAoMcmVtb3ZlZF90aW1lGAYgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIOCgZhbmNob3IYByABKAkifQoTRHJhaW5SZXBsaWNhUmVxdWVzdBITCgtpbmNhcm5hdGlvbhgBIAEoCRItCgpkcmFpbl93YWl0GAIgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEg4KBnJlYXNvbhgDIAEoCRISCgpyZXF1ZXN0X2lkGAQgASgJIngKFERyYWluUmVwbGljYVJlc3BvbnNlEhMKC2luY2FybmF0aW9uGAEgASgJEhsKE29wZXJhdGlvbnNfZmluaXNoZWQYAiABKAMSGgoSb3BlcmF0aW9uc19hYm9ydGVkGAMgASgDEhIKCnJlcXVlc3RfaWQYBCABKAkqtAEKDFJlcGxpY2FTdGF0ZRIdChlSRVBMSUNBX1NUQVRFX1VOU1BFQ0lGSUVEEAASHAoYUkVQTElDQV9TVEFURV9SRUNPVkVSSU5HEAESGQoVUkVQTElDQV9TVEFURV9TRVJWSU5HEAISGgoWUkVQTElDQV9TVEFURV9EUkFJTklORxADEhgKFFJFUExJQ0FfU1RBVEVfRkFJTEVEEAQSFgoSUkVQTElDQV9TVEFURV9ERUFEEAUqfgoNRXZlbnRTZXZlcml0eRIeChpFVkVOVF9TRVZFUklUWV9VTlNQRUNJRklFRBAAEhcKE0VWRU5UX1NFVkVSSVRZX0lORk8QARIaChZFVkVOVF9TRVZFUklUWV9XQVJOSU5HEAISGAoURVZFTlRfU0VWRVJJVFlfRVJST1IQAzKCBAoMQWRtaW5TZXJ2aWNlEkoKCUdldFJlcG9ydBIdLnNhZmVmaWxlLnYxLkdldFJlcG9ydFJlcXVlc3QaHi5zYWZlZmlsZS52MS5HZXRSZXBvcnRSZXNwb25zZRJSCgtXYXRjaEV2ZW50cxIfLnNhZmVmaWxlLnYxLldhdGNoRXZlbnRzUmVxdWVzdBogLnNhZmVmaWxlLnYxLldhdGNoRXZlbnRzUmVzcG9uc2UwARJcCg9MaXN0QXVkaXRFdmVudHMSIy5zYWZlZmlsZS52MS5MaXN0QXVkaXRFdmVudHNSZXF1ZXN0GiQuc2FmZWZpbGUudjEuTGlzdEF1ZGl0RXZlbnRzUmVzcG9uc2USUAoLVmVyaWZ5QXVkaXQSHy5zYWZlZmlsZS52MS5WZXJpZnlBdWRpdFJlcXVlc3QaIC5zYWZlZmlsZS52MS5WZXJpZnlBdWRpdFJlc3BvbnNlElMKDERyYWluUmVwbGljYRIgLnNhZmVmaWxlLnYxLkRyYWluUmVwbGljYVJlcXVlc3QaIS5zYWZlZmlsZS52MS5EcmFpblJlcGxpY2FSZXNwb25zZRJNCgpHZXRWZXJzaW9uEh4uc2FmZWZpbGUudjEuR2V0VmVyc2lvblJlcXVlc3QaHy5zYWZlZmlsZS52MS5HZXRWZXJzaW9uUmVzcG9uc2ViBnByb3RvMw", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_safefile_v1_common, file_safefile_v1_errors]);
+  fileDesc("Ch9zYWZlZmlsZS92MS9hZG1pbl9zZXJ2aWNlLnByb3RvEgtzYWZlZmlsZS52MSITChFHZXRWZXJzaW9uUmVxdWVzdCIlChJHZXRWZXJzaW9uUmVzcG9uc2USDwoHdmVyc2lvbhgBIAEoCSJlChBHZXRSZXBvcnRSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIpCgZ3aW5kb3cYAiABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SFgoOaW5jbHVkZV9zZXJpZXMYAyABKAgicQoPRHVyYXRpb25TdW1tYXJ5Eg0KBWNvdW50GAEgASgDEg8KB21lYW5fbXMYAiABKAESDgoGcDUwX21zGAMgASgBEg4KBnA5NV9tcxgEIAEoARIOCgZwOTlfbXMYBSABKAESDgoGbWF4X21zGAYgASgBIpgCCg1SZXN1bHRTdW1tYXJ5EgwKBG5hbWUYASABKAkSEQoJc3VjY2VlZGVkGAIgASgDEhAKCHJlamVjdGVkGAMgASgDEg4KBmZhaWxlZBgEIAEoAxIZCgxzdWNjZXNzX3JhdGUYBSABKAFIAIgBARIuCghkdXJhdGlvbhgGIAEoCzIcLnNhZmVmaWxlLnYxLkR1cmF0aW9uU3VtbWFyeRI4CgdyZWFzb25zGAcgAygLMicuc2FmZWZpbGUudjEuUmVzdWx0U3VtbWFyeS5SZWFzb25zRW50cnkaLgoMUmVhc29uc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoAzoCOAFCDwoNX3N1Y2Nlc3NfcmF0ZSLZAwoIQWN0aXZpdHkSKQoFY2FsbHMYASABKAsyGi5zYWZlZmlsZS52MS5SZXN1bHRTdW1tYXJ5Ei4KCm9wZXJhdGlvbnMYAiABKAsyGi5zYWZlZmlsZS52MS5SZXN1bHRTdW1tYXJ5Ei8KCWxvY2tfd2FpdBgDIAEoCzIcLnNhZmVmaWxlLnYxLkR1cmF0aW9uU3VtbWFyeRIvCglsb2NrX2hvbGQYBCABKAsyHC5zYWZlZmlsZS52MS5EdXJhdGlvblN1bW1hcnkSFwoPbG9ja3NfY29udGVuZGVkGAUgASgDEhwKD2NvbnRlbnRpb25fcmF0ZRgGIAEoAUgAiAEBEhIKCnJlY292ZXJpZXMYByABKAMSGgoNcmVjb3ZlcnlfcmF0ZRgIIAEoAUgBiAEBEhUKDXdyaXR0ZW5fYnl0ZXMYCSABKAMSGQoRcHJvY2Vzc29yX3NlY29uZHMYCiABKAESGAoQbWVtb3J5X2J5dGVzX21heBgLIAEoAxIfChdldmVudF9sb29wX2RlbGF5X21zX21heBgMIAEoARIWCg51cHRpbWVfc2Vjb25kcxgNIAEoAUISChBfY29udGVudGlvbl9yYXRlQhAKDl9yZWNvdmVyeV9yYXRlImcKDEFjdGl2aXR5U3RlcBIuCgpzdGFydF90aW1lGAEgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBInCghhY3Rpdml0eRgCIAEoCzIVLnNhZmVmaWxlLnYxLkFjdGl2aXR5ItwDCg1SZXBsaWNhUmVwb3J0EhMKC2luY2FybmF0aW9uGAEgASgJEgwKBGhvc3QYAiABKAkSDwoHdmVyc2lvbhgDIAEoCRIoCgVzdGF0ZRgEIAEoDjIZLnNhZmVmaWxlLnYxLlJlcGxpY2FTdGF0ZRIuCgpzdGFydF90aW1lGAUgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIyCg5oZWFydGJlYXRfdGltZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASGQoRb3BlcmF0aW9uc19hY3RpdmUYByABKAMSGgoSb3BlcmF0aW9uc193YWl0aW5nGAggASgDEhQKDHN0cmVhbXNfb3BlbhgJIAEoAxIUCgxtZW1vcnlfYnl0ZXMYCiABKAMSFQoNam91cm5hbF9ieXRlcxgLIAEoAxIUCgxyZXBsYXlfYnl0ZXMYDCABKAMSJwoIYWN0aXZpdHkYDSABKAsyFS5zYWZlZmlsZS52MS5BY3Rpdml0eRIYChBjYWxsc19wZXJfc2Vjb25kGA4gASgBEh0KFW9wZXJhdGlvbnNfcGVyX3NlY29uZBgPIAEoARIXCg9wcm9jZXNzb3JfY29yZXMYECABKAEiewoLUmVkaXNSZXBvcnQSDwoHYWRkcmVzcxgBIAEoCRIMCgRyb2xlGAIgASgJEhEKCXJlYWNoYWJsZRgDIAEoCBIOCgZ2b3RpbmcYBCABKAgSKgoHbGF0ZW5jeRgFIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbiLXAgoMVm9sdW1lUmVwb3J0Eg4KBnZvbHVtZRgBIAEoCRIRCgl2b2x1bWVfaWQYAiABKAkSFgoOZm9ybWF0X3ZlcnNpb24YAyABKAUSEwoLZmlsZV9zeXN0ZW0YBCABKAkSEQoJcmVhY2hhYmxlGAUgASgIEhEKCXJlYWRfb25seRgGIAEoCBITCgtieXRlc190b3RhbBgHIAEoAxISCgpieXRlc19mcmVlGAggASgDEg0KBXBhdGhzGAkgASgDEhEKCXJldmlzaW9ucxgKIAEoAxITCgtzdG9yZV9ieXRlcxgLIAEoAxIVCg1sb2dpY2FsX2J5dGVzGAwgASgDEi4KCmNvdW50X3RpbWUYDSABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEioKB2xhdGVuY3kYDiABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24ivAUKEUdldFJlcG9ydFJlc3BvbnNlEjEKDXNuYXBzaG90X3RpbWUYASABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEikKBnZvbHVtZRgCIAEoCzIZLnNhZmVmaWxlLnYxLlZvbHVtZVJlcG9ydBIsCghyZXBsaWNhcxgDIAMoCzIaLnNhZmVmaWxlLnYxLlJlcGxpY2FSZXBvcnQSJwoFcmVkaXMYBCADKAsyGC5zYWZlZmlsZS52MS5SZWRpc1JlcG9ydBIcChRpbmNpZGVudHNfdW5yZXNvbHZlZBgFIAEoAxISCgpsb2Nrc19oZWxkGAYgASgDEhUKDWxvY2tzX3dhaXRpbmcYByABKAMSFwoPcmVzdG9yZXNfYWN0aXZlGAggASgDEjUKEXdpbmRvd19zdGFydF90aW1lGAkgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBInCghhY3Rpdml0eRgKIAEoCzIVLnNhZmVmaWxlLnYxLkFjdGl2aXR5EisKB21ldGhvZHMYCyADKAsyGi5zYWZlZmlsZS52MS5SZXN1bHRTdW1tYXJ5EikKBWtpbmRzGAwgAygLMhouc2FmZWZpbGUudjEuUmVzdWx0U3VtbWFyeRInCgRzdGVwGA0gASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEikKBnNlcmllcxgOIAMoCzIZLnNhZmVmaWxlLnYxLkFjdGl2aXR5U3RlcBJACglpbmNpZGVudHMYDyADKAsyLS5zYWZlZmlsZS52MS5HZXRSZXBvcnRSZXNwb25zZS5JbmNpZGVudHNFbnRyeRIQCgh3YXJuaW5ncxgQIAMoCRowCg5JbmNpZGVudHNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAM6AjgBIoMBChJXYXRjaEV2ZW50c1JlcXVlc3QSDgoGdm9sdW1lGAEgASgJEjAKDHNldmVyaXR5X21pbhgCIAEoDjIaLnNhZmVmaWxlLnYxLkV2ZW50U2V2ZXJpdHkSFAoMcmVzdW1lX3Rva2VuGAMgASgJEhUKDWluY2x1ZGVfYXVkaXQYBCABKAgifwoNUmVwbGljYUNoYW5nZRITCgtpbmNhcm5hdGlvbhgBIAEoCRIvCgxzdGF0ZV9iZWZvcmUYAiABKA4yGS5zYWZlZmlsZS52MS5SZXBsaWNhU3RhdGUSKAoFc3RhdGUYAyABKA4yGS5zYWZlZmlsZS52MS5SZXBsaWNhU3RhdGUiRwoLTGltaXROb3RpY2USDQoFbGltaXQYASABKAkSEwoLbGltaXRfdmFsdWUYAiABKAkSFAoMYWN0dWFsX3ZhbHVlGAMgASgJIgoKCEV2ZW50R2FwIhAKDkV2ZW50SGVhcnRiZWF0IsIDChNXYXRjaEV2ZW50c1Jlc3BvbnNlEhQKDHJlc3VtZV90b2tlbhgBIAEoCRIuCgpldmVudF90aW1lGAIgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghzZXZlcml0eRgDIAEoDjIaLnNhZmVmaWxlLnYxLkV2ZW50U2V2ZXJpdHkSDwoHbWVzc2FnZRgEIAEoCRIpCghpbmNpZGVudBgFIAEoCzIVLnNhZmVmaWxlLnYxLkluY2lkZW50SAASLQoHcmVwbGljYRgGIAEoCzIaLnNhZmVmaWxlLnYxLlJlcGxpY2FDaGFuZ2VIABIpCgVsaW1pdBgHIAEoCzIYLnNhZmVmaWxlLnYxLkxpbWl0Tm90aWNlSAASKAoFYXVkaXQYCCABKAsyFy5zYWZlZmlsZS52MS5BdWRpdEV2ZW50SAASJAoDZ2FwGAkgASgLMhUuc2FmZWZpbGUudjEuRXZlbnRHYXBIABIwCgloZWFydGJlYXQYCiABKAsyGy5zYWZlZmlsZS52MS5FdmVudEhlYXJ0YmVhdEgAEhYKDGF1ZGl0X2FuY2hvchgLIAEoCUgAQgcKBWV2ZW50It0BChZMaXN0QXVkaXRFdmVudHNSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIMCgRwYXRoGAIgASgJEhAKCGlkZW50aXR5GAMgASgJEg4KBm1ldGhvZBgEIAEoCRIuCgpzdGFydF90aW1lGAUgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIsCghlbmRfdGltZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEQoJcGFnZV9zaXplGAcgASgFEhIKCnBhZ2VfdG9rZW4YCCABKAkiwQMKCkF1ZGl0RXZlbnQSEAoIZXZlbnRfaWQYASABKAkSLgoKZXZlbnRfdGltZRgCIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASEAoIaWRlbnRpdHkYAyABKAkSDAoEcGVlchgEIAEoCRIOCgZtZXRob2QYBSABKAkSDgoGdm9sdW1lGAYgASgJEg0KBXBhdGhzGAcgAygJEhIKCnBhdGhfY291bnQYCCABKAUSFAoMb3BlcmF0aW9uX2lkGAkgASgJEhIKCnJlcXVlc3RfaWQYCiABKAkSEAoIdHJhY2VfaWQYCyABKAkSDAoEY29kZRgMIAEoBRIoCgZyZWFzb24YDSABKA4yGC5zYWZlZmlsZS52MS5FcnJvclJlYXNvbhIlCgdvdXRjb21lGA4gASgOMhQuc2FmZWZpbGUudjEuT3V0Y29tZRIMCgRub3RlGA8gASgJEgwKBHJ1bGUYECABKAkSEgoKY2FsbF9jb3VudBgRIAEoAxINCgViZWd1bhgSIAEoCBIRCglyZWNvdmVyZWQYEyABKAgSEAoIcmVwbGF5ZWQYFCABKAgSDwoHbG9ja19pZBgVIAEoCSKFAQoXTGlzdEF1ZGl0RXZlbnRzUmVzcG9uc2USJwoGZXZlbnRzGAEgAygLMhcuc2FmZWZpbGUudjEuQXVkaXRFdmVudBIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkSFQoNZGFtYWdlZF9maWxlcxgDIAMoCRIRCglyZWNvcmRpbmcYBCABKAgiNQoSVmVyaWZ5QXVkaXRSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIPCgdhbmNob3JzGAIgAygJItoBChNWZXJpZnlBdWRpdFJlc3BvbnNlEhAKCHByb2JsZW1zGAEgAygJEhUKDXByb2JsZW1fY291bnQYAiABKAMSEwoLY2hhaW5fY291bnQYAyABKAMSEwoLZXZlbnRfY291bnQYBCABKAMSLgoKc3RhcnRfdGltZRgFIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASMAoMcmVtb3ZlZF90aW1lGAYgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcBIOCgZhbmNob3IYByABKAkifQoTRHJhaW5SZXBsaWNhUmVxdWVzdBITCgtpbmNhcm5hdGlvbhgBIAEoCRItCgpkcmFpbl93YWl0GAIgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEg4KBnJlYXNvbhgDIAEoCRISCgpyZXF1ZXN0X2lkGAQgASgJIngKFERyYWluUmVwbGljYVJlc3BvbnNlEhMKC2luY2FybmF0aW9uGAEgASgJEhsKE29wZXJhdGlvbnNfZmluaXNoZWQYAiABKAMSGgoSb3BlcmF0aW9uc19hYm9ydGVkGAMgASgDEhIKCnJlcXVlc3RfaWQYBCABKAkqzwEKDFJlcGxpY2FTdGF0ZRIdChlSRVBMSUNBX1NUQVRFX1VOU1BFQ0lGSUVEEAASHAoYUkVQTElDQV9TVEFURV9SRUNPVkVSSU5HEAESGQoVUkVQTElDQV9TVEFURV9TRVJWSU5HEAISGgoWUkVQTElDQV9TVEFURV9EUkFJTklORxADEhgKFFJFUExJQ0FfU1RBVEVfRkFJTEVEEAQSFgoSUkVQTElDQV9TVEFURV9ERUFEEAUSGQoVUkVQTElDQV9TVEFURV9TVE9QUEVEEAYqfgoNRXZlbnRTZXZlcml0eRIeChpFVkVOVF9TRVZFUklUWV9VTlNQRUNJRklFRBAAEhcKE0VWRU5UX1NFVkVSSVRZX0lORk8QARIaChZFVkVOVF9TRVZFUklUWV9XQVJOSU5HEAISGAoURVZFTlRfU0VWRVJJVFlfRVJST1IQAzKCBAoMQWRtaW5TZXJ2aWNlEkoKCUdldFJlcG9ydBIdLnNhZmVmaWxlLnYxLkdldFJlcG9ydFJlcXVlc3QaHi5zYWZlZmlsZS52MS5HZXRSZXBvcnRSZXNwb25zZRJSCgtXYXRjaEV2ZW50cxIfLnNhZmVmaWxlLnYxLldhdGNoRXZlbnRzUmVxdWVzdBogLnNhZmVmaWxlLnYxLldhdGNoRXZlbnRzUmVzcG9uc2UwARJcCg9MaXN0QXVkaXRFdmVudHMSIy5zYWZlZmlsZS52MS5MaXN0QXVkaXRFdmVudHNSZXF1ZXN0GiQuc2FmZWZpbGUudjEuTGlzdEF1ZGl0RXZlbnRzUmVzcG9uc2USUAoLVmVyaWZ5QXVkaXQSHy5zYWZlZmlsZS52MS5WZXJpZnlBdWRpdFJlcXVlc3QaIC5zYWZlZmlsZS52MS5WZXJpZnlBdWRpdFJlc3BvbnNlElMKDERyYWluUmVwbGljYRIgLnNhZmVmaWxlLnYxLkRyYWluUmVwbGljYVJlcXVlc3QaIS5zYWZlZmlsZS52MS5EcmFpblJlcGxpY2FSZXNwb25zZRJNCgpHZXRWZXJzaW9uEh4uc2FmZWZpbGUudjEuR2V0VmVyc2lvblJlcXVlc3QaHy5zYWZlZmlsZS52MS5HZXRWZXJzaW9uUmVzcG9uc2ViBnByb3RvMw", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_safefile_v1_common, file_safefile_v1_errors]);
 
 /**
  * Asks for the version.
@@ -68,6 +68,21 @@ export type GetReportRequest = Message<"safefile.v1.GetReportRequest"> & {
    * @generated from field: string volume = 1;
    */
   volume: string;
+
+  /**
+   * How far to look back, from a minute to 7 days; INVALID_ARGUMENT otherwise. Unset means an hour. The window is
+   * extended backwards to the beginning of a step.
+   *
+   * @generated from field: google.protobuf.Duration window = 2;
+   */
+  window?: Duration | undefined;
+
+  /**
+   * Also returns the activity of each step of the window, for charts.
+   *
+   * @generated from field: bool include_series = 3;
+   */
+  includeSeries: boolean;
 };
 
 /**
@@ -78,7 +93,259 @@ export const GetReportRequestSchema: GenMessage<GetReportRequest> = /*@__PURE__*
   messageDesc(file_safefile_v1_admin_service, 2);
 
 /**
- * One replica.
+ * How long something took. All times are zero when `count` is. Percentiles are within 5 % of the measured value.
+ *
+ * @generated from message safefile.v1.DurationSummary
+ */
+export type DurationSummary = Message<"safefile.v1.DurationSummary"> & {
+  /**
+   * How many times were measured.
+   *
+   * @generated from field: int64 count = 1;
+   */
+  count: bigint;
+
+  /**
+   * Their mean, in milliseconds.
+   *
+   * @generated from field: double mean_ms = 2;
+   */
+  meanMs: number;
+
+  /**
+   * Their median, in milliseconds.
+   *
+   * @generated from field: double p50_ms = 3;
+   */
+  p50Ms: number;
+
+  /**
+   * Their 95th percentile, in milliseconds.
+   *
+   * @generated from field: double p95_ms = 4;
+   */
+  p95Ms: number;
+
+  /**
+   * Their 99th percentile, in milliseconds.
+   *
+   * @generated from field: double p99_ms = 5;
+   */
+  p99Ms: number;
+
+  /**
+   * The longest, in milliseconds.
+   *
+   * @generated from field: double max_ms = 6;
+   */
+  maxMs: number;
+};
+
+/**
+ * Describes the message safefile.v1.DurationSummary.
+ * Use `create(DurationSummarySchema)` to create a new message.
+ */
+export const DurationSummarySchema: GenMessage<DurationSummary> = /*@__PURE__*/
+  messageDesc(file_safefile_v1_admin_service, 3);
+
+/**
+ * How calls or operations ended.
+ *
+ * @generated from message safefile.v1.ResultSummary
+ */
+export type ResultSummary = Message<"safefile.v1.ResultSummary"> & {
+  /**
+   * The RPC, such as "WriteFile", or the kind of operation, such as "WRITE". Empty for the sum of all.
+   *
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * How many succeeded.
+   *
+   * @generated from field: int64 succeeded = 2;
+   */
+  succeeded: bigint;
+
+  /**
+   * How many were rightly refused, such as for a precondition, a missing file, a held lock or a policy, or cancelled.
+   *
+   * @generated from field: int64 rejected = 3;
+   */
+  rejected: bigint;
+
+  /**
+   * How many failed because of the service, its volume or Redis.
+   *
+   * @generated from field: int64 failed = 4;
+   */
+  failed: bigint;
+
+  /**
+   * succeeded / (succeeded + failed), from 0 to 1. Unset when both are zero.
+   *
+   * @generated from field: optional double success_rate = 5;
+   */
+  successRate?: number | undefined;
+
+  /**
+   * The response times of all of them.
+   *
+   * @generated from field: safefile.v1.DurationSummary duration = 6;
+   */
+  duration?: DurationSummary | undefined;
+
+  /**
+   * The rejected and failed ones by the name of their ErrorReason, such as "LOCK_TIMEOUT".
+   *
+   * @generated from field: map<string, int64> reasons = 7;
+   */
+  reasons: { [key: string]: bigint };
+};
+
+/**
+ * Describes the message safefile.v1.ResultSummary.
+ * Use `create(ResultSummarySchema)` to create a new message.
+ */
+export const ResultSummarySchema: GenMessage<ResultSummary> = /*@__PURE__*/
+  messageDesc(file_safefile_v1_admin_service, 4);
+
+/**
+ * What one replica, or all of them, did within some time.
+ *
+ * @generated from message safefile.v1.Activity
+ */
+export type Activity = Message<"safefile.v1.Activity"> & {
+  /**
+   * Calls, without watches, health checks and GetReport. A stream is one call.
+   *
+   * @generated from field: safefile.v1.ResultSummary calls = 1;
+   */
+  calls?: ResultSummary | undefined;
+
+  /**
+   * Operations: changes of one or many paths, also those of WriteFiles and of restores. Without `validate_only`.
+   *
+   * @generated from field: safefile.v1.ResultSummary operations = 2;
+   */
+  operations?: ResultSummary | undefined;
+
+  /**
+   * How long operations waited for their leases.
+   *
+   * @generated from field: safefile.v1.DurationSummary lock_wait = 3;
+   */
+  lockWait?: DurationSummary | undefined;
+
+  /**
+   * How long operations held their leases.
+   *
+   * @generated from field: safefile.v1.DurationSummary lock_hold = 4;
+   */
+  lockHold?: DurationSummary | undefined;
+
+  /**
+   * How many operations found another operation or a lock in their way.
+   *
+   * @generated from field: int64 locks_contended = 5;
+   */
+  locksContended: bigint;
+
+  /**
+   * locks_contended / lock_wait.count, from 0 to 1. Unset when no lease was asked for.
+   *
+   * @generated from field: optional double contention_rate = 6;
+   */
+  contentionRate?: number | undefined;
+
+  /**
+   * How many operations met a fault after they had their lease, and had to be completed or undone.
+   *
+   * @generated from field: int64 recoveries = 7;
+   */
+  recoveries: bigint;
+
+  /**
+   * The share of those whose caller got a certain outcome, from 0 to 1. Unset when there were none.
+   *
+   * @generated from field: optional double recovery_rate = 8;
+   */
+  recoveryRate?: number | undefined;
+
+  /**
+   * The size of the contents that operations committed, in bytes.
+   *
+   * @generated from field: int64 written_bytes = 9;
+   */
+  writtenBytes: bigint;
+
+  /**
+   * Processor time, user and system, in seconds.
+   *
+   * @generated from field: double processor_seconds = 10;
+   */
+  processorSeconds: number;
+
+  /**
+   * The most resident memory that one replica had, in bytes.
+   *
+   * @generated from field: int64 memory_bytes_max = 11;
+   */
+  memoryBytesMax: bigint;
+
+  /**
+   * The longest delay of a replica's event loop, in milliseconds.
+   *
+   * @generated from field: double event_loop_delay_ms_max = 12;
+   */
+  eventLoopDelayMsMax: number;
+
+  /**
+   * How long replicas ran, added up, in seconds. Zero means that none reported on this time.
+   *
+   * @generated from field: double uptime_seconds = 13;
+   */
+  uptimeSeconds: number;
+};
+
+/**
+ * Describes the message safefile.v1.Activity.
+ * Use `create(ActivitySchema)` to create a new message.
+ */
+export const ActivitySchema: GenMessage<Activity> = /*@__PURE__*/
+  messageDesc(file_safefile_v1_admin_service, 5);
+
+/**
+ * One step of a window.
+ *
+ * @generated from message safefile.v1.ActivityStep
+ */
+export type ActivityStep = Message<"safefile.v1.ActivityStep"> & {
+  /**
+   * When it begins. The last step is not over yet.
+   *
+   * @generated from field: google.protobuf.Timestamp start_time = 1;
+   */
+  startTime?: Timestamp | undefined;
+
+  /**
+   * What all replicas did.
+   *
+   * @generated from field: safefile.v1.Activity activity = 2;
+   */
+  activity?: Activity | undefined;
+};
+
+/**
+ * Describes the message safefile.v1.ActivityStep.
+ * Use `create(ActivityStepSchema)` to create a new message.
+ */
+export const ActivityStepSchema: GenMessage<ActivityStep> = /*@__PURE__*/
+  messageDesc(file_safefile_v1_admin_service, 6);
+
+/**
+ * One run of a replica. For one that has ended, what is under way, memory and rates are zero.
  *
  * @generated from message safefile.v1.ReplicaReport
  */
@@ -119,7 +386,7 @@ export type ReplicaReport = Message<"safefile.v1.ReplicaReport"> & {
   startTime?: Timestamp | undefined;
 
   /**
-   * The time of its last heartbeat.
+   * When it last reported.
    *
    * @generated from field: google.protobuf.Timestamp heartbeat_time = 6;
    */
@@ -154,7 +421,7 @@ export type ReplicaReport = Message<"safefile.v1.ReplicaReport"> & {
   memoryBytes: bigint;
 
   /**
-   * The size of its journal on the volume, in bytes.
+   * How many bytes it has written to its journal.
    *
    * @generated from field: int64 journal_bytes = 11;
    */
@@ -166,6 +433,34 @@ export type ReplicaReport = Message<"safefile.v1.ReplicaReport"> & {
    * @generated from field: int64 replay_bytes = 12;
    */
   replayBytes: bigint;
+
+  /**
+   * What it did within the window.
+   *
+   * @generated from field: safefile.v1.Activity activity = 13;
+   */
+  activity?: Activity | undefined;
+
+  /**
+   * Its calls a second, over the last few seconds.
+   *
+   * @generated from field: double calls_per_second = 14;
+   */
+  callsPerSecond: number;
+
+  /**
+   * Its operations a second, over the last few seconds.
+   *
+   * @generated from field: double operations_per_second = 15;
+   */
+  operationsPerSecond: number;
+
+  /**
+   * How many processor cores it kept busy, over the last few seconds.
+   *
+   * @generated from field: double processor_cores = 16;
+   */
+  processorCores: number;
 };
 
 /**
@@ -173,10 +468,10 @@ export type ReplicaReport = Message<"safefile.v1.ReplicaReport"> & {
  * Use `create(ReplicaReportSchema)` to create a new message.
  */
 export const ReplicaReportSchema: GenMessage<ReplicaReport> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_admin_service, 3);
+  messageDesc(file_safefile_v1_admin_service, 7);
 
 /**
- * One Redis server.
+ * One Redis server, as the replica that answers sees it.
  *
  * @generated from message safefile.v1.RedisReport
  */
@@ -222,7 +517,7 @@ export type RedisReport = Message<"safefile.v1.RedisReport"> & {
  * Use `create(RedisReportSchema)` to create a new message.
  */
 export const RedisReportSchema: GenMessage<RedisReport> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_admin_service, 4);
+  messageDesc(file_safefile_v1_admin_service, 8);
 
 /**
  * The volume.
@@ -306,6 +601,28 @@ export type VolumeReport = Message<"safefile.v1.VolumeReport"> & {
    * @generated from field: int64 store_bytes = 11;
    */
   storeBytes: bigint;
+
+  /**
+   * The sizes of the contents of all revisions, added up, in bytes.
+   *
+   * @generated from field: int64 logical_bytes = 12;
+   */
+  logicalBytes: bigint;
+
+  /**
+   * When `paths`, `revisions`, `store_bytes` and `logical_bytes` were counted. Unset, and they are zero, until the first
+   * count has ended.
+   *
+   * @generated from field: google.protobuf.Timestamp count_time = 13;
+   */
+  countTime?: Timestamp | undefined;
+
+  /**
+   * How long the volume last took to replace a small file, for the replica that answers.
+   *
+   * @generated from field: google.protobuf.Duration latency = 14;
+   */
+  latency?: Duration | undefined;
 };
 
 /**
@@ -313,7 +630,7 @@ export type VolumeReport = Message<"safefile.v1.VolumeReport"> & {
  * Use `create(VolumeReportSchema)` to create a new message.
  */
 export const VolumeReportSchema: GenMessage<VolumeReport> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_admin_service, 5);
+  messageDesc(file_safefile_v1_admin_service, 9);
 
 /**
  * The state of the service.
@@ -336,7 +653,7 @@ export type GetReportResponse = Message<"safefile.v1.GetReportResponse"> & {
   volume?: VolumeReport | undefined;
 
   /**
-   * The replicas, the one that answers first.
+   * The replica that answers, the others that run, then those that ended within the window; at most 200.
    *
    * @generated from field: repeated safefile.v1.ReplicaReport replicas = 3;
    */
@@ -376,6 +693,62 @@ export type GetReportResponse = Message<"safefile.v1.GetReportResponse"> & {
    * @generated from field: int64 restores_active = 8;
    */
   restoresActive: bigint;
+
+  /**
+   * When the window begins. It ends at `snapshot_time`.
+   *
+   * @generated from field: google.protobuf.Timestamp window_start_time = 9;
+   */
+  windowStartTime?: Timestamp | undefined;
+
+  /**
+   * What all replicas did within the window.
+   *
+   * @generated from field: safefile.v1.Activity activity = 10;
+   */
+  activity?: Activity | undefined;
+
+  /**
+   * The calls of `activity` by RPC, the most frequent first.
+   *
+   * @generated from field: repeated safefile.v1.ResultSummary methods = 11;
+   */
+  methods: ResultSummary[];
+
+  /**
+   * The operations of `activity` by kind, the most frequent first.
+   *
+   * @generated from field: repeated safefile.v1.ResultSummary kinds = 12;
+   */
+  kinds: ResultSummary[];
+
+  /**
+   * The length of a step: a minute for windows up to 6 hours, 10 minutes up to 2 days, otherwise an hour.
+   *
+   * @generated from field: google.protobuf.Duration step = 13;
+   */
+  step?: Duration | undefined;
+
+  /**
+   * Every step of the window, oldest first. Only with `include_series`.
+   *
+   * @generated from field: repeated safefile.v1.ActivityStep series = 14;
+   */
+  series: ActivityStep[];
+
+  /**
+   * The incidents that began within the window, by kind, such as "REPLICA_DEAD".
+   *
+   * @generated from field: map<string, int64> incidents = 15;
+   */
+  incidents: { [key: string]: bigint };
+
+  /**
+   * A sentence for each part of this report that is missing or incomplete.
+   *
+   * @generated from field: repeated string warnings = 16;
+   */
+  warnings: string[];
 };
 
 /**
@@ -383,7 +756,7 @@ export type GetReportResponse = Message<"safefile.v1.GetReportResponse"> & {
  * Use `create(GetReportResponseSchema)` to create a new message.
  */
 export const GetReportResponseSchema: GenMessage<GetReportResponse> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_admin_service, 6);
+  messageDesc(file_safefile_v1_admin_service, 10);
 
 /**
  * The events to watch.
@@ -428,7 +801,7 @@ export type WatchEventsRequest = Message<"safefile.v1.WatchEventsRequest"> & {
  * Use `create(WatchEventsRequestSchema)` to create a new message.
  */
 export const WatchEventsRequestSchema: GenMessage<WatchEventsRequest> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_admin_service, 7);
+  messageDesc(file_safefile_v1_admin_service, 11);
 
 /**
  * The state of a replica has changed.
@@ -463,7 +836,7 @@ export type ReplicaChange = Message<"safefile.v1.ReplicaChange"> & {
  * Use `create(ReplicaChangeSchema)` to create a new message.
  */
 export const ReplicaChangeSchema: GenMessage<ReplicaChange> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_admin_service, 8);
+  messageDesc(file_safefile_v1_admin_service, 12);
 
 /**
  * A limit is nearly or completely reached, such as space, memory or a queue.
@@ -498,7 +871,7 @@ export type LimitNotice = Message<"safefile.v1.LimitNotice"> & {
  * Use `create(LimitNoticeSchema)` to create a new message.
  */
 export const LimitNoticeSchema: GenMessage<LimitNotice> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_admin_service, 9);
+  messageDesc(file_safefile_v1_admin_service, 13);
 
 /**
  * Events may be missing here, because the token was too old or the client too slow.
@@ -513,7 +886,7 @@ export type EventGap = Message<"safefile.v1.EventGap"> & {
  * Use `create(EventGapSchema)` to create a new message.
  */
 export const EventGapSchema: GenMessage<EventGap> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_admin_service, 10);
+  messageDesc(file_safefile_v1_admin_service, 14);
 
 /**
  * Sent when the watch begins, and when there was no event for a while. Its token is newer than that of the last event.
@@ -528,7 +901,7 @@ export type EventHeartbeat = Message<"safefile.v1.EventHeartbeat"> & {
  * Use `create(EventHeartbeatSchema)` to create a new message.
  */
 export const EventHeartbeatSchema: GenMessage<EventHeartbeat> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_admin_service, 11);
+  messageDesc(file_safefile_v1_admin_service, 15);
 
 /**
  * One event.
@@ -633,7 +1006,7 @@ export type WatchEventsResponse = Message<"safefile.v1.WatchEventsResponse"> & {
  * Use `create(WatchEventsResponseSchema)` to create a new message.
  */
 export const WatchEventsResponseSchema: GenMessage<WatchEventsResponse> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_admin_service, 12);
+  messageDesc(file_safefile_v1_admin_service, 16);
 
 /**
  * The audit events to list. They must match all fields that are set.
@@ -705,7 +1078,7 @@ export type ListAuditEventsRequest = Message<"safefile.v1.ListAuditEventsRequest
  * Use `create(ListAuditEventsRequestSchema)` to create a new message.
  */
 export const ListAuditEventsRequestSchema: GenMessage<ListAuditEventsRequest> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_admin_service, 13);
+  messageDesc(file_safefile_v1_admin_service, 17);
 
 /**
  * A call that was carried out or refused.
@@ -868,7 +1241,7 @@ export type AuditEvent = Message<"safefile.v1.AuditEvent"> & {
  * Use `create(AuditEventSchema)` to create a new message.
  */
 export const AuditEventSchema: GenMessage<AuditEvent> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_admin_service, 14);
+  messageDesc(file_safefile_v1_admin_service, 18);
 
 /**
  * One page of audit events.
@@ -910,7 +1283,7 @@ export type ListAuditEventsResponse = Message<"safefile.v1.ListAuditEventsRespon
  * Use `create(ListAuditEventsResponseSchema)` to create a new message.
  */
 export const ListAuditEventsResponseSchema: GenMessage<ListAuditEventsResponse> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_admin_service, 15);
+  messageDesc(file_safefile_v1_admin_service, 19);
 
 /**
  * The audit trail to verify.
@@ -939,7 +1312,7 @@ export type VerifyAuditRequest = Message<"safefile.v1.VerifyAuditRequest"> & {
  * Use `create(VerifyAuditRequestSchema)` to create a new message.
  */
 export const VerifyAuditRequestSchema: GenMessage<VerifyAuditRequest> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_admin_service, 16);
+  messageDesc(file_safefile_v1_admin_service, 20);
 
 /**
  * What the verification found.
@@ -1002,7 +1375,7 @@ export type VerifyAuditResponse = Message<"safefile.v1.VerifyAuditResponse"> & {
  * Use `create(VerifyAuditResponseSchema)` to create a new message.
  */
 export const VerifyAuditResponseSchema: GenMessage<VerifyAuditResponse> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_admin_service, 17);
+  messageDesc(file_safefile_v1_admin_service, 21);
 
 /**
  * The replica to drain.
@@ -1046,7 +1419,7 @@ export type DrainReplicaRequest = Message<"safefile.v1.DrainReplicaRequest"> & {
  * Use `create(DrainReplicaRequestSchema)` to create a new message.
  */
 export const DrainReplicaRequestSchema: GenMessage<DrainReplicaRequest> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_admin_service, 18);
+  messageDesc(file_safefile_v1_admin_service, 22);
 
 /**
  * The replica is drained, and ends after this answer.
@@ -1088,7 +1461,7 @@ export type DrainReplicaResponse = Message<"safefile.v1.DrainReplicaResponse"> &
  * Use `create(DrainReplicaResponseSchema)` to create a new message.
  */
 export const DrainReplicaResponseSchema: GenMessage<DrainReplicaResponse> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_admin_service, 19);
+  messageDesc(file_safefile_v1_admin_service, 23);
 
 /**
  * The state of a replica.
@@ -1125,7 +1498,7 @@ export enum ReplicaState {
   DRAINING = 3,
 
   /**
-   * It ended by itself after an error of the volume.
+   * It ended by itself after an error of the volume. Not sent yet: such a replica shows as dead.
    *
    * @generated from enum value: REPLICA_STATE_FAILED = 4;
    */
@@ -1137,6 +1510,13 @@ export enum ReplicaState {
    * @generated from enum value: REPLICA_STATE_DEAD = 5;
    */
   DEAD = 5,
+
+  /**
+   * It was drained, and has ended.
+   *
+   * @generated from enum value: REPLICA_STATE_STOPPED = 6;
+   */
+  STOPPED = 6,
 }
 
 /**
@@ -1194,7 +1574,9 @@ export const EventSeveritySchema: GenEnum<EventSeverity> = /*@__PURE__*/
  */
 export const AdminService: GenService<{
   /**
-   * Reports the present state of a volume and of the replicas that serve it.
+   * Reports the present state of a volume and of its replicas, and what they did within a window of time. The figures
+   * are kept on the volume for a week, so they outlast restarts. Those of other replicas are up to 5 s old, unless
+   * configured otherwise. It answers also while Redis does not.
    *
    * @generated from rpc safefile.v1.AdminService.GetReport
    */
