@@ -41,6 +41,8 @@ export class Incidents {
   private readonly conditions = new Map<string, Condition>();
   private readonly queue: (() => Promise<unknown>)[] = [];
   private working: Promise<void> | undefined;
+  /** Called when a condition begins and when it ends, also where the volume cannot record it. */
+  onCondition: (incident: Incident) => void = () => undefined;
 
   constructor(
     readonly ledger: Ledger,
@@ -81,6 +83,7 @@ export class Incidents {
     if (this.conditions.has(key)) return;
     const condition = { incident: this.complete(noticed), recorded: false };
     this.conditions.set(key, condition);
+    this.onCondition(condition.incident);
     if (!isRecordable) return;
     this.enqueueWork(condition.incident.message, async () => {
       await this.add(condition.incident);
@@ -95,6 +98,7 @@ export class Incidents {
     this.conditions.delete(key);
     const { incident } = condition;
     const resolveTimeMs = Date.now();
+    this.onCondition({ ...incident, resolveTimeMs });
     this.enqueueWork(incident.message, () =>
       condition.recorded ? this.ledger.resolve(incident.id, resolveTimeMs) : this.add({ ...incident, resolveTimeMs }),
     );
