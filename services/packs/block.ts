@@ -1,0 +1,76 @@
+/** One block of a pack: compressed, then encrypted. */
+import assert from "node:assert/strict";
+import { createCipheriv, createDecipheriv } from "node:crypto";
+import { constants, zstdCompressSync, zstdDecompressSync } from "node:zlib";
+import { crc32c } from "@node-rs/crc32";
+import { asBuffer, joined, sha256Of } from "./bytes.js";
+
+export enum BlockKind {
+  contents = 1,
+  revisions = 2,
+  receipts = 3,
+  chunks = 4,
+  directory = 5,
+}
+
+enum Codec {
+  none = 0,
+  zstd = 1,
+}
+
+const HEADER_BYTES = 16;
+const TAG_BYTES = 16;
+
+/** Blocks are encrypted with the key of their pack, and their number as the nonce. */
+export interface Cipher {
+  readonly key: Uint8Array | undefined;
+  readonly block: number;
+}
+
+export interface Sealed {
+  readonly stored: Uint8Array;
+  readonly sha256: Uint8Array;
+}
+
+function nonceOf(block: number): Buffer {
+  const nonce = Buffer.alloc(12);
+  nonce.writeUInt32LE(block);
+  return nonce;
+}
+
+export function seal(raw: Uint8Array, kind: BlockKind, level: number, { key, block }: Cipher): Sealed {
+  const params = { [constants.ZSTD_c_compressionLevel]: level };
+  const compressed = zstdCompressSync(raw, { params, pledgedSrcSize: raw.length });
+  const codec = compressed.length < raw.length ? Codec.zstd : Codec.none;
+  const plain = codec === Codec.zstd ? compressed : raw;
+  const header = Buffer.alloc(HEADER_BYTES);
+  header.writeUInt32LE(plain.length + (key ? TAG_BYTES : 0), 4);
+  header.writeUInt32LE(raw.length, 8);
+  header.writeUInt8(kind, 12);
+  header.writeUInt8(codec, 13);
+  const cipher = key && createCipheriv("aes-256-gcm", key, nonceOf(block)).setAAD(header.subarray(4));
+  const stored = joined(cipher ? [header, cipher.update(plain), cipher.final(), cipher.getAuthTag()] : [header, plain]);
+  stored.writeUInt32LE(crc32c(stored.subarray(4)), 0);
+  return { stored, sha256: sha256Of(stored) };
+}
+
+/** The size of a block's raw bytes according to its header, which may be damaged. */
+export const rawBytesOf = (stored: Buffer): number => (stored.length < HEADER_BYTES ? 0 : stored.readUInt32LE(8));
+
+/** The raw bytes of a block. Nothing is decrypted or decompressed before its digest was compared. */
+export function unseal(sealed: Sealed, { key, block }: Cipher): Uint8Array | "damaged" | "unknown codec" {
+  const stored = asBuffer(sealed.stored);
+  if (!sha256Of(stored).equals(sealed.sha256)) return "damaged";
+  const codec = stored.readUInt8(13);
+  if (!(codec in Codec)) return "unknown codec";
+  let plain = stored.subarray(HEADER_BYTES);
+  if (key) {
+    const cipher = createDecipheriv("aes-256-gcm", key, nonceOf(block), { authTagLength: TAG_BYTES });
+    cipher.setAAD(stored.subarray(4, HEADER_BYTES)).setAuthTag(plain.subarray(-TAG_BYTES));
+    plain = cipher.update(plain.subarray(0, -TAG_BYTES));
+    cipher.final();
+  }
+  const raw = codec === Codec.zstd ? zstdDecompressSync(plain, { maxOutputLength: rawBytesOf(stored) }) : plain;
+  assert.equal(raw.length, rawBytesOf(stored), "a block with a sound digest has the size that its header says");
+  return raw;
+}

@@ -1,0 +1,15 @@
+import { seal, unseal } from "./block.js";
+import { cut } from "./chunker.js";
+
+/** The steps that take processor time. They are pure functions, so any thread can run them. */
+const JOBS = { cut, seal, unseal };
+export type Jobs = typeof JOBS;
+
+export interface Job {
+  readonly name: keyof Jobs;
+  readonly values: readonly unknown[];
+}
+
+export type Answer = { readonly value: unknown } | { readonly error: unknown };
+
+export const runJob = ({ name, values }: Job): unknown => Reflect.apply(JOBS[name], undefined, values);

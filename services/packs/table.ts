@@ -1,0 +1,85 @@
+/**
+ * A table is entries sorted by key, cut into blocks. A reader skips entries without decoding them.
+ *
+ *     0  u8   number of key bytes
+ *     1  u32  number of value bytes
+ *     5       key, then value
+ *
+ * In memory a key is a string with one character for each byte, which sorts as the bytes do.
+ */
+import { asBuffer } from "./bytes.js";
+import type { Throttle } from "./throttle.js";
+
+const ENTRY_HEADER_BYTES = 5;
+const BLOCK_BYTES = 64 * 1024;
+
+export interface Entry {
+  readonly key: string;
+  readonly value: Buffer;
+}
+
+export interface KeyRange {
+  readonly firstKey: string;
+  readonly lastKey: string;
+}
+
+export const asKey = (bytes: Uint8Array): string => asBuffer(bytes).toString("latin1");
+
+/** The entries of a block, from the first whose key is not below `fromKey`. */
+export function* entriesIn(raw: Buffer, fromKey = ""): Generator<Entry> {
+  for (let at = 0; at < raw.length; ) {
+    const valueAt = at + ENTRY_HEADER_BYTES + raw.readUInt8(at);
+    const key = raw.toString("latin1", at + ENTRY_HEADER_BYTES, valueAt);
+    at = valueAt + raw.readUInt32LE(at + 1);
+    if (key >= fromKey) yield { key, value: raw.subarray(valueAt, at) };
+  }
+}
+
+/** Those of the sorted `blocks` that may have keys of `wanted`. */
+export function blocksWith<Block extends KeyRange>(blocks: readonly Block[], wanted: KeyRange): Block[] {
+  let low = 0;
+  for (let high = blocks.length; low < high; ) {
+    const middle = (low + high) >>> 1;
+    if (blocks[middle]!.lastKey < wanted.firstKey) low = middle + 1;
+    else high = middle;
+  }
+  let end = low;
+  while (end < blocks.length && blocks[end]!.firstKey <= wanted.lastKey) end += 1;
+  return blocks.slice(low, end);
+}
+
+/** Collects entries in any order. */
+export class TableBuilder {
+  /** By the first byte of the key, so that each sort is short. Values are strings, which cost less than buffers. */
+  private readonly buckets = Array.from({ length: 256 }, () => new Map<string, string>());
+
+  /** Replaces an entry with the same key. Returns whether the key is new. */
+  set(key: string, value: Uint8Array): boolean {
+    const bucket = this.buckets[key.charCodeAt(0)]!;
+    const isNew = !bucket.has(key);
+    bucket.set(key, asKey(value));
+    return isNew;
+  }
+
+  /** Empties the table into blocks. */
+  async *blocks(throttle: Throttle): AsyncGenerator<KeyRange & { raw: Buffer }> {
+    const header = Buffer.alloc(ENTRY_HEADER_BYTES);
+    let [text, firstKey, lastKey] = ["", "", ""];
+    for (const bucket of this.buckets.filter(({ size }) => size > 0)) {
+      for (const key of [...bucket.keys()].sort()) {
+        const value = bucket.get(key)!;
+        header.writeUInt8(key.length);
+        header.writeUInt32LE(value.length, 1);
+        if (text === "") firstKey = key;
+        lastKey = key;
+        text += header.toString("latin1") + key + value;
+        if (text.length < BLOCK_BYTES) continue;
+        yield { raw: Buffer.from(text, "latin1"), firstKey, lastKey };
+        text = "";
+      }
+      bucket.clear();
+      await throttle.spend(0);
+    }
+    if (text !== "") yield { raw: Buffer.from(text, "latin1"), firstKey, lastKey };
+  }
+}

@@ -1,0 +1,32 @@
+/** The longest that background work keeps the event loop before it lets callers have a turn. */
+const TURN_MS = 2;
+/** Unused time counts for this long, so that a pause does not allow a burst. */
+const CREDIT_MS = 100;
+/** A wait looks at the signal this often. */
+const WAIT_MS_MAX = 100;
+
+/** Limits background work to `bytesPerSecond`; 0 is no limit. */
+export class Throttle {
+  private paidUntilMs = performance.now();
+  private turnBeganMs = performance.now();
+
+  constructor(
+    private readonly bytesPerSecond: number,
+    private readonly signal?: AbortSignal,
+  ) {}
+
+  /** Waits as long as `sizeBytes` take at that rate. Throws the reason of the signal once it is aborted. */
+  async spend(sizeBytes: number): Promise<void> {
+    this.signal?.throwIfAborted();
+    const nowMs = performance.now();
+    if (this.bytesPerSecond > 0)
+      this.paidUntilMs = Math.max(this.paidUntilMs, nowMs - CREDIT_MS) + (1000 * sizeBytes) / this.bytesPerSecond;
+    if (this.paidUntilMs < nowMs + TURN_MS && nowMs < this.turnBeganMs + TURN_MS) return;
+    do {
+      const waitMs = Math.min(WAIT_MS_MAX, this.paidUntilMs - performance.now());
+      await new Promise<void>((resolve) => (waitMs >= TURN_MS ? setTimeout(resolve, waitMs) : setImmediate(resolve)));
+      this.signal?.throwIfAborted();
+    } while (this.paidUntilMs >= performance.now() + TURN_MS);
+    this.turnBeganMs = performance.now();
+  }
+}
