@@ -96,6 +96,14 @@ function restore({ path, targetPath, tree, deleteExtra }: Restored): Need[] {
   return [need("read", path, "path", extent), target, ...(deleteExtra ? [need("delete", path, "path", extent)] : [])];
 }
 
+/** The job tells which files were there and were the same, so it needs `read`. No other call gives files away. */
+function importTree({ part }: { readonly part: Part }): Need[] {
+  if (part.case !== "header") return [];
+  const { path, keepOwners } = part.value as At & { readonly keepOwners: boolean };
+  const needs = [need("read", path, "header.path", "tree"), need("write", path, "header.path", "tree")];
+  return keepOwners ? [...needs, need("administer", "", "header.keep_owners")] : needs;
+}
+
 interface Adopted {
   readonly directory: string;
   readonly name: Uint8Array;
@@ -168,6 +176,10 @@ export const RPC_TABLE = {
     cancelRestore: row(nothing, { restore_id: "own" }),
     verifyStore: administer,
     applyRetention: administer,
+    getRetention: administer,
+    setRetention: administer,
+    exportTree: row(({ path }: At) => [need("read", path, "path", "tree")]),
+    importTree: row(importTree, { request_id: "own" }),
     rebuildIndex: administer,
     listIncidents: row(nothing, { page_token: "place" }),
   },

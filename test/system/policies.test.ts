@@ -27,11 +27,15 @@ const MORE: readonly { rpc: string; call: (path: string) => Call }[] = [
   { rpc: "PinRevision", call: (path) => ask(recovery.pinRevision, { path, revision: 1n, pinned: true }) },
   { rpc: "VerifyStore", call: (path) => ask(recovery.verifyStore, { path }) },
   { rpc: "ApplyRetention", call: (path) => ask(recovery.applyRetention, { path }) },
+  { rpc: "ExportTree", call: (path) => ask(recovery.exportTree, { path }) },
+  { rpc: "ImportTree", call: (path) => ask(recovery.importTree, { part: { case: "header", value: { path } } }) },
   { rpc: "AcquireLock", call: (path) => ask(locking.acquireLock, { targets: [{ path }] }) },
 ];
 /** Requests of administrators, about no path. */
 const ADMINISTRATION: readonly { rpc: string; call: () => Call }[] = [
   { rpc: "RebuildIndex", call: () => ask(recovery.rebuildIndex, {}) },
+  { rpc: "GetRetention", call: () => ask(recovery.getRetention, {}) },
+  { rpc: "SetRetention", call: () => ask(recovery.setRetention, {}) },
   { rpc: "BreakLock", call: () => ask(locking.breakLock, { lockId: "aaaaaaaaaaaa.1", reason: "x" }) },
   { rpc: "GetReport", call: () => ask(admin.getReport, {}) },
   { rpc: "WatchEvents", call: () => ask(admin.watchEvents, {}) },

@@ -2,7 +2,9 @@ import { Command, CommanderError } from "commander";
 import { addAccessOptions } from "./access.js";
 import { addAdministration } from "./commands/administration.js";
 import { addAgents } from "./commands/agents.js";
+import { addArchives } from "./commands/archives.js";
 import { addChanges } from "./commands/changes.js";
+import { addHistory } from "./commands/history.js";
 import { addLocks } from "./commands/locks.js";
 import { addReads } from "./commands/reads.js";
 import { addRestores } from "./commands/restores.js";
@@ -65,7 +67,17 @@ export function programOf(around: Surroundings, isUsageJson = false) {
   command.setOptionValueWithSource("progress", undefined, "default");
 
   const invocation = new Invocation(command, around);
-  for (const add of [addChanges, addReads, addRestores, addLocks, addAgents, addAdministration, addSetup])
+  for (const add of [
+    addChanges,
+    addReads,
+    addHistory,
+    addRestores,
+    addArchives,
+    addLocks,
+    addAgents,
+    addAdministration,
+    addSetup,
+  ])
     add(command, invocation);
   return { command, invocation };
 }

@@ -1125,7 +1125,9 @@ type ContentHeader struct {
 	// The offset of the first chunk in the content.
 	Offset int64 `protobuf:"varint,3,opt,name=offset,proto3" json:"offset,omitempty"`
 	// How many bytes all chunks have together. Zero means that no chunk follows.
-	SizeBytes     int64 `protobuf:"varint,4,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
+	SizeBytes int64 `protobuf:"varint,4,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
+	// What ExportTree has left out, and why, for people. After 100, the last one counts the rest.
+	Warnings      []string `protobuf:"bytes,5,rep,name=warnings,proto3" json:"warnings,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1186,6 +1188,13 @@ func (x *ContentHeader) GetSizeBytes() int64 {
 		return x.SizeBytes
 	}
 	return 0
+}
+
+func (x *ContentHeader) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
 }
 
 // A piece of content. Chunks come in order and without gaps.
@@ -1544,13 +1553,14 @@ const file_safefile_v1_common_proto_rawDesc = "" +
 	"\btrace_id\x18\x06 \x01(\tR\atraceId\x120\n" +
 	"\x06stages\x18\a \x03(\v2\x18.safefile.v1.StageTimingR\x06stages\x12\x1a\n" +
 	"\breplayed\x18\b \x01(\bR\breplayed\x12%\n" +
-	"\x0evalidated_only\x18\t \x01(\bR\rvalidatedOnly\"\xa4\x01\n" +
+	"\x0evalidated_only\x18\t \x01(\bR\rvalidatedOnly\"\xc0\x01\n" +
 	"\rContentHeader\x12)\n" +
 	"\x04file\x18\x01 \x01(\v2\x15.safefile.v1.FileInfoR\x04file\x121\n" +
 	"\brevision\x18\x02 \x01(\v2\x15.safefile.v1.RevisionR\brevision\x12\x16\n" +
 	"\x06offset\x18\x03 \x01(\x03R\x06offset\x12\x1d\n" +
 	"\n" +
-	"size_bytes\x18\x04 \x01(\x03R\tsizeBytes\"b\n" +
+	"size_bytes\x18\x04 \x01(\x03R\tsizeBytes\x12\x1a\n" +
+	"\bwarnings\x18\x05 \x03(\tR\bwarnings\"b\n" +
 	"\fContentChunk\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12\x1b\n" +

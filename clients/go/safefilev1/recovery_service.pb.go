@@ -2873,8 +2873,10 @@ type ApplyRetentionRequest struct {
 	Path string `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
 	// Removes nothing, and counts what would be removed.
 	DryRun bool `protobuf:"varint,3,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
-	// As in MutationOptions.
-	RequestId     string `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Names the call in the audit trail. A repeated call applies the policies again.
+	RequestId string `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// Tries these policies as if SetRetention had set them. Only with `dry_run`.
+	Policies      []*RetentionPolicy `protobuf:"bytes,5,rep,name=policies,proto3" json:"policies,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2937,6 +2939,86 @@ func (x *ApplyRetentionRequest) GetRequestId() string {
 	return ""
 }
 
+func (x *ApplyRetentionRequest) GetPolicies() []*RetentionPolicy {
+	if x != nil {
+		return x.Policies
+	}
+	return nil
+}
+
+// Consecutive revisions of one path.
+type RevisionRange struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The path.
+	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	// The number of the oldest.
+	FirstRevision int64 `protobuf:"varint,2,opt,name=first_revision,json=firstRevision,proto3" json:"first_revision,omitempty"`
+	// The number of the newest.
+	LastRevision int64 `protobuf:"varint,3,opt,name=last_revision,json=lastRevision,proto3" json:"last_revision,omitempty"`
+	// The size of their contents together, in bytes.
+	SizeBytes     int64 `protobuf:"varint,4,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RevisionRange) Reset() {
+	*x = RevisionRange{}
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RevisionRange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RevisionRange) ProtoMessage() {}
+
+func (x *RevisionRange) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RevisionRange.ProtoReflect.Descriptor instead.
+func (*RevisionRange) Descriptor() ([]byte, []int) {
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *RevisionRange) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *RevisionRange) GetFirstRevision() int64 {
+	if x != nil {
+		return x.FirstRevision
+	}
+	return 0
+}
+
+func (x *RevisionRange) GetLastRevision() int64 {
+	if x != nil {
+		return x.LastRevision
+	}
+	return 0
+}
+
+func (x *RevisionRange) GetSizeBytes() int64 {
+	if x != nil {
+		return x.SizeBytes
+	}
+	return 0
+}
+
 // What retention removed.
 type ApplyRetentionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2944,19 +3026,25 @@ type ApplyRetentionResponse struct {
 	RevisionsSeen int64 `protobuf:"varint,1,opt,name=revisions_seen,json=revisionsSeen,proto3" json:"revisions_seen,omitempty"`
 	// How many revisions were removed.
 	RevisionsRemoved int64 `protobuf:"varint,2,opt,name=revisions_removed,json=revisionsRemoved,proto3" json:"revisions_removed,omitempty"`
-	// How much space was freed on the volume, in bytes. Some of it may become free only when packs are compacted.
+	// How much space was freed on the volume, in bytes. Zero in a dry run.
 	BytesFreed int64 `protobuf:"varint,3,opt,name=bytes_freed,json=bytesFreed,proto3" json:"bytes_freed,omitempty"`
 	// How long it took.
 	Duration *durationpb.Duration `protobuf:"bytes,4,opt,name=duration,proto3" json:"duration,omitempty"`
 	// The request id: the caller's, or the one that the server made.
-	RequestId     string `protobuf:"bytes,5,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	RequestId string `protobuf:"bytes,5,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// The size of the removed revisions' contents, in bytes, before compression and deduplication.
+	BytesRemoved int64 `protobuf:"varint,6,opt,name=bytes_removed,json=bytesRemoved,proto3" json:"bytes_removed,omitempty"`
+	// The removed revisions, sorted by path, as far as they fit into 4 MiB.
+	Removed []*RevisionRange `protobuf:"bytes,7,rep,name=removed,proto3" json:"removed,omitempty"`
+	// True when `removed` has been cut. The counts are complete; a narrower `path` lists the rest.
+	Truncated     bool `protobuf:"varint,8,opt,name=truncated,proto3" json:"truncated,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ApplyRetentionResponse) Reset() {
 	*x = ApplyRetentionResponse{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[33]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2968,7 +3056,7 @@ func (x *ApplyRetentionResponse) String() string {
 func (*ApplyRetentionResponse) ProtoMessage() {}
 
 func (x *ApplyRetentionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[33]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2981,7 +3069,7 @@ func (x *ApplyRetentionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyRetentionResponse.ProtoReflect.Descriptor instead.
 func (*ApplyRetentionResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{33}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ApplyRetentionResponse) GetRevisionsSeen() int64 {
@@ -3019,6 +3107,900 @@ func (x *ApplyRetentionResponse) GetRequestId() string {
 	return ""
 }
 
+func (x *ApplyRetentionResponse) GetBytesRemoved() int64 {
+	if x != nil {
+		return x.BytesRemoved
+	}
+	return 0
+}
+
+func (x *ApplyRetentionResponse) GetRemoved() []*RevisionRange {
+	if x != nil {
+		return x.Removed
+	}
+	return nil
+}
+
+func (x *ApplyRetentionResponse) GetTruncated() bool {
+	if x != nil {
+		return x.Truncated
+	}
+	return false
+}
+
+// Which revisions of each file stay. One rule is enough to keep a revision, and zero turns a rule off. A policy needs at
+// least one rule. Negative values are INVALID_ARGUMENT.
+type RetentionPolicy struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The file or tree. Empty means the whole volume. The policy with the longest path applies; without any, all stays.
+	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	// Keeps everything. Not with another rule.
+	KeepAll bool `protobuf:"varint,2,opt,name=keep_all,json=keepAll,proto3" json:"keep_all,omitempty"`
+	// Keeps this many of the newest revisions.
+	KeepLast int32 `protobuf:"varint,3,opt,name=keep_last,json=keepLast,proto3" json:"keep_last,omitempty"`
+	// Keeps what the file held at the start of each of this many last hours.
+	KeepHourly int32 `protobuf:"varint,4,opt,name=keep_hourly,json=keepHourly,proto3" json:"keep_hourly,omitempty"`
+	// The same for days, in UTC.
+	KeepDaily int32 `protobuf:"varint,5,opt,name=keep_daily,json=keepDaily,proto3" json:"keep_daily,omitempty"`
+	// The same for weeks, which start on Monday.
+	KeepWeekly int32 `protobuf:"varint,6,opt,name=keep_weekly,json=keepWeekly,proto3" json:"keep_weekly,omitempty"`
+	// The same for months.
+	KeepMonthly int32 `protobuf:"varint,7,opt,name=keep_monthly,json=keepMonthly,proto3" json:"keep_monthly,omitempty"`
+	// The same for years.
+	KeepYearly int32 `protobuf:"varint,8,opt,name=keep_yearly,json=keepYearly,proto3" json:"keep_yearly,omitempty"`
+	// Keeps all that the file has held within this time.
+	KeepWithin *durationpb.Duration `protobuf:"bytes,9,opt,name=keep_within,json=keepWithin,proto3" json:"keep_within,omitempty"`
+	// Limits what the other rules keep of one file, in bytes: the oldest revisions go first. Alone, it keeps all that fit.
+	KeepBytes     int64 `protobuf:"varint,10,opt,name=keep_bytes,json=keepBytes,proto3" json:"keep_bytes,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RetentionPolicy) Reset() {
+	*x = RetentionPolicy{}
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RetentionPolicy) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RetentionPolicy) ProtoMessage() {}
+
+func (x *RetentionPolicy) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RetentionPolicy.ProtoReflect.Descriptor instead.
+func (*RetentionPolicy) Descriptor() ([]byte, []int) {
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{35}
+}
+
+func (x *RetentionPolicy) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *RetentionPolicy) GetKeepAll() bool {
+	if x != nil {
+		return x.KeepAll
+	}
+	return false
+}
+
+func (x *RetentionPolicy) GetKeepLast() int32 {
+	if x != nil {
+		return x.KeepLast
+	}
+	return 0
+}
+
+func (x *RetentionPolicy) GetKeepHourly() int32 {
+	if x != nil {
+		return x.KeepHourly
+	}
+	return 0
+}
+
+func (x *RetentionPolicy) GetKeepDaily() int32 {
+	if x != nil {
+		return x.KeepDaily
+	}
+	return 0
+}
+
+func (x *RetentionPolicy) GetKeepWeekly() int32 {
+	if x != nil {
+		return x.KeepWeekly
+	}
+	return 0
+}
+
+func (x *RetentionPolicy) GetKeepMonthly() int32 {
+	if x != nil {
+		return x.KeepMonthly
+	}
+	return 0
+}
+
+func (x *RetentionPolicy) GetKeepYearly() int32 {
+	if x != nil {
+		return x.KeepYearly
+	}
+	return 0
+}
+
+func (x *RetentionPolicy) GetKeepWithin() *durationpb.Duration {
+	if x != nil {
+		return x.KeepWithin
+	}
+	return nil
+}
+
+func (x *RetentionPolicy) GetKeepBytes() int64 {
+	if x != nil {
+		return x.KeepBytes
+	}
+	return 0
+}
+
+// The volume whose policies to list.
+type GetRetentionRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The volume. Empty means the replica's only volume.
+	Volume        string `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetRetentionRequest) Reset() {
+	*x = GetRetentionRequest{}
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[36]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetRetentionRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetRetentionRequest) ProtoMessage() {}
+
+func (x *GetRetentionRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[36]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetRetentionRequest.ProtoReflect.Descriptor instead.
+func (*GetRetentionRequest) Descriptor() ([]byte, []int) {
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{36}
+}
+
+func (x *GetRetentionRequest) GetVolume() string {
+	if x != nil {
+		return x.Volume
+	}
+	return ""
+}
+
+// The policies.
+type GetRetentionResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// All policies, sorted by path.
+	Policies      []*RetentionPolicy `protobuf:"bytes,1,rep,name=policies,proto3" json:"policies,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GetRetentionResponse) Reset() {
+	*x = GetRetentionResponse{}
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[37]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GetRetentionResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GetRetentionResponse) ProtoMessage() {}
+
+func (x *GetRetentionResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[37]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GetRetentionResponse.ProtoReflect.Descriptor instead.
+func (*GetRetentionResponse) Descriptor() ([]byte, []int) {
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{37}
+}
+
+func (x *GetRetentionResponse) GetPolicies() []*RetentionPolicy {
+	if x != nil {
+		return x.Policies
+	}
+	return nil
+}
+
+// The policies to change. Those of other paths stay. A volume has at most 1,000.
+type SetRetentionRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The volume. Empty means the replica's only volume.
+	Volume string `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	// Each replaces the policy of its path.
+	Policies []*RetentionPolicy `protobuf:"bytes,2,rep,name=policies,proto3" json:"policies,omitempty"`
+	// Paths whose policies to remove. It is no error if they have none.
+	RemovePaths   []string `protobuf:"bytes,3,rep,name=remove_paths,json=removePaths,proto3" json:"remove_paths,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetRetentionRequest) Reset() {
+	*x = SetRetentionRequest{}
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[38]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetRetentionRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetRetentionRequest) ProtoMessage() {}
+
+func (x *SetRetentionRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[38]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetRetentionRequest.ProtoReflect.Descriptor instead.
+func (*SetRetentionRequest) Descriptor() ([]byte, []int) {
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{38}
+}
+
+func (x *SetRetentionRequest) GetVolume() string {
+	if x != nil {
+		return x.Volume
+	}
+	return ""
+}
+
+func (x *SetRetentionRequest) GetPolicies() []*RetentionPolicy {
+	if x != nil {
+		return x.Policies
+	}
+	return nil
+}
+
+func (x *SetRetentionRequest) GetRemovePaths() []string {
+	if x != nil {
+		return x.RemovePaths
+	}
+	return nil
+}
+
+// The policies after the change.
+type SetRetentionResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// All policies, sorted by path.
+	Policies      []*RetentionPolicy `protobuf:"bytes,1,rep,name=policies,proto3" json:"policies,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SetRetentionResponse) Reset() {
+	*x = SetRetentionResponse{}
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[39]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SetRetentionResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SetRetentionResponse) ProtoMessage() {}
+
+func (x *SetRetentionResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[39]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SetRetentionResponse.ProtoReflect.Descriptor instead.
+func (*SetRetentionResponse) Descriptor() ([]byte, []int) {
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{39}
+}
+
+func (x *SetRetentionResponse) GetPolicies() []*RetentionPolicy {
+	if x != nil {
+		return x.Policies
+	}
+	return nil
+}
+
+// What to export: at most 1,000,000 files and directories.
+type ExportTreeRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The volume. Empty means the replica's only volume.
+	Volume string `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	// The file or directory. Empty means the whole volume.
+	Path string `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
+	// The point in the past. Unset takes each file as it is when it is selected.
+	//
+	// Types that are valid to be assigned to Point:
+	//
+	//	*ExportTreeRequest_AsOfTime
+	//	*ExportTreeRequest_AsOfOperation
+	Point isExportTreeRequest_Point `protobuf_oneof:"point"`
+	// As in StartRestoreRequest.
+	Include []string `protobuf:"bytes,5,rep,name=include,proto3" json:"include,omitempty"`
+	// As in StartRestoreRequest.
+	Exclude []string `protobuf:"bytes,6,rep,name=exclude,proto3" json:"exclude,omitempty"`
+	// Leaves out what cannot be exported, and lists it in the header's `warnings`: symbolic links, special files, names
+	// that are no valid paths, and files whose content at the point is not known or not kept.
+	AllowIncomplete bool `protobuf:"varint,7,opt,name=allow_incomplete,json=allowIncomplete,proto3" json:"allow_incomplete,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *ExportTreeRequest) Reset() {
+	*x = ExportTreeRequest{}
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[40]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExportTreeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExportTreeRequest) ProtoMessage() {}
+
+func (x *ExportTreeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[40]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExportTreeRequest.ProtoReflect.Descriptor instead.
+func (*ExportTreeRequest) Descriptor() ([]byte, []int) {
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{40}
+}
+
+func (x *ExportTreeRequest) GetVolume() string {
+	if x != nil {
+		return x.Volume
+	}
+	return ""
+}
+
+func (x *ExportTreeRequest) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *ExportTreeRequest) GetPoint() isExportTreeRequest_Point {
+	if x != nil {
+		return x.Point
+	}
+	return nil
+}
+
+func (x *ExportTreeRequest) GetAsOfTime() *timestamppb.Timestamp {
+	if x != nil {
+		if x, ok := x.Point.(*ExportTreeRequest_AsOfTime); ok {
+			return x.AsOfTime
+		}
+	}
+	return nil
+}
+
+func (x *ExportTreeRequest) GetAsOfOperation() string {
+	if x != nil {
+		if x, ok := x.Point.(*ExportTreeRequest_AsOfOperation); ok {
+			return x.AsOfOperation
+		}
+	}
+	return ""
+}
+
+func (x *ExportTreeRequest) GetInclude() []string {
+	if x != nil {
+		return x.Include
+	}
+	return nil
+}
+
+func (x *ExportTreeRequest) GetExclude() []string {
+	if x != nil {
+		return x.Exclude
+	}
+	return nil
+}
+
+func (x *ExportTreeRequest) GetAllowIncomplete() bool {
+	if x != nil {
+		return x.AllowIncomplete
+	}
+	return false
+}
+
+type isExportTreeRequest_Point interface {
+	isExportTreeRequest_Point()
+}
+
+type ExportTreeRequest_AsOfTime struct {
+	// As in StartRestoreRequest.
+	AsOfTime *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=as_of_time,json=asOfTime,proto3,oneof"`
+}
+
+type ExportTreeRequest_AsOfOperation struct {
+	// As in StartRestoreRequest.
+	AsOfOperation string `protobuf:"bytes,4,opt,name=as_of_operation,json=asOfOperation,proto3,oneof"`
+}
+
+func (*ExportTreeRequest_AsOfTime) isExportTreeRequest_Point() {}
+
+func (*ExportTreeRequest_AsOfOperation) isExportTreeRequest_Point() {}
+
+// A part of a download, as in ReadFileResponse.
+type ExportTreeResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// First comes one header, then chunks, and at the end one trailer.
+	//
+	// Types that are valid to be assigned to Part:
+	//
+	//	*ExportTreeResponse_Header
+	//	*ExportTreeResponse_Chunk
+	//	*ExportTreeResponse_Trailer
+	Part          isExportTreeResponse_Part `protobuf_oneof:"part"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ExportTreeResponse) Reset() {
+	*x = ExportTreeResponse{}
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[41]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ExportTreeResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ExportTreeResponse) ProtoMessage() {}
+
+func (x *ExportTreeResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[41]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ExportTreeResponse.ProtoReflect.Descriptor instead.
+func (*ExportTreeResponse) Descriptor() ([]byte, []int) {
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{41}
+}
+
+func (x *ExportTreeResponse) GetPart() isExportTreeResponse_Part {
+	if x != nil {
+		return x.Part
+	}
+	return nil
+}
+
+func (x *ExportTreeResponse) GetHeader() *ContentHeader {
+	if x != nil {
+		if x, ok := x.Part.(*ExportTreeResponse_Header); ok {
+			return x.Header
+		}
+	}
+	return nil
+}
+
+func (x *ExportTreeResponse) GetChunk() *ContentChunk {
+	if x != nil {
+		if x, ok := x.Part.(*ExportTreeResponse_Chunk); ok {
+			return x.Chunk
+		}
+	}
+	return nil
+}
+
+func (x *ExportTreeResponse) GetTrailer() *ContentTrailer {
+	if x != nil {
+		if x, ok := x.Part.(*ExportTreeResponse_Trailer); ok {
+			return x.Trailer
+		}
+	}
+	return nil
+}
+
+type isExportTreeResponse_Part interface {
+	isExportTreeResponse_Part()
+}
+
+type ExportTreeResponse_Header struct {
+	// Its `file` has the path of the request and the size of the archive.
+	Header *ContentHeader `protobuf:"bytes,1,opt,name=header,proto3,oneof"`
+}
+
+type ExportTreeResponse_Chunk struct {
+	// The next bytes.
+	Chunk *ContentChunk `protobuf:"bytes,2,opt,name=chunk,proto3,oneof"`
+}
+
+type ExportTreeResponse_Trailer struct {
+	// The end of the archive. A stream without it was cut off.
+	Trailer *ContentTrailer `protobuf:"bytes,3,opt,name=trailer,proto3,oneof"`
+}
+
+func (*ExportTreeResponse_Header) isExportTreeResponse_Part() {}
+
+func (*ExportTreeResponse_Chunk) isExportTreeResponse_Part() {}
+
+func (*ExportTreeResponse_Trailer) isExportTreeResponse_Part() {}
+
+// Where and how to import an archive. It may have 1,000,000 entries, and unpacked the size of the largest upload.
+type ImportHeader struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The volume. Empty means the replica's only volume.
+	Volume string `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	// The directory in which to unpack it, which is created if missing. Empty means the root.
+	Path string `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
+	// What to do with existing files. Unset means ALWAYS.
+	OverwritePolicy OverwritePolicy `protobuf:"varint,3,opt,name=overwrite_policy,json=overwritePolicy,proto3,enum=safefile.v1.OverwritePolicy" json:"overwrite_policy,omitempty"`
+	// Removes this many leading names from each entry's path, and leaves out entries that have no more.
+	StripComponents uint32 `protobuf:"varint,4,opt,name=strip_components,json=stripComponents,proto3" json:"strip_components,omitempty"`
+	// Gives entries the numeric owners that the archive names. The caller must be an administrator, and the service must
+	// run as root. Without this, owners are as for WriteFile.
+	KeepOwners bool `protobuf:"varint,5,opt,name=keep_owners,json=keepOwners,proto3" json:"keep_owners,omitempty"`
+	// Leaves out what cannot be imported, and lists it in `warnings`: symbolic links, special files, and names that are
+	// no valid paths below `path`.
+	AllowIncomplete bool `protobuf:"varint,6,opt,name=allow_incomplete,json=allowIncomplete,proto3" json:"allow_incomplete,omitempty"`
+	// As in StartRestoreRequest.
+	DryRun bool `protobuf:"varint,7,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	// As in MutationOptions. A second call with the same id, header and archive returns the same job.
+	RequestId string `protobuf:"bytes,8,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// As in MutationOptions, for each change of the job.
+	Priority int32 `protobuf:"varint,9,opt,name=priority,proto3" json:"priority,omitempty"`
+	// As in MutationOptions. Each revision that the job makes gets them.
+	Labels        map[string]string `protobuf:"bytes,10,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ImportHeader) Reset() {
+	*x = ImportHeader{}
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[42]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ImportHeader) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ImportHeader) ProtoMessage() {}
+
+func (x *ImportHeader) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[42]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ImportHeader.ProtoReflect.Descriptor instead.
+func (*ImportHeader) Descriptor() ([]byte, []int) {
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{42}
+}
+
+func (x *ImportHeader) GetVolume() string {
+	if x != nil {
+		return x.Volume
+	}
+	return ""
+}
+
+func (x *ImportHeader) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *ImportHeader) GetOverwritePolicy() OverwritePolicy {
+	if x != nil {
+		return x.OverwritePolicy
+	}
+	return OverwritePolicy_OVERWRITE_POLICY_UNSPECIFIED
+}
+
+func (x *ImportHeader) GetStripComponents() uint32 {
+	if x != nil {
+		return x.StripComponents
+	}
+	return 0
+}
+
+func (x *ImportHeader) GetKeepOwners() bool {
+	if x != nil {
+		return x.KeepOwners
+	}
+	return false
+}
+
+func (x *ImportHeader) GetAllowIncomplete() bool {
+	if x != nil {
+		return x.AllowIncomplete
+	}
+	return false
+}
+
+func (x *ImportHeader) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+func (x *ImportHeader) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
+func (x *ImportHeader) GetPriority() int32 {
+	if x != nil {
+		return x.Priority
+	}
+	return 0
+}
+
+func (x *ImportHeader) GetLabels() map[string]string {
+	if x != nil {
+		return x.Labels
+	}
+	return nil
+}
+
+// A part of an import.
+type ImportTreeRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// First comes one header, then chunks, and at the end one trailer.
+	//
+	// Types that are valid to be assigned to Part:
+	//
+	//	*ImportTreeRequest_Header
+	//	*ImportTreeRequest_Chunk
+	//	*ImportTreeRequest_Trailer
+	Part          isImportTreeRequest_Part `protobuf_oneof:"part"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ImportTreeRequest) Reset() {
+	*x = ImportTreeRequest{}
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[43]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ImportTreeRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ImportTreeRequest) ProtoMessage() {}
+
+func (x *ImportTreeRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[43]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ImportTreeRequest.ProtoReflect.Descriptor instead.
+func (*ImportTreeRequest) Descriptor() ([]byte, []int) {
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{43}
+}
+
+func (x *ImportTreeRequest) GetPart() isImportTreeRequest_Part {
+	if x != nil {
+		return x.Part
+	}
+	return nil
+}
+
+func (x *ImportTreeRequest) GetHeader() *ImportHeader {
+	if x != nil {
+		if x, ok := x.Part.(*ImportTreeRequest_Header); ok {
+			return x.Header
+		}
+	}
+	return nil
+}
+
+func (x *ImportTreeRequest) GetChunk() *ContentChunk {
+	if x != nil {
+		if x, ok := x.Part.(*ImportTreeRequest_Chunk); ok {
+			return x.Chunk
+		}
+	}
+	return nil
+}
+
+func (x *ImportTreeRequest) GetTrailer() *ContentTrailer {
+	if x != nil {
+		if x, ok := x.Part.(*ImportTreeRequest_Trailer); ok {
+			return x.Trailer
+		}
+	}
+	return nil
+}
+
+type isImportTreeRequest_Part interface {
+	isImportTreeRequest_Part()
+}
+
+type ImportTreeRequest_Header struct {
+	// Where and how to import.
+	Header *ImportHeader `protobuf:"bytes,1,opt,name=header,proto3,oneof"`
+}
+
+type ImportTreeRequest_Chunk struct {
+	// The next bytes of the archive.
+	Chunk *ContentChunk `protobuf:"bytes,2,opt,name=chunk,proto3,oneof"`
+}
+
+type ImportTreeRequest_Trailer struct {
+	// Size and SHA-256 of all chunks. Only this message starts the job.
+	Trailer *ContentTrailer `protobuf:"bytes,3,opt,name=trailer,proto3,oneof"`
+}
+
+func (*ImportTreeRequest_Header) isImportTreeRequest_Part() {}
+
+func (*ImportTreeRequest_Chunk) isImportTreeRequest_Part() {}
+
+func (*ImportTreeRequest_Trailer) isImportTreeRequest_Part() {}
+
+// The job of an import.
+type ImportTreeResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The id of the job, for WatchRestore and the other calls about restores.
+	RestoreId string `protobuf:"bytes,1,opt,name=restore_id,json=restoreId,proto3" json:"restore_id,omitempty"`
+	// The present state of the job.
+	Restore *Restore `protobuf:"bytes,2,opt,name=restore,proto3" json:"restore,omitempty"`
+	// The request id: the caller's, or the one that the server made.
+	RequestId string `protobuf:"bytes,3,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
+	// What of the archive is not imported, for people. After 100, the last one counts the rest.
+	Warnings      []string `protobuf:"bytes,4,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ImportTreeResponse) Reset() {
+	*x = ImportTreeResponse{}
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[44]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ImportTreeResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ImportTreeResponse) ProtoMessage() {}
+
+func (x *ImportTreeResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[44]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ImportTreeResponse.ProtoReflect.Descriptor instead.
+func (*ImportTreeResponse) Descriptor() ([]byte, []int) {
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{44}
+}
+
+func (x *ImportTreeResponse) GetRestoreId() string {
+	if x != nil {
+		return x.RestoreId
+	}
+	return ""
+}
+
+func (x *ImportTreeResponse) GetRestore() *Restore {
+	if x != nil {
+		return x.Restore
+	}
+	return nil
+}
+
+func (x *ImportTreeResponse) GetRequestId() string {
+	if x != nil {
+		return x.RequestId
+	}
+	return ""
+}
+
+func (x *ImportTreeResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
 // The volume whose index to rebuild.
 type RebuildIndexRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3030,7 +4012,7 @@ type RebuildIndexRequest struct {
 
 func (x *RebuildIndexRequest) Reset() {
 	*x = RebuildIndexRequest{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[34]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3042,7 +4024,7 @@ func (x *RebuildIndexRequest) String() string {
 func (*RebuildIndexRequest) ProtoMessage() {}
 
 func (x *RebuildIndexRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[34]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3055,7 +4037,7 @@ func (x *RebuildIndexRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebuildIndexRequest.ProtoReflect.Descriptor instead.
 func (*RebuildIndexRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{34}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *RebuildIndexRequest) GetVolume() string {
@@ -3084,7 +4066,7 @@ type RebuildIndexResponse struct {
 
 func (x *RebuildIndexResponse) Reset() {
 	*x = RebuildIndexResponse{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[35]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3096,7 +4078,7 @@ func (x *RebuildIndexResponse) String() string {
 func (*RebuildIndexResponse) ProtoMessage() {}
 
 func (x *RebuildIndexResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[35]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3109,7 +4091,7 @@ func (x *RebuildIndexResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebuildIndexResponse.ProtoReflect.Descriptor instead.
 func (*RebuildIndexResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{35}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *RebuildIndexResponse) GetPaths() int64 {
@@ -3165,7 +4147,7 @@ type ListIncidentsRequest struct {
 
 func (x *ListIncidentsRequest) Reset() {
 	*x = ListIncidentsRequest{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[36]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3177,7 +4159,7 @@ func (x *ListIncidentsRequest) String() string {
 func (*ListIncidentsRequest) ProtoMessage() {}
 
 func (x *ListIncidentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[36]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3190,7 +4172,7 @@ func (x *ListIncidentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListIncidentsRequest.ProtoReflect.Descriptor instead.
 func (*ListIncidentsRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{36}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ListIncidentsRequest) GetVolume() string {
@@ -3234,7 +4216,7 @@ type ListIncidentsResponse struct {
 
 func (x *ListIncidentsResponse) Reset() {
 	*x = ListIncidentsResponse{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[37]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3246,7 +4228,7 @@ func (x *ListIncidentsResponse) String() string {
 func (*ListIncidentsResponse) ProtoMessage() {}
 
 func (x *ListIncidentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[37]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3259,7 +4241,7 @@ func (x *ListIncidentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListIncidentsResponse.ProtoReflect.Descriptor instead.
 func (*ListIncidentsResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{37}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ListIncidentsResponse) GetIncidents() []*Incident {
@@ -3484,13 +4466,20 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\bprogress\x18\x01 \x01(\v2\x1b.safefile.v1.VerifyProgressH\x00R\bprogress\x126\n" +
 	"\afinding\x18\x02 \x01(\v2\x1a.safefile.v1.VerifyFindingH\x00R\afinding\x126\n" +
 	"\asummary\x18\x03 \x01(\v2\x1a.safefile.v1.VerifySummaryH\x00R\asummaryB\a\n" +
-	"\x05event\"{\n" +
+	"\x05event\"\xb5\x01\n" +
 	"\x15ApplyRetentionRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x17\n" +
 	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x04 \x01(\tR\trequestId\"\xe3\x01\n" +
+	"request_id\x18\x04 \x01(\tR\trequestId\x128\n" +
+	"\bpolicies\x18\x05 \x03(\v2\x1c.safefile.v1.RetentionPolicyR\bpolicies\"\x8e\x01\n" +
+	"\rRevisionRange\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12%\n" +
+	"\x0efirst_revision\x18\x02 \x01(\x03R\rfirstRevision\x12#\n" +
+	"\rlast_revision\x18\x03 \x01(\x03R\flastRevision\x12\x1d\n" +
+	"\n" +
+	"size_bytes\x18\x04 \x01(\x03R\tsizeBytes\"\xdc\x02\n" +
 	"\x16ApplyRetentionResponse\x12%\n" +
 	"\x0erevisions_seen\x18\x01 \x01(\x03R\rrevisionsSeen\x12+\n" +
 	"\x11revisions_removed\x18\x02 \x01(\x03R\x10revisionsRemoved\x12\x1f\n" +
@@ -3498,7 +4487,82 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"bytesFreed\x125\n" +
 	"\bduration\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\bduration\x12\x1d\n" +
 	"\n" +
-	"request_id\x18\x05 \x01(\tR\trequestId\"-\n" +
+	"request_id\x18\x05 \x01(\tR\trequestId\x12#\n" +
+	"\rbytes_removed\x18\x06 \x01(\x03R\fbytesRemoved\x124\n" +
+	"\aremoved\x18\a \x03(\v2\x1a.safefile.v1.RevisionRangeR\aremoved\x12\x1c\n" +
+	"\ttruncated\x18\b \x01(\bR\ttruncated\"\xdd\x02\n" +
+	"\x0fRetentionPolicy\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12\x19\n" +
+	"\bkeep_all\x18\x02 \x01(\bR\akeepAll\x12\x1b\n" +
+	"\tkeep_last\x18\x03 \x01(\x05R\bkeepLast\x12\x1f\n" +
+	"\vkeep_hourly\x18\x04 \x01(\x05R\n" +
+	"keepHourly\x12\x1d\n" +
+	"\n" +
+	"keep_daily\x18\x05 \x01(\x05R\tkeepDaily\x12\x1f\n" +
+	"\vkeep_weekly\x18\x06 \x01(\x05R\n" +
+	"keepWeekly\x12!\n" +
+	"\fkeep_monthly\x18\a \x01(\x05R\vkeepMonthly\x12\x1f\n" +
+	"\vkeep_yearly\x18\b \x01(\x05R\n" +
+	"keepYearly\x12:\n" +
+	"\vkeep_within\x18\t \x01(\v2\x19.google.protobuf.DurationR\n" +
+	"keepWithin\x12\x1d\n" +
+	"\n" +
+	"keep_bytes\x18\n" +
+	" \x01(\x03R\tkeepBytes\"-\n" +
+	"\x13GetRetentionRequest\x12\x16\n" +
+	"\x06volume\x18\x01 \x01(\tR\x06volume\"P\n" +
+	"\x14GetRetentionResponse\x128\n" +
+	"\bpolicies\x18\x01 \x03(\v2\x1c.safefile.v1.RetentionPolicyR\bpolicies\"\x8a\x01\n" +
+	"\x13SetRetentionRequest\x12\x16\n" +
+	"\x06volume\x18\x01 \x01(\tR\x06volume\x128\n" +
+	"\bpolicies\x18\x02 \x03(\v2\x1c.safefile.v1.RetentionPolicyR\bpolicies\x12!\n" +
+	"\fremove_paths\x18\x03 \x03(\tR\vremovePaths\"P\n" +
+	"\x14SetRetentionResponse\x128\n" +
+	"\bpolicies\x18\x01 \x03(\v2\x1c.safefile.v1.RetentionPolicyR\bpolicies\"\x8d\x02\n" +
+	"\x11ExportTreeRequest\x12\x16\n" +
+	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
+	"\x04path\x18\x02 \x01(\tR\x04path\x12:\n" +
+	"\n" +
+	"as_of_time\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampH\x00R\basOfTime\x12(\n" +
+	"\x0fas_of_operation\x18\x04 \x01(\tH\x00R\rasOfOperation\x12\x18\n" +
+	"\ainclude\x18\x05 \x03(\tR\ainclude\x12\x18\n" +
+	"\aexclude\x18\x06 \x03(\tR\aexclude\x12)\n" +
+	"\x10allow_incomplete\x18\a \x01(\bR\x0fallowIncompleteB\a\n" +
+	"\x05point\"\xbe\x01\n" +
+	"\x12ExportTreeResponse\x124\n" +
+	"\x06header\x18\x01 \x01(\v2\x1a.safefile.v1.ContentHeaderH\x00R\x06header\x121\n" +
+	"\x05chunk\x18\x02 \x01(\v2\x19.safefile.v1.ContentChunkH\x00R\x05chunk\x127\n" +
+	"\atrailer\x18\x03 \x01(\v2\x1b.safefile.v1.ContentTrailerH\x00R\atrailerB\x06\n" +
+	"\x04part\"\xc8\x03\n" +
+	"\fImportHeader\x12\x16\n" +
+	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
+	"\x04path\x18\x02 \x01(\tR\x04path\x12G\n" +
+	"\x10overwrite_policy\x18\x03 \x01(\x0e2\x1c.safefile.v1.OverwritePolicyR\x0foverwritePolicy\x12)\n" +
+	"\x10strip_components\x18\x04 \x01(\rR\x0fstripComponents\x12\x1f\n" +
+	"\vkeep_owners\x18\x05 \x01(\bR\n" +
+	"keepOwners\x12)\n" +
+	"\x10allow_incomplete\x18\x06 \x01(\bR\x0fallowIncomplete\x12\x17\n" +
+	"\adry_run\x18\a \x01(\bR\x06dryRun\x12\x1d\n" +
+	"\n" +
+	"request_id\x18\b \x01(\tR\trequestId\x12\x1a\n" +
+	"\bpriority\x18\t \x01(\x05R\bpriority\x12=\n" +
+	"\x06labels\x18\n" +
+	" \x03(\v2%.safefile.v1.ImportHeader.LabelsEntryR\x06labels\x1a9\n" +
+	"\vLabelsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xbc\x01\n" +
+	"\x11ImportTreeRequest\x123\n" +
+	"\x06header\x18\x01 \x01(\v2\x19.safefile.v1.ImportHeaderH\x00R\x06header\x121\n" +
+	"\x05chunk\x18\x02 \x01(\v2\x19.safefile.v1.ContentChunkH\x00R\x05chunk\x127\n" +
+	"\atrailer\x18\x03 \x01(\v2\x1b.safefile.v1.ContentTrailerH\x00R\atrailerB\x06\n" +
+	"\x04part\"\x9e\x01\n" +
+	"\x12ImportTreeResponse\x12\x1d\n" +
+	"\n" +
+	"restore_id\x18\x01 \x01(\tR\trestoreId\x12.\n" +
+	"\arestore\x18\x02 \x01(\v2\x14.safefile.v1.RestoreR\arestore\x12\x1d\n" +
+	"\n" +
+	"request_id\x18\x03 \x01(\tR\trequestId\x12\x1a\n" +
+	"\bwarnings\x18\x04 \x03(\tR\bwarnings\"-\n" +
 	"\x13RebuildIndexRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\"\xb7\x01\n" +
 	"\x14RebuildIndexResponse\x12\x14\n" +
@@ -3540,8 +4604,7 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\x1aVERIFY_PROBLEM_UNSPECIFIED\x10\x00\x12\x1a\n" +
 	"\x16VERIFY_PROBLEM_CORRUPT\x10\x01\x12\x1a\n" +
 	"\x16VERIFY_PROBLEM_MISSING\x10\x02\x12\x1f\n" +
-	"\x1bVERIFY_PROBLEM_LIVE_DIFFERS\x10\x032\xea\n" +
-	"\n" +
+	"\x1bVERIFY_PROBLEM_LIVE_DIFFERS\x10\x032\xb6\r\n" +
 	"\x0fRecoveryService\x12V\n" +
 	"\rListRevisions\x12!.safefile.v1.ListRevisionsRequest\x1a\".safefile.v1.ListRevisionsResponse\x12P\n" +
 	"\vGetRevision\x12\x1f.safefile.v1.GetRevisionRequest\x1a .safefile.v1.GetRevisionResponse\x12U\n" +
@@ -3558,6 +4621,12 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\rCancelRestore\x12!.safefile.v1.CancelRestoreRequest\x1a\".safefile.v1.CancelRestoreResponse\x12R\n" +
 	"\vVerifyStore\x12\x1f.safefile.v1.VerifyStoreRequest\x1a .safefile.v1.VerifyStoreResponse0\x01\x12Y\n" +
 	"\x0eApplyRetention\x12\".safefile.v1.ApplyRetentionRequest\x1a#.safefile.v1.ApplyRetentionResponse\x12S\n" +
+	"\fGetRetention\x12 .safefile.v1.GetRetentionRequest\x1a!.safefile.v1.GetRetentionResponse\x12S\n" +
+	"\fSetRetention\x12 .safefile.v1.SetRetentionRequest\x1a!.safefile.v1.SetRetentionResponse\x12O\n" +
+	"\n" +
+	"ExportTree\x12\x1e.safefile.v1.ExportTreeRequest\x1a\x1f.safefile.v1.ExportTreeResponse0\x01\x12O\n" +
+	"\n" +
+	"ImportTree\x12\x1e.safefile.v1.ImportTreeRequest\x1a\x1f.safefile.v1.ImportTreeResponse(\x01\x12S\n" +
 	"\fRebuildIndex\x12 .safefile.v1.RebuildIndexRequest\x1a!.safefile.v1.RebuildIndexResponse\x12V\n" +
 	"\rListIncidents\x12!.safefile.v1.ListIncidentsRequest\x1a\".safefile.v1.ListIncidentsResponseB\xb3\x01\n" +
 	"\x0fcom.safefile.v1B\x14RecoveryServiceProtoP\x01Z=github.com/safefile/safefile/clients/go/safefilev1;safefilev1\xa2\x02\x03SXX\xaa\x02\vSafefile.V1\xca\x02\vSafefile\\V1\xe2\x02\x17Safefile\\V1\\GPBMetadata\xea\x02\fSafefile::V1b\x06proto3"
@@ -3575,7 +4644,7 @@ func file_safefile_v1_recovery_service_proto_rawDescGZIP() []byte {
 }
 
 var file_safefile_v1_recovery_service_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_safefile_v1_recovery_service_proto_msgTypes = make([]protoimpl.MessageInfo, 39)
+var file_safefile_v1_recovery_service_proto_msgTypes = make([]protoimpl.MessageInfo, 51)
 var file_safefile_v1_recovery_service_proto_goTypes = []any{
 	(OverwritePolicy)(0),           // 0: safefile.v1.OverwritePolicy
 	(RestoreState)(0),              // 1: safefile.v1.RestoreState
@@ -3614,102 +4683,138 @@ var file_safefile_v1_recovery_service_proto_goTypes = []any{
 	(*VerifySummary)(nil),          // 34: safefile.v1.VerifySummary
 	(*VerifyStoreResponse)(nil),    // 35: safefile.v1.VerifyStoreResponse
 	(*ApplyRetentionRequest)(nil),  // 36: safefile.v1.ApplyRetentionRequest
-	(*ApplyRetentionResponse)(nil), // 37: safefile.v1.ApplyRetentionResponse
-	(*RebuildIndexRequest)(nil),    // 38: safefile.v1.RebuildIndexRequest
-	(*RebuildIndexResponse)(nil),   // 39: safefile.v1.RebuildIndexResponse
-	(*ListIncidentsRequest)(nil),   // 40: safefile.v1.ListIncidentsRequest
-	(*ListIncidentsResponse)(nil),  // 41: safefile.v1.ListIncidentsResponse
-	nil,                            // 42: safefile.v1.StartRestoreRequest.LabelsEntry
-	(*Revision)(nil),               // 43: safefile.v1.Revision
-	(*ContentHeader)(nil),          // 44: safefile.v1.ContentHeader
-	(*ContentChunk)(nil),           // 45: safefile.v1.ContentChunk
-	(*ContentTrailer)(nil),         // 46: safefile.v1.ContentTrailer
-	(*MutationOptions)(nil),        // 47: safefile.v1.MutationOptions
-	(*MutationResult)(nil),         // 48: safefile.v1.MutationResult
-	(*timestamppb.Timestamp)(nil),  // 49: google.protobuf.Timestamp
-	(*status.Status)(nil),          // 50: google.rpc.Status
-	(FileType)(0),                  // 51: safefile.v1.FileType
-	(*durationpb.Duration)(nil),    // 52: google.protobuf.Duration
-	(*Incident)(nil),               // 53: safefile.v1.Incident
+	(*RevisionRange)(nil),          // 37: safefile.v1.RevisionRange
+	(*ApplyRetentionResponse)(nil), // 38: safefile.v1.ApplyRetentionResponse
+	(*RetentionPolicy)(nil),        // 39: safefile.v1.RetentionPolicy
+	(*GetRetentionRequest)(nil),    // 40: safefile.v1.GetRetentionRequest
+	(*GetRetentionResponse)(nil),   // 41: safefile.v1.GetRetentionResponse
+	(*SetRetentionRequest)(nil),    // 42: safefile.v1.SetRetentionRequest
+	(*SetRetentionResponse)(nil),   // 43: safefile.v1.SetRetentionResponse
+	(*ExportTreeRequest)(nil),      // 44: safefile.v1.ExportTreeRequest
+	(*ExportTreeResponse)(nil),     // 45: safefile.v1.ExportTreeResponse
+	(*ImportHeader)(nil),           // 46: safefile.v1.ImportHeader
+	(*ImportTreeRequest)(nil),      // 47: safefile.v1.ImportTreeRequest
+	(*ImportTreeResponse)(nil),     // 48: safefile.v1.ImportTreeResponse
+	(*RebuildIndexRequest)(nil),    // 49: safefile.v1.RebuildIndexRequest
+	(*RebuildIndexResponse)(nil),   // 50: safefile.v1.RebuildIndexResponse
+	(*ListIncidentsRequest)(nil),   // 51: safefile.v1.ListIncidentsRequest
+	(*ListIncidentsResponse)(nil),  // 52: safefile.v1.ListIncidentsResponse
+	nil,                            // 53: safefile.v1.StartRestoreRequest.LabelsEntry
+	nil,                            // 54: safefile.v1.ImportHeader.LabelsEntry
+	(*Revision)(nil),               // 55: safefile.v1.Revision
+	(*ContentHeader)(nil),          // 56: safefile.v1.ContentHeader
+	(*ContentChunk)(nil),           // 57: safefile.v1.ContentChunk
+	(*ContentTrailer)(nil),         // 58: safefile.v1.ContentTrailer
+	(*MutationOptions)(nil),        // 59: safefile.v1.MutationOptions
+	(*MutationResult)(nil),         // 60: safefile.v1.MutationResult
+	(*timestamppb.Timestamp)(nil),  // 61: google.protobuf.Timestamp
+	(*status.Status)(nil),          // 62: google.rpc.Status
+	(FileType)(0),                  // 63: safefile.v1.FileType
+	(*durationpb.Duration)(nil),    // 64: google.protobuf.Duration
+	(*Incident)(nil),               // 65: safefile.v1.Incident
 }
 var file_safefile_v1_recovery_service_proto_depIdxs = []int32{
-	43, // 0: safefile.v1.ListRevisionsResponse.revisions:type_name -> safefile.v1.Revision
-	43, // 1: safefile.v1.GetRevisionResponse.revision:type_name -> safefile.v1.Revision
-	44, // 2: safefile.v1.ReadRevisionResponse.header:type_name -> safefile.v1.ContentHeader
-	45, // 3: safefile.v1.ReadRevisionResponse.chunk:type_name -> safefile.v1.ContentChunk
-	46, // 4: safefile.v1.ReadRevisionResponse.trailer:type_name -> safefile.v1.ContentTrailer
-	43, // 5: safefile.v1.DiffRevisionsResponse.base:type_name -> safefile.v1.Revision
-	43, // 6: safefile.v1.DiffRevisionsResponse.target:type_name -> safefile.v1.Revision
-	47, // 7: safefile.v1.RollbackFileRequest.options:type_name -> safefile.v1.MutationOptions
-	48, // 8: safefile.v1.RollbackFileResponse.result:type_name -> safefile.v1.MutationResult
-	47, // 9: safefile.v1.UndeleteFileRequest.options:type_name -> safefile.v1.MutationOptions
-	48, // 10: safefile.v1.UndeleteFileResponse.result:type_name -> safefile.v1.MutationResult
-	47, // 11: safefile.v1.PinRevisionRequest.options:type_name -> safefile.v1.MutationOptions
-	43, // 12: safefile.v1.PinRevisionResponse.revision:type_name -> safefile.v1.Revision
-	49, // 13: safefile.v1.StartRestoreRequest.as_of_time:type_name -> google.protobuf.Timestamp
+	55, // 0: safefile.v1.ListRevisionsResponse.revisions:type_name -> safefile.v1.Revision
+	55, // 1: safefile.v1.GetRevisionResponse.revision:type_name -> safefile.v1.Revision
+	56, // 2: safefile.v1.ReadRevisionResponse.header:type_name -> safefile.v1.ContentHeader
+	57, // 3: safefile.v1.ReadRevisionResponse.chunk:type_name -> safefile.v1.ContentChunk
+	58, // 4: safefile.v1.ReadRevisionResponse.trailer:type_name -> safefile.v1.ContentTrailer
+	55, // 5: safefile.v1.DiffRevisionsResponse.base:type_name -> safefile.v1.Revision
+	55, // 6: safefile.v1.DiffRevisionsResponse.target:type_name -> safefile.v1.Revision
+	59, // 7: safefile.v1.RollbackFileRequest.options:type_name -> safefile.v1.MutationOptions
+	60, // 8: safefile.v1.RollbackFileResponse.result:type_name -> safefile.v1.MutationResult
+	59, // 9: safefile.v1.UndeleteFileRequest.options:type_name -> safefile.v1.MutationOptions
+	60, // 10: safefile.v1.UndeleteFileResponse.result:type_name -> safefile.v1.MutationResult
+	59, // 11: safefile.v1.PinRevisionRequest.options:type_name -> safefile.v1.MutationOptions
+	55, // 12: safefile.v1.PinRevisionResponse.revision:type_name -> safefile.v1.Revision
+	61, // 13: safefile.v1.StartRestoreRequest.as_of_time:type_name -> google.protobuf.Timestamp
 	0,  // 14: safefile.v1.StartRestoreRequest.overwrite_policy:type_name -> safefile.v1.OverwritePolicy
-	42, // 15: safefile.v1.StartRestoreRequest.labels:type_name -> safefile.v1.StartRestoreRequest.LabelsEntry
+	53, // 15: safefile.v1.StartRestoreRequest.labels:type_name -> safefile.v1.StartRestoreRequest.LabelsEntry
 	22, // 16: safefile.v1.StartRestoreResponse.restore:type_name -> safefile.v1.Restore
 	1,  // 17: safefile.v1.RestoreProgress.state:type_name -> safefile.v1.RestoreState
 	2,  // 18: safefile.v1.RestoreItem.action:type_name -> safefile.v1.RestoreAction
-	50, // 19: safefile.v1.RestoreItem.error:type_name -> google.rpc.Status
-	51, // 20: safefile.v1.RestoreItem.type:type_name -> safefile.v1.FileType
+	62, // 19: safefile.v1.RestoreItem.error:type_name -> google.rpc.Status
+	63, // 20: safefile.v1.RestoreItem.type:type_name -> safefile.v1.FileType
 	18, // 21: safefile.v1.Restore.request:type_name -> safefile.v1.StartRestoreRequest
 	20, // 22: safefile.v1.Restore.progress:type_name -> safefile.v1.RestoreProgress
 	21, // 23: safefile.v1.Restore.failures:type_name -> safefile.v1.RestoreItem
-	50, // 24: safefile.v1.Restore.error:type_name -> google.rpc.Status
-	49, // 25: safefile.v1.Restore.create_time:type_name -> google.protobuf.Timestamp
-	49, // 26: safefile.v1.Restore.end_time:type_name -> google.protobuf.Timestamp
+	62, // 24: safefile.v1.Restore.error:type_name -> google.rpc.Status
+	61, // 25: safefile.v1.Restore.create_time:type_name -> google.protobuf.Timestamp
+	61, // 26: safefile.v1.Restore.end_time:type_name -> google.protobuf.Timestamp
 	22, // 27: safefile.v1.GetRestoreResponse.restore:type_name -> safefile.v1.Restore
 	22, // 28: safefile.v1.ListRestoresResponse.restores:type_name -> safefile.v1.Restore
 	20, // 29: safefile.v1.WatchRestoreResponse.progress:type_name -> safefile.v1.RestoreProgress
 	21, // 30: safefile.v1.WatchRestoreResponse.item:type_name -> safefile.v1.RestoreItem
 	22, // 31: safefile.v1.CancelRestoreResponse.restore:type_name -> safefile.v1.Restore
 	3,  // 32: safefile.v1.VerifyFinding.problem:type_name -> safefile.v1.VerifyProblem
-	52, // 33: safefile.v1.VerifySummary.duration:type_name -> google.protobuf.Duration
+	64, // 33: safefile.v1.VerifySummary.duration:type_name -> google.protobuf.Duration
 	32, // 34: safefile.v1.VerifyStoreResponse.progress:type_name -> safefile.v1.VerifyProgress
 	33, // 35: safefile.v1.VerifyStoreResponse.finding:type_name -> safefile.v1.VerifyFinding
 	34, // 36: safefile.v1.VerifyStoreResponse.summary:type_name -> safefile.v1.VerifySummary
-	52, // 37: safefile.v1.ApplyRetentionResponse.duration:type_name -> google.protobuf.Duration
-	52, // 38: safefile.v1.RebuildIndexResponse.duration:type_name -> google.protobuf.Duration
-	53, // 39: safefile.v1.ListIncidentsResponse.incidents:type_name -> safefile.v1.Incident
-	4,  // 40: safefile.v1.RecoveryService.ListRevisions:input_type -> safefile.v1.ListRevisionsRequest
-	6,  // 41: safefile.v1.RecoveryService.GetRevision:input_type -> safefile.v1.GetRevisionRequest
-	8,  // 42: safefile.v1.RecoveryService.ReadRevision:input_type -> safefile.v1.ReadRevisionRequest
-	10, // 43: safefile.v1.RecoveryService.DiffRevisions:input_type -> safefile.v1.DiffRevisionsRequest
-	12, // 44: safefile.v1.RecoveryService.RollbackFile:input_type -> safefile.v1.RollbackFileRequest
-	14, // 45: safefile.v1.RecoveryService.UndeleteFile:input_type -> safefile.v1.UndeleteFileRequest
-	16, // 46: safefile.v1.RecoveryService.PinRevision:input_type -> safefile.v1.PinRevisionRequest
-	18, // 47: safefile.v1.RecoveryService.StartRestore:input_type -> safefile.v1.StartRestoreRequest
-	23, // 48: safefile.v1.RecoveryService.GetRestore:input_type -> safefile.v1.GetRestoreRequest
-	25, // 49: safefile.v1.RecoveryService.ListRestores:input_type -> safefile.v1.ListRestoresRequest
-	27, // 50: safefile.v1.RecoveryService.WatchRestore:input_type -> safefile.v1.WatchRestoreRequest
-	29, // 51: safefile.v1.RecoveryService.CancelRestore:input_type -> safefile.v1.CancelRestoreRequest
-	31, // 52: safefile.v1.RecoveryService.VerifyStore:input_type -> safefile.v1.VerifyStoreRequest
-	36, // 53: safefile.v1.RecoveryService.ApplyRetention:input_type -> safefile.v1.ApplyRetentionRequest
-	38, // 54: safefile.v1.RecoveryService.RebuildIndex:input_type -> safefile.v1.RebuildIndexRequest
-	40, // 55: safefile.v1.RecoveryService.ListIncidents:input_type -> safefile.v1.ListIncidentsRequest
-	5,  // 56: safefile.v1.RecoveryService.ListRevisions:output_type -> safefile.v1.ListRevisionsResponse
-	7,  // 57: safefile.v1.RecoveryService.GetRevision:output_type -> safefile.v1.GetRevisionResponse
-	9,  // 58: safefile.v1.RecoveryService.ReadRevision:output_type -> safefile.v1.ReadRevisionResponse
-	11, // 59: safefile.v1.RecoveryService.DiffRevisions:output_type -> safefile.v1.DiffRevisionsResponse
-	13, // 60: safefile.v1.RecoveryService.RollbackFile:output_type -> safefile.v1.RollbackFileResponse
-	15, // 61: safefile.v1.RecoveryService.UndeleteFile:output_type -> safefile.v1.UndeleteFileResponse
-	17, // 62: safefile.v1.RecoveryService.PinRevision:output_type -> safefile.v1.PinRevisionResponse
-	19, // 63: safefile.v1.RecoveryService.StartRestore:output_type -> safefile.v1.StartRestoreResponse
-	24, // 64: safefile.v1.RecoveryService.GetRestore:output_type -> safefile.v1.GetRestoreResponse
-	26, // 65: safefile.v1.RecoveryService.ListRestores:output_type -> safefile.v1.ListRestoresResponse
-	28, // 66: safefile.v1.RecoveryService.WatchRestore:output_type -> safefile.v1.WatchRestoreResponse
-	30, // 67: safefile.v1.RecoveryService.CancelRestore:output_type -> safefile.v1.CancelRestoreResponse
-	35, // 68: safefile.v1.RecoveryService.VerifyStore:output_type -> safefile.v1.VerifyStoreResponse
-	37, // 69: safefile.v1.RecoveryService.ApplyRetention:output_type -> safefile.v1.ApplyRetentionResponse
-	39, // 70: safefile.v1.RecoveryService.RebuildIndex:output_type -> safefile.v1.RebuildIndexResponse
-	41, // 71: safefile.v1.RecoveryService.ListIncidents:output_type -> safefile.v1.ListIncidentsResponse
-	56, // [56:72] is the sub-list for method output_type
-	40, // [40:56] is the sub-list for method input_type
-	40, // [40:40] is the sub-list for extension type_name
-	40, // [40:40] is the sub-list for extension extendee
-	0,  // [0:40] is the sub-list for field type_name
+	39, // 37: safefile.v1.ApplyRetentionRequest.policies:type_name -> safefile.v1.RetentionPolicy
+	64, // 38: safefile.v1.ApplyRetentionResponse.duration:type_name -> google.protobuf.Duration
+	37, // 39: safefile.v1.ApplyRetentionResponse.removed:type_name -> safefile.v1.RevisionRange
+	64, // 40: safefile.v1.RetentionPolicy.keep_within:type_name -> google.protobuf.Duration
+	39, // 41: safefile.v1.GetRetentionResponse.policies:type_name -> safefile.v1.RetentionPolicy
+	39, // 42: safefile.v1.SetRetentionRequest.policies:type_name -> safefile.v1.RetentionPolicy
+	39, // 43: safefile.v1.SetRetentionResponse.policies:type_name -> safefile.v1.RetentionPolicy
+	61, // 44: safefile.v1.ExportTreeRequest.as_of_time:type_name -> google.protobuf.Timestamp
+	56, // 45: safefile.v1.ExportTreeResponse.header:type_name -> safefile.v1.ContentHeader
+	57, // 46: safefile.v1.ExportTreeResponse.chunk:type_name -> safefile.v1.ContentChunk
+	58, // 47: safefile.v1.ExportTreeResponse.trailer:type_name -> safefile.v1.ContentTrailer
+	0,  // 48: safefile.v1.ImportHeader.overwrite_policy:type_name -> safefile.v1.OverwritePolicy
+	54, // 49: safefile.v1.ImportHeader.labels:type_name -> safefile.v1.ImportHeader.LabelsEntry
+	46, // 50: safefile.v1.ImportTreeRequest.header:type_name -> safefile.v1.ImportHeader
+	57, // 51: safefile.v1.ImportTreeRequest.chunk:type_name -> safefile.v1.ContentChunk
+	58, // 52: safefile.v1.ImportTreeRequest.trailer:type_name -> safefile.v1.ContentTrailer
+	22, // 53: safefile.v1.ImportTreeResponse.restore:type_name -> safefile.v1.Restore
+	64, // 54: safefile.v1.RebuildIndexResponse.duration:type_name -> google.protobuf.Duration
+	65, // 55: safefile.v1.ListIncidentsResponse.incidents:type_name -> safefile.v1.Incident
+	4,  // 56: safefile.v1.RecoveryService.ListRevisions:input_type -> safefile.v1.ListRevisionsRequest
+	6,  // 57: safefile.v1.RecoveryService.GetRevision:input_type -> safefile.v1.GetRevisionRequest
+	8,  // 58: safefile.v1.RecoveryService.ReadRevision:input_type -> safefile.v1.ReadRevisionRequest
+	10, // 59: safefile.v1.RecoveryService.DiffRevisions:input_type -> safefile.v1.DiffRevisionsRequest
+	12, // 60: safefile.v1.RecoveryService.RollbackFile:input_type -> safefile.v1.RollbackFileRequest
+	14, // 61: safefile.v1.RecoveryService.UndeleteFile:input_type -> safefile.v1.UndeleteFileRequest
+	16, // 62: safefile.v1.RecoveryService.PinRevision:input_type -> safefile.v1.PinRevisionRequest
+	18, // 63: safefile.v1.RecoveryService.StartRestore:input_type -> safefile.v1.StartRestoreRequest
+	23, // 64: safefile.v1.RecoveryService.GetRestore:input_type -> safefile.v1.GetRestoreRequest
+	25, // 65: safefile.v1.RecoveryService.ListRestores:input_type -> safefile.v1.ListRestoresRequest
+	27, // 66: safefile.v1.RecoveryService.WatchRestore:input_type -> safefile.v1.WatchRestoreRequest
+	29, // 67: safefile.v1.RecoveryService.CancelRestore:input_type -> safefile.v1.CancelRestoreRequest
+	31, // 68: safefile.v1.RecoveryService.VerifyStore:input_type -> safefile.v1.VerifyStoreRequest
+	36, // 69: safefile.v1.RecoveryService.ApplyRetention:input_type -> safefile.v1.ApplyRetentionRequest
+	40, // 70: safefile.v1.RecoveryService.GetRetention:input_type -> safefile.v1.GetRetentionRequest
+	42, // 71: safefile.v1.RecoveryService.SetRetention:input_type -> safefile.v1.SetRetentionRequest
+	44, // 72: safefile.v1.RecoveryService.ExportTree:input_type -> safefile.v1.ExportTreeRequest
+	47, // 73: safefile.v1.RecoveryService.ImportTree:input_type -> safefile.v1.ImportTreeRequest
+	49, // 74: safefile.v1.RecoveryService.RebuildIndex:input_type -> safefile.v1.RebuildIndexRequest
+	51, // 75: safefile.v1.RecoveryService.ListIncidents:input_type -> safefile.v1.ListIncidentsRequest
+	5,  // 76: safefile.v1.RecoveryService.ListRevisions:output_type -> safefile.v1.ListRevisionsResponse
+	7,  // 77: safefile.v1.RecoveryService.GetRevision:output_type -> safefile.v1.GetRevisionResponse
+	9,  // 78: safefile.v1.RecoveryService.ReadRevision:output_type -> safefile.v1.ReadRevisionResponse
+	11, // 79: safefile.v1.RecoveryService.DiffRevisions:output_type -> safefile.v1.DiffRevisionsResponse
+	13, // 80: safefile.v1.RecoveryService.RollbackFile:output_type -> safefile.v1.RollbackFileResponse
+	15, // 81: safefile.v1.RecoveryService.UndeleteFile:output_type -> safefile.v1.UndeleteFileResponse
+	17, // 82: safefile.v1.RecoveryService.PinRevision:output_type -> safefile.v1.PinRevisionResponse
+	19, // 83: safefile.v1.RecoveryService.StartRestore:output_type -> safefile.v1.StartRestoreResponse
+	24, // 84: safefile.v1.RecoveryService.GetRestore:output_type -> safefile.v1.GetRestoreResponse
+	26, // 85: safefile.v1.RecoveryService.ListRestores:output_type -> safefile.v1.ListRestoresResponse
+	28, // 86: safefile.v1.RecoveryService.WatchRestore:output_type -> safefile.v1.WatchRestoreResponse
+	30, // 87: safefile.v1.RecoveryService.CancelRestore:output_type -> safefile.v1.CancelRestoreResponse
+	35, // 88: safefile.v1.RecoveryService.VerifyStore:output_type -> safefile.v1.VerifyStoreResponse
+	38, // 89: safefile.v1.RecoveryService.ApplyRetention:output_type -> safefile.v1.ApplyRetentionResponse
+	41, // 90: safefile.v1.RecoveryService.GetRetention:output_type -> safefile.v1.GetRetentionResponse
+	43, // 91: safefile.v1.RecoveryService.SetRetention:output_type -> safefile.v1.SetRetentionResponse
+	45, // 92: safefile.v1.RecoveryService.ExportTree:output_type -> safefile.v1.ExportTreeResponse
+	48, // 93: safefile.v1.RecoveryService.ImportTree:output_type -> safefile.v1.ImportTreeResponse
+	50, // 94: safefile.v1.RecoveryService.RebuildIndex:output_type -> safefile.v1.RebuildIndexResponse
+	52, // 95: safefile.v1.RecoveryService.ListIncidents:output_type -> safefile.v1.ListIncidentsResponse
+	76, // [76:96] is the sub-list for method output_type
+	56, // [56:76] is the sub-list for method input_type
+	56, // [56:56] is the sub-list for extension type_name
+	56, // [56:56] is the sub-list for extension extendee
+	0,  // [0:56] is the sub-list for field type_name
 }
 
 func init() { file_safefile_v1_recovery_service_proto_init() }
@@ -3737,13 +4842,27 @@ func file_safefile_v1_recovery_service_proto_init() {
 		(*VerifyStoreResponse_Finding)(nil),
 		(*VerifyStoreResponse_Summary)(nil),
 	}
+	file_safefile_v1_recovery_service_proto_msgTypes[40].OneofWrappers = []any{
+		(*ExportTreeRequest_AsOfTime)(nil),
+		(*ExportTreeRequest_AsOfOperation)(nil),
+	}
+	file_safefile_v1_recovery_service_proto_msgTypes[41].OneofWrappers = []any{
+		(*ExportTreeResponse_Header)(nil),
+		(*ExportTreeResponse_Chunk)(nil),
+		(*ExportTreeResponse_Trailer)(nil),
+	}
+	file_safefile_v1_recovery_service_proto_msgTypes[43].OneofWrappers = []any{
+		(*ImportTreeRequest_Header)(nil),
+		(*ImportTreeRequest_Chunk)(nil),
+		(*ImportTreeRequest_Trailer)(nil),
+	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_safefile_v1_recovery_service_proto_rawDesc), len(file_safefile_v1_recovery_service_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   39,
+			NumMessages:   51,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -35,6 +35,10 @@ const (
 	RecoveryService_CancelRestore_FullMethodName  = "/safefile.v1.RecoveryService/CancelRestore"
 	RecoveryService_VerifyStore_FullMethodName    = "/safefile.v1.RecoveryService/VerifyStore"
 	RecoveryService_ApplyRetention_FullMethodName = "/safefile.v1.RecoveryService/ApplyRetention"
+	RecoveryService_GetRetention_FullMethodName   = "/safefile.v1.RecoveryService/GetRetention"
+	RecoveryService_SetRetention_FullMethodName   = "/safefile.v1.RecoveryService/SetRetention"
+	RecoveryService_ExportTree_FullMethodName     = "/safefile.v1.RecoveryService/ExportTree"
+	RecoveryService_ImportTree_FullMethodName     = "/safefile.v1.RecoveryService/ImportTree"
 	RecoveryService_RebuildIndex_FullMethodName   = "/safefile.v1.RecoveryService/RebuildIndex"
 	RecoveryService_ListIncidents_FullMethodName  = "/safefile.v1.RecoveryService/ListIncidents"
 )
@@ -87,9 +91,24 @@ type RecoveryServiceClient interface {
 	// Compares journals, objects, packs and live files with their digests. Repairs stored contents of which a sound copy
 	// exists, and records an incident for other damage. Never changes a live file. Ends with a summary.
 	VerifyStore(ctx context.Context, in *VerifyStoreRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[VerifyStoreResponse], error)
-	// Removes the revisions that the configured retention does not keep. The newest revision, the one before it and
+	// Removes the revisions that the retention policies do not keep. The newest revision, the one before it and
 	// pinned ones always stay.
 	ApplyRetention(ctx context.Context, in *ApplyRetentionRequest, opts ...grpc.CallOption) (*ApplyRetentionResponse, error)
+	// Lists the retention policies of a volume. They are kept on the volume, so all replicas apply the same.
+	GetRetention(ctx context.Context, in *GetRetentionRequest, opts ...grpc.CallOption) (*GetRetentionResponse, error)
+	// Sets and removes retention policies, all at once. The next compaction applies them, or ApplyRetention.
+	SetRetention(ctx context.Context, in *SetRetentionRequest, opts ...grpc.CallOption) (*SetRetentionResponse, error)
+	// Sends a file or a tree, as it is or as it was, as a tar archive in the pax format. Entries have their paths in the
+	// volume. It selects them before it sends the first byte: PATH_NOT_FOUND when there are none, PRECONDITION_FAILED when
+	// it would have to leave something out. Later, REVISION_CORRUPT when a content does not match its digest, and
+	// PRECONDITION_FAILED when a file without a revision changes. Every chunk but the last ends inside an entry, so tar
+	// programs notice a stream that was cut off.
+	ExportTree(ctx context.Context, in *ExportTreeRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ExportTreeResponse], error)
+	// Receives a tar archive, plain or compressed with gzip or zstd, and checks all of it. Then it starts a job that
+	// writes the files, and returns. The job is watched, cancelled and undone like a restore. ARGUMENT_INVALID when the
+	// archive is damaged, is cut off or has an entry that cannot be imported; CHECKSUM_MISMATCH when a digest differs.
+	// Nothing is changed then.
+	ImportTree(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[ImportTreeRequest, ImportTreeResponse], error)
 	// Rebuilds the index in Redis from the volume, while changes go on. It may be interrupted and repeated.
 	RebuildIndex(ctx context.Context, in *RebuildIndexRequest, opts ...grpc.CallOption) (*RebuildIndexResponse, error)
 	// Lists the incidents of all replicas of the volume, newest first and in pages. The last 1,000 are kept, unless
@@ -273,6 +292,58 @@ func (c *recoveryServiceClient) ApplyRetention(ctx context.Context, in *ApplyRet
 	return out, nil
 }
 
+func (c *recoveryServiceClient) GetRetention(ctx context.Context, in *GetRetentionRequest, opts ...grpc.CallOption) (*GetRetentionResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(GetRetentionResponse)
+	err := c.cc.Invoke(ctx, RecoveryService_GetRetention_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *recoveryServiceClient) SetRetention(ctx context.Context, in *SetRetentionRequest, opts ...grpc.CallOption) (*SetRetentionResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(SetRetentionResponse)
+	err := c.cc.Invoke(ctx, RecoveryService_SetRetention_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *recoveryServiceClient) ExportTree(ctx context.Context, in *ExportTreeRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[ExportTreeResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &RecoveryService_ServiceDesc.Streams[3], RecoveryService_ExportTree_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[ExportTreeRequest, ExportTreeResponse]{ClientStream: stream}
+	if err := x.ClientStream.SendMsg(in); err != nil {
+		return nil, err
+	}
+	if err := x.ClientStream.CloseSend(); err != nil {
+		return nil, err
+	}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type RecoveryService_ExportTreeClient = grpc.ServerStreamingClient[ExportTreeResponse]
+
+func (c *recoveryServiceClient) ImportTree(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[ImportTreeRequest, ImportTreeResponse], error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	stream, err := c.cc.NewStream(ctx, &RecoveryService_ServiceDesc.Streams[4], RecoveryService_ImportTree_FullMethodName, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	x := &grpc.GenericClientStream[ImportTreeRequest, ImportTreeResponse]{ClientStream: stream}
+	return x, nil
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type RecoveryService_ImportTreeClient = grpc.ClientStreamingClient[ImportTreeRequest, ImportTreeResponse]
+
 func (c *recoveryServiceClient) RebuildIndex(ctx context.Context, in *RebuildIndexRequest, opts ...grpc.CallOption) (*RebuildIndexResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(RebuildIndexResponse)
@@ -341,9 +412,24 @@ type RecoveryServiceServer interface {
 	// Compares journals, objects, packs and live files with their digests. Repairs stored contents of which a sound copy
 	// exists, and records an incident for other damage. Never changes a live file. Ends with a summary.
 	VerifyStore(*VerifyStoreRequest, grpc.ServerStreamingServer[VerifyStoreResponse]) error
-	// Removes the revisions that the configured retention does not keep. The newest revision, the one before it and
+	// Removes the revisions that the retention policies do not keep. The newest revision, the one before it and
 	// pinned ones always stay.
 	ApplyRetention(context.Context, *ApplyRetentionRequest) (*ApplyRetentionResponse, error)
+	// Lists the retention policies of a volume. They are kept on the volume, so all replicas apply the same.
+	GetRetention(context.Context, *GetRetentionRequest) (*GetRetentionResponse, error)
+	// Sets and removes retention policies, all at once. The next compaction applies them, or ApplyRetention.
+	SetRetention(context.Context, *SetRetentionRequest) (*SetRetentionResponse, error)
+	// Sends a file or a tree, as it is or as it was, as a tar archive in the pax format. Entries have their paths in the
+	// volume. It selects them before it sends the first byte: PATH_NOT_FOUND when there are none, PRECONDITION_FAILED when
+	// it would have to leave something out. Later, REVISION_CORRUPT when a content does not match its digest, and
+	// PRECONDITION_FAILED when a file without a revision changes. Every chunk but the last ends inside an entry, so tar
+	// programs notice a stream that was cut off.
+	ExportTree(*ExportTreeRequest, grpc.ServerStreamingServer[ExportTreeResponse]) error
+	// Receives a tar archive, plain or compressed with gzip or zstd, and checks all of it. Then it starts a job that
+	// writes the files, and returns. The job is watched, cancelled and undone like a restore. ARGUMENT_INVALID when the
+	// archive is damaged, is cut off or has an entry that cannot be imported; CHECKSUM_MISMATCH when a digest differs.
+	// Nothing is changed then.
+	ImportTree(grpc.ClientStreamingServer[ImportTreeRequest, ImportTreeResponse]) error
 	// Rebuilds the index in Redis from the volume, while changes go on. It may be interrupted and repeated.
 	RebuildIndex(context.Context, *RebuildIndexRequest) (*RebuildIndexResponse, error)
 	// Lists the incidents of all replicas of the volume, newest first and in pages. The last 1,000 are kept, unless
@@ -401,6 +487,18 @@ func (UnimplementedRecoveryServiceServer) VerifyStore(*VerifyStoreRequest, grpc.
 }
 func (UnimplementedRecoveryServiceServer) ApplyRetention(context.Context, *ApplyRetentionRequest) (*ApplyRetentionResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ApplyRetention not implemented")
+}
+func (UnimplementedRecoveryServiceServer) GetRetention(context.Context, *GetRetentionRequest) (*GetRetentionResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method GetRetention not implemented")
+}
+func (UnimplementedRecoveryServiceServer) SetRetention(context.Context, *SetRetentionRequest) (*SetRetentionResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method SetRetention not implemented")
+}
+func (UnimplementedRecoveryServiceServer) ExportTree(*ExportTreeRequest, grpc.ServerStreamingServer[ExportTreeResponse]) error {
+	return status.Error(codes.Unimplemented, "method ExportTree not implemented")
+}
+func (UnimplementedRecoveryServiceServer) ImportTree(grpc.ClientStreamingServer[ImportTreeRequest, ImportTreeResponse]) error {
+	return status.Error(codes.Unimplemented, "method ImportTree not implemented")
 }
 func (UnimplementedRecoveryServiceServer) RebuildIndex(context.Context, *RebuildIndexRequest) (*RebuildIndexResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method RebuildIndex not implemented")
@@ -660,6 +758,60 @@ func _RecoveryService_ApplyRetention_Handler(srv interface{}, ctx context.Contex
 	return interceptor(ctx, in, info, handler)
 }
 
+func _RecoveryService_GetRetention_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(GetRetentionRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RecoveryServiceServer).GetRetention(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: RecoveryService_GetRetention_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RecoveryServiceServer).GetRetention(ctx, req.(*GetRetentionRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _RecoveryService_SetRetention_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(SetRetentionRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RecoveryServiceServer).SetRetention(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: RecoveryService_SetRetention_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RecoveryServiceServer).SetRetention(ctx, req.(*SetRetentionRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _RecoveryService_ExportTree_Handler(srv interface{}, stream grpc.ServerStream) error {
+	m := new(ExportTreeRequest)
+	if err := stream.RecvMsg(m); err != nil {
+		return err
+	}
+	return srv.(RecoveryServiceServer).ExportTree(m, &grpc.GenericServerStream[ExportTreeRequest, ExportTreeResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type RecoveryService_ExportTreeServer = grpc.ServerStreamingServer[ExportTreeResponse]
+
+func _RecoveryService_ImportTree_Handler(srv interface{}, stream grpc.ServerStream) error {
+	return srv.(RecoveryServiceServer).ImportTree(&grpc.GenericServerStream[ImportTreeRequest, ImportTreeResponse]{ServerStream: stream})
+}
+
+// This type alias is provided for backwards compatibility with existing code that references the prior non-generic stream type by name.
+type RecoveryService_ImportTreeServer = grpc.ClientStreamingServer[ImportTreeRequest, ImportTreeResponse]
+
 func _RecoveryService_RebuildIndex_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(RebuildIndexRequest)
 	if err := dec(in); err != nil {
@@ -748,6 +900,14 @@ var RecoveryService_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _RecoveryService_ApplyRetention_Handler,
 		},
 		{
+			MethodName: "GetRetention",
+			Handler:    _RecoveryService_GetRetention_Handler,
+		},
+		{
+			MethodName: "SetRetention",
+			Handler:    _RecoveryService_SetRetention_Handler,
+		},
+		{
 			MethodName: "RebuildIndex",
 			Handler:    _RecoveryService_RebuildIndex_Handler,
 		},
@@ -771,6 +931,16 @@ var RecoveryService_ServiceDesc = grpc.ServiceDesc{
 			StreamName:    "VerifyStore",
 			Handler:       _RecoveryService_VerifyStore_Handler,
 			ServerStreams: true,
+		},
+		{
+			StreamName:    "ExportTree",
+			Handler:       _RecoveryService_ExportTree_Handler,
+			ServerStreams: true,
+		},
+		{
+			StreamName:    "ImportTree",
+			Handler:       _RecoveryService_ImportTree_Handler,
+			ClientStreams: true,
 		},
 	},
 	Metadata: "safefile/v1/recovery_service.proto",

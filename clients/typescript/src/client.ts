@@ -36,12 +36,8 @@ import {
 } from "./gen/safefile/v1/admin_service_pb.js";
 import type { FileInfo, Incident, MutationResult, Revision } from "./gen/safefile/v1/common_pb.js";
 import { FileOpsService, type LeftOutEntry, type WatchFilesResponse } from "./gen/safefile/v1/file_ops_service_pb.js";
-import {
-  type RebuildIndexResponse,
-  RecoveryService,
-  type StartRestoreResponse,
-  type WatchRestoreResponse,
-} from "./gen/safefile/v1/recovery_service_pb.js";
+import { RecoveryService } from "./gen/safefile/v1/recovery_service_pb.js";
+import { type Calling, HistoryCalls } from "./history-calls.js";
 import { Locks } from "./locks.js";
 import { updateTimeOf } from "./modified-time.js";
 import {
@@ -56,7 +52,6 @@ import {
   move,
 } from "./moves.js";
 import { pages } from "./pages.js";
-import { type RestoreOptions, restoreRequest, type WatchOptions, watchRestore } from "./restore.js";
 import { RETRY_DEFAULT } from "./retry.js";
 import { type Transacted, type TransactionOptions, type TransactionSource, transaction } from "./transaction.js";
 import { type UploadOptions, upload } from "./upload.js";
@@ -66,8 +61,6 @@ import { type WriteAnswer, WriteMany, type WriteManyOptions, type WriteSource } 
 
 const DEADLINE_MS = 30_000;
 const IDLE_MS_MAX = 60_000;
-/** A rebuild reads every journal of the volume. */
-const REBUILD_DEADLINE_MS = 60 * 60_000;
 const RECEIVE_BYTES = 4 * 1024 * 1024;
 const CHUNK_BYTES = 256 * 1024;
 const CHUNK_BYTES_MAX = 1024 * 1024;
@@ -75,7 +68,7 @@ const WHOLE_BYTES_MAX = 64 * 1024 * 1024;
 const PAGE_SIZE = 1_000;
 
 /** A client of the Safefile service. It holds one connection, which any number of calls may share. */
-export class SafefileClient {
+export class SafefileClient extends HistoryCalls {
   readonly #channel: Channel;
   readonly #options: ClientOptions;
   readonly #chunkBytes: number;
@@ -83,6 +76,7 @@ export class SafefileClient {
   readonly locks: Locks;
 
   constructor(options: ClientOptions) {
+    super();
     this.#chunkBytes = options.windows?.chunkBytes ?? CHUNK_BYTES;
     if (!(this.#chunkBytes > 0 && this.#chunkBytes <= CHUNK_BYTES_MAX)) {
       throw new RangeError(`windows.chunkBytes must be from 1 to ${CHUNK_BYTES_MAX}`);
@@ -293,36 +287,6 @@ export class SafefileClient {
     return this.#open(path, options, () => this.#channel.serverStream(RecoveryService.method.readRevision, request));
   }
 
-  /** Makes the content of an earlier revision the live file, as a new revision. */
-  async rollback(path: string, revision: number | bigint, options: ChangeOptions = {}): Promise<MutationResult> {
-    const { result } = await this.#change(RecoveryService.method.rollbackFile, options, (carried) => ({
-      ...carried,
-      path,
-      revision: BigInt(revision),
-    }));
-    return present(result);
-  }
-
-  /** Starts a restore of a file or a tree. Returns its id at once; `watchRestore` follows it. */
-  startRestore(path: string, options: RestoreOptions): Promise<StartRestoreResponse> {
-    const request = restoreRequest(path, this.#volume(options), options);
-    return this.#channel.unary(RecoveryService.method.startRestore, request, this.#context(options, request.requestId));
-  }
-
-  /**
-   * Yields the events of a restore until it ends, and resumes after a broken connection. A restore ends with its
-   * replica: then the watch fails with RECOVERY_RESTORE.
-   */
-  watchRestore(restoreId: string, options: WatchOptions = {}): AsyncGenerator<WatchRestoreResponse> {
-    return watchRestore(this.#channel, restoreId, options);
-  }
-
-  /** Rebuilds the index in Redis from the volume. */
-  rebuildIndex(options: CallOptions = {}): Promise<RebuildIndexResponse> {
-    const request = { volume: this.#volume(options) };
-    return this.call(RecoveryService.method.rebuildIndex, request, { deadlineMs: REBUILD_DEADLINE_MS, ...options });
-  }
-
   /** Lists incidents (what went wrong, and what became of it), newest first, over all pages. */
   async *incidents(options: IncidentsOptions = {}): AsyncGenerator<Incident> {
     const { unresolvedOnly = false, pageSize = PAGE_SIZE } = options;
@@ -370,6 +334,18 @@ export class SafefileClient {
 
   [Symbol.dispose](): void {
     this.close();
+  }
+
+  protected calling(options: CallOptions): Calling {
+    return {
+      channel: this.#channel,
+      volume: this.#volume(options),
+      chunkBytes: this.#chunkBytes,
+      idleMsMax: this.#idleMsMax,
+      answerMsMax: this.#deadlineMs(options),
+      change: this.#change,
+      open: (path, start) => this.#open(path, options, start),
+    };
   }
 
   readonly #change: Change = async (method, options, request) => {

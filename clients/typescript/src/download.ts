@@ -51,6 +51,11 @@ export class Download implements AsyncIterable<Uint8Array> {
     return this.#arrival.header.revision;
   }
 
+  /** What an export has left out, and why. */
+  get warnings(): readonly string[] {
+    return this.#arrival.header.warnings;
+  }
+
   /** The position of the first byte in the content. */
   get offset(): number {
     return Number(this.#arrival.header.offset);

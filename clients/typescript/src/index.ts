@@ -24,6 +24,8 @@ export * from "./gen/safefile/v1/file_ops_service_pb.js";
 export * from "./gen/safefile/v1/lock_service_pb.js";
 export * from "./gen/safefile/v1/recovery_service_pb.js";
 export { HeldLock } from "./held-lock.js";
+export type * from "./history-options.js";
+export type { ImportOptions } from "./import-tree.js";
 export { type LockOptions, Locks, type LocksOptions, type LockWatchOptions, type LockWish } from "./locks.js";
 export type { ModifiedTime } from "./modified-time.js";
 export type { AdoptOptions, CopyOptions, MakeDirectoryOptions, Moved, MoveOptions, TargetOptions } from "./moves.js";

@@ -260,16 +260,18 @@ class MutationResult(_message.Message):
     def __init__(self, file: _Optional[_Union[FileInfo, _Mapping]] = ..., revision: _Optional[_Union[Revision, _Mapping]] = ..., backup_revision: _Optional[int] = ..., operation_id: _Optional[str] = ..., request_id: _Optional[str] = ..., trace_id: _Optional[str] = ..., stages: _Optional[_Iterable[_Union[StageTiming, _Mapping]]] = ..., replayed: _Optional[bool] = ..., validated_only: _Optional[bool] = ...) -> None: ...
 
 class ContentHeader(_message.Message):
-    __slots__ = ("file", "revision", "offset", "size_bytes")
+    __slots__ = ("file", "revision", "offset", "size_bytes", "warnings")
     FILE_FIELD_NUMBER: _ClassVar[int]
     REVISION_FIELD_NUMBER: _ClassVar[int]
     OFFSET_FIELD_NUMBER: _ClassVar[int]
     SIZE_BYTES_FIELD_NUMBER: _ClassVar[int]
+    WARNINGS_FIELD_NUMBER: _ClassVar[int]
     file: FileInfo
     revision: Revision
     offset: int
     size_bytes: int
-    def __init__(self, file: _Optional[_Union[FileInfo, _Mapping]] = ..., revision: _Optional[_Union[Revision, _Mapping]] = ..., offset: _Optional[int] = ..., size_bytes: _Optional[int] = ...) -> None: ...
+    warnings: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, file: _Optional[_Union[FileInfo, _Mapping]] = ..., revision: _Optional[_Union[Revision, _Mapping]] = ..., offset: _Optional[int] = ..., size_bytes: _Optional[int] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class ContentChunk(_message.Message):
     __slots__ = ("data", "offset", "crc32c")

@@ -479,30 +479,183 @@ class VerifyStoreResponse(_message.Message):
     def __init__(self, progress: _Optional[_Union[VerifyProgress, _Mapping]] = ..., finding: _Optional[_Union[VerifyFinding, _Mapping]] = ..., summary: _Optional[_Union[VerifySummary, _Mapping]] = ...) -> None: ...
 
 class ApplyRetentionRequest(_message.Message):
-    __slots__ = ("volume", "path", "dry_run", "request_id")
+    __slots__ = ("volume", "path", "dry_run", "request_id", "policies")
     VOLUME_FIELD_NUMBER: _ClassVar[int]
     PATH_FIELD_NUMBER: _ClassVar[int]
     DRY_RUN_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    POLICIES_FIELD_NUMBER: _ClassVar[int]
     volume: str
     path: str
     dry_run: bool
     request_id: str
-    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., dry_run: _Optional[bool] = ..., request_id: _Optional[str] = ...) -> None: ...
+    policies: _containers.RepeatedCompositeFieldContainer[RetentionPolicy]
+    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., dry_run: _Optional[bool] = ..., request_id: _Optional[str] = ..., policies: _Optional[_Iterable[_Union[RetentionPolicy, _Mapping]]] = ...) -> None: ...
+
+class RevisionRange(_message.Message):
+    __slots__ = ("path", "first_revision", "last_revision", "size_bytes")
+    PATH_FIELD_NUMBER: _ClassVar[int]
+    FIRST_REVISION_FIELD_NUMBER: _ClassVar[int]
+    LAST_REVISION_FIELD_NUMBER: _ClassVar[int]
+    SIZE_BYTES_FIELD_NUMBER: _ClassVar[int]
+    path: str
+    first_revision: int
+    last_revision: int
+    size_bytes: int
+    def __init__(self, path: _Optional[str] = ..., first_revision: _Optional[int] = ..., last_revision: _Optional[int] = ..., size_bytes: _Optional[int] = ...) -> None: ...
 
 class ApplyRetentionResponse(_message.Message):
-    __slots__ = ("revisions_seen", "revisions_removed", "bytes_freed", "duration", "request_id")
+    __slots__ = ("revisions_seen", "revisions_removed", "bytes_freed", "duration", "request_id", "bytes_removed", "removed", "truncated")
     REVISIONS_SEEN_FIELD_NUMBER: _ClassVar[int]
     REVISIONS_REMOVED_FIELD_NUMBER: _ClassVar[int]
     BYTES_FREED_FIELD_NUMBER: _ClassVar[int]
     DURATION_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    BYTES_REMOVED_FIELD_NUMBER: _ClassVar[int]
+    REMOVED_FIELD_NUMBER: _ClassVar[int]
+    TRUNCATED_FIELD_NUMBER: _ClassVar[int]
     revisions_seen: int
     revisions_removed: int
     bytes_freed: int
     duration: _duration_pb2.Duration
     request_id: str
-    def __init__(self, revisions_seen: _Optional[int] = ..., revisions_removed: _Optional[int] = ..., bytes_freed: _Optional[int] = ..., duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., request_id: _Optional[str] = ...) -> None: ...
+    bytes_removed: int
+    removed: _containers.RepeatedCompositeFieldContainer[RevisionRange]
+    truncated: bool
+    def __init__(self, revisions_seen: _Optional[int] = ..., revisions_removed: _Optional[int] = ..., bytes_freed: _Optional[int] = ..., duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., request_id: _Optional[str] = ..., bytes_removed: _Optional[int] = ..., removed: _Optional[_Iterable[_Union[RevisionRange, _Mapping]]] = ..., truncated: _Optional[bool] = ...) -> None: ...
+
+class RetentionPolicy(_message.Message):
+    __slots__ = ("path", "keep_all", "keep_last", "keep_hourly", "keep_daily", "keep_weekly", "keep_monthly", "keep_yearly", "keep_within", "keep_bytes")
+    PATH_FIELD_NUMBER: _ClassVar[int]
+    KEEP_ALL_FIELD_NUMBER: _ClassVar[int]
+    KEEP_LAST_FIELD_NUMBER: _ClassVar[int]
+    KEEP_HOURLY_FIELD_NUMBER: _ClassVar[int]
+    KEEP_DAILY_FIELD_NUMBER: _ClassVar[int]
+    KEEP_WEEKLY_FIELD_NUMBER: _ClassVar[int]
+    KEEP_MONTHLY_FIELD_NUMBER: _ClassVar[int]
+    KEEP_YEARLY_FIELD_NUMBER: _ClassVar[int]
+    KEEP_WITHIN_FIELD_NUMBER: _ClassVar[int]
+    KEEP_BYTES_FIELD_NUMBER: _ClassVar[int]
+    path: str
+    keep_all: bool
+    keep_last: int
+    keep_hourly: int
+    keep_daily: int
+    keep_weekly: int
+    keep_monthly: int
+    keep_yearly: int
+    keep_within: _duration_pb2.Duration
+    keep_bytes: int
+    def __init__(self, path: _Optional[str] = ..., keep_all: _Optional[bool] = ..., keep_last: _Optional[int] = ..., keep_hourly: _Optional[int] = ..., keep_daily: _Optional[int] = ..., keep_weekly: _Optional[int] = ..., keep_monthly: _Optional[int] = ..., keep_yearly: _Optional[int] = ..., keep_within: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., keep_bytes: _Optional[int] = ...) -> None: ...
+
+class GetRetentionRequest(_message.Message):
+    __slots__ = ("volume",)
+    VOLUME_FIELD_NUMBER: _ClassVar[int]
+    volume: str
+    def __init__(self, volume: _Optional[str] = ...) -> None: ...
+
+class GetRetentionResponse(_message.Message):
+    __slots__ = ("policies",)
+    POLICIES_FIELD_NUMBER: _ClassVar[int]
+    policies: _containers.RepeatedCompositeFieldContainer[RetentionPolicy]
+    def __init__(self, policies: _Optional[_Iterable[_Union[RetentionPolicy, _Mapping]]] = ...) -> None: ...
+
+class SetRetentionRequest(_message.Message):
+    __slots__ = ("volume", "policies", "remove_paths")
+    VOLUME_FIELD_NUMBER: _ClassVar[int]
+    POLICIES_FIELD_NUMBER: _ClassVar[int]
+    REMOVE_PATHS_FIELD_NUMBER: _ClassVar[int]
+    volume: str
+    policies: _containers.RepeatedCompositeFieldContainer[RetentionPolicy]
+    remove_paths: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, volume: _Optional[str] = ..., policies: _Optional[_Iterable[_Union[RetentionPolicy, _Mapping]]] = ..., remove_paths: _Optional[_Iterable[str]] = ...) -> None: ...
+
+class SetRetentionResponse(_message.Message):
+    __slots__ = ("policies",)
+    POLICIES_FIELD_NUMBER: _ClassVar[int]
+    policies: _containers.RepeatedCompositeFieldContainer[RetentionPolicy]
+    def __init__(self, policies: _Optional[_Iterable[_Union[RetentionPolicy, _Mapping]]] = ...) -> None: ...
+
+class ExportTreeRequest(_message.Message):
+    __slots__ = ("volume", "path", "as_of_time", "as_of_operation", "include", "exclude", "allow_incomplete")
+    VOLUME_FIELD_NUMBER: _ClassVar[int]
+    PATH_FIELD_NUMBER: _ClassVar[int]
+    AS_OF_TIME_FIELD_NUMBER: _ClassVar[int]
+    AS_OF_OPERATION_FIELD_NUMBER: _ClassVar[int]
+    INCLUDE_FIELD_NUMBER: _ClassVar[int]
+    EXCLUDE_FIELD_NUMBER: _ClassVar[int]
+    ALLOW_INCOMPLETE_FIELD_NUMBER: _ClassVar[int]
+    volume: str
+    path: str
+    as_of_time: _timestamp_pb2.Timestamp
+    as_of_operation: str
+    include: _containers.RepeatedScalarFieldContainer[str]
+    exclude: _containers.RepeatedScalarFieldContainer[str]
+    allow_incomplete: bool
+    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., as_of_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., as_of_operation: _Optional[str] = ..., include: _Optional[_Iterable[str]] = ..., exclude: _Optional[_Iterable[str]] = ..., allow_incomplete: _Optional[bool] = ...) -> None: ...
+
+class ExportTreeResponse(_message.Message):
+    __slots__ = ("header", "chunk", "trailer")
+    HEADER_FIELD_NUMBER: _ClassVar[int]
+    CHUNK_FIELD_NUMBER: _ClassVar[int]
+    TRAILER_FIELD_NUMBER: _ClassVar[int]
+    header: _common_pb2.ContentHeader
+    chunk: _common_pb2.ContentChunk
+    trailer: _common_pb2.ContentTrailer
+    def __init__(self, header: _Optional[_Union[_common_pb2.ContentHeader, _Mapping]] = ..., chunk: _Optional[_Union[_common_pb2.ContentChunk, _Mapping]] = ..., trailer: _Optional[_Union[_common_pb2.ContentTrailer, _Mapping]] = ...) -> None: ...
+
+class ImportHeader(_message.Message):
+    __slots__ = ("volume", "path", "overwrite_policy", "strip_components", "keep_owners", "allow_incomplete", "dry_run", "request_id", "priority", "labels")
+    class LabelsEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: str
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[str] = ...) -> None: ...
+    VOLUME_FIELD_NUMBER: _ClassVar[int]
+    PATH_FIELD_NUMBER: _ClassVar[int]
+    OVERWRITE_POLICY_FIELD_NUMBER: _ClassVar[int]
+    STRIP_COMPONENTS_FIELD_NUMBER: _ClassVar[int]
+    KEEP_OWNERS_FIELD_NUMBER: _ClassVar[int]
+    ALLOW_INCOMPLETE_FIELD_NUMBER: _ClassVar[int]
+    DRY_RUN_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    PRIORITY_FIELD_NUMBER: _ClassVar[int]
+    LABELS_FIELD_NUMBER: _ClassVar[int]
+    volume: str
+    path: str
+    overwrite_policy: OverwritePolicy
+    strip_components: int
+    keep_owners: bool
+    allow_incomplete: bool
+    dry_run: bool
+    request_id: str
+    priority: int
+    labels: _containers.ScalarMap[str, str]
+    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., overwrite_policy: _Optional[_Union[OverwritePolicy, str]] = ..., strip_components: _Optional[int] = ..., keep_owners: _Optional[bool] = ..., allow_incomplete: _Optional[bool] = ..., dry_run: _Optional[bool] = ..., request_id: _Optional[str] = ..., priority: _Optional[int] = ..., labels: _Optional[_Mapping[str, str]] = ...) -> None: ...
+
+class ImportTreeRequest(_message.Message):
+    __slots__ = ("header", "chunk", "trailer")
+    HEADER_FIELD_NUMBER: _ClassVar[int]
+    CHUNK_FIELD_NUMBER: _ClassVar[int]
+    TRAILER_FIELD_NUMBER: _ClassVar[int]
+    header: ImportHeader
+    chunk: _common_pb2.ContentChunk
+    trailer: _common_pb2.ContentTrailer
+    def __init__(self, header: _Optional[_Union[ImportHeader, _Mapping]] = ..., chunk: _Optional[_Union[_common_pb2.ContentChunk, _Mapping]] = ..., trailer: _Optional[_Union[_common_pb2.ContentTrailer, _Mapping]] = ...) -> None: ...
+
+class ImportTreeResponse(_message.Message):
+    __slots__ = ("restore_id", "restore", "request_id", "warnings")
+    RESTORE_ID_FIELD_NUMBER: _ClassVar[int]
+    RESTORE_FIELD_NUMBER: _ClassVar[int]
+    REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
+    WARNINGS_FIELD_NUMBER: _ClassVar[int]
+    restore_id: str
+    restore: Restore
+    request_id: str
+    warnings: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, restore_id: _Optional[str] = ..., restore: _Optional[_Union[Restore, _Mapping]] = ..., request_id: _Optional[str] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class RebuildIndexRequest(_message.Message):
     __slots__ = ("volume",)

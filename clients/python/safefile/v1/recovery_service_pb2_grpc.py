@@ -110,6 +110,26 @@ class RecoveryServiceStub:
                 request_serializer=safefile_dot_v1_dot_recovery__service__pb2.ApplyRetentionRequest.SerializeToString,
                 response_deserializer=safefile_dot_v1_dot_recovery__service__pb2.ApplyRetentionResponse.FromString,
                 _registered_method=True)
+        self.GetRetention = channel.unary_unary(
+                '/safefile.v1.RecoveryService/GetRetention',
+                request_serializer=safefile_dot_v1_dot_recovery__service__pb2.GetRetentionRequest.SerializeToString,
+                response_deserializer=safefile_dot_v1_dot_recovery__service__pb2.GetRetentionResponse.FromString,
+                _registered_method=True)
+        self.SetRetention = channel.unary_unary(
+                '/safefile.v1.RecoveryService/SetRetention',
+                request_serializer=safefile_dot_v1_dot_recovery__service__pb2.SetRetentionRequest.SerializeToString,
+                response_deserializer=safefile_dot_v1_dot_recovery__service__pb2.SetRetentionResponse.FromString,
+                _registered_method=True)
+        self.ExportTree = channel.unary_stream(
+                '/safefile.v1.RecoveryService/ExportTree',
+                request_serializer=safefile_dot_v1_dot_recovery__service__pb2.ExportTreeRequest.SerializeToString,
+                response_deserializer=safefile_dot_v1_dot_recovery__service__pb2.ExportTreeResponse.FromString,
+                _registered_method=True)
+        self.ImportTree = channel.stream_unary(
+                '/safefile.v1.RecoveryService/ImportTree',
+                request_serializer=safefile_dot_v1_dot_recovery__service__pb2.ImportTreeRequest.SerializeToString,
+                response_deserializer=safefile_dot_v1_dot_recovery__service__pb2.ImportTreeResponse.FromString,
+                _registered_method=True)
         self.RebuildIndex = channel.unary_unary(
                 '/safefile.v1.RecoveryService/RebuildIndex',
                 request_serializer=safefile_dot_v1_dot_recovery__service__pb2.RebuildIndexRequest.SerializeToString,
@@ -234,8 +254,43 @@ class RecoveryServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def ApplyRetention(self, request, context):
-        """Removes the revisions that the configured retention does not keep. The newest revision, the one before it and
+        """Removes the revisions that the retention policies do not keep. The newest revision, the one before it and
         pinned ones always stay.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def GetRetention(self, request, context):
+        """Lists the retention policies of a volume. They are kept on the volume, so all replicas apply the same.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def SetRetention(self, request, context):
+        """Sets and removes retention policies, all at once. The next compaction applies them, or ApplyRetention.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def ExportTree(self, request, context):
+        """Sends a file or a tree, as it is or as it was, as a tar archive in the pax format. Entries have their paths in the
+        volume. It selects them before it sends the first byte: PATH_NOT_FOUND when there are none, PRECONDITION_FAILED when
+        it would have to leave something out. Later, REVISION_CORRUPT when a content does not match its digest, and
+        PRECONDITION_FAILED when a file without a revision changes. Every chunk but the last ends inside an entry, so tar
+        programs notice a stream that was cut off.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def ImportTree(self, request_iterator, context):
+        """Receives a tar archive, plain or compressed with gzip or zstd, and checks all of it. Then it starts a job that
+        writes the files, and returns. The job is watched, cancelled and undone like a restore. ARGUMENT_INVALID when the
+        archive is damaged, is cut off or has an entry that cannot be imported; CHECKSUM_MISMATCH when a digest differs.
+        Nothing is changed then.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -329,6 +384,26 @@ def add_RecoveryServiceServicer_to_server(servicer, server):
                     servicer.ApplyRetention,
                     request_deserializer=safefile_dot_v1_dot_recovery__service__pb2.ApplyRetentionRequest.FromString,
                     response_serializer=safefile_dot_v1_dot_recovery__service__pb2.ApplyRetentionResponse.SerializeToString,
+            ),
+            'GetRetention': grpc.unary_unary_rpc_method_handler(
+                    servicer.GetRetention,
+                    request_deserializer=safefile_dot_v1_dot_recovery__service__pb2.GetRetentionRequest.FromString,
+                    response_serializer=safefile_dot_v1_dot_recovery__service__pb2.GetRetentionResponse.SerializeToString,
+            ),
+            'SetRetention': grpc.unary_unary_rpc_method_handler(
+                    servicer.SetRetention,
+                    request_deserializer=safefile_dot_v1_dot_recovery__service__pb2.SetRetentionRequest.FromString,
+                    response_serializer=safefile_dot_v1_dot_recovery__service__pb2.SetRetentionResponse.SerializeToString,
+            ),
+            'ExportTree': grpc.unary_stream_rpc_method_handler(
+                    servicer.ExportTree,
+                    request_deserializer=safefile_dot_v1_dot_recovery__service__pb2.ExportTreeRequest.FromString,
+                    response_serializer=safefile_dot_v1_dot_recovery__service__pb2.ExportTreeResponse.SerializeToString,
+            ),
+            'ImportTree': grpc.stream_unary_rpc_method_handler(
+                    servicer.ImportTree,
+                    request_deserializer=safefile_dot_v1_dot_recovery__service__pb2.ImportTreeRequest.FromString,
+                    response_serializer=safefile_dot_v1_dot_recovery__service__pb2.ImportTreeResponse.SerializeToString,
             ),
             'RebuildIndex': grpc.unary_unary_rpc_method_handler(
                     servicer.RebuildIndex,
@@ -725,6 +800,114 @@ class RecoveryService:
             '/safefile.v1.RecoveryService/ApplyRetention',
             safefile_dot_v1_dot_recovery__service__pb2.ApplyRetentionRequest.SerializeToString,
             safefile_dot_v1_dot_recovery__service__pb2.ApplyRetentionResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def GetRetention(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/safefile.v1.RecoveryService/GetRetention',
+            safefile_dot_v1_dot_recovery__service__pb2.GetRetentionRequest.SerializeToString,
+            safefile_dot_v1_dot_recovery__service__pb2.GetRetentionResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def SetRetention(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/safefile.v1.RecoveryService/SetRetention',
+            safefile_dot_v1_dot_recovery__service__pb2.SetRetentionRequest.SerializeToString,
+            safefile_dot_v1_dot_recovery__service__pb2.SetRetentionResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def ExportTree(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_stream(
+            request,
+            target,
+            '/safefile.v1.RecoveryService/ExportTree',
+            safefile_dot_v1_dot_recovery__service__pb2.ExportTreeRequest.SerializeToString,
+            safefile_dot_v1_dot_recovery__service__pb2.ExportTreeResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def ImportTree(request_iterator,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.stream_unary(
+            request_iterator,
+            target,
+            '/safefile.v1.RecoveryService/ImportTree',
+            safefile_dot_v1_dot_recovery__service__pb2.ImportTreeRequest.SerializeToString,
+            safefile_dot_v1_dot_recovery__service__pb2.ImportTreeResponse.FromString,
             options,
             channel_credentials,
             insecure,

@@ -86,8 +86,25 @@ class RecoveryServiceStub:
     exists, and records an incident for other damage. Never changes a live file. Ends with a summary.
     """
     ApplyRetention: _grpc.UnaryUnaryMultiCallable[_recovery_service_pb2.ApplyRetentionRequest, _recovery_service_pb2.ApplyRetentionResponse]
-    """Removes the revisions that the configured retention does not keep. The newest revision, the one before it and
+    """Removes the revisions that the retention policies do not keep. The newest revision, the one before it and
     pinned ones always stay.
+    """
+    GetRetention: _grpc.UnaryUnaryMultiCallable[_recovery_service_pb2.GetRetentionRequest, _recovery_service_pb2.GetRetentionResponse]
+    """Lists the retention policies of a volume. They are kept on the volume, so all replicas apply the same."""
+    SetRetention: _grpc.UnaryUnaryMultiCallable[_recovery_service_pb2.SetRetentionRequest, _recovery_service_pb2.SetRetentionResponse]
+    """Sets and removes retention policies, all at once. The next compaction applies them, or ApplyRetention."""
+    ExportTree: _grpc.UnaryStreamMultiCallable[_recovery_service_pb2.ExportTreeRequest, _recovery_service_pb2.ExportTreeResponse]
+    """Sends a file or a tree, as it is or as it was, as a tar archive in the pax format. Entries have their paths in the
+    volume. It selects them before it sends the first byte: PATH_NOT_FOUND when there are none, PRECONDITION_FAILED when
+    it would have to leave something out. Later, REVISION_CORRUPT when a content does not match its digest, and
+    PRECONDITION_FAILED when a file without a revision changes. Every chunk but the last ends inside an entry, so tar
+    programs notice a stream that was cut off.
+    """
+    ImportTree: _grpc.StreamUnaryMultiCallable[_recovery_service_pb2.ImportTreeRequest, _recovery_service_pb2.ImportTreeResponse]
+    """Receives a tar archive, plain or compressed with gzip or zstd, and checks all of it. Then it starts a job that
+    writes the files, and returns. The job is watched, cancelled and undone like a restore. ARGUMENT_INVALID when the
+    archive is damaged, is cut off or has an entry that cannot be imported; CHECKSUM_MISMATCH when a digest differs.
+    Nothing is changed then.
     """
     RebuildIndex: _grpc.UnaryUnaryMultiCallable[_recovery_service_pb2.RebuildIndexRequest, _recovery_service_pb2.RebuildIndexResponse]
     """Rebuilds the index in Redis from the volume, while changes go on. It may be interrupted and repeated."""
@@ -155,8 +172,25 @@ class RecoveryServiceAsyncStub(RecoveryServiceStub):
     exists, and records an incident for other damage. Never changes a live file. Ends with a summary.
     """
     ApplyRetention: _aio.UnaryUnaryMultiCallable[_recovery_service_pb2.ApplyRetentionRequest, _recovery_service_pb2.ApplyRetentionResponse]  # type: ignore[assignment]
-    """Removes the revisions that the configured retention does not keep. The newest revision, the one before it and
+    """Removes the revisions that the retention policies do not keep. The newest revision, the one before it and
     pinned ones always stay.
+    """
+    GetRetention: _aio.UnaryUnaryMultiCallable[_recovery_service_pb2.GetRetentionRequest, _recovery_service_pb2.GetRetentionResponse]  # type: ignore[assignment]
+    """Lists the retention policies of a volume. They are kept on the volume, so all replicas apply the same."""
+    SetRetention: _aio.UnaryUnaryMultiCallable[_recovery_service_pb2.SetRetentionRequest, _recovery_service_pb2.SetRetentionResponse]  # type: ignore[assignment]
+    """Sets and removes retention policies, all at once. The next compaction applies them, or ApplyRetention."""
+    ExportTree: _aio.UnaryStreamMultiCallable[_recovery_service_pb2.ExportTreeRequest, _recovery_service_pb2.ExportTreeResponse]  # type: ignore[assignment]
+    """Sends a file or a tree, as it is or as it was, as a tar archive in the pax format. Entries have their paths in the
+    volume. It selects them before it sends the first byte: PATH_NOT_FOUND when there are none, PRECONDITION_FAILED when
+    it would have to leave something out. Later, REVISION_CORRUPT when a content does not match its digest, and
+    PRECONDITION_FAILED when a file without a revision changes. Every chunk but the last ends inside an entry, so tar
+    programs notice a stream that was cut off.
+    """
+    ImportTree: _aio.StreamUnaryMultiCallable[_recovery_service_pb2.ImportTreeRequest, _recovery_service_pb2.ImportTreeResponse]  # type: ignore[assignment]
+    """Receives a tar archive, plain or compressed with gzip or zstd, and checks all of it. Then it starts a job that
+    writes the files, and returns. The job is watched, cancelled and undone like a restore. ARGUMENT_INVALID when the
+    archive is damaged, is cut off or has an entry that cannot be imported; CHECKSUM_MISMATCH when a digest differs.
+    Nothing is changed then.
     """
     RebuildIndex: _aio.UnaryUnaryMultiCallable[_recovery_service_pb2.RebuildIndexRequest, _recovery_service_pb2.RebuildIndexResponse]  # type: ignore[assignment]
     """Rebuilds the index in Redis from the volume, while changes go on. It may be interrupted and repeated."""
@@ -305,8 +339,49 @@ class RecoveryServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _recovery_service_pb2.ApplyRetentionRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_recovery_service_pb2.ApplyRetentionResponse, _abc.Awaitable[_recovery_service_pb2.ApplyRetentionResponse]]:
-        """Removes the revisions that the configured retention does not keep. The newest revision, the one before it and
+        """Removes the revisions that the retention policies do not keep. The newest revision, the one before it and
         pinned ones always stay.
+        """
+
+    @_abc_1.abstractmethod
+    def GetRetention(
+        self,
+        request: _recovery_service_pb2.GetRetentionRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_recovery_service_pb2.GetRetentionResponse, _abc.Awaitable[_recovery_service_pb2.GetRetentionResponse]]:
+        """Lists the retention policies of a volume. They are kept on the volume, so all replicas apply the same."""
+
+    @_abc_1.abstractmethod
+    def SetRetention(
+        self,
+        request: _recovery_service_pb2.SetRetentionRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_recovery_service_pb2.SetRetentionResponse, _abc.Awaitable[_recovery_service_pb2.SetRetentionResponse]]:
+        """Sets and removes retention policies, all at once. The next compaction applies them, or ApplyRetention."""
+
+    @_abc_1.abstractmethod
+    def ExportTree(
+        self,
+        request: _recovery_service_pb2.ExportTreeRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_abc.Iterator[_recovery_service_pb2.ExportTreeResponse], _abc.AsyncIterator[_recovery_service_pb2.ExportTreeResponse]]:
+        """Sends a file or a tree, as it is or as it was, as a tar archive in the pax format. Entries have their paths in the
+        volume. It selects them before it sends the first byte: PATH_NOT_FOUND when there are none, PRECONDITION_FAILED when
+        it would have to leave something out. Later, REVISION_CORRUPT when a content does not match its digest, and
+        PRECONDITION_FAILED when a file without a revision changes. Every chunk but the last ends inside an entry, so tar
+        programs notice a stream that was cut off.
+        """
+
+    @_abc_1.abstractmethod
+    def ImportTree(
+        self,
+        request_iterator: _MaybeAsyncIterator[_recovery_service_pb2.ImportTreeRequest],
+        context: _ServicerContext,
+    ) -> _typing.Union[_recovery_service_pb2.ImportTreeResponse, _abc.Awaitable[_recovery_service_pb2.ImportTreeResponse]]:
+        """Receives a tar archive, plain or compressed with gzip or zstd, and checks all of it. Then it starts a job that
+        writes the files, and returns. The job is watched, cancelled and undone like a restore. ARGUMENT_INVALID when the
+        archive is damaged, is cut off or has an entry that cannot be imported; CHECKSUM_MISMATCH when a digest differs.
+        Nothing is changed then.
         """
 
     @_abc_1.abstractmethod

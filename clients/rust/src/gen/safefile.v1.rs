@@ -218,6 +218,9 @@ pub struct ContentHeader {
     /// How many bytes all chunks have together. Zero means that no chunk follows.
     #[prost(int64, tag="4")]
     pub size_bytes: i64,
+    /// What ExportTree has left out, and why, for people. After 100, the last one counts the rest.
+    #[prost(string, repeated, tag="5")]
+    pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// A piece of content. Chunks come in order and without gaps.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -3247,7 +3250,7 @@ pub mod verify_store_response {
     }
 }
 /// The paths to which to apply retention.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ApplyRetentionRequest {
     /// The volume. Empty means the replica's only volume.
     #[prost(string, tag="1")]
@@ -3258,12 +3261,31 @@ pub struct ApplyRetentionRequest {
     /// Removes nothing, and counts what would be removed.
     #[prost(bool, tag="3")]
     pub dry_run: bool,
-    /// As in MutationOptions.
+    /// Names the call in the audit trail. A repeated call applies the policies again.
     #[prost(string, tag="4")]
     pub request_id: ::prost::alloc::string::String,
+    /// Tries these policies as if SetRetention had set them. Only with `dry_run`.
+    #[prost(message, repeated, tag="5")]
+    pub policies: ::prost::alloc::vec::Vec<RetentionPolicy>,
+}
+/// Consecutive revisions of one path.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RevisionRange {
+    /// The path.
+    #[prost(string, tag="1")]
+    pub path: ::prost::alloc::string::String,
+    /// The number of the oldest.
+    #[prost(int64, tag="2")]
+    pub first_revision: i64,
+    /// The number of the newest.
+    #[prost(int64, tag="3")]
+    pub last_revision: i64,
+    /// The size of their contents together, in bytes.
+    #[prost(int64, tag="4")]
+    pub size_bytes: i64,
 }
 /// What retention removed.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ApplyRetentionResponse {
     /// How many revisions were checked.
     #[prost(int64, tag="1")]
@@ -3271,7 +3293,7 @@ pub struct ApplyRetentionResponse {
     /// How many revisions were removed.
     #[prost(int64, tag="2")]
     pub revisions_removed: i64,
-    /// How much space was freed on the volume, in bytes. Some of it may become free only when packs are compacted.
+    /// How much space was freed on the volume, in bytes. Zero in a dry run.
     #[prost(int64, tag="3")]
     pub bytes_freed: i64,
     /// How long it took.
@@ -3280,6 +3302,218 @@ pub struct ApplyRetentionResponse {
     /// The request id: the caller's, or the one that the server made.
     #[prost(string, tag="5")]
     pub request_id: ::prost::alloc::string::String,
+    /// The size of the removed revisions' contents, in bytes, before compression and deduplication.
+    #[prost(int64, tag="6")]
+    pub bytes_removed: i64,
+    /// The removed revisions, sorted by path, as far as they fit into 4 MiB.
+    #[prost(message, repeated, tag="7")]
+    pub removed: ::prost::alloc::vec::Vec<RevisionRange>,
+    /// True when `removed` has been cut. The counts are complete; a narrower `path` lists the rest.
+    #[prost(bool, tag="8")]
+    pub truncated: bool,
+}
+/// Which revisions of each file stay. One rule is enough to keep a revision, and zero turns a rule off. A policy needs at
+/// least one rule. Negative values are INVALID_ARGUMENT.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RetentionPolicy {
+    /// The file or tree. Empty means the whole volume. The policy with the longest path applies; without any, all stays.
+    #[prost(string, tag="1")]
+    pub path: ::prost::alloc::string::String,
+    /// Keeps everything. Not with another rule.
+    #[prost(bool, tag="2")]
+    pub keep_all: bool,
+    /// Keeps this many of the newest revisions.
+    #[prost(int32, tag="3")]
+    pub keep_last: i32,
+    /// Keeps what the file held at the start of each of this many last hours.
+    #[prost(int32, tag="4")]
+    pub keep_hourly: i32,
+    /// The same for days, in UTC.
+    #[prost(int32, tag="5")]
+    pub keep_daily: i32,
+    /// The same for weeks, which start on Monday.
+    #[prost(int32, tag="6")]
+    pub keep_weekly: i32,
+    /// The same for months.
+    #[prost(int32, tag="7")]
+    pub keep_monthly: i32,
+    /// The same for years.
+    #[prost(int32, tag="8")]
+    pub keep_yearly: i32,
+    /// Keeps all that the file has held within this time.
+    #[prost(message, optional, tag="9")]
+    pub keep_within: ::core::option::Option<::prost_types::Duration>,
+    /// Limits what the other rules keep of one file, in bytes: the oldest revisions go first. Alone, it keeps all that fit.
+    #[prost(int64, tag="10")]
+    pub keep_bytes: i64,
+}
+/// The volume whose policies to list.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct GetRetentionRequest {
+    /// The volume. Empty means the replica's only volume.
+    #[prost(string, tag="1")]
+    pub volume: ::prost::alloc::string::String,
+}
+/// The policies.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct GetRetentionResponse {
+    /// All policies, sorted by path.
+    #[prost(message, repeated, tag="1")]
+    pub policies: ::prost::alloc::vec::Vec<RetentionPolicy>,
+}
+/// The policies to change. Those of other paths stay. A volume has at most 1,000.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct SetRetentionRequest {
+    /// The volume. Empty means the replica's only volume.
+    #[prost(string, tag="1")]
+    pub volume: ::prost::alloc::string::String,
+    /// Each replaces the policy of its path.
+    #[prost(message, repeated, tag="2")]
+    pub policies: ::prost::alloc::vec::Vec<RetentionPolicy>,
+    /// Paths whose policies to remove. It is no error if they have none.
+    #[prost(string, repeated, tag="3")]
+    pub remove_paths: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+/// The policies after the change.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct SetRetentionResponse {
+    /// All policies, sorted by path.
+    #[prost(message, repeated, tag="1")]
+    pub policies: ::prost::alloc::vec::Vec<RetentionPolicy>,
+}
+/// What to export: at most 1,000,000 files and directories.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ExportTreeRequest {
+    /// The volume. Empty means the replica's only volume.
+    #[prost(string, tag="1")]
+    pub volume: ::prost::alloc::string::String,
+    /// The file or directory. Empty means the whole volume.
+    #[prost(string, tag="2")]
+    pub path: ::prost::alloc::string::String,
+    /// As in StartRestoreRequest.
+    #[prost(string, repeated, tag="5")]
+    pub include: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// As in StartRestoreRequest.
+    #[prost(string, repeated, tag="6")]
+    pub exclude: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Leaves out what cannot be exported, and lists it in the header's `warnings`: symbolic links, special files, names
+    /// that are no valid paths, and files whose content at the point is not known or not kept.
+    #[prost(bool, tag="7")]
+    pub allow_incomplete: bool,
+    /// The point in the past. Unset takes each file as it is when it is selected.
+    #[prost(oneof="export_tree_request::Point", tags="3, 4")]
+    pub point: ::core::option::Option<export_tree_request::Point>,
+}
+/// Nested message and enum types in `ExportTreeRequest`.
+pub mod export_tree_request {
+    /// The point in the past. Unset takes each file as it is when it is selected.
+    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
+    pub enum Point {
+        /// As in StartRestoreRequest.
+        #[prost(message, tag="3")]
+        AsOfTime(::prost_types::Timestamp),
+        /// As in StartRestoreRequest.
+        #[prost(string, tag="4")]
+        AsOfOperation(::prost::alloc::string::String),
+    }
+}
+/// A part of a download, as in ReadFileResponse.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ExportTreeResponse {
+    /// First comes one header, then chunks, and at the end one trailer.
+    #[prost(oneof="export_tree_response::Part", tags="1, 2, 3")]
+    pub part: ::core::option::Option<export_tree_response::Part>,
+}
+/// Nested message and enum types in `ExportTreeResponse`.
+pub mod export_tree_response {
+    /// First comes one header, then chunks, and at the end one trailer.
+    #[derive(Clone, PartialEq, ::prost::Oneof)]
+    pub enum Part {
+        /// Its `file` has the path of the request and the size of the archive.
+        #[prost(message, tag="1")]
+        Header(super::ContentHeader),
+        /// The next bytes.
+        #[prost(message, tag="2")]
+        Chunk(super::ContentChunk),
+        /// The end of the archive. A stream without it was cut off.
+        #[prost(message, tag="3")]
+        Trailer(super::ContentTrailer),
+    }
+}
+/// Where and how to import an archive. It may have 1,000,000 entries, and unpacked the size of the largest upload.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ImportHeader {
+    /// The volume. Empty means the replica's only volume.
+    #[prost(string, tag="1")]
+    pub volume: ::prost::alloc::string::String,
+    /// The directory in which to unpack it, which is created if missing. Empty means the root.
+    #[prost(string, tag="2")]
+    pub path: ::prost::alloc::string::String,
+    /// What to do with existing files. Unset means ALWAYS.
+    #[prost(enumeration="OverwritePolicy", tag="3")]
+    pub overwrite_policy: i32,
+    /// Removes this many leading names from each entry's path, and leaves out entries that have no more.
+    #[prost(uint32, tag="4")]
+    pub strip_components: u32,
+    /// Gives entries the numeric owners that the archive names. The caller must be an administrator, and the service must
+    /// run as root. Without this, owners are as for WriteFile.
+    #[prost(bool, tag="5")]
+    pub keep_owners: bool,
+    /// Leaves out what cannot be imported, and lists it in `warnings`: symbolic links, special files, and names that are
+    /// no valid paths below `path`.
+    #[prost(bool, tag="6")]
+    pub allow_incomplete: bool,
+    /// As in StartRestoreRequest.
+    #[prost(bool, tag="7")]
+    pub dry_run: bool,
+    /// As in MutationOptions. A second call with the same id, header and archive returns the same job.
+    #[prost(string, tag="8")]
+    pub request_id: ::prost::alloc::string::String,
+    /// As in MutationOptions, for each change of the job.
+    #[prost(int32, tag="9")]
+    pub priority: i32,
+    /// As in MutationOptions. Each revision that the job makes gets them.
+    #[prost(map="string, string", tag="10")]
+    pub labels: ::std::collections::HashMap<::prost::alloc::string::String, ::prost::alloc::string::String>,
+}
+/// A part of an import.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ImportTreeRequest {
+    /// First comes one header, then chunks, and at the end one trailer.
+    #[prost(oneof="import_tree_request::Part", tags="1, 2, 3")]
+    pub part: ::core::option::Option<import_tree_request::Part>,
+}
+/// Nested message and enum types in `ImportTreeRequest`.
+pub mod import_tree_request {
+    /// First comes one header, then chunks, and at the end one trailer.
+    #[derive(Clone, PartialEq, ::prost::Oneof)]
+    pub enum Part {
+        /// Where and how to import.
+        #[prost(message, tag="1")]
+        Header(super::ImportHeader),
+        /// The next bytes of the archive.
+        #[prost(message, tag="2")]
+        Chunk(super::ContentChunk),
+        /// Size and SHA-256 of all chunks. Only this message starts the job.
+        #[prost(message, tag="3")]
+        Trailer(super::ContentTrailer),
+    }
+}
+/// The job of an import.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ImportTreeResponse {
+    /// The id of the job, for WatchRestore and the other calls about restores.
+    #[prost(string, tag="1")]
+    pub restore_id: ::prost::alloc::string::String,
+    /// The present state of the job.
+    #[prost(message, optional, tag="2")]
+    pub restore: ::core::option::Option<Restore>,
+    /// The request id: the caller's, or the one that the server made.
+    #[prost(string, tag="3")]
+    pub request_id: ::prost::alloc::string::String,
+    /// What of the archive is not imported, for people. After 100, the last one counts the rest.
+    #[prost(string, repeated, tag="4")]
+    pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// The volume whose index to rebuild.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -1361,6 +1361,102 @@ pub mod recovery_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
+        pub async fn get_retention(
+            &mut self,
+            request: impl tonic::IntoRequest<super::GetRetentionRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::GetRetentionResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/safefile.v1.RecoveryService/GetRetention",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("safefile.v1.RecoveryService", "GetRetention"));
+            self.inner.unary(req, path, codec).await
+        }
+        pub async fn set_retention(
+            &mut self,
+            request: impl tonic::IntoRequest<super::SetRetentionRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::SetRetentionResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/safefile.v1.RecoveryService/SetRetention",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("safefile.v1.RecoveryService", "SetRetention"));
+            self.inner.unary(req, path, codec).await
+        }
+        pub async fn export_tree(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ExportTreeRequest>,
+        ) -> std::result::Result<
+            tonic::Response<tonic::codec::Streaming<super::ExportTreeResponse>>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/safefile.v1.RecoveryService/ExportTree",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("safefile.v1.RecoveryService", "ExportTree"));
+            self.inner.server_streaming(req, path, codec).await
+        }
+        pub async fn import_tree(
+            &mut self,
+            request: impl tonic::IntoStreamingRequest<Message = super::ImportTreeRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ImportTreeResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/safefile.v1.RecoveryService/ImportTree",
+            );
+            let mut req = request.into_streaming_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("safefile.v1.RecoveryService", "ImportTree"));
+            self.inner.client_streaming(req, path, codec).await
+        }
         pub async fn rebuild_index(
             &mut self,
             request: impl tonic::IntoRequest<super::RebuildIndexRequest>,

@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file safefile/v1/recovery_service.proto.
  */
 export const file_safefile_v1_recovery_service: GenFile = /*@__PURE__*/
-  fileDesc("CiJzYWZlZmlsZS92MS9yZWNvdmVyeV9zZXJ2aWNlLnByb3RvEgtzYWZlZmlsZS52MSJpChRMaXN0UmV2aXNpb25zUmVxdWVzdBIOCgZ2b2x1bWUYASABKAkSDAoEcGF0aBgCIAEoCRIRCglwYWdlX3NpemUYAyABKAUSEgoKcGFnZV90b2tlbhgEIAEoCRIMCgR0cmVlGAUgASgIIloKFUxpc3RSZXZpc2lvbnNSZXNwb25zZRIoCglyZXZpc2lvbnMYASADKAsyFS5zYWZlZmlsZS52MS5SZXZpc2lvbhIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkiRAoSR2V0UmV2aXNpb25SZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIMCgRwYXRoGAIgASgJEhAKCHJldmlzaW9uGAMgASgDIj4KE0dldFJldmlzaW9uUmVzcG9uc2USJwoIcmV2aXNpb24YASABKAsyFS5zYWZlZmlsZS52MS5SZXZpc2lvbiJkChNSZWFkUmV2aXNpb25SZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIMCgRwYXRoGAIgASgJEhAKCHJldmlzaW9uGAMgASgDEg4KBm9mZnNldBgEIAEoAxINCgVsaW1pdBgFIAEoAyKoAQoUUmVhZFJldmlzaW9uUmVzcG9uc2USLAoGaGVhZGVyGAEgASgLMhouc2FmZWZpbGUudjEuQ29udGVudEhlYWRlckgAEioKBWNodW5rGAIgASgLMhkuc2FmZWZpbGUudjEuQ29udGVudENodW5rSAASLgoHdHJhaWxlchgDIAEoCzIbLnNhZmVmaWxlLnYxLkNvbnRlbnRUcmFpbGVySABCBgoEcGFydCKSAQoURGlmZlJldmlzaW9uc1JlcXVlc3QSDgoGdm9sdW1lGAEgASgJEgwKBHBhdGgYAiABKAkSFQoNYmFzZV9yZXZpc2lvbhgDIAEoAxIXCg90YXJnZXRfcmV2aXNpb24YBCABKAMSGgoNY29udGV4dF9saW5lcxgFIAEoBUgAiAEBQhAKDl9jb250ZXh0X2xpbmVzIrUBChVEaWZmUmV2aXNpb25zUmVzcG9uc2USIwoEYmFzZRgBIAEoCzIVLnNhZmVmaWxlLnYxLlJldmlzaW9uEiUKBnRhcmdldBgCIAEoCzIVLnNhZmVmaWxlLnYxLlJldmlzaW9uEhEKCWlkZW50aWNhbBgDIAEoCBIOCgZiaW5hcnkYBCABKAgSDAoEZGlmZhgFIAEoCRIRCgl0cnVuY2F0ZWQYBiABKAgSDAoEbm90ZRgHIAEoCSJ0ChNSb2xsYmFja0ZpbGVSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIMCgRwYXRoGAIgASgJEi0KB29wdGlvbnMYAyABKAsyHC5zYWZlZmlsZS52MS5NdXRhdGlvbk9wdGlvbnMSEAoIcmV2aXNpb24YBCABKAMiQwoUUm9sbGJhY2tGaWxlUmVzcG9uc2USKwoGcmVzdWx0GAEgASgLMhsuc2FmZWZpbGUudjEuTXV0YXRpb25SZXN1bHQidAoTVW5kZWxldGVGaWxlUmVxdWVzdBIOCgZ2b2x1bWUYASABKAkSDAoEcGF0aBgCIAEoCRItCgdvcHRpb25zGAMgASgLMhwuc2FmZWZpbGUudjEuTXV0YXRpb25PcHRpb25zEhAKCHJldmlzaW9uGAQgASgDIkMKFFVuZGVsZXRlRmlsZVJlc3BvbnNlEisKBnJlc3VsdBgBIAEoCzIbLnNhZmVmaWxlLnYxLk11dGF0aW9uUmVzdWx0IoMBChJQaW5SZXZpc2lvblJlcXVlc3QSDgoGdm9sdW1lGAEgASgJEgwKBHBhdGgYAiABKAkSLQoHb3B0aW9ucxgDIAEoCzIcLnNhZmVmaWxlLnYxLk11dGF0aW9uT3B0aW9ucxIQCghyZXZpc2lvbhgEIAEoAxIOCgZwaW5uZWQYBSABKAgiegoTUGluUmV2aXNpb25SZXNwb25zZRInCghyZXZpc2lvbhgBIAEoCzIVLnNhZmVmaWxlLnYxLlJldmlzaW9uEhQKDG9wZXJhdGlvbl9pZBgCIAEoCRISCgpyZXF1ZXN0X2lkGAMgASgJEhAKCHRyYWNlX2lkGAQgASgJItQDChNTdGFydFJlc3RvcmVSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIMCgRwYXRoGAIgASgJEgwKBHRyZWUYAyABKAgSMAoKYXNfb2ZfdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXBIABIZCg9hc19vZl9vcGVyYXRpb24YBSABKAlIABI2ChBvdmVyd3JpdGVfcG9saWN5GAYgASgOMhwuc2FmZWZpbGUudjEuT3ZlcndyaXRlUG9saWN5Eg8KB2luY2x1ZGUYByADKAkSDwoHZXhjbHVkZRgIIAMoCRIUCgxkZWxldGVfZXh0cmEYCSABKAgSEwoLdGFyZ2V0X3BhdGgYCiABKAkSDwoHZHJ5X3J1bhgLIAEoCBISCgpyZXF1ZXN0X2lkGAwgASgJEhAKCHByaW9yaXR5GA0gASgFEjwKBmxhYmVscxgOIAMoCzIsLnNhZmVmaWxlLnYxLlN0YXJ0UmVzdG9yZVJlcXVlc3QuTGFiZWxzRW50cnkSEgoKa2VlcF90aW1lcxgPIAEoCBotCgtMYWJlbHNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBQgcKBXBvaW50IncKFFN0YXJ0UmVzdG9yZVJlc3BvbnNlEhIKCnJlc3RvcmVfaWQYASABKAkSJQoHcmVzdG9yZRgCIAEoCzIULnNhZmVmaWxlLnYxLlJlc3RvcmUSEgoKcmVxdWVzdF9pZBgDIAEoCRIQCgh0cmFjZV9pZBgEIAEoCSKlAgoPUmVzdG9yZVByb2dyZXNzEigKBXN0YXRlGAEgASgOMhkuc2FmZWZpbGUudjEuUmVzdG9yZVN0YXRlEhMKC2ZpbGVzX3RvdGFsGAIgASgDEhIKCmZpbGVzX2RvbmUYAyABKAMSFgoOZmlsZXNfcmVzdG9yZWQYBCABKAMSFQoNZmlsZXNfc2tpcHBlZBgFIAEoAxIVCg1maWxlc19kZWxldGVkGAYgASgDEhQKDGZpbGVzX2ZhaWxlZBgHIAEoAxITCgtieXRlc190b3RhbBgIIAEoAxISCgpieXRlc19kb25lGAkgASgDEhQKDGN1cnJlbnRfcGF0aBgKIAEoCRIQCghjb3VudGluZxgLIAEoCBISCgpmaWxlc19sZWZ0GAwgASgDItwBCgtSZXN0b3JlSXRlbRIMCgRwYXRoGAEgASgJEioKBmFjdGlvbhgCIAEoDjIaLnNhZmVmaWxlLnYxLlJlc3RvcmVBY3Rpb24SEAoIcmV2aXNpb24YAyABKAMSFwoPc291cmNlX3JldmlzaW9uGAQgASgDEhIKCnNpemVfYnl0ZXMYBSABKAMSIQoFZXJyb3IYBiABKAsyEi5nb29nbGUucnBjLlN0YXR1cxIjCgR0eXBlGAcgASgOMhUuc2FmZWZpbGUudjEuRmlsZVR5cGUSDAoEbm90ZRgIIAEoCSLVAgoHUmVzdG9yZRISCgpyZXN0b3JlX2lkGAEgASgJEjEKB3JlcXVlc3QYAiABKAsyIC5zYWZlZmlsZS52MS5TdGFydFJlc3RvcmVSZXF1ZXN0Ei4KCHByb2dyZXNzGAMgASgLMhwuc2FmZWZpbGUudjEuUmVzdG9yZVByb2dyZXNzEioKCGZhaWx1cmVzGAQgAygLMhguc2FmZWZpbGUudjEuUmVzdG9yZUl0ZW0SIQoFZXJyb3IYBSABKAsyEi5nb29nbGUucnBjLlN0YXR1cxIvCgtjcmVhdGVfdGltZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYByABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhMKC2luY2FybmF0aW9uGAggASgJEhAKCHRyYWNlX2lkGAkgASgJIicKEUdldFJlc3RvcmVSZXF1ZXN0EhIKCnJlc3RvcmVfaWQYASABKAkiOwoSR2V0UmVzdG9yZVJlc3BvbnNlEiUKB3Jlc3RvcmUYASABKAsyFC5zYWZlZmlsZS52MS5SZXN0b3JlImEKE0xpc3RSZXN0b3Jlc1JlcXVlc3QSDgoGdm9sdW1lGAEgASgJEhMKC2FjdGl2ZV9vbmx5GAIgASgIEhEKCXBhZ2Vfc2l6ZRgDIAEoBRISCgpwYWdlX3Rva2VuGAQgASgJIlcKFExpc3RSZXN0b3Jlc1Jlc3BvbnNlEiYKCHJlc3RvcmVzGAEgAygLMhQuc2FmZWZpbGUudjEuUmVzdG9yZRIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkiOQoTV2F0Y2hSZXN0b3JlUmVxdWVzdBISCgpyZXN0b3JlX2lkGAEgASgJEg4KBmN1cnNvchgCIAEoCSKLAQoUV2F0Y2hSZXN0b3JlUmVzcG9uc2USDgoGY3Vyc29yGAEgASgJEjAKCHByb2dyZXNzGAIgASgLMhwuc2FmZWZpbGUudjEuUmVzdG9yZVByb2dyZXNzSAASKAoEaXRlbRgDIAEoCzIYLnNhZmVmaWxlLnYxLlJlc3RvcmVJdGVtSABCBwoFZXZlbnQiKgoUQ2FuY2VsUmVzdG9yZVJlcXVlc3QSEgoKcmVzdG9yZV9pZBgBIAEoCSI+ChVDYW5jZWxSZXN0b3JlUmVzcG9uc2USJQoHcmVzdG9yZRgBIAEoCzIULnNhZmVmaWxlLnYxLlJlc3RvcmUibQoSVmVyaWZ5U3RvcmVSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIMCgRwYXRoGAIgASgJEg8KB2RyeV9ydW4YAyABKAgSDgoGcmVzdW1lGAQgASgIEhgKEGJ5dGVzX3Blcl9zZWNvbmQYBSABKAMiUQoOVmVyaWZ5UHJvZ3Jlc3MSEgoKYnl0ZXNfZG9uZRgBIAEoAxITCgtieXRlc190b3RhbBgCIAEoAxIWCg5yZXZpc2lvbnNfZG9uZRgDIAEoAyKjAQoNVmVyaWZ5RmluZGluZxIrCgdwcm9ibGVtGAEgASgOMhouc2FmZWZpbGUudjEuVmVyaWZ5UHJvYmxlbRIMCgRwYXRoGAIgASgJEhAKCHJldmlzaW9uGAMgASgDEhIKCnN0b3JlX25hbWUYBCABKAkSDgoGb2Zmc2V0GAUgASgDEg8KB21lc3NhZ2UYBiABKAkSEAoIcmVwYWlyZWQYByABKAgipAEKDVZlcmlmeVN1bW1hcnkSDQoFYnl0ZXMYASABKAMSEQoJcmV2aXNpb25zGAIgASgDEhAKCGZpbmRpbmdzGAMgASgDEisKCGR1cmF0aW9uGAQgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhAKCHJlcGFpcmVkGAUgASgDEg8KB2RhbWFnZWQYBiABKAMSDwoHcmVzdW1lZBgHIAEoCCKtAQoTVmVyaWZ5U3RvcmVSZXNwb25zZRIvCghwcm9ncmVzcxgBIAEoCzIbLnNhZmVmaWxlLnYxLlZlcmlmeVByb2dyZXNzSAASLQoHZmluZGluZxgCIAEoCzIaLnNhZmVmaWxlLnYxLlZlcmlmeUZpbmRpbmdIABItCgdzdW1tYXJ5GAMgASgLMhouc2FmZWZpbGUudjEuVmVyaWZ5U3VtbWFyeUgAQgcKBWV2ZW50IloKFUFwcGx5UmV0ZW50aW9uUmVxdWVzdBIOCgZ2b2x1bWUYASABKAkSDAoEcGF0aBgCIAEoCRIPCgdkcnlfcnVuGAMgASgIEhIKCnJlcXVlc3RfaWQYBCABKAkioQEKFkFwcGx5UmV0ZW50aW9uUmVzcG9uc2USFgoOcmV2aXNpb25zX3NlZW4YASABKAMSGQoRcmV2aXNpb25zX3JlbW92ZWQYAiABKAMSEwoLYnl0ZXNfZnJlZWQYAyABKAMSKwoIZHVyYXRpb24YBCABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SEgoKcmVxdWVzdF9pZBgFIAEoCSIlChNSZWJ1aWxkSW5kZXhSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCSKIAQoUUmVidWlsZEluZGV4UmVzcG9uc2USDQoFcGF0aHMYASABKAMSEQoJcmV2aXNpb25zGAIgASgDEhAKCGpvdXJuYWxzGAMgASgDEg8KB3JlY29yZHMYBCABKAMSKwoIZHVyYXRpb24YBSABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24iZgoUTGlzdEluY2lkZW50c1JlcXVlc3QSDgoGdm9sdW1lGAEgASgJEhcKD3VucmVzb2x2ZWRfb25seRgCIAEoCBIRCglwYWdlX3NpemUYAyABKAUSEgoKcGFnZV90b2tlbhgEIAEoCSJaChVMaXN0SW5jaWRlbnRzUmVzcG9uc2USKAoJaW5jaWRlbnRzGAEgAygLMhUuc2FmZWZpbGUudjEuSW5jaWRlbnQSFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJKmwKD092ZXJ3cml0ZVBvbGljeRIgChxPVkVSV1JJVEVfUE9MSUNZX1VOU1BFQ0lGSUVEEAASGwoXT1ZFUldSSVRFX1BPTElDWV9BTFdBWVMQARIaChZPVkVSV1JJVEVfUE9MSUNZX05FVkVSEAIq2wEKDFJlc3RvcmVTdGF0ZRIdChlSRVNUT1JFX1NUQVRFX1VOU1BFQ0lGSUVEEAASGQoVUkVTVE9SRV9TVEFURV9QRU5ESU5HEAESGQoVUkVTVE9SRV9TVEFURV9SVU5OSU5HEAISGwoXUkVTVE9SRV9TVEFURV9TVUNDRUVERUQQAxIiCh5SRVNUT1JFX1NUQVRFX1BBUlRJQUxMWV9GQUlMRUQQBBIYChRSRVNUT1JFX1NUQVRFX0ZBSUxFRBAFEhsKF1JFU1RPUkVfU1RBVEVfQ0FOQ0VMTEVEEAYq0wEKDVJlc3RvcmVBY3Rpb24SHgoaUkVTVE9SRV9BQ1RJT05fVU5TUEVDSUZJRUQQABIbChdSRVNUT1JFX0FDVElPTl9SRVNUT1JFRBABEhwKGFJFU1RPUkVfQUNUSU9OX1VOQ0hBTkdFRBACEhcKE1JFU1RPUkVfQUNUSU9OX0tFUFQQAxIaChZSRVNUT1JFX0FDVElPTl9ERUxFVEVEEAQSGQoVUkVTVE9SRV9BQ1RJT05fRkFJTEVEEAUSFwoTUkVTVE9SRV9BQ1RJT05fTEVGVBAGKogBCg1WZXJpZnlQcm9ibGVtEh4KGlZFUklGWV9QUk9CTEVNX1VOU1BFQ0lGSUVEEAASGgoWVkVSSUZZX1BST0JMRU1fQ09SUlVQVBABEhoKFlZFUklGWV9QUk9CTEVNX01JU1NJTkcQAhIfChtWRVJJRllfUFJPQkxFTV9MSVZFX0RJRkZFUlMQAzLqCgoPUmVjb3ZlcnlTZXJ2aWNlElYKDUxpc3RSZXZpc2lvbnMSIS5zYWZlZmlsZS52MS5MaXN0UmV2aXNpb25zUmVxdWVzdBoiLnNhZmVmaWxlLnYxLkxpc3RSZXZpc2lvbnNSZXNwb25zZRJQCgtHZXRSZXZpc2lvbhIfLnNhZmVmaWxlLnYxLkdldFJldmlzaW9uUmVxdWVzdBogLnNhZmVmaWxlLnYxLkdldFJldmlzaW9uUmVzcG9uc2USVQoMUmVhZFJldmlzaW9uEiAuc2FmZWZpbGUudjEuUmVhZFJldmlzaW9uUmVxdWVzdBohLnNhZmVmaWxlLnYxLlJlYWRSZXZpc2lvblJlc3BvbnNlMAESVgoNRGlmZlJldmlzaW9ucxIhLnNhZmVmaWxlLnYxLkRpZmZSZXZpc2lvbnNSZXF1ZXN0GiIuc2FmZWZpbGUudjEuRGlmZlJldmlzaW9uc1Jlc3BvbnNlElMKDFJvbGxiYWNrRmlsZRIgLnNhZmVmaWxlLnYxLlJvbGxiYWNrRmlsZVJlcXVlc3QaIS5zYWZlZmlsZS52MS5Sb2xsYmFja0ZpbGVSZXNwb25zZRJTCgxVbmRlbGV0ZUZpbGUSIC5zYWZlZmlsZS52MS5VbmRlbGV0ZUZpbGVSZXF1ZXN0GiEuc2FmZWZpbGUudjEuVW5kZWxldGVGaWxlUmVzcG9uc2USUAoLUGluUmV2aXNpb24SHy5zYWZlZmlsZS52MS5QaW5SZXZpc2lvblJlcXVlc3QaIC5zYWZlZmlsZS52MS5QaW5SZXZpc2lvblJlc3BvbnNlElMKDFN0YXJ0UmVzdG9yZRIgLnNhZmVmaWxlLnYxLlN0YXJ0UmVzdG9yZVJlcXVlc3QaIS5zYWZlZmlsZS52MS5TdGFydFJlc3RvcmVSZXNwb25zZRJNCgpHZXRSZXN0b3JlEh4uc2FmZWZpbGUudjEuR2V0UmVzdG9yZVJlcXVlc3QaHy5zYWZlZmlsZS52MS5HZXRSZXN0b3JlUmVzcG9uc2USUwoMTGlzdFJlc3RvcmVzEiAuc2FmZWZpbGUudjEuTGlzdFJlc3RvcmVzUmVxdWVzdBohLnNhZmVmaWxlLnYxLkxpc3RSZXN0b3Jlc1Jlc3BvbnNlElUKDFdhdGNoUmVzdG9yZRIgLnNhZmVmaWxlLnYxLldhdGNoUmVzdG9yZVJlcXVlc3QaIS5zYWZlZmlsZS52MS5XYXRjaFJlc3RvcmVSZXNwb25zZTABElYKDUNhbmNlbFJlc3RvcmUSIS5zYWZlZmlsZS52MS5DYW5jZWxSZXN0b3JlUmVxdWVzdBoiLnNhZmVmaWxlLnYxLkNhbmNlbFJlc3RvcmVSZXNwb25zZRJSCgtWZXJpZnlTdG9yZRIfLnNhZmVmaWxlLnYxLlZlcmlmeVN0b3JlUmVxdWVzdBogLnNhZmVmaWxlLnYxLlZlcmlmeVN0b3JlUmVzcG9uc2UwARJZCg5BcHBseVJldGVudGlvbhIiLnNhZmVmaWxlLnYxLkFwcGx5UmV0ZW50aW9uUmVxdWVzdBojLnNhZmVmaWxlLnYxLkFwcGx5UmV0ZW50aW9uUmVzcG9uc2USUwoMUmVidWlsZEluZGV4EiAuc2FmZWZpbGUudjEuUmVidWlsZEluZGV4UmVxdWVzdBohLnNhZmVmaWxlLnYxLlJlYnVpbGRJbmRleFJlc3BvbnNlElYKDUxpc3RJbmNpZGVudHMSIS5zYWZlZmlsZS52MS5MaXN0SW5jaWRlbnRzUmVxdWVzdBoiLnNhZmVmaWxlLnYxLkxpc3RJbmNpZGVudHNSZXNwb25zZWIGcHJvdG8z", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_google_rpc_status, file_safefile_v1_common]);
+  fileDesc("CiJzYWZlZmlsZS92MS9yZWNvdmVyeV9zZXJ2aWNlLnByb3RvEgtzYWZlZmlsZS52MSJpChRMaXN0UmV2aXNpb25zUmVxdWVzdBIOCgZ2b2x1bWUYASABKAkSDAoEcGF0aBgCIAEoCRIRCglwYWdlX3NpemUYAyABKAUSEgoKcGFnZV90b2tlbhgEIAEoCRIMCgR0cmVlGAUgASgIIloKFUxpc3RSZXZpc2lvbnNSZXNwb25zZRIoCglyZXZpc2lvbnMYASADKAsyFS5zYWZlZmlsZS52MS5SZXZpc2lvbhIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkiRAoSR2V0UmV2aXNpb25SZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIMCgRwYXRoGAIgASgJEhAKCHJldmlzaW9uGAMgASgDIj4KE0dldFJldmlzaW9uUmVzcG9uc2USJwoIcmV2aXNpb24YASABKAsyFS5zYWZlZmlsZS52MS5SZXZpc2lvbiJkChNSZWFkUmV2aXNpb25SZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIMCgRwYXRoGAIgASgJEhAKCHJldmlzaW9uGAMgASgDEg4KBm9mZnNldBgEIAEoAxINCgVsaW1pdBgFIAEoAyKoAQoUUmVhZFJldmlzaW9uUmVzcG9uc2USLAoGaGVhZGVyGAEgASgLMhouc2FmZWZpbGUudjEuQ29udGVudEhlYWRlckgAEioKBWNodW5rGAIgASgLMhkuc2FmZWZpbGUudjEuQ29udGVudENodW5rSAASLgoHdHJhaWxlchgDIAEoCzIbLnNhZmVmaWxlLnYxLkNvbnRlbnRUcmFpbGVySABCBgoEcGFydCKSAQoURGlmZlJldmlzaW9uc1JlcXVlc3QSDgoGdm9sdW1lGAEgASgJEgwKBHBhdGgYAiABKAkSFQoNYmFzZV9yZXZpc2lvbhgDIAEoAxIXCg90YXJnZXRfcmV2aXNpb24YBCABKAMSGgoNY29udGV4dF9saW5lcxgFIAEoBUgAiAEBQhAKDl9jb250ZXh0X2xpbmVzIrUBChVEaWZmUmV2aXNpb25zUmVzcG9uc2USIwoEYmFzZRgBIAEoCzIVLnNhZmVmaWxlLnYxLlJldmlzaW9uEiUKBnRhcmdldBgCIAEoCzIVLnNhZmVmaWxlLnYxLlJldmlzaW9uEhEKCWlkZW50aWNhbBgDIAEoCBIOCgZiaW5hcnkYBCABKAgSDAoEZGlmZhgFIAEoCRIRCgl0cnVuY2F0ZWQYBiABKAgSDAoEbm90ZRgHIAEoCSJ0ChNSb2xsYmFja0ZpbGVSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIMCgRwYXRoGAIgASgJEi0KB29wdGlvbnMYAyABKAsyHC5zYWZlZmlsZS52MS5NdXRhdGlvbk9wdGlvbnMSEAoIcmV2aXNpb24YBCABKAMiQwoUUm9sbGJhY2tGaWxlUmVzcG9uc2USKwoGcmVzdWx0GAEgASgLMhsuc2FmZWZpbGUudjEuTXV0YXRpb25SZXN1bHQidAoTVW5kZWxldGVGaWxlUmVxdWVzdBIOCgZ2b2x1bWUYASABKAkSDAoEcGF0aBgCIAEoCRItCgdvcHRpb25zGAMgASgLMhwuc2FmZWZpbGUudjEuTXV0YXRpb25PcHRpb25zEhAKCHJldmlzaW9uGAQgASgDIkMKFFVuZGVsZXRlRmlsZVJlc3BvbnNlEisKBnJlc3VsdBgBIAEoCzIbLnNhZmVmaWxlLnYxLk11dGF0aW9uUmVzdWx0IoMBChJQaW5SZXZpc2lvblJlcXVlc3QSDgoGdm9sdW1lGAEgASgJEgwKBHBhdGgYAiABKAkSLQoHb3B0aW9ucxgDIAEoCzIcLnNhZmVmaWxlLnYxLk11dGF0aW9uT3B0aW9ucxIQCghyZXZpc2lvbhgEIAEoAxIOCgZwaW5uZWQYBSABKAgiegoTUGluUmV2aXNpb25SZXNwb25zZRInCghyZXZpc2lvbhgBIAEoCzIVLnNhZmVmaWxlLnYxLlJldmlzaW9uEhQKDG9wZXJhdGlvbl9pZBgCIAEoCRISCgpyZXF1ZXN0X2lkGAMgASgJEhAKCHRyYWNlX2lkGAQgASgJItQDChNTdGFydFJlc3RvcmVSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIMCgRwYXRoGAIgASgJEgwKBHRyZWUYAyABKAgSMAoKYXNfb2ZfdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXBIABIZCg9hc19vZl9vcGVyYXRpb24YBSABKAlIABI2ChBvdmVyd3JpdGVfcG9saWN5GAYgASgOMhwuc2FmZWZpbGUudjEuT3ZlcndyaXRlUG9saWN5Eg8KB2luY2x1ZGUYByADKAkSDwoHZXhjbHVkZRgIIAMoCRIUCgxkZWxldGVfZXh0cmEYCSABKAgSEwoLdGFyZ2V0X3BhdGgYCiABKAkSDwoHZHJ5X3J1bhgLIAEoCBISCgpyZXF1ZXN0X2lkGAwgASgJEhAKCHByaW9yaXR5GA0gASgFEjwKBmxhYmVscxgOIAMoCzIsLnNhZmVmaWxlLnYxLlN0YXJ0UmVzdG9yZVJlcXVlc3QuTGFiZWxzRW50cnkSEgoKa2VlcF90aW1lcxgPIAEoCBotCgtMYWJlbHNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBQgcKBXBvaW50IncKFFN0YXJ0UmVzdG9yZVJlc3BvbnNlEhIKCnJlc3RvcmVfaWQYASABKAkSJQoHcmVzdG9yZRgCIAEoCzIULnNhZmVmaWxlLnYxLlJlc3RvcmUSEgoKcmVxdWVzdF9pZBgDIAEoCRIQCgh0cmFjZV9pZBgEIAEoCSKlAgoPUmVzdG9yZVByb2dyZXNzEigKBXN0YXRlGAEgASgOMhkuc2FmZWZpbGUudjEuUmVzdG9yZVN0YXRlEhMKC2ZpbGVzX3RvdGFsGAIgASgDEhIKCmZpbGVzX2RvbmUYAyABKAMSFgoOZmlsZXNfcmVzdG9yZWQYBCABKAMSFQoNZmlsZXNfc2tpcHBlZBgFIAEoAxIVCg1maWxlc19kZWxldGVkGAYgASgDEhQKDGZpbGVzX2ZhaWxlZBgHIAEoAxITCgtieXRlc190b3RhbBgIIAEoAxISCgpieXRlc19kb25lGAkgASgDEhQKDGN1cnJlbnRfcGF0aBgKIAEoCRIQCghjb3VudGluZxgLIAEoCBISCgpmaWxlc19sZWZ0GAwgASgDItwBCgtSZXN0b3JlSXRlbRIMCgRwYXRoGAEgASgJEioKBmFjdGlvbhgCIAEoDjIaLnNhZmVmaWxlLnYxLlJlc3RvcmVBY3Rpb24SEAoIcmV2aXNpb24YAyABKAMSFwoPc291cmNlX3JldmlzaW9uGAQgASgDEhIKCnNpemVfYnl0ZXMYBSABKAMSIQoFZXJyb3IYBiABKAsyEi5nb29nbGUucnBjLlN0YXR1cxIjCgR0eXBlGAcgASgOMhUuc2FmZWZpbGUudjEuRmlsZVR5cGUSDAoEbm90ZRgIIAEoCSLVAgoHUmVzdG9yZRISCgpyZXN0b3JlX2lkGAEgASgJEjEKB3JlcXVlc3QYAiABKAsyIC5zYWZlZmlsZS52MS5TdGFydFJlc3RvcmVSZXF1ZXN0Ei4KCHByb2dyZXNzGAMgASgLMhwuc2FmZWZpbGUudjEuUmVzdG9yZVByb2dyZXNzEioKCGZhaWx1cmVzGAQgAygLMhguc2FmZWZpbGUudjEuUmVzdG9yZUl0ZW0SIQoFZXJyb3IYBSABKAsyEi5nb29nbGUucnBjLlN0YXR1cxIvCgtjcmVhdGVfdGltZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYByABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhMKC2luY2FybmF0aW9uGAggASgJEhAKCHRyYWNlX2lkGAkgASgJIicKEUdldFJlc3RvcmVSZXF1ZXN0EhIKCnJlc3RvcmVfaWQYASABKAkiOwoSR2V0UmVzdG9yZVJlc3BvbnNlEiUKB3Jlc3RvcmUYASABKAsyFC5zYWZlZmlsZS52MS5SZXN0b3JlImEKE0xpc3RSZXN0b3Jlc1JlcXVlc3QSDgoGdm9sdW1lGAEgASgJEhMKC2FjdGl2ZV9vbmx5GAIgASgIEhEKCXBhZ2Vfc2l6ZRgDIAEoBRISCgpwYWdlX3Rva2VuGAQgASgJIlcKFExpc3RSZXN0b3Jlc1Jlc3BvbnNlEiYKCHJlc3RvcmVzGAEgAygLMhQuc2FmZWZpbGUudjEuUmVzdG9yZRIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkiOQoTV2F0Y2hSZXN0b3JlUmVxdWVzdBISCgpyZXN0b3JlX2lkGAEgASgJEg4KBmN1cnNvchgCIAEoCSKLAQoUV2F0Y2hSZXN0b3JlUmVzcG9uc2USDgoGY3Vyc29yGAEgASgJEjAKCHByb2dyZXNzGAIgASgLMhwuc2FmZWZpbGUudjEuUmVzdG9yZVByb2dyZXNzSAASKAoEaXRlbRgDIAEoCzIYLnNhZmVmaWxlLnYxLlJlc3RvcmVJdGVtSABCBwoFZXZlbnQiKgoUQ2FuY2VsUmVzdG9yZVJlcXVlc3QSEgoKcmVzdG9yZV9pZBgBIAEoCSI+ChVDYW5jZWxSZXN0b3JlUmVzcG9uc2USJQoHcmVzdG9yZRgBIAEoCzIULnNhZmVmaWxlLnYxLlJlc3RvcmUibQoSVmVyaWZ5U3RvcmVSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIMCgRwYXRoGAIgASgJEg8KB2RyeV9ydW4YAyABKAgSDgoGcmVzdW1lGAQgASgIEhgKEGJ5dGVzX3Blcl9zZWNvbmQYBSABKAMiUQoOVmVyaWZ5UHJvZ3Jlc3MSEgoKYnl0ZXNfZG9uZRgBIAEoAxITCgtieXRlc190b3RhbBgCIAEoAxIWCg5yZXZpc2lvbnNfZG9uZRgDIAEoAyKjAQoNVmVyaWZ5RmluZGluZxIrCgdwcm9ibGVtGAEgASgOMhouc2FmZWZpbGUudjEuVmVyaWZ5UHJvYmxlbRIMCgRwYXRoGAIgASgJEhAKCHJldmlzaW9uGAMgASgDEhIKCnN0b3JlX25hbWUYBCABKAkSDgoGb2Zmc2V0GAUgASgDEg8KB21lc3NhZ2UYBiABKAkSEAoIcmVwYWlyZWQYByABKAgipAEKDVZlcmlmeVN1bW1hcnkSDQoFYnl0ZXMYASABKAMSEQoJcmV2aXNpb25zGAIgASgDEhAKCGZpbmRpbmdzGAMgASgDEisKCGR1cmF0aW9uGAQgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhAKCHJlcGFpcmVkGAUgASgDEg8KB2RhbWFnZWQYBiABKAMSDwoHcmVzdW1lZBgHIAEoCCKtAQoTVmVyaWZ5U3RvcmVSZXNwb25zZRIvCghwcm9ncmVzcxgBIAEoCzIbLnNhZmVmaWxlLnYxLlZlcmlmeVByb2dyZXNzSAASLQoHZmluZGluZxgCIAEoCzIaLnNhZmVmaWxlLnYxLlZlcmlmeUZpbmRpbmdIABItCgdzdW1tYXJ5GAMgASgLMhouc2FmZWZpbGUudjEuVmVyaWZ5U3VtbWFyeUgAQgcKBWV2ZW50IooBChVBcHBseVJldGVudGlvblJlcXVlc3QSDgoGdm9sdW1lGAEgASgJEgwKBHBhdGgYAiABKAkSDwoHZHJ5X3J1bhgDIAEoCBISCgpyZXF1ZXN0X2lkGAQgASgJEi4KCHBvbGljaWVzGAUgAygLMhwuc2FmZWZpbGUudjEuUmV0ZW50aW9uUG9saWN5ImAKDVJldmlzaW9uUmFuZ2USDAoEcGF0aBgBIAEoCRIWCg5maXJzdF9yZXZpc2lvbhgCIAEoAxIVCg1sYXN0X3JldmlzaW9uGAMgASgDEhIKCnNpemVfYnl0ZXMYBCABKAMi+AEKFkFwcGx5UmV0ZW50aW9uUmVzcG9uc2USFgoOcmV2aXNpb25zX3NlZW4YASABKAMSGQoRcmV2aXNpb25zX3JlbW92ZWQYAiABKAMSEwoLYnl0ZXNfZnJlZWQYAyABKAMSKwoIZHVyYXRpb24YBCABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SEgoKcmVxdWVzdF9pZBgFIAEoCRIVCg1ieXRlc19yZW1vdmVkGAYgASgDEisKB3JlbW92ZWQYByADKAsyGi5zYWZlZmlsZS52MS5SZXZpc2lvblJhbmdlEhEKCXRydW5jYXRlZBgIIAEoCCLxAQoPUmV0ZW50aW9uUG9saWN5EgwKBHBhdGgYASABKAkSEAoIa2VlcF9hbGwYAiABKAgSEQoJa2VlcF9sYXN0GAMgASgFEhMKC2tlZXBfaG91cmx5GAQgASgFEhIKCmtlZXBfZGFpbHkYBSABKAUSEwoLa2VlcF93ZWVrbHkYBiABKAUSFAoMa2VlcF9tb250aGx5GAcgASgFEhMKC2tlZXBfeWVhcmx5GAggASgFEi4KC2tlZXBfd2l0aGluGAkgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhIKCmtlZXBfYnl0ZXMYCiABKAMiJQoTR2V0UmV0ZW50aW9uUmVxdWVzdBIOCgZ2b2x1bWUYASABKAkiRgoUR2V0UmV0ZW50aW9uUmVzcG9uc2USLgoIcG9saWNpZXMYASADKAsyHC5zYWZlZmlsZS52MS5SZXRlbnRpb25Qb2xpY3kiawoTU2V0UmV0ZW50aW9uUmVxdWVzdBIOCgZ2b2x1bWUYASABKAkSLgoIcG9saWNpZXMYAiADKAsyHC5zYWZlZmlsZS52MS5SZXRlbnRpb25Qb2xpY3kSFAoMcmVtb3ZlX3BhdGhzGAMgAygJIkYKFFNldFJldGVudGlvblJlc3BvbnNlEi4KCHBvbGljaWVzGAEgAygLMhwuc2FmZWZpbGUudjEuUmV0ZW50aW9uUG9saWN5IsMBChFFeHBvcnRUcmVlUmVxdWVzdBIOCgZ2b2x1bWUYASABKAkSDAoEcGF0aBgCIAEoCRIwCgphc19vZl90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcEgAEhkKD2FzX29mX29wZXJhdGlvbhgEIAEoCUgAEg8KB2luY2x1ZGUYBSADKAkSDwoHZXhjbHVkZRgGIAMoCRIYChBhbGxvd19pbmNvbXBsZXRlGAcgASgIQgcKBXBvaW50IqYBChJFeHBvcnRUcmVlUmVzcG9uc2USLAoGaGVhZGVyGAEgASgLMhouc2FmZWZpbGUudjEuQ29udGVudEhlYWRlckgAEioKBWNodW5rGAIgASgLMhkuc2FmZWZpbGUudjEuQ29udGVudENodW5rSAASLgoHdHJhaWxlchgDIAEoCzIbLnNhZmVmaWxlLnYxLkNvbnRlbnRUcmFpbGVySABCBgoEcGFydCLKAgoMSW1wb3J0SGVhZGVyEg4KBnZvbHVtZRgBIAEoCRIMCgRwYXRoGAIgASgJEjYKEG92ZXJ3cml0ZV9wb2xpY3kYAyABKA4yHC5zYWZlZmlsZS52MS5PdmVyd3JpdGVQb2xpY3kSGAoQc3RyaXBfY29tcG9uZW50cxgEIAEoDRITCgtrZWVwX293bmVycxgFIAEoCBIYChBhbGxvd19pbmNvbXBsZXRlGAYgASgIEg8KB2RyeV9ydW4YByABKAgSEgoKcmVxdWVzdF9pZBgIIAEoCRIQCghwcmlvcml0eRgJIAEoBRI1CgZsYWJlbHMYCiADKAsyJS5zYWZlZmlsZS52MS5JbXBvcnRIZWFkZXIuTGFiZWxzRW50cnkaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASKkAQoRSW1wb3J0VHJlZVJlcXVlc3QSKwoGaGVhZGVyGAEgASgLMhkuc2FmZWZpbGUudjEuSW1wb3J0SGVhZGVySAASKgoFY2h1bmsYAiABKAsyGS5zYWZlZmlsZS52MS5Db250ZW50Q2h1bmtIABIuCgd0cmFpbGVyGAMgASgLMhsuc2FmZWZpbGUudjEuQ29udGVudFRyYWlsZXJIAEIGCgRwYXJ0InUKEkltcG9ydFRyZWVSZXNwb25zZRISCgpyZXN0b3JlX2lkGAEgASgJEiUKB3Jlc3RvcmUYAiABKAsyFC5zYWZlZmlsZS52MS5SZXN0b3JlEhIKCnJlcXVlc3RfaWQYAyABKAkSEAoId2FybmluZ3MYBCADKAkiJQoTUmVidWlsZEluZGV4UmVxdWVzdBIOCgZ2b2x1bWUYASABKAkiiAEKFFJlYnVpbGRJbmRleFJlc3BvbnNlEg0KBXBhdGhzGAEgASgDEhEKCXJldmlzaW9ucxgCIAEoAxIQCghqb3VybmFscxgDIAEoAxIPCgdyZWNvcmRzGAQgASgDEisKCGR1cmF0aW9uGAUgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uImYKFExpc3RJbmNpZGVudHNSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIXCg91bnJlc29sdmVkX29ubHkYAiABKAgSEQoJcGFnZV9zaXplGAMgASgFEhIKCnBhZ2VfdG9rZW4YBCABKAkiWgoVTGlzdEluY2lkZW50c1Jlc3BvbnNlEigKCWluY2lkZW50cxgBIAMoCzIVLnNhZmVmaWxlLnYxLkluY2lkZW50EhcKD25leHRfcGFnZV90b2tlbhgCIAEoCSpsCg9PdmVyd3JpdGVQb2xpY3kSIAocT1ZFUldSSVRFX1BPTElDWV9VTlNQRUNJRklFRBAAEhsKF09WRVJXUklURV9QT0xJQ1lfQUxXQVlTEAESGgoWT1ZFUldSSVRFX1BPTElDWV9ORVZFUhACKtsBCgxSZXN0b3JlU3RhdGUSHQoZUkVTVE9SRV9TVEFURV9VTlNQRUNJRklFRBAAEhkKFVJFU1RPUkVfU1RBVEVfUEVORElORxABEhkKFVJFU1RPUkVfU1RBVEVfUlVOTklORxACEhsKF1JFU1RPUkVfU1RBVEVfU1VDQ0VFREVEEAMSIgoeUkVTVE9SRV9TVEFURV9QQVJUSUFMTFlfRkFJTEVEEAQSGAoUUkVTVE9SRV9TVEFURV9GQUlMRUQQBRIbChdSRVNUT1JFX1NUQVRFX0NBTkNFTExFRBAGKtMBCg1SZXN0b3JlQWN0aW9uEh4KGlJFU1RPUkVfQUNUSU9OX1VOU1BFQ0lGSUVEEAASGwoXUkVTVE9SRV9BQ1RJT05fUkVTVE9SRUQQARIcChhSRVNUT1JFX0FDVElPTl9VTkNIQU5HRUQQAhIXChNSRVNUT1JFX0FDVElPTl9LRVBUEAMSGgoWUkVTVE9SRV9BQ1RJT05fREVMRVRFRBAEEhkKFVJFU1RPUkVfQUNUSU9OX0ZBSUxFRBAFEhcKE1JFU1RPUkVfQUNUSU9OX0xFRlQQBiqIAQoNVmVyaWZ5UHJvYmxlbRIeChpWRVJJRllfUFJPQkxFTV9VTlNQRUNJRklFRBAAEhoKFlZFUklGWV9QUk9CTEVNX0NPUlJVUFQQARIaChZWRVJJRllfUFJPQkxFTV9NSVNTSU5HEAISHwobVkVSSUZZX1BST0JMRU1fTElWRV9ESUZGRVJTEAMytg0KD1JlY292ZXJ5U2VydmljZRJWCg1MaXN0UmV2aXNpb25zEiEuc2FmZWZpbGUudjEuTGlzdFJldmlzaW9uc1JlcXVlc3QaIi5zYWZlZmlsZS52MS5MaXN0UmV2aXNpb25zUmVzcG9uc2USUAoLR2V0UmV2aXNpb24SHy5zYWZlZmlsZS52MS5HZXRSZXZpc2lvblJlcXVlc3QaIC5zYWZlZmlsZS52MS5HZXRSZXZpc2lvblJlc3BvbnNlElUKDFJlYWRSZXZpc2lvbhIgLnNhZmVmaWxlLnYxLlJlYWRSZXZpc2lvblJlcXVlc3QaIS5zYWZlZmlsZS52MS5SZWFkUmV2aXNpb25SZXNwb25zZTABElYKDURpZmZSZXZpc2lvbnMSIS5zYWZlZmlsZS52MS5EaWZmUmV2aXNpb25zUmVxdWVzdBoiLnNhZmVmaWxlLnYxLkRpZmZSZXZpc2lvbnNSZXNwb25zZRJTCgxSb2xsYmFja0ZpbGUSIC5zYWZlZmlsZS52MS5Sb2xsYmFja0ZpbGVSZXF1ZXN0GiEuc2FmZWZpbGUudjEuUm9sbGJhY2tGaWxlUmVzcG9uc2USUwoMVW5kZWxldGVGaWxlEiAuc2FmZWZpbGUudjEuVW5kZWxldGVGaWxlUmVxdWVzdBohLnNhZmVmaWxlLnYxLlVuZGVsZXRlRmlsZVJlc3BvbnNlElAKC1BpblJldmlzaW9uEh8uc2FmZWZpbGUudjEuUGluUmV2aXNpb25SZXF1ZXN0GiAuc2FmZWZpbGUudjEuUGluUmV2aXNpb25SZXNwb25zZRJTCgxTdGFydFJlc3RvcmUSIC5zYWZlZmlsZS52MS5TdGFydFJlc3RvcmVSZXF1ZXN0GiEuc2FmZWZpbGUudjEuU3RhcnRSZXN0b3JlUmVzcG9uc2USTQoKR2V0UmVzdG9yZRIeLnNhZmVmaWxlLnYxLkdldFJlc3RvcmVSZXF1ZXN0Gh8uc2FmZWZpbGUudjEuR2V0UmVzdG9yZVJlc3BvbnNlElMKDExpc3RSZXN0b3JlcxIgLnNhZmVmaWxlLnYxLkxpc3RSZXN0b3Jlc1JlcXVlc3QaIS5zYWZlZmlsZS52MS5MaXN0UmVzdG9yZXNSZXNwb25zZRJVCgxXYXRjaFJlc3RvcmUSIC5zYWZlZmlsZS52MS5XYXRjaFJlc3RvcmVSZXF1ZXN0GiEuc2FmZWZpbGUudjEuV2F0Y2hSZXN0b3JlUmVzcG9uc2UwARJWCg1DYW5jZWxSZXN0b3JlEiEuc2FmZWZpbGUudjEuQ2FuY2VsUmVzdG9yZVJlcXVlc3QaIi5zYWZlZmlsZS52MS5DYW5jZWxSZXN0b3JlUmVzcG9uc2USUgoLVmVyaWZ5U3RvcmUSHy5zYWZlZmlsZS52MS5WZXJpZnlTdG9yZVJlcXVlc3QaIC5zYWZlZmlsZS52MS5WZXJpZnlTdG9yZVJlc3BvbnNlMAESWQoOQXBwbHlSZXRlbnRpb24SIi5zYWZlZmlsZS52MS5BcHBseVJldGVudGlvblJlcXVlc3QaIy5zYWZlZmlsZS52MS5BcHBseVJldGVudGlvblJlc3BvbnNlElMKDEdldFJldGVudGlvbhIgLnNhZmVmaWxlLnYxLkdldFJldGVudGlvblJlcXVlc3QaIS5zYWZlZmlsZS52MS5HZXRSZXRlbnRpb25SZXNwb25zZRJTCgxTZXRSZXRlbnRpb24SIC5zYWZlZmlsZS52MS5TZXRSZXRlbnRpb25SZXF1ZXN0GiEuc2FmZWZpbGUudjEuU2V0UmV0ZW50aW9uUmVzcG9uc2USTwoKRXhwb3J0VHJlZRIeLnNhZmVmaWxlLnYxLkV4cG9ydFRyZWVSZXF1ZXN0Gh8uc2FmZWZpbGUudjEuRXhwb3J0VHJlZVJlc3BvbnNlMAESTwoKSW1wb3J0VHJlZRIeLnNhZmVmaWxlLnYxLkltcG9ydFRyZWVSZXF1ZXN0Gh8uc2FmZWZpbGUudjEuSW1wb3J0VHJlZVJlc3BvbnNlKAESUwoMUmVidWlsZEluZGV4EiAuc2FmZWZpbGUudjEuUmVidWlsZEluZGV4UmVxdWVzdBohLnNhZmVmaWxlLnYxLlJlYnVpbGRJbmRleFJlc3BvbnNlElYKDUxpc3RJbmNpZGVudHMSIS5zYWZlZmlsZS52MS5MaXN0SW5jaWRlbnRzUmVxdWVzdBoiLnNhZmVmaWxlLnYxLkxpc3RJbmNpZGVudHNSZXNwb25zZWIGcHJvdG8z", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_google_rpc_status, file_safefile_v1_common]);
 
 /**
  * The path whose revisions to list.
@@ -1518,11 +1518,18 @@ export type ApplyRetentionRequest = Message<"safefile.v1.ApplyRetentionRequest">
   dryRun: boolean;
 
   /**
-   * As in MutationOptions.
+   * Names the call in the audit trail. A repeated call applies the policies again.
    *
    * @generated from field: string request_id = 4;
    */
   requestId: string;
+
+  /**
+   * Tries these policies as if SetRetention had set them. Only with `dry_run`.
+   *
+   * @generated from field: repeated safefile.v1.RetentionPolicy policies = 5;
+   */
+  policies: RetentionPolicy[];
 };
 
 /**
@@ -1531,6 +1538,48 @@ export type ApplyRetentionRequest = Message<"safefile.v1.ApplyRetentionRequest">
  */
 export const ApplyRetentionRequestSchema: GenMessage<ApplyRetentionRequest> = /*@__PURE__*/
   messageDesc(file_safefile_v1_recovery_service, 32);
+
+/**
+ * Consecutive revisions of one path.
+ *
+ * @generated from message safefile.v1.RevisionRange
+ */
+export type RevisionRange = Message<"safefile.v1.RevisionRange"> & {
+  /**
+   * The path.
+   *
+   * @generated from field: string path = 1;
+   */
+  path: string;
+
+  /**
+   * The number of the oldest.
+   *
+   * @generated from field: int64 first_revision = 2;
+   */
+  firstRevision: bigint;
+
+  /**
+   * The number of the newest.
+   *
+   * @generated from field: int64 last_revision = 3;
+   */
+  lastRevision: bigint;
+
+  /**
+   * The size of their contents together, in bytes.
+   *
+   * @generated from field: int64 size_bytes = 4;
+   */
+  sizeBytes: bigint;
+};
+
+/**
+ * Describes the message safefile.v1.RevisionRange.
+ * Use `create(RevisionRangeSchema)` to create a new message.
+ */
+export const RevisionRangeSchema: GenMessage<RevisionRange> = /*@__PURE__*/
+  messageDesc(file_safefile_v1_recovery_service, 33);
 
 /**
  * What retention removed.
@@ -1553,7 +1602,7 @@ export type ApplyRetentionResponse = Message<"safefile.v1.ApplyRetentionResponse
   revisionsRemoved: bigint;
 
   /**
-   * How much space was freed on the volume, in bytes. Some of it may become free only when packs are compacted.
+   * How much space was freed on the volume, in bytes. Zero in a dry run.
    *
    * @generated from field: int64 bytes_freed = 3;
    */
@@ -1572,6 +1621,27 @@ export type ApplyRetentionResponse = Message<"safefile.v1.ApplyRetentionResponse
    * @generated from field: string request_id = 5;
    */
   requestId: string;
+
+  /**
+   * The size of the removed revisions' contents, in bytes, before compression and deduplication.
+   *
+   * @generated from field: int64 bytes_removed = 6;
+   */
+  bytesRemoved: bigint;
+
+  /**
+   * The removed revisions, sorted by path, as far as they fit into 4 MiB.
+   *
+   * @generated from field: repeated safefile.v1.RevisionRange removed = 7;
+   */
+  removed: RevisionRange[];
+
+  /**
+   * True when `removed` has been cut. The counts are complete; a narrower `path` lists the rest.
+   *
+   * @generated from field: bool truncated = 8;
+   */
+  truncated: boolean;
 };
 
 /**
@@ -1579,7 +1649,481 @@ export type ApplyRetentionResponse = Message<"safefile.v1.ApplyRetentionResponse
  * Use `create(ApplyRetentionResponseSchema)` to create a new message.
  */
 export const ApplyRetentionResponseSchema: GenMessage<ApplyRetentionResponse> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_recovery_service, 33);
+  messageDesc(file_safefile_v1_recovery_service, 34);
+
+/**
+ * Which revisions of each file stay. One rule is enough to keep a revision, and zero turns a rule off. A policy needs at
+ * least one rule. Negative values are INVALID_ARGUMENT.
+ *
+ * @generated from message safefile.v1.RetentionPolicy
+ */
+export type RetentionPolicy = Message<"safefile.v1.RetentionPolicy"> & {
+  /**
+   * The file or tree. Empty means the whole volume. The policy with the longest path applies; without any, all stays.
+   *
+   * @generated from field: string path = 1;
+   */
+  path: string;
+
+  /**
+   * Keeps everything. Not with another rule.
+   *
+   * @generated from field: bool keep_all = 2;
+   */
+  keepAll: boolean;
+
+  /**
+   * Keeps this many of the newest revisions.
+   *
+   * @generated from field: int32 keep_last = 3;
+   */
+  keepLast: number;
+
+  /**
+   * Keeps what the file held at the start of each of this many last hours.
+   *
+   * @generated from field: int32 keep_hourly = 4;
+   */
+  keepHourly: number;
+
+  /**
+   * The same for days, in UTC.
+   *
+   * @generated from field: int32 keep_daily = 5;
+   */
+  keepDaily: number;
+
+  /**
+   * The same for weeks, which start on Monday.
+   *
+   * @generated from field: int32 keep_weekly = 6;
+   */
+  keepWeekly: number;
+
+  /**
+   * The same for months.
+   *
+   * @generated from field: int32 keep_monthly = 7;
+   */
+  keepMonthly: number;
+
+  /**
+   * The same for years.
+   *
+   * @generated from field: int32 keep_yearly = 8;
+   */
+  keepYearly: number;
+
+  /**
+   * Keeps all that the file has held within this time.
+   *
+   * @generated from field: google.protobuf.Duration keep_within = 9;
+   */
+  keepWithin?: Duration | undefined;
+
+  /**
+   * Limits what the other rules keep of one file, in bytes: the oldest revisions go first. Alone, it keeps all that fit.
+   *
+   * @generated from field: int64 keep_bytes = 10;
+   */
+  keepBytes: bigint;
+};
+
+/**
+ * Describes the message safefile.v1.RetentionPolicy.
+ * Use `create(RetentionPolicySchema)` to create a new message.
+ */
+export const RetentionPolicySchema: GenMessage<RetentionPolicy> = /*@__PURE__*/
+  messageDesc(file_safefile_v1_recovery_service, 35);
+
+/**
+ * The volume whose policies to list.
+ *
+ * @generated from message safefile.v1.GetRetentionRequest
+ */
+export type GetRetentionRequest = Message<"safefile.v1.GetRetentionRequest"> & {
+  /**
+   * The volume. Empty means the replica's only volume.
+   *
+   * @generated from field: string volume = 1;
+   */
+  volume: string;
+};
+
+/**
+ * Describes the message safefile.v1.GetRetentionRequest.
+ * Use `create(GetRetentionRequestSchema)` to create a new message.
+ */
+export const GetRetentionRequestSchema: GenMessage<GetRetentionRequest> = /*@__PURE__*/
+  messageDesc(file_safefile_v1_recovery_service, 36);
+
+/**
+ * The policies.
+ *
+ * @generated from message safefile.v1.GetRetentionResponse
+ */
+export type GetRetentionResponse = Message<"safefile.v1.GetRetentionResponse"> & {
+  /**
+   * All policies, sorted by path.
+   *
+   * @generated from field: repeated safefile.v1.RetentionPolicy policies = 1;
+   */
+  policies: RetentionPolicy[];
+};
+
+/**
+ * Describes the message safefile.v1.GetRetentionResponse.
+ * Use `create(GetRetentionResponseSchema)` to create a new message.
+ */
+export const GetRetentionResponseSchema: GenMessage<GetRetentionResponse> = /*@__PURE__*/
+  messageDesc(file_safefile_v1_recovery_service, 37);
+
+/**
+ * The policies to change. Those of other paths stay. A volume has at most 1,000.
+ *
+ * @generated from message safefile.v1.SetRetentionRequest
+ */
+export type SetRetentionRequest = Message<"safefile.v1.SetRetentionRequest"> & {
+  /**
+   * The volume. Empty means the replica's only volume.
+   *
+   * @generated from field: string volume = 1;
+   */
+  volume: string;
+
+  /**
+   * Each replaces the policy of its path.
+   *
+   * @generated from field: repeated safefile.v1.RetentionPolicy policies = 2;
+   */
+  policies: RetentionPolicy[];
+
+  /**
+   * Paths whose policies to remove. It is no error if they have none.
+   *
+   * @generated from field: repeated string remove_paths = 3;
+   */
+  removePaths: string[];
+};
+
+/**
+ * Describes the message safefile.v1.SetRetentionRequest.
+ * Use `create(SetRetentionRequestSchema)` to create a new message.
+ */
+export const SetRetentionRequestSchema: GenMessage<SetRetentionRequest> = /*@__PURE__*/
+  messageDesc(file_safefile_v1_recovery_service, 38);
+
+/**
+ * The policies after the change.
+ *
+ * @generated from message safefile.v1.SetRetentionResponse
+ */
+export type SetRetentionResponse = Message<"safefile.v1.SetRetentionResponse"> & {
+  /**
+   * All policies, sorted by path.
+   *
+   * @generated from field: repeated safefile.v1.RetentionPolicy policies = 1;
+   */
+  policies: RetentionPolicy[];
+};
+
+/**
+ * Describes the message safefile.v1.SetRetentionResponse.
+ * Use `create(SetRetentionResponseSchema)` to create a new message.
+ */
+export const SetRetentionResponseSchema: GenMessage<SetRetentionResponse> = /*@__PURE__*/
+  messageDesc(file_safefile_v1_recovery_service, 39);
+
+/**
+ * What to export: at most 1,000,000 files and directories.
+ *
+ * @generated from message safefile.v1.ExportTreeRequest
+ */
+export type ExportTreeRequest = Message<"safefile.v1.ExportTreeRequest"> & {
+  /**
+   * The volume. Empty means the replica's only volume.
+   *
+   * @generated from field: string volume = 1;
+   */
+  volume: string;
+
+  /**
+   * The file or directory. Empty means the whole volume.
+   *
+   * @generated from field: string path = 2;
+   */
+  path: string;
+
+  /**
+   * The point in the past. Unset takes each file as it is when it is selected.
+   *
+   * @generated from oneof safefile.v1.ExportTreeRequest.point
+   */
+  point: {
+    /**
+     * As in StartRestoreRequest.
+     *
+     * @generated from field: google.protobuf.Timestamp as_of_time = 3;
+     */
+    value: Timestamp;
+    case: "asOfTime";
+  } | {
+    /**
+     * As in StartRestoreRequest.
+     *
+     * @generated from field: string as_of_operation = 4;
+     */
+    value: string;
+    case: "asOfOperation";
+  } | { case: undefined; value?: undefined };
+
+  /**
+   * As in StartRestoreRequest.
+   *
+   * @generated from field: repeated string include = 5;
+   */
+  include: string[];
+
+  /**
+   * As in StartRestoreRequest.
+   *
+   * @generated from field: repeated string exclude = 6;
+   */
+  exclude: string[];
+
+  /**
+   * Leaves out what cannot be exported, and lists it in the header's `warnings`: symbolic links, special files, names
+   * that are no valid paths, and files whose content at the point is not known or not kept.
+   *
+   * @generated from field: bool allow_incomplete = 7;
+   */
+  allowIncomplete: boolean;
+};
+
+/**
+ * Describes the message safefile.v1.ExportTreeRequest.
+ * Use `create(ExportTreeRequestSchema)` to create a new message.
+ */
+export const ExportTreeRequestSchema: GenMessage<ExportTreeRequest> = /*@__PURE__*/
+  messageDesc(file_safefile_v1_recovery_service, 40);
+
+/**
+ * A part of a download, as in ReadFileResponse.
+ *
+ * @generated from message safefile.v1.ExportTreeResponse
+ */
+export type ExportTreeResponse = Message<"safefile.v1.ExportTreeResponse"> & {
+  /**
+   * First comes one header, then chunks, and at the end one trailer.
+   *
+   * @generated from oneof safefile.v1.ExportTreeResponse.part
+   */
+  part: {
+    /**
+     * Its `file` has the path of the request and the size of the archive.
+     *
+     * @generated from field: safefile.v1.ContentHeader header = 1;
+     */
+    value: ContentHeader;
+    case: "header";
+  } | {
+    /**
+     * The next bytes.
+     *
+     * @generated from field: safefile.v1.ContentChunk chunk = 2;
+     */
+    value: ContentChunk;
+    case: "chunk";
+  } | {
+    /**
+     * The end of the archive. A stream without it was cut off.
+     *
+     * @generated from field: safefile.v1.ContentTrailer trailer = 3;
+     */
+    value: ContentTrailer;
+    case: "trailer";
+  } | { case: undefined; value?: undefined };
+};
+
+/**
+ * Describes the message safefile.v1.ExportTreeResponse.
+ * Use `create(ExportTreeResponseSchema)` to create a new message.
+ */
+export const ExportTreeResponseSchema: GenMessage<ExportTreeResponse> = /*@__PURE__*/
+  messageDesc(file_safefile_v1_recovery_service, 41);
+
+/**
+ * Where and how to import an archive. It may have 1,000,000 entries, and unpacked the size of the largest upload.
+ *
+ * @generated from message safefile.v1.ImportHeader
+ */
+export type ImportHeader = Message<"safefile.v1.ImportHeader"> & {
+  /**
+   * The volume. Empty means the replica's only volume.
+   *
+   * @generated from field: string volume = 1;
+   */
+  volume: string;
+
+  /**
+   * The directory in which to unpack it, which is created if missing. Empty means the root.
+   *
+   * @generated from field: string path = 2;
+   */
+  path: string;
+
+  /**
+   * What to do with existing files. Unset means ALWAYS.
+   *
+   * @generated from field: safefile.v1.OverwritePolicy overwrite_policy = 3;
+   */
+  overwritePolicy: OverwritePolicy;
+
+  /**
+   * Removes this many leading names from each entry's path, and leaves out entries that have no more.
+   *
+   * @generated from field: uint32 strip_components = 4;
+   */
+  stripComponents: number;
+
+  /**
+   * Gives entries the numeric owners that the archive names. The caller must be an administrator, and the service must
+   * run as root. Without this, owners are as for WriteFile.
+   *
+   * @generated from field: bool keep_owners = 5;
+   */
+  keepOwners: boolean;
+
+  /**
+   * Leaves out what cannot be imported, and lists it in `warnings`: symbolic links, special files, and names that are
+   * no valid paths below `path`.
+   *
+   * @generated from field: bool allow_incomplete = 6;
+   */
+  allowIncomplete: boolean;
+
+  /**
+   * As in StartRestoreRequest.
+   *
+   * @generated from field: bool dry_run = 7;
+   */
+  dryRun: boolean;
+
+  /**
+   * As in MutationOptions. A second call with the same id, header and archive returns the same job.
+   *
+   * @generated from field: string request_id = 8;
+   */
+  requestId: string;
+
+  /**
+   * As in MutationOptions, for each change of the job.
+   *
+   * @generated from field: int32 priority = 9;
+   */
+  priority: number;
+
+  /**
+   * As in MutationOptions. Each revision that the job makes gets them.
+   *
+   * @generated from field: map<string, string> labels = 10;
+   */
+  labels: { [key: string]: string };
+};
+
+/**
+ * Describes the message safefile.v1.ImportHeader.
+ * Use `create(ImportHeaderSchema)` to create a new message.
+ */
+export const ImportHeaderSchema: GenMessage<ImportHeader> = /*@__PURE__*/
+  messageDesc(file_safefile_v1_recovery_service, 42);
+
+/**
+ * A part of an import.
+ *
+ * @generated from message safefile.v1.ImportTreeRequest
+ */
+export type ImportTreeRequest = Message<"safefile.v1.ImportTreeRequest"> & {
+  /**
+   * First comes one header, then chunks, and at the end one trailer.
+   *
+   * @generated from oneof safefile.v1.ImportTreeRequest.part
+   */
+  part: {
+    /**
+     * Where and how to import.
+     *
+     * @generated from field: safefile.v1.ImportHeader header = 1;
+     */
+    value: ImportHeader;
+    case: "header";
+  } | {
+    /**
+     * The next bytes of the archive.
+     *
+     * @generated from field: safefile.v1.ContentChunk chunk = 2;
+     */
+    value: ContentChunk;
+    case: "chunk";
+  } | {
+    /**
+     * Size and SHA-256 of all chunks. Only this message starts the job.
+     *
+     * @generated from field: safefile.v1.ContentTrailer trailer = 3;
+     */
+    value: ContentTrailer;
+    case: "trailer";
+  } | { case: undefined; value?: undefined };
+};
+
+/**
+ * Describes the message safefile.v1.ImportTreeRequest.
+ * Use `create(ImportTreeRequestSchema)` to create a new message.
+ */
+export const ImportTreeRequestSchema: GenMessage<ImportTreeRequest> = /*@__PURE__*/
+  messageDesc(file_safefile_v1_recovery_service, 43);
+
+/**
+ * The job of an import.
+ *
+ * @generated from message safefile.v1.ImportTreeResponse
+ */
+export type ImportTreeResponse = Message<"safefile.v1.ImportTreeResponse"> & {
+  /**
+   * The id of the job, for WatchRestore and the other calls about restores.
+   *
+   * @generated from field: string restore_id = 1;
+   */
+  restoreId: string;
+
+  /**
+   * The present state of the job.
+   *
+   * @generated from field: safefile.v1.Restore restore = 2;
+   */
+  restore?: Restore | undefined;
+
+  /**
+   * The request id: the caller's, or the one that the server made.
+   *
+   * @generated from field: string request_id = 3;
+   */
+  requestId: string;
+
+  /**
+   * What of the archive is not imported, for people. After 100, the last one counts the rest.
+   *
+   * @generated from field: repeated string warnings = 4;
+   */
+  warnings: string[];
+};
+
+/**
+ * Describes the message safefile.v1.ImportTreeResponse.
+ * Use `create(ImportTreeResponseSchema)` to create a new message.
+ */
+export const ImportTreeResponseSchema: GenMessage<ImportTreeResponse> = /*@__PURE__*/
+  messageDesc(file_safefile_v1_recovery_service, 44);
 
 /**
  * The volume whose index to rebuild.
@@ -1600,7 +2144,7 @@ export type RebuildIndexRequest = Message<"safefile.v1.RebuildIndexRequest"> & {
  * Use `create(RebuildIndexRequestSchema)` to create a new message.
  */
 export const RebuildIndexRequestSchema: GenMessage<RebuildIndexRequest> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_recovery_service, 34);
+  messageDesc(file_safefile_v1_recovery_service, 45);
 
 /**
  * The new index.
@@ -1649,7 +2193,7 @@ export type RebuildIndexResponse = Message<"safefile.v1.RebuildIndexResponse"> &
  * Use `create(RebuildIndexResponseSchema)` to create a new message.
  */
 export const RebuildIndexResponseSchema: GenMessage<RebuildIndexResponse> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_recovery_service, 35);
+  messageDesc(file_safefile_v1_recovery_service, 46);
 
 /**
  * The incidents to list.
@@ -1692,7 +2236,7 @@ export type ListIncidentsRequest = Message<"safefile.v1.ListIncidentsRequest"> &
  * Use `create(ListIncidentsRequestSchema)` to create a new message.
  */
 export const ListIncidentsRequestSchema: GenMessage<ListIncidentsRequest> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_recovery_service, 36);
+  messageDesc(file_safefile_v1_recovery_service, 47);
 
 /**
  * One page of incidents.
@@ -1720,7 +2264,7 @@ export type ListIncidentsResponse = Message<"safefile.v1.ListIncidentsResponse">
  * Use `create(ListIncidentsResponseSchema)` to create a new message.
  */
 export const ListIncidentsResponseSchema: GenMessage<ListIncidentsResponse> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_recovery_service, 37);
+  messageDesc(file_safefile_v1_recovery_service, 48);
 
 /**
  * What a restore does with existing files. A file that already has the right content and mode is always skipped, so a
@@ -2076,7 +2620,7 @@ export const RecoveryService: GenService<{
     output: typeof VerifyStoreResponseSchema;
   },
   /**
-   * Removes the revisions that the configured retention does not keep. The newest revision, the one before it and
+   * Removes the revisions that the retention policies do not keep. The newest revision, the one before it and
    * pinned ones always stay.
    *
    * @generated from rpc safefile.v1.RecoveryService.ApplyRetention
@@ -2085,6 +2629,53 @@ export const RecoveryService: GenService<{
     methodKind: "unary";
     input: typeof ApplyRetentionRequestSchema;
     output: typeof ApplyRetentionResponseSchema;
+  },
+  /**
+   * Lists the retention policies of a volume. They are kept on the volume, so all replicas apply the same.
+   *
+   * @generated from rpc safefile.v1.RecoveryService.GetRetention
+   */
+  getRetention: {
+    methodKind: "unary";
+    input: typeof GetRetentionRequestSchema;
+    output: typeof GetRetentionResponseSchema;
+  },
+  /**
+   * Sets and removes retention policies, all at once. The next compaction applies them, or ApplyRetention.
+   *
+   * @generated from rpc safefile.v1.RecoveryService.SetRetention
+   */
+  setRetention: {
+    methodKind: "unary";
+    input: typeof SetRetentionRequestSchema;
+    output: typeof SetRetentionResponseSchema;
+  },
+  /**
+   * Sends a file or a tree, as it is or as it was, as a tar archive in the pax format. Entries have their paths in the
+   * volume. It selects them before it sends the first byte: PATH_NOT_FOUND when there are none, PRECONDITION_FAILED when
+   * it would have to leave something out. Later, REVISION_CORRUPT when a content does not match its digest, and
+   * PRECONDITION_FAILED when a file without a revision changes. Every chunk but the last ends inside an entry, so tar
+   * programs notice a stream that was cut off.
+   *
+   * @generated from rpc safefile.v1.RecoveryService.ExportTree
+   */
+  exportTree: {
+    methodKind: "server_streaming";
+    input: typeof ExportTreeRequestSchema;
+    output: typeof ExportTreeResponseSchema;
+  },
+  /**
+   * Receives a tar archive, plain or compressed with gzip or zstd, and checks all of it. Then it starts a job that
+   * writes the files, and returns. The job is watched, cancelled and undone like a restore. ARGUMENT_INVALID when the
+   * archive is damaged, is cut off or has an entry that cannot be imported; CHECKSUM_MISMATCH when a digest differs.
+   * Nothing is changed then.
+   *
+   * @generated from rpc safefile.v1.RecoveryService.ImportTree
+   */
+  importTree: {
+    methodKind: "client_streaming";
+    input: typeof ImportTreeRequestSchema;
+    output: typeof ImportTreeResponseSchema;
   },
   /**
    * Rebuilds the index in Redis from the volume, while changes go on. It may be interrupted and repeated.

@@ -1,0 +1,110 @@
+import { open, stat } from "node:fs/promises";
+import { Readable } from "node:stream";
+import { createGzip } from "node:zlib";
+import type { ImportOptions } from "@safefile/client";
+import { type CommandContext, volumePath } from "./command-context.js";
+import { CliError, EXIT } from "./failure.js";
+import { replaceLocal } from "./local-file.js";
+import { shownName } from "./names.js";
+import { Progress } from "./progress.js";
+import { watchRestore } from "./restore.js";
+import { sizeText } from "./shown.js";
+
+const GZIP_NAME = /\.t?gz$/i;
+const OTHER_FORMAT_NAME = /\.(zip|7z|t?bz2|t?xz|t?zst|lz4)$/i;
+
+export interface ExportFlags {
+  readonly asOf?: Date;
+  readonly asOfOperation?: string;
+  readonly include?: readonly string[];
+  readonly exclude?: readonly string[];
+  readonly allowIncomplete?: boolean;
+  readonly output?: string;
+}
+
+/** `export PATH` */
+export async function exportTree(context: CommandContext, typed: string, options: ExportFlags): Promise<void> {
+  const { client, output, signal } = context;
+  const { output: local = "-", asOfOperation, include, exclude, allowIncomplete } = options;
+  await checkOutput(local, context);
+  const asOf = asOfOperation === undefined ? options.asOf : { operation: asOfOperation };
+  const download = await client.exportTree(volumePath(typed), { asOf, include, exclude, allowIncomplete, signal });
+  const { sizeBytes, warnings } = download;
+  // With --json, progress would go to stdout, into the archive.
+  const progress = local === "-" && output.json ? { ...context, progress: false } : context;
+  const chunks = counted(progress, "export", download, sizeBytes);
+  try {
+    if (local === "-") for await (const data of chunks) await output.bytes(data);
+    else {
+      const source = GZIP_NAME.test(local) ? Readable.from(chunks).compose(createGzip()) : chunks;
+      // The archive may hold files that only their owner may read.
+      await replaceLocal(local, source, { mode: 0o600, onBytes: async () => undefined });
+      await output.result({ local, sizeBytes, warnings }, `${shownName(local)}: ${sizeText((await stat(local)).size)}`);
+    }
+  } finally {
+    download.cancel();
+  }
+  if (warnings.length > 0) throw new CliError(`the archive is incomplete:\n  ${warnings.join("\n  ")}`, EXIT.partial);
+}
+
+async function checkOutput(local: string, { output }: CommandContext): Promise<void> {
+  if (local === "-" && output.streams.stdout.isTTY)
+    throw new CliError("an archive is not written to a terminal: give --output, or pipe it into `tar x`", EXIT.usage);
+  if (OTHER_FORMAT_NAME.test(local))
+    throw new CliError(
+      "--output writes .tar and .tar.gz; for other formats, pipe the archive into their program",
+      EXIT.usage,
+    );
+  if (local !== "-" && (await stat(local).catch(() => undefined))?.isFile() === false)
+    throw new CliError(`${shownName(local)} is not a file: name one, or leave --output out for stdout`, EXIT.usage);
+}
+
+export interface ImportFlags extends Omit<ImportOptions, "labels"> {
+  readonly label?: Readonly<Record<string, string>>;
+  readonly watch: boolean;
+}
+
+/** `import LOCAL PATH` */
+export async function importTree(
+  context: CommandContext,
+  local: string,
+  typed: string,
+  options: ImportFlags,
+): Promise<void> {
+  const { client, output, signal } = context;
+  if (local === "-" && process.stdin.isTTY)
+    throw new CliError("an archive is not read from a terminal: name a file, or pipe it in", EXIT.usage);
+  const stats = local === "-" ? undefined : await stat(local);
+  if (stats?.isDirectory())
+    throw new CliError(`${shownName(local)} is a directory: use \`safefile put -r\``, EXIT.usage);
+  const source = stats ? (await open(local)).createReadStream() : process.stdin;
+  const chunks = counted(context, "send", source, stats?.size ?? 0);
+  const { restoreId, requestId, warnings } = await client
+    .importTree(volumePath(typed), chunks, { ...options, labels: options.label, signal })
+    .finally(() => source.destroy());
+  await output.item({ event: "started", restoreId, requestId, warnings }, `import ${restoreId} has started`);
+  for (const warning of warnings) output.note(`safefile: ${warning}`);
+  if (options.watch) await watchRestore(context, restoreId, {});
+  if (warnings.length > 0) throw new CliError("parts of the archive were left out; each is named above", EXIT.partial);
+}
+
+/** Passes chunks on, and shows how many bytes have passed. `sizeBytes` is 0 when it is not known. */
+async function* counted(
+  { output, progress: wish }: CommandContext,
+  label: string,
+  chunks: AsyncIterable<Uint8Array>,
+  sizeBytes: number,
+): AsyncGenerator<Uint8Array> {
+  const progress = new Progress(output, label, wish);
+  let bytesDone = 0;
+  try {
+    for await (const data of chunks) {
+      yield data;
+      bytesDone += data.length;
+      const bytesTotal = Math.max(sizeBytes, bytesDone);
+      await progress.update({ filesTotal: 1, filesDone: bytesDone === sizeBytes ? 1 : 0, bytesTotal, bytesDone });
+    }
+  } finally {
+    progress.stop();
+  }
+}

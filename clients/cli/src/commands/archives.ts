@@ -1,0 +1,37 @@
+import { type Command, Option } from "commander";
+import { exportTree, importTree } from "../archives.js";
+import type { Invocation } from "../invocation.js";
+import { parseWhen } from "../when.js";
+import { pair, repeated, whole } from "./options.js";
+
+/** Adds the commands that write and read tar archives. */
+export function addArchives(program: Command, { connected, around }: Invocation): void {
+  program
+    .command("export <path>")
+    .description("write a file or directory, as it is or as it was, to stdout as a tar archive; . is the whole volume")
+    .option("--as-of <time>", "as it was at 2026-05-04T13:00:00Z, or 10m, 2h, 1d ago", (text) =>
+      parseWhen(text, around.now()),
+    )
+    .addOption(new Option("--as-of-operation <id>", "as it was just after this operation").conflicts("asOf"))
+    .option("--include <glob>", "export only files that match; may be repeated", repeated)
+    .option("--exclude <glob>", "leave out files that match; may be repeated", repeated)
+    .option("--allow-incomplete", "leave out and name what cannot be exported, such as symbolic links")
+    .option("-o, --output <file>", "write this file, which appears only when complete; .gz and .tgz are compressed")
+    .action(connected(exportTree));
+  program
+    .command("import <local> <path>")
+    .description("unpack a tar archive (plain, gzip or zstd; - is stdin) in a directory, as one job that can be undone")
+    .option("--strip-components <number>", "remove this many leading names from each path", whole)
+    .addOption(
+      new Option("--overwrite <policy>", "what to do with files that exist")
+        .choices(["always", "never"])
+        .default("always"),
+    )
+    .option("--keep-owners", "give entries the numeric owners that the archive names; for administrators")
+    .option("--allow-incomplete", "leave out and name what cannot be imported, such as symbolic links")
+    .option("--label <key=value>", "stored with each revision; may be repeated", pair)
+    .option("--dry-run", "only print what would be done")
+    .option("--request-id <id>", "the id of an earlier call, to repeat it safely")
+    .option("--no-watch", "send the archive, start the job and return")
+    .action(connected(importTree));
+}

@@ -1,0 +1,53 @@
+import type { Command } from "commander";
+import type { Invocation } from "../invocation.js";
+import { parseKeepSize, parseKeepWithin, prune, retention } from "../retention.js";
+import { diff, pin, undelete, unpin } from "../revisions.js";
+import { identified, positive, whole } from "./options.js";
+
+/** Adds the commands about single revisions, and about which revisions stay. */
+export function addHistory(program: Command, { connected }: Invocation): void {
+  program
+    .command("diff <path>")
+    .description("compare two revisions of a file, or one with the file as it is; by default, show the last change")
+    .argument("[older]", "a revision from `safefile log`; default: the one before the newest", revision)
+    .argument("[newer]", "default: the file as it is", revision)
+    .option("-U, --unified <lines>", "lines around each difference, up to 100 (default: 3)", whole)
+    .action(connected(diff));
+  identified(program.command("undelete <path>"))
+    .description("bring a deleted file back; never replaces anything")
+    .option("--revision <number>", "this revision, and not the newest with content", revision)
+    .action(connected(undelete));
+  program
+    .command("pin <path>")
+    .description("protect a revision from retention")
+    .argument("[revision]", "default: the newest", revision)
+    .action(connected(pin));
+  program
+    .command("unpin <path>")
+    .description("leave a pinned revision to retention again")
+    .argument("<revision>", "`safefile log` shows which are pinned", revision)
+    .action(connected(unpin));
+  withRules(program.command("retention [path]"))
+    .description("list the retention policies; with rules, replace the policy of a path (. is the whole volume)")
+    .option("--remove", "remove the policy of the path, so that the one above it applies")
+    .action(connected(retention));
+  withRules(program.command("prune [path]"))
+    .description("remove the revisions that the retention policies do not keep, now and for good")
+    .option("--dry-run", "only list what would be removed; with rules, as if they were the policy of the path")
+    .action(connected(prune));
+}
+
+/** Also takes `r3`, as `safefile log` prints it. */
+const revision = (text: string): number => positive(text.replace(/^r/, ""));
+
+const withRules = (command: Command): Command =>
+  command
+    .option("--keep-last <number>", "keep this many of the newest revisions of each file", whole)
+    .option("--keep-within <duration>", "keep all that a file has held within 10min, 36h, 30d, 8w, 1y", parseKeepWithin)
+    .option("--keep-hourly <number>", "keep what a file held at the start of each of this many last hours", whole)
+    .option("--keep-daily <number>", "the same for days, in UTC", whole)
+    .option("--keep-weekly <number>", "the same for weeks, which start on Monday", whole)
+    .option("--keep-monthly <number>", "the same for months", whole)
+    .option("--keep-yearly <number>", "the same for years", whole)
+    .option("--keep-size <size>", "keep at most 500MiB, 2GB of each file; the oldest revisions go first", parseKeepSize)
+    .option("--keep-all", "keep everything");

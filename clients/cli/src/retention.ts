@@ -1,0 +1,130 @@
+import type { PolicyFields, RetentionPolicy } from "@safefile/client";
+import { InvalidArgumentError } from "commander";
+import { type CommandContext, count, volumePath } from "./command-context.js";
+import { CliError, EXIT } from "./failure.js";
+import { shellWord } from "./names.js";
+import { sizeText } from "./shown.js";
+
+const COUNTS = ["keepLast", "keepHourly", "keepDaily", "keepWeekly", "keepMonthly", "keepYearly"] as const;
+/** Largest first. */
+const SECONDS = { y: 365 * 86_400, w: 7 * 86_400, d: 86_400, h: 3_600, min: 60, s: 1 };
+const BYTES = { TiB: 2 ** 40, TB: 1e12, GiB: 2 ** 30, GB: 1e9, MiB: 2 ** 20, MB: 1e6, KiB: 2 ** 10, kB: 1e3, B: 1 };
+
+export type RuleFlags = Readonly<Partial<Record<(typeof COUNTS)[number] | "keepWithin" | "keepSize", number>>> & {
+  readonly keepAll?: boolean;
+};
+
+/** `retention [PATH]` */
+export async function retention(
+  { client, output, signal }: CommandContext,
+  typed: string | undefined,
+  options: RuleFlags & { readonly remove?: boolean },
+): Promise<void> {
+  const path = volumePath(typed ?? "");
+  const wanted = policiesOf(path, options);
+  const isChange = wanted.length > 0 || options.remove;
+  if (wanted.length > 0 && options.remove) throw new CliError("give rules or --remove, not both", EXIT.usage);
+  if (isChange && !typed) throw new CliError("name the path of the policy; . is the whole volume", EXIT.usage);
+  const removePaths = options.remove ? [path] : [];
+  const all = await (isChange ? client.setRetention(wanted, { removePaths, signal }) : client.getRetention({ signal }));
+  const ruling = all.findLast((policy) => isWithin(path, policy.path));
+  for (const policy of all.filter((each) => each === ruling || isWithin(each.path, path)))
+    await output.item(policyDocument(policy), `${shellWord(policy.path || ".")}  ${flagsOf(policy).join(" ")}`);
+  if (!ruling)
+    output.note(`No policy applies to ${path || "the volume as a whole"}. Without one, every revision stays.`);
+  if (isChange) output.note("The next compaction applies the policies; `safefile prune` does it now.");
+}
+
+/** `prune [PATH]` */
+export async function prune(
+  { client, output, timeoutMs, signal }: CommandContext,
+  typed: string | undefined,
+  options: RuleFlags & { readonly dryRun?: boolean },
+): Promise<void> {
+  const { dryRun = false } = options;
+  const path = volumePath(typed ?? "");
+  const policies = policiesOf(path, options);
+  if (policies.length > 0 && !dryRun)
+    throw new CliError("rules can be tried with --dry-run; set them with `safefile retention`, then prune", EXIT.usage);
+  const answer = await client.applyRetention({ path, dryRun, policies, deadlineMs: timeoutMs, signal });
+  const done = dryRun ? "would remove" : "removed";
+  for (const { path: file, firstRevision, lastRevision, sizeBytes } of answer.removed) {
+    const [first, last] = [Number(firstRevision), Number(lastRevision)];
+    await output.item(
+      { event: "removed", path: file, firstRevision: first, lastRevision: last, sizeBytes: Number(sizeBytes) },
+      `${done} ${first === last ? `r${first}` : `r${first}-r${last}`} of ${file}`,
+    );
+  }
+  const [revisionsSeen, revisionsRemoved] = [Number(answer.revisionsSeen), Number(answer.revisionsRemoved)];
+  const [bytesRemoved, bytesFreed] = [Number(answer.bytesRemoved), Number(answer.bytesFreed)];
+  const freed = dryRun ? "" : `; ${sizeText(bytesFreed)} freed on the volume`;
+  await output.item(
+    {
+      event: "summary",
+      dryRun,
+      revisionsSeen,
+      revisionsRemoved,
+      bytesRemoved,
+      bytesFreed,
+      truncated: answer.truncated,
+    },
+    `${done} ${revisionsRemoved} of ${count(revisionsSeen, "revision")}, with ${sizeText(bytesRemoved)} of content${freed}`,
+  );
+  if (answer.truncated)
+    output.note("The list was cut, and the counts are complete. A narrower path gives a shorter list.");
+}
+
+const isWithin = (path: string, tree: string): boolean => tree === "" || `${path}/`.startsWith(`${tree}/`);
+
+/** The policy that the flags describe; none without such flags. */
+function policiesOf(path: string, flags: RuleFlags): PolicyFields[] {
+  if (!Object.keys(flags).some((name) => name.startsWith("keep"))) return [];
+  const { keepAll, keepWithin = 0, keepSize = 0 } = flags;
+  const counts = Object.fromEntries(COUNTS.map((name) => [name, Math.min(flags[name] ?? 0, 2 ** 31 - 1)]));
+  return [{ path, keepAll, ...counts, keepWithin: { seconds: BigInt(keepWithin) }, keepBytes: BigInt(keepSize) }];
+}
+
+const policyDocument = (policy: RetentionPolicy) => ({
+  path: policy.path,
+  keepAll: policy.keepAll,
+  ...Object.fromEntries(COUNTS.map((name) => [name, policy[name]])),
+  keepWithinSeconds: Number(policy.keepWithin?.seconds ?? 0) + (policy.keepWithin?.nanos ?? 0) / 1e9,
+  keepBytes: Number(policy.keepBytes),
+});
+
+/** The flags that would set this policy. */
+function flagsOf(policy: RetentionPolicy): string[] {
+  const { keepAll, keepWithinSeconds, keepBytes } = policyDocument(policy);
+  return [
+    keepAll ? "--keep-all" : "",
+    keepWithinSeconds ? `--keep-within ${inUnit(Math.ceil(keepWithinSeconds), SECONDS)}` : "",
+    ...COUNTS.map((name) => (policy[name] ? `--keep-${name.slice(4).toLowerCase()} ${policy[name]}` : "")),
+    keepBytes ? `--keep-size ${inUnit(keepBytes, BYTES)}` : "",
+  ].filter((flag) => flag !== "");
+}
+
+function inUnit(amount: number, units: Readonly<Record<string, number>>): string {
+  const [unit, size] = Object.entries(units).find(([, each]) => amount % each === 0) ?? ["", 1];
+  return `${amount / size}${unit}`;
+}
+
+/** Parses `36h` or `1d12h` into seconds. restic and borg read `6m` as months; as minutes it would delete the history. */
+export function parseKeepWithin(text: string): number {
+  if (/\dm(?![a-z])/i.test(text))
+    throw new InvalidArgumentError("m could mean minutes or months: write 10min, or days as 180d.");
+  const part = /(\d{1,9})(min|[shdwy])/g;
+  let seconds = 0;
+  for (const [, number, unit] of text.matchAll(part)) seconds += Number(number) * SECONDS[unit as keyof typeof SECONDS];
+  if (seconds > 0 && text.replace(part, "") === "") return seconds;
+  throw new InvalidArgumentError("Give a duration as 10min, 36h, 30d, 8w or 1y.");
+}
+
+/** Parses `500MiB`, `1.5GB` or `2G` into bytes. A letter alone is a binary unit, as for `du`. */
+export function parseKeepSize(text: string): number {
+  const [, number, typed = ""] = /^(\d+(?:\.\d+)?) ?([a-z]*)$/.exec(text.toLowerCase()) ?? [];
+  const names = [typed || "b", `${typed}ib`];
+  const size = Object.entries(BYTES).find(([unit]) => names.includes(unit.toLowerCase()))?.[1];
+  const bytes = Math.round(Number(number) * Number(size));
+  if (bytes > 0 && Number.isSafeInteger(bytes)) return bytes;
+  throw new InvalidArgumentError("Give a size as 500MiB or 2GB.");
+}

@@ -1,0 +1,83 @@
+import type { DiffRevisionsResponse } from "@safefile/client";
+import { type ChangeFlags, changeOptions } from "./change.js";
+import { type CommandContext, filePath } from "./command-context.js";
+import { CliError, EXIT } from "./failure.js";
+import { modeText, resultDocument, revisionDocument } from "./shown.js";
+
+/** Characters that a terminal acts on, or that reorder what it shows. */
+const ACTIVE = /(?![\t\n])[\p{Cc}\p{Bidi_Control}\ufeff]/gu;
+
+/** `diff PATH [OLDER] [NEWER]` */
+export async function diff(
+  { client, output, signal }: CommandContext,
+  typed: string,
+  base: number | undefined,
+  target: number | undefined,
+  options: { readonly unified?: number },
+): Promise<void> {
+  const path = filePath(typed);
+  const contextLines = options.unified && Math.min(options.unified, 2 ** 31 - 1);
+  const found = await client.diff(path, { base, target, contextLines, signal });
+  const { identical, binary, diff: text, truncated, note } = found;
+  const [older, newer] = [found.base, found.target].map((each) => (each ? revisionDocument(each) : null));
+  if (output.json) await output.result({ base: older, target: newer, identical, binary, diff: text, truncated, note });
+  else if (text !== "") await output.bytes(Buffer.from(output.streams.stdout.isTTY ? visible(text) : text));
+  // On stdout, so that a script never takes a difference for none.
+  else if (!identical) await output.result({}, `${binary ? "Binary files" : "Files"} a/${path} and b/${path} differ`);
+  for (const line of [note, modeLine(found)]) if (line) output.note(line);
+  if (truncated)
+    throw new CliError(
+      "the diff was cut after 1 MiB; for all of it, compare copies from `safefile get --revision`",
+      EXIT.partial,
+    );
+}
+
+const visible = (text: string): string =>
+  text.replace(ACTIVE, (character) => {
+    const code = character.charCodeAt(0);
+    return code < 0x20
+      ? `^${String.fromCharCode(code + 0x40)}`
+      : `<U+${code.toString(16).toUpperCase().padStart(4, "0")}>`;
+  });
+
+function modeLine({ base, target }: DiffRevisionsResponse): string | undefined {
+  if (!base?.etag || !target?.etag || base.mode === target.mode) return undefined;
+  return `The mode changed from ${modeText(base.mode)} to ${modeText(target.mode)}.`;
+}
+
+/** `undelete PATH` */
+export async function undelete(
+  { client, output, signal }: CommandContext,
+  typed: string,
+  options: ChangeFlags & { readonly revision?: number },
+): Promise<void> {
+  const path = filePath(typed);
+  const result = await client.undelete(path, { ...changeOptions(options), revision: options.revision, signal });
+  const { revision, sourceRevision } = result.revision ?? {};
+  await output.result(
+    resultDocument(result),
+    `${path} is back as revision ${revision}, with the content of ${sourceRevision}`,
+  );
+}
+
+/** `pin PATH [REVISION]` */
+export async function pin(
+  { client, output, signal }: CommandContext,
+  typed: string,
+  number: number | undefined,
+): Promise<void> {
+  const path = filePath(typed);
+  const wanted = number ?? (await client.getRevision(path, 0, { signal })).revision;
+  const revision = await client.pin(path, wanted, { signal });
+  await output.result(revisionDocument(revision), `revision ${wanted} of ${path} is pinned: retention keeps it`);
+}
+
+/** `unpin PATH REVISION` */
+export async function unpin({ client, output, signal }: CommandContext, typed: string, number: number): Promise<void> {
+  const path = filePath(typed);
+  const revision = await client.unpin(path, number, { signal });
+  await output.result(
+    revisionDocument(revision),
+    `revision ${number} of ${path} is not pinned: retention may remove it`,
+  );
+}

@@ -1,0 +1,89 @@
+from google.protobuf.internal import containers as _containers
+from google.protobuf import descriptor as _descriptor
+from google.protobuf import message as _message
+from collections.abc import Iterable as _Iterable, Mapping as _Mapping
+from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
+
+DESCRIPTOR: _descriptor.FileDescriptor
+
+class PackDirectory(_message.Message):
+    __slots__ = ("blocks", "bases", "content_bytes", "changes")
+    BLOCKS_FIELD_NUMBER: _ClassVar[int]
+    BASES_FIELD_NUMBER: _ClassVar[int]
+    CONTENT_BYTES_FIELD_NUMBER: _ClassVar[int]
+    CHANGES_FIELD_NUMBER: _ClassVar[int]
+    blocks: _containers.RepeatedCompositeFieldContainer[PackBlock]
+    bases: _containers.RepeatedCompositeFieldContainer[PackBase]
+    content_bytes: int
+    changes: int
+    def __init__(self, blocks: _Optional[_Iterable[_Union[PackBlock, _Mapping]]] = ..., bases: _Optional[_Iterable[_Union[PackBase, _Mapping]]] = ..., content_bytes: _Optional[int] = ..., changes: _Optional[int] = ...) -> None: ...
+
+class PackBlock(_message.Message):
+    __slots__ = ("offset", "length", "kind", "sha256", "first_key", "last_key")
+    OFFSET_FIELD_NUMBER: _ClassVar[int]
+    LENGTH_FIELD_NUMBER: _ClassVar[int]
+    KIND_FIELD_NUMBER: _ClassVar[int]
+    SHA256_FIELD_NUMBER: _ClassVar[int]
+    FIRST_KEY_FIELD_NUMBER: _ClassVar[int]
+    LAST_KEY_FIELD_NUMBER: _ClassVar[int]
+    offset: int
+    length: int
+    kind: int
+    sha256: bytes
+    first_key: bytes
+    last_key: bytes
+    def __init__(self, offset: _Optional[int] = ..., length: _Optional[int] = ..., kind: _Optional[int] = ..., sha256: _Optional[bytes] = ..., first_key: _Optional[bytes] = ..., last_key: _Optional[bytes] = ...) -> None: ...
+
+class PackBase(_message.Message):
+    __slots__ = ("name", "size_bytes", "sha256")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    SIZE_BYTES_FIELD_NUMBER: _ClassVar[int]
+    SHA256_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    size_bytes: int
+    sha256: bytes
+    def __init__(self, name: _Optional[str] = ..., size_bytes: _Optional[int] = ..., sha256: _Optional[bytes] = ...) -> None: ...
+
+class PackedPath(_message.Message):
+    __slots__ = ("path", "ranges")
+    PATH_FIELD_NUMBER: _ClassVar[int]
+    RANGES_FIELD_NUMBER: _ClassVar[int]
+    path: str
+    ranges: _containers.RepeatedCompositeFieldContainer[PackedRange]
+    def __init__(self, path: _Optional[str] = ..., ranges: _Optional[_Iterable[_Union[PackedRange, _Mapping]]] = ...) -> None: ...
+
+class PackedRange(_message.Message):
+    __slots__ = ("first", "last", "first_time_ms", "base_operation_id", "is_removed")
+    FIRST_FIELD_NUMBER: _ClassVar[int]
+    LAST_FIELD_NUMBER: _ClassVar[int]
+    FIRST_TIME_MS_FIELD_NUMBER: _ClassVar[int]
+    BASE_OPERATION_ID_FIELD_NUMBER: _ClassVar[int]
+    IS_REMOVED_FIELD_NUMBER: _ClassVar[int]
+    first: int
+    last: int
+    first_time_ms: int
+    base_operation_id: str
+    is_removed: bool
+    def __init__(self, first: _Optional[int] = ..., last: _Optional[int] = ..., first_time_ms: _Optional[int] = ..., base_operation_id: _Optional[str] = ..., is_removed: _Optional[bool] = ...) -> None: ...
+
+class PackedChange(_message.Message):
+    __slots__ = ("record", "until_ms", "body", "external_body")
+    RECORD_FIELD_NUMBER: _ClassVar[int]
+    UNTIL_MS_FIELD_NUMBER: _ClassVar[int]
+    BODY_FIELD_NUMBER: _ClassVar[int]
+    EXTERNAL_BODY_FIELD_NUMBER: _ClassVar[int]
+    record: bytes
+    until_ms: int
+    body: PackedBody
+    external_body: PackedBody
+    def __init__(self, record: _Optional[bytes] = ..., until_ms: _Optional[int] = ..., body: _Optional[_Union[PackedBody, _Mapping]] = ..., external_body: _Optional[_Union[PackedBody, _Mapping]] = ...) -> None: ...
+
+class PackedBody(_message.Message):
+    __slots__ = ("pieces", "is_removed", "is_lost")
+    PIECES_FIELD_NUMBER: _ClassVar[int]
+    IS_REMOVED_FIELD_NUMBER: _ClassVar[int]
+    IS_LOST_FIELD_NUMBER: _ClassVar[int]
+    pieces: _containers.RepeatedScalarFieldContainer[int]
+    is_removed: bool
+    is_lost: bool
+    def __init__(self, pieces: _Optional[_Iterable[int]] = ..., is_removed: _Optional[bool] = ..., is_lost: _Optional[bool] = ...) -> None: ...

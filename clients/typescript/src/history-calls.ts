@@ -1,0 +1,186 @@
+import { randomUUID } from "node:crypto";
+import type { DescMessage, DescMethodUnary, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
+import { timestampFromDate } from "@bufbuild/protobuf/wkt";
+import type { CallOptions, ChangeOptions } from "./call-options.js";
+import { type Change, present } from "./change.js";
+import type { UploadSource } from "./chunks.js";
+import type { Download } from "./download.js";
+import { follow } from "./follow.js";
+import type { MutationResult, Revision } from "./gen/safefile/v1/common_pb.js";
+import * as v1 from "./gen/safefile/v1/recovery_service_pb.js";
+import type {
+  ApplyRetentionOptions,
+  DiffOptions,
+  ExportOptions,
+  PinOptions,
+  PolicyFields,
+  RestoresOptions,
+  SetRetentionOptions,
+  UndeleteOptions,
+  VerifyOptions,
+} from "./history-options.js";
+import { type ImportOptions, type ImportSettings, importTree } from "./import-tree.js";
+import { pages } from "./pages.js";
+import { type RestoreOptions, restoreRequest, type WatchOptions, watchRestore } from "./restore.js";
+
+const { method } = v1.RecoveryService;
+/** Retention and a rebuild read the whole history before they answer. */
+const MAINTENANCE_DEADLINE_MS = 60 * 60_000;
+
+/** What one call needs of the client. */
+export interface Calling extends ImportSettings {
+  readonly change: Change;
+  open(path: string, start: () => Parameters<typeof Download.open>[0]): Promise<Download>;
+}
+
+/** The part of SafefileClient that is about revisions, retention, restore jobs and archives. */
+export abstract class HistoryCalls {
+  abstract call<I extends DescMessage, O extends DescMessage>(
+    method: DescMethodUnary<I, O>,
+    request: MessageInitShape<I>,
+    options?: CallOptions,
+  ): Promise<MessageShape<O>>;
+
+  protected abstract calling(options: CallOptions): Calling;
+
+  /** Describes one revision. Revision 0 is the newest. */
+  async getRevision(path: string, revision: number | bigint, options: CallOptions = {}): Promise<Revision> {
+    const request = { volume: this.calling(options).volume, path, revision: BigInt(revision) };
+    return present((await this.call(method.getRevision, request, options)).revision);
+  }
+
+  /** Compares two revisions, or one with the live file, as a unified diff. By default it shows the last change. */
+  diff(path: string, options: DiffOptions = {}): Promise<v1.DiffRevisionsResponse> {
+    const { base = 0, target = 0, contextLines } = options;
+    const { volume } = this.calling(options);
+    const request = { volume, path, baseRevision: BigInt(base), targetRevision: BigInt(target), contextLines };
+    return this.call(method.diffRevisions, request, options);
+  }
+
+  /** Brings a deleted file back, as a new revision. Fails with ALREADY_EXISTS when something is at the path. */
+  async undelete(path: string, options: UndeleteOptions = {}): Promise<MutationResult> {
+    const fields = { path, revision: BigInt(options.revision ?? 0) };
+    const { change } = this.calling(options);
+    return present((await change(method.undeleteFile, options, (carried) => ({ ...carried, ...fields }))).result);
+  }
+
+  /** Protects a revision from retention. */
+  pin(path: string, revision: number | bigint, options: PinOptions = {}): Promise<Revision> {
+    return this.#pin({ path, revision: BigInt(revision), pinned: true }, options);
+  }
+
+  /** Leaves a pinned revision to retention again. */
+  unpin(path: string, revision: number | bigint, options: PinOptions = {}): Promise<Revision> {
+    return this.#pin({ path, revision: BigInt(revision), pinned: false }, options);
+  }
+
+  async #pin(fields: { path: string; revision: bigint; pinned: boolean }, options: PinOptions): Promise<Revision> {
+    const { change } = this.calling(options);
+    return present((await change(method.pinRevision, options, (carried) => ({ ...carried, ...fields }))).revision);
+  }
+
+  /** The retention policies of the volume, sorted by path. */
+  async getRetention(options: CallOptions = {}): Promise<v1.RetentionPolicy[]> {
+    return (await this.call(method.getRetention, { volume: this.calling(options).volume }, options)).policies;
+  }
+
+  /** Sets the retention policies of some paths, and returns all policies. */
+  async setRetention(
+    policies: readonly PolicyFields[],
+    options: SetRetentionOptions = {},
+  ): Promise<v1.RetentionPolicy[]> {
+    const { volume } = this.calling(options);
+    const request = { volume, policies: [...policies], removePaths: [...(options.removePaths ?? [])] };
+    return (await this.call(method.setRetention, request, options)).policies;
+  }
+
+  /** Removes the revisions that the policies do not keep, for good. The default deadline is an hour. */
+  applyRetention(options: ApplyRetentionOptions = {}): Promise<v1.ApplyRetentionResponse> {
+    const { path, dryRun, policies = [], deadlineMs = MAINTENANCE_DEADLINE_MS } = options;
+    const { volume } = this.calling(options);
+    const request = { volume, path, dryRun, policies: [...policies], requestId: randomUUID() };
+    return this.call(method.applyRetention, request, { ...options, deadlineMs });
+  }
+
+  /**
+   * Compares the store with its digests, and yields progress, findings and at last the summary. After a broken
+   * connection the request is sent again, so a finding may come twice.
+   */
+  verifyStore(options: VerifyOptions = {}): AsyncGenerator<v1.VerifyStoreResponse> {
+    const { path, dryRun, resume, bytesPerSecond = 0, signal } = options;
+    const { channel, volume } = this.calling(options);
+    const request = () => ({ volume, path, dryRun, resume, bytesPerSecond: BigInt(bytesPerSecond) });
+    return follow(channel, { method: method.verifyStore, from: "", request, positionOf: () => "" }, signal);
+  }
+
+  /** Makes the content of an earlier revision the live file, as a new revision. */
+  async rollback(path: string, revision: number | bigint, options: ChangeOptions = {}): Promise<MutationResult> {
+    const { result } = await this.calling(options).change(method.rollbackFile, options, (carried) => ({
+      ...carried,
+      path,
+      revision: BigInt(revision),
+    }));
+    return present(result);
+  }
+
+  /** Starts a restore of a file or a tree. Returns its id at once; `watchRestore` follows it. */
+  startRestore(path: string, options: RestoreOptions): Promise<v1.StartRestoreResponse> {
+    const { channel, volume, answerMsMax: deadlineMs } = this.calling(options);
+    const request = restoreRequest(path, volume, options);
+    return channel.unary(method.startRestore, request, {
+      deadlineMs,
+      signal: options.signal,
+      requestId: request.requestId,
+    });
+  }
+
+  /** Yields the events of a restore until it ends. After a broken connection it resumes, at any replica. */
+  watchRestore(restoreId: string, options: WatchOptions = {}): AsyncGenerator<v1.WatchRestoreResponse> {
+    return watchRestore(this.calling(options).channel, restoreId, options);
+  }
+
+  /** Rebuilds the index in Redis from the volume. */
+  rebuildIndex(options: CallOptions = {}): Promise<v1.RebuildIndexResponse> {
+    const request = { volume: this.calling(options).volume };
+    return this.call(method.rebuildIndex, request, { deadlineMs: MAINTENANCE_DEADLINE_MS, ...options });
+  }
+
+  /** The present state of a restore, undo or import. */
+  async getRestore(restoreId: string, options: CallOptions = {}): Promise<v1.Restore> {
+    return present((await this.call(method.getRestore, { restoreId }, options)).restore);
+  }
+
+  /** The caller's restores, newest first, over all pages. */
+  async *restores(options: RestoresOptions = {}): AsyncGenerator<v1.Restore> {
+    const { activeOnly, pageSize } = options;
+    const request = { volume: this.calling(options).volume, activeOnly, pageSize };
+    const ask = (pageToken: string) => this.call(method.listRestores, { ...request, pageToken }, options);
+    for await (const page of pages(ask)) yield* page.restores;
+  }
+
+  /** Stops a restore once the files under way are done. Restored files stay restored. */
+  async cancelRestore(restoreId: string, options: CallOptions = {}): Promise<v1.Restore> {
+    return present((await this.call(method.cancelRestore, { restoreId }, options)).restore);
+  }
+
+  /** Opens a file or a tree as a tar archive. It is complete only once the iteration has ended without an error. */
+  exportTree(path: string, options: ExportOptions = {}): Promise<Download> {
+    const { asOf, include = [], exclude = [], allowIncomplete } = options;
+    const { channel, volume, open } = this.calling(options);
+    const point =
+      asOf instanceof Date
+        ? { case: "asOfTime" as const, value: timestampFromDate(asOf) }
+        : asOf && { case: "asOfOperation" as const, value: asOf.operation };
+    const request = { volume, path, point, include: [...include], exclude: [...exclude], allowIncomplete };
+    return open(path || ".", () => channel.serverStream(method.exportTree, request));
+  }
+
+  /**
+   * Sends a tar archive, to be unpacked in the directory `path`. Returns once the service has checked all of it and has
+   * started the job that writes the files; `watchRestore` follows that job. The archive is sent once: after a failure,
+   * call again with the same `requestId`.
+   */
+  importTree(path: string, archive: UploadSource, options: ImportOptions = {}): Promise<v1.ImportTreeResponse> {
+    return importTree(path, archive, options, this.calling(options));
+  }
+}

@@ -1,0 +1,62 @@
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import type { CallOptions, ChangeOptions } from "./call-options.js";
+import type { RetentionPolicySchema } from "./gen/safefile/v1/recovery_service_pb.js";
+
+export interface DiffOptions extends CallOptions {
+  /** The older revision. Default: the one before `target`, or before the newest. */
+  readonly base?: number | bigint;
+  /** The newer revision. Default: the live file. */
+  readonly target?: number | bigint;
+  /** Lines around each difference. Default 3. */
+  readonly contextLines?: number;
+}
+
+export interface UndeleteOptions extends ChangeOptions {
+  /** Default: the newest revision with content. */
+  readonly revision?: number | bigint;
+}
+
+export type PinOptions = CallOptions & Pick<ChangeOptions, "requestId" | "validateOnly">;
+
+/** A RetentionPolicy, or the fields for one: `{ path: "logs", keepLast: 10, keepWithin: { seconds: 3600n } }`. */
+export type PolicyFields = MessageInitShape<typeof RetentionPolicySchema>;
+
+export interface SetRetentionOptions extends CallOptions {
+  /** Paths whose policies to remove. */
+  readonly removePaths?: readonly string[];
+}
+
+export interface ApplyRetentionOptions extends CallOptions {
+  /** Only this file or tree. Default: the whole volume. */
+  readonly path?: string;
+  /** Remove nothing, and list what would be removed. */
+  readonly dryRun?: boolean;
+  /** With `dryRun`, policies to try as if they were set. */
+  readonly policies?: readonly PolicyFields[];
+}
+
+export interface VerifyOptions extends Pick<CallOptions, "volume" | "signal"> {
+  /** Only this file or tree. Default: the whole store. */
+  readonly path?: string;
+  /** Repair nothing, and record no incident. */
+  readonly dryRun?: boolean;
+  /** Continue the last unfinished verification. */
+  readonly resume?: boolean;
+  /** Limits reading. Default: the replica's setting. */
+  readonly bytesPerSecond?: number;
+}
+
+export interface RestoresOptions extends CallOptions {
+  /** Only restores that have not ended. */
+  readonly activeOnly?: boolean;
+  readonly pageSize?: number;
+}
+
+export interface ExportOptions extends Pick<CallOptions, "volume" | "signal"> {
+  /** The state as of a time, or right after the operation with this id. Default: the files as they are. */
+  readonly asOf?: Date | { readonly operation: string };
+  readonly include?: readonly string[];
+  readonly exclude?: readonly string[];
+  /** Leave out what cannot be exported, such as symbolic links. The download's `warnings` list it. */
+  readonly allowIncomplete?: boolean;
+}
