@@ -1,3 +1,4 @@
+import type { DirectoryRights } from "./acl.js";
 import type { Content } from "./content.js";
 import type { LeaseId, OperationId } from "./operation.js";
 import type { FilePath } from "./path.js";
@@ -79,6 +80,10 @@ export interface Intent {
    * A directory whose owner, group and ACLs a new directory gets. When undefined, its parent decides, as for mkdir(2).
    */
   readonly like?: FilePath | undefined;
+  /** The rights that a new directory gets, in place of those of `like` or its parent. Only with `mode`. */
+  readonly rights?: DirectoryRights | undefined;
+  /** The owner of the file or directory, in place of the one that it would keep or inherit. */
+  readonly owner?: Content["owner"] | undefined;
   /** The path must hold nothing, as with `ifRevision` 0. */
   readonly createOnly?: boolean;
   readonly precondition: Precondition;

@@ -53,7 +53,7 @@ export interface PathChange {
   readonly backupRevision: number;
   /** Permission bits of a new directory; 0 for other changes. */
   readonly directoryMode: number;
-  /** Owner and ACLs of a new directory; undefined when it got them from its parent. */
+  /** Owner and ACLs of a new or removed directory; undefined when they were not recorded. */
   readonly directoryRights?: DirectoryRights | undefined;
 }
 

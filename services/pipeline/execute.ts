@@ -54,17 +54,27 @@ export class Execute {
     await eachOf(base.paths, PARALLEL, async (path, part) => {
       const { source, kind } = path.intent;
       if (kind === "MAKE_DIRECTORY") directories[part] = await this.makeDirectory(locked, path.intent, part);
+      if (kind === "REMOVE_DIRECTORY") directories[part] = await this.removed(path.intent);
       files[part] = source && (await this.fill(plan, locked, path, base.paths, part, source, timeMs));
       locked.assertHeld();
     });
     return { files, directories };
   }
 
+  /** The rights of a directory that is removed. The record keeps them for a restore. */
+  private async removed({ path, mode = 0 }: Intent): Promise<NewDirectory | undefined> {
+    const rights = await this.volume.rights(path);
+    return rights && { mode, rights };
+  }
+
   /** Sets the rights of a new directory before it is published. */
   private async makeDirectory({ attempt }: LockedOperation, intent: Intent, part: number): Promise<NewDirectory> {
     const { mode, rights } = await this.rights.ofDirectory(intent);
     const name = this.volume.control(`${attempt.stagedAt}/${directoryLeaf(part)}`);
-    return { mode, rights: await this.volume.setRights(name, mode, rights) };
+    return {
+      mode,
+      rights: await this.volume.setRights(name, mode, { ...rights, owner: intent.owner ?? rights.owner }),
+    };
   }
 
   private async fill(
@@ -89,7 +99,7 @@ export class Execute {
     const xattrs = { ...attributes?.xattrs, ...intent.xattrs?.set };
     for (const name of intent.xattrs?.remove ?? []) delete xattrs[name];
     const mtimeNs = this.mtimeOf(base, bases, timeMs);
-    const wanted = { mode, owner, acl, xattrs, mtimeNs };
+    const wanted = { mode, owner: intent.owner ?? owner, acl, xattrs, mtimeNs };
     const filled = held && (await handle.fill(held, wanted));
     if (!held) await handle.setAttributes(wanted);
     // Only on a local volume, and only for contents in the journal, does the record make the change durable. All other

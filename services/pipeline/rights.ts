@@ -44,9 +44,10 @@ export class Rights {
     return { owner: source?.owner ?? owner, ...permissionsIn(parent, "file", bits) };
   }
 
-  /** Rights of a directory: those of `like`, the directory that is being moved here, or else inherited ones. */
-  async ofDirectory({ path, mode, like }: Pick<Intent, "path" | "mode" | "like">): Promise<NewDirectory> {
-    const moved = like && (await this.volume.rights(like));
+  /** Rights of a directory: the given ones, those of `like`, which is being moved here, or else inherited ones. */
+  async ofDirectory(intent: Pick<Intent, "path" | "mode" | "like" | "rights">): Promise<NewDirectory> {
+    const { path, mode, like } = intent;
+    const moved = intent.rights ?? (like && (await this.volume.rights(like)));
     if (moved) return { mode: mode as number, rights: { ...moved, acl: withMode(moved.acl, mode as number) } };
     const { setgid, owner, defaultAcl } = await this.inheritedAt(path);
     const made = permissionsIn({ defaultAcl }, "directory", mode);

@@ -177,4 +177,4 @@ export class PosixHandle implements Handle {
 }
 
 /** Rounded to microseconds: a time set by a double reads back a little lower, and must not sink with every copy. */
-const secondsOf = ({ mtimeNs }: Attributes): number => Number((mtimeNs + 500n) / 1000n) / 1e6;
+export const secondsOf = ({ mtimeNs }: Pick<Attributes, "mtimeNs">): number => Number((mtimeNs + 500n) / 1000n) / 1e6;

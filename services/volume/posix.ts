@@ -7,7 +7,7 @@ import { Caches } from "./caches.js";
 import type { Calls } from "./calls.js";
 import { DirectHandle } from "./direct.js";
 import { dryRun } from "./dry-run.js";
-import { failed, type OnDurabilityError, PosixHandle, release } from "./handle.js";
+import { failed, type OnDurabilityError, PosixHandle, release, secondsOf } from "./handle.js";
 import { judge, type VolumeKind } from "./kind.js";
 import { type LiveEntry, readEntries } from "./live-entries.js";
 import { O_PATH, OPEN_PLAIN, syncFileSystem } from "./native.js";
@@ -438,6 +438,12 @@ export class PosixVolume implements Volume {
 
   setRights(name: Name, mode: number, rights: DirectoryRights): Promise<DirectoryRights> {
     return setRights(name.at, mode, rights);
+  }
+
+  async dateDirectory(directory: FilePath, mtimeNs: bigint): Promise<void> {
+    const fd = await this.openDirectory(directory);
+    const seconds = secondsOf({ mtimeNs });
+    await this.calls.utimes(`/proc/self/fd/${fd}/.`, seconds, seconds).finally(() => release(this.calls, fd));
   }
 
   async syncAll(): Promise<void> {

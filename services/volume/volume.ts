@@ -201,6 +201,8 @@ export interface Volume {
    * those that it has then: a group that it could not get is not handed on.
    */
   setRights(name: Name, mode: number, rights: DirectoryRights): Promise<DirectoryRights>;
+  /** Sets the modification time of a live directory. Throws as `locate` does. */
+  dateDirectory(directory: FilePath, mtimeNs: bigint): Promise<void>;
   /** Makes everything durable that was written so far, contents and names. Throws DurabilityError. */
   syncAll(): Promise<void>;
   close(): Promise<void>;

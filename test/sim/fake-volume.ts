@@ -342,6 +342,11 @@ export class FakeVolume implements Volume {
     });
   }
 
+  /** The model has no times of directories. */
+  async dateDirectory(directory: FilePath): Promise<void> {
+    await this.step("stat", directory, () => this.directory(directory));
+  }
+
   syncAll(): Promise<void> {
     return this.flush(
       "all",
