@@ -14,7 +14,6 @@ import { type Gate, Mutations } from "./api/mutations.js";
 import { Reading } from "./api/reading.js";
 import { recoveryService } from "./api/recovery/service.js";
 import { type Audit, buildAudit } from "./audit/audit.js";
-import { recording } from "./audit/changes.js";
 import type { Broken } from "./client-locks/broken.js";
 import { LockFeed } from "./client-locks/feed.js";
 import { LockRecords } from "./client-locks/records.js";
@@ -26,20 +25,15 @@ import { meaningOf, type SafeOperationError } from "./errors/index.js";
 import { Ledger } from "./incidents/ledger.js";
 import { Index } from "./index/index.js";
 import { Leases } from "./leases/leases.js";
-import { leaseTrees } from "./leases/tree-lease.js";
-import type { Intent, Lease } from "./model/operation-request.js";
-import type { FilePath } from "./model/path.js";
 import { Notices } from "./notices.js";
 import { openFormat } from "./protocol/format.js";
 import { isAlone } from "./protocol/incarnation.js";
 import { Outcomes } from "./query/outcomes.js";
-import { Timeline } from "./query/timeline.js";
 import { Trees } from "./query/tree.js";
 import { connectAs } from "./redis/connecting.js";
 import { Servers } from "./redis/servers.js";
-import type { RestoreJob } from "./restore/job.js";
-import { ManagedPaths } from "./restore/managed-paths.js";
-import { Restores } from "./restore/restores.js";
+import type { Restores } from "./restore/restores.js";
+import { buildRestores } from "./restore-jobs.js";
 import { watchLeases } from "./telemetry/locks.js";
 import { observer, unobserved } from "./telemetry/observer.js";
 import { isMeasured } from "./telemetry/register.js";
@@ -202,34 +196,11 @@ function auditOf(engine: Engine, notices: Notices, config: Config, log: Logger, 
 /** Joins the engine to the handlers of the four services. */
 function serve(engine: Engine, notices: Notices, config: Config, log: Logger, life: Life, access: Access) {
   const { incarnation, journals, index, leases, heads, files, listing, revisions, clientLocks, breaking } = engine;
-  const { volumeName, lockWaitMs, auditReads } = config;
+  const { volumeName, auditReads } = config;
   const audit = auditOf(engine, notices, config, log, access);
   const { trail } = audit;
   const submit = access.callers ? withinShare(engine.submit, config.operationsMax) : engine.submit;
-  const ofRestore = () => ({ method: "RecoveryService/StartRestore", paths: [] });
-  const restore = trail ? recording(trail, engine.submit, ofRestore) : engine.submit;
-  const change = async (intent: Intent, { request, traceId }: RestoreJob, requestId: string, standing?: Lease) => {
-    const { identity, priority, labels } = request;
-    const wanted = { intents: [intent], requestId, identity, priority, labels, traceId, standing };
-    return (await restore({ ...wanted, validateOnly: false, lockWaitMs, signal: life.aborting })).receipt;
-  };
-  const claim = (tree: FilePath | "", { request: { priority }, traceId }: RestoreJob) =>
-    leaseTrees(leases, [tree], { waitMs: lockWaitMs, priority, traceId, signal: life.aborting });
-  const managed = new ManagedPaths(index, engine.tails, revisions);
-  const timeline = new Timeline(revisions, engine.volume);
-  const restores = new Restores(
-    incarnation,
-    journals,
-    managed,
-    files,
-    listing,
-    revisions,
-    timeline,
-    change,
-    claim,
-    config,
-    engine.contents,
-  );
+  const restores = buildRestores(engine, config, { trail, policies: access.policies, aborting: life.aborting, log });
   const mutations = new Mutations(
     volumeName,
     config,

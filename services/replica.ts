@@ -164,6 +164,7 @@ export class Replica implements Life {
     this.repeat("the check of Redis' settings", this.closing.signal, () => this.parts.redis.look());
     this.repeat("recovery", this.draining.signal, () => this.lookAfterOthers());
     this.repeat("repair of the index", this.draining.signal, () => this.lookAfterIndex());
+    this.repeat("the takeover of restores", this.draining.signal, () => this.parts.restores.look());
     this.repeat("cleaning of uploads", this.draining.signal, () => this.cleanUploads(), this.config.uploadCleanMs);
     this.repeat("cleaning of locks", this.draining.signal, () => this.cleanLocks(), this.config.lockCleanMs);
   }

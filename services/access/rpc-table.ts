@@ -87,10 +87,17 @@ function inTransaction({ operations }: { readonly operations: readonly (At & { r
 interface Restored extends Between {
   readonly tree: boolean;
   readonly deleteExtra: boolean;
+  readonly point?: Part;
 }
 
-function restore({ path, targetPath, tree, deleteExtra }: Restored): Need[] {
+function restore({ path, targetPath, tree, deleteExtra, point }: Restored): Need[] {
   const extent = tree ? "tree" : "path";
+  // Only the job finds the paths of a plan or an undo. It asks the policies before each change.
+  if (point?.case === "planId") return [];
+  if (point?.case === "undo") {
+    const { labels = {} } = point.value as { readonly labels?: object };
+    return Object.keys(labels).length > 0 ? [need("read", path, "path", extent)] : [];
+  }
   const target =
     targetPath === "" ? need("restore", path, "path", extent) : need("write", targetPath, "target_path", extent);
   return [need("read", path, "path", extent), target, ...(deleteExtra ? [need("delete", path, "path", extent)] : [])];
@@ -169,7 +176,7 @@ export const RPC_TABLE = {
       ({ path, pinned }: At & { readonly pinned: boolean }) => [need(pinned ? "restore" : "delete", path)],
       CHANGE,
     ),
-    startRestore: row(restore, { request_id: "own" }),
+    startRestore: row(restore, { request_id: "own", restore_id: "own", plan_id: "own", operation_id: "filter" }),
     getRestore: row(nothing, { restore_id: "own" }),
     listRestores: row(nothing, { page_token: "place" }),
     watchRestore: row(nothing, { restore_id: "own", cursor: "place" }),

@@ -405,7 +405,12 @@ export const schema = z.strictObject({
     "The most entries that a directory may have to be listed. They are sorted in memory.",
   ),
   restoresMax: number(16, 1, 1_000, "Concurrent restore jobs in one replica."),
-  restoreParallel: number(8, 1, 64, "How many files one restore job handles at once, each with a chunk in memory."),
+  restoreParallel: number(
+    8,
+    1,
+    64,
+    "How many files one restore job handles at once, each with a chunk in memory. Of small files it handles 32 times as many.",
+  ),
 });
 
 export type Config = z.infer<typeof schema>;

@@ -158,6 +158,16 @@ export class Restores {
     throw new RestoreError({ problem, restoreId: id }, "NOT_FOUND");
   }
 
+  /** How many jobs run in this replica. */
+  get active(): number {
+    return [...this.jobs.values()].filter((job) => job.isRunning).length;
+  }
+
+  /** The upkeep of jobs, which the replica repeats. */
+  async look(): Promise<void> {
+    this.forgetOldest();
+  }
+
   /** Stops all jobs; the files under way are finished first. */
   close(): void {
     this.stop.abort();

@@ -37,6 +37,10 @@ const (
 	OverwritePolicy_OVERWRITE_POLICY_ALWAYS OverwritePolicy = 1
 	// Restores only missing files. Existing ones count as skipped.
 	OverwritePolicy_OVERWRITE_POLICY_NEVER OverwritePolicy = 2
+	// Replaces a file only if its bytes differ. One that differs only in mode, owner, attributes or time is kept.
+	OverwritePolicy_OVERWRITE_POLICY_IF_CHANGED OverwritePolicy = 3
+	// Replaces a file only if its modification time is earlier than that of the revision.
+	OverwritePolicy_OVERWRITE_POLICY_IF_NEWER OverwritePolicy = 4
 )
 
 // Enum value maps for OverwritePolicy.
@@ -45,11 +49,15 @@ var (
 		0: "OVERWRITE_POLICY_UNSPECIFIED",
 		1: "OVERWRITE_POLICY_ALWAYS",
 		2: "OVERWRITE_POLICY_NEVER",
+		3: "OVERWRITE_POLICY_IF_CHANGED",
+		4: "OVERWRITE_POLICY_IF_NEWER",
 	}
 	OverwritePolicy_value = map[string]int32{
 		"OVERWRITE_POLICY_UNSPECIFIED": 0,
 		"OVERWRITE_POLICY_ALWAYS":      1,
 		"OVERWRITE_POLICY_NEVER":       2,
+		"OVERWRITE_POLICY_IF_CHANGED":  3,
+		"OVERWRITE_POLICY_IF_NEWER":    4,
 	}
 )
 
@@ -165,8 +173,8 @@ const (
 	RestoreAction_RESTORE_ACTION_DELETED RestoreAction = 4
 	// The file could not be restored and is as it was. `error` says why.
 	RestoreAction_RESTORE_ACTION_FAILED RestoreAction = 5
-	// The file was left as it was, because its content at the point, or whether it existed then, is not known. `error`
-	// says why.
+	// The file was left as it was: it has a later change that the job must not replace, or its state at the point is not
+	// known. `note` says why.
 	RestoreAction_RESTORE_ACTION_LEFT RestoreAction = 6
 )
 
@@ -1290,6 +1298,89 @@ func (x *PinRevisionResponse) GetTraceId() string {
 	return ""
 }
 
+// The changes to take back: set exactly one of `restore_id`, `operation_id` and `labels`. Each path goes back to what it
+// held before them. A path that was changed afterwards stays as it is, and is reported as LEFT.
+type UndoSelector struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// All changes of this restore, undo or import, which must have ended. Files also get their modification times back.
+	RestoreId string `protobuf:"bytes,1,opt,name=restore_id,json=restoreId,proto3" json:"restore_id,omitempty"`
+	// All changes of this operation, such as a transaction.
+	OperationId string `protobuf:"bytes,2,opt,name=operation_id,json=operationId,proto3" json:"operation_id,omitempty"`
+	// All changes that have each of these labels. The caller must be allowed to read all that `path` and `tree` select.
+	Labels map[string]string `protobuf:"bytes,3,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// Only changes from this time on. Unset means all. Only with `labels`.
+	SinceTime *timestamppb.Timestamp `protobuf:"bytes,4,opt,name=since_time,json=sinceTime,proto3" json:"since_time,omitempty"`
+	// Only the newest such change of each path. Only with `labels`.
+	LastOnly      bool `protobuf:"varint,5,opt,name=last_only,json=lastOnly,proto3" json:"last_only,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UndoSelector) Reset() {
+	*x = UndoSelector{}
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[14]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UndoSelector) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UndoSelector) ProtoMessage() {}
+
+func (x *UndoSelector) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[14]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UndoSelector.ProtoReflect.Descriptor instead.
+func (*UndoSelector) Descriptor() ([]byte, []int) {
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{14}
+}
+
+func (x *UndoSelector) GetRestoreId() string {
+	if x != nil {
+		return x.RestoreId
+	}
+	return ""
+}
+
+func (x *UndoSelector) GetOperationId() string {
+	if x != nil {
+		return x.OperationId
+	}
+	return ""
+}
+
+func (x *UndoSelector) GetLabels() map[string]string {
+	if x != nil {
+		return x.Labels
+	}
+	return nil
+}
+
+func (x *UndoSelector) GetSinceTime() *timestamppb.Timestamp {
+	if x != nil {
+		return x.SinceTime
+	}
+	return nil
+}
+
+func (x *UndoSelector) GetLastOnly() bool {
+	if x != nil {
+		return x.LastOnly
+	}
+	return false
+}
+
 // What to restore, and to which point.
 type StartRestoreRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1306,13 +1397,15 @@ type StartRestoreRequest struct {
 	//
 	//	*StartRestoreRequest_AsOfTime
 	//	*StartRestoreRequest_AsOfOperation
+	//	*StartRestoreRequest_Undo
+	//	*StartRestoreRequest_PlanId
 	Point isStartRestoreRequest_Point `protobuf_oneof:"point"`
 	// What to do with existing files. Unset means ALWAYS.
 	OverwritePolicy OverwritePolicy `protobuf:"varint,6,opt,name=overwrite_policy,json=overwritePolicy,proto3,enum=safefile.v1.OverwritePolicy" json:"overwrite_policy,omitempty"`
 	// Restores only paths that match one of these globs, relative to `path`. `*` and `?` match within a name, `**` also
 	// across names, `[]` and `{a,b}` match alternatives. A leading dot needs no special pattern. A glob that matches a
-	// directory selects everything below it. At most 100 globs of up to 1,024 characters. Empty means everything. Only
-	// with `tree`.
+	// directory selects everything below it, unless its last name is `*` alone. At most 100 globs of up to 1,024
+	// characters. Empty means everything. Only with `tree`.
 	Include []string `protobuf:"bytes,7,rep,name=include,proto3" json:"include,omitempty"`
 	// Leaves out paths that match one of these globs, even if `include` selects them. They have the same form and limits.
 	Exclude []string `protobuf:"bytes,8,rep,name=exclude,proto3" json:"exclude,omitempty"`
@@ -1323,7 +1416,7 @@ type StartRestoreRequest struct {
 	// Restores to another place, and leaves `path` alone: the path for the file, or with `tree` for the directory.
 	// Missing parents are created. It must not lie below `path`, nor above it. Empty restores in place.
 	TargetPath string `protobuf:"bytes,10,opt,name=target_path,json=targetPath,proto3" json:"target_path,omitempty"`
-	// Changes nothing, but sends and counts the items as if it did.
+	// Changes nothing, but sends and counts the items as if it did. Its id can be given as `plan_id`.
 	DryRun bool `protobuf:"varint,11,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
 	// As in MutationOptions. A second call with the same id and contents returns the same restore.
 	RequestId string `protobuf:"bytes,12,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
@@ -1332,14 +1425,17 @@ type StartRestoreRequest struct {
 	// As in MutationOptions. Each revision that the restore makes gets them.
 	Labels map[string]string `protobuf:"bytes,14,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Also gives each file the modification time that it had. Without this, files get the time of the restore.
-	KeepTimes     bool `protobuf:"varint,15,opt,name=keep_times,json=keepTimes,proto3" json:"keep_times,omitempty"`
+	KeepTimes bool `protobuf:"varint,15,opt,name=keep_times,json=keepTimes,proto3" json:"keep_times,omitempty"`
+	// Lets other callers change the tree while it is restored. A file that they change after the start keeps their change,
+	// and is reported as LEFT. Without this, their changes wait for the end of the restore. An undo never locks the tree.
+	AllowWriters  bool `protobuf:"varint,18,opt,name=allow_writers,json=allowWriters,proto3" json:"allow_writers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *StartRestoreRequest) Reset() {
 	*x = StartRestoreRequest{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[14]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1351,7 +1447,7 @@ func (x *StartRestoreRequest) String() string {
 func (*StartRestoreRequest) ProtoMessage() {}
 
 func (x *StartRestoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[14]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1364,7 +1460,7 @@ func (x *StartRestoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartRestoreRequest.ProtoReflect.Descriptor instead.
 func (*StartRestoreRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{14}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *StartRestoreRequest) GetVolume() string {
@@ -1408,6 +1504,24 @@ func (x *StartRestoreRequest) GetAsOfOperation() string {
 	if x != nil {
 		if x, ok := x.Point.(*StartRestoreRequest_AsOfOperation); ok {
 			return x.AsOfOperation
+		}
+	}
+	return ""
+}
+
+func (x *StartRestoreRequest) GetUndo() *UndoSelector {
+	if x != nil {
+		if x, ok := x.Point.(*StartRestoreRequest_Undo); ok {
+			return x.Undo
+		}
+	}
+	return nil
+}
+
+func (x *StartRestoreRequest) GetPlanId() string {
+	if x != nil {
+		if x, ok := x.Point.(*StartRestoreRequest_PlanId); ok {
+			return x.PlanId
 		}
 	}
 	return ""
@@ -1483,6 +1597,13 @@ func (x *StartRestoreRequest) GetKeepTimes() bool {
 	return false
 }
 
+func (x *StartRestoreRequest) GetAllowWriters() bool {
+	if x != nil {
+		return x.AllowWriters
+	}
+	return false
+}
+
 type isStartRestoreRequest_Point interface {
 	isStartRestoreRequest_Point()
 }
@@ -1500,9 +1621,25 @@ type StartRestoreRequest_AsOfOperation struct {
 	AsOfOperation string `protobuf:"bytes,5,opt,name=as_of_operation,json=asOfOperation,proto3,oneof"`
 }
 
+type StartRestoreRequest_Undo struct {
+	// The state before certain changes. `path`, `tree` and the globs narrow them; for all, set `tree` and no path. Not
+	// with target_path, delete_extra or a policy other than ALWAYS. Its revisions get the labels `undo` and `undo-to`.
+	Undo *UndoSelector `protobuf:"bytes,16,opt,name=undo,proto3,oneof"`
+}
+
+type StartRestoreRequest_PlanId struct {
+	// The id of a dry run that has ended. The job does what that one listed, and nothing else; a path that has changed
+	// since is reported as LEFT. Beside it, only `volume` and `request_id` may be set.
+	PlanId string `protobuf:"bytes,17,opt,name=plan_id,json=planId,proto3,oneof"`
+}
+
 func (*StartRestoreRequest_AsOfTime) isStartRestoreRequest_Point() {}
 
 func (*StartRestoreRequest_AsOfOperation) isStartRestoreRequest_Point() {}
+
+func (*StartRestoreRequest_Undo) isStartRestoreRequest_Point() {}
+
+func (*StartRestoreRequest_PlanId) isStartRestoreRequest_Point() {}
 
 // The new restore.
 type StartRestoreResponse struct {
@@ -1521,7 +1658,7 @@ type StartRestoreResponse struct {
 
 func (x *StartRestoreResponse) Reset() {
 	*x = StartRestoreResponse{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[15]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1533,7 +1670,7 @@ func (x *StartRestoreResponse) String() string {
 func (*StartRestoreResponse) ProtoMessage() {}
 
 func (x *StartRestoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[15]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1546,7 +1683,7 @@ func (x *StartRestoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StartRestoreResponse.ProtoReflect.Descriptor instead.
 func (*StartRestoreResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{15}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *StartRestoreResponse) GetRestoreId() string {
@@ -1577,12 +1714,12 @@ func (x *StartRestoreResponse) GetTraceId() string {
 	return ""
 }
 
-// The progress of a restore. Counts never fall, except the totals while `counting`.
+// The progress of a restore. Counts never fall, even when another replica takes over.
 type RestoreProgress struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The state of the restore.
 	State RestoreState `protobuf:"varint,1,opt,name=state,proto3,enum=safefile.v1.RestoreState" json:"state,omitempty"`
-	// How many files are selected, as far as it is known.
+	// How many files are selected. Zero while `counting`.
 	FilesTotal int64 `protobuf:"varint,2,opt,name=files_total,json=filesTotal,proto3" json:"files_total,omitempty"`
 	// How many files are done: restored, skipped, deleted, failed or left.
 	FilesDone int64 `protobuf:"varint,3,opt,name=files_done,json=filesDone,proto3" json:"files_done,omitempty"`
@@ -1594,23 +1731,31 @@ type RestoreProgress struct {
 	FilesDeleted int64 `protobuf:"varint,6,opt,name=files_deleted,json=filesDeleted,proto3" json:"files_deleted,omitempty"`
 	// How many files failed. They are as they were.
 	FilesFailed int64 `protobuf:"varint,7,opt,name=files_failed,json=filesFailed,proto3" json:"files_failed,omitempty"`
-	// The size of all files to be written, in bytes, as far as it is known.
+	// The size of all selected files, in bytes. Zero while `counting`.
 	BytesTotal int64 `protobuf:"varint,8,opt,name=bytes_total,json=bytesTotal,proto3" json:"bytes_total,omitempty"`
 	// How many of these bytes are done.
 	BytesDone int64 `protobuf:"varint,9,opt,name=bytes_done,json=bytesDone,proto3" json:"bytes_done,omitempty"`
 	// The path of a file that is under way. Empty when none is.
 	CurrentPath string `protobuf:"bytes,10,opt,name=current_path,json=currentPath,proto3" json:"current_path,omitempty"`
-	// True while the totals may still change.
+	// True while the restore selects its files.
 	Counting bool `protobuf:"varint,11,opt,name=counting,proto3" json:"counting,omitempty"`
-	// How many files were left alone, because it is not known whether they existed at the point.
-	FilesLeft     int64 `protobuf:"varint,12,opt,name=files_left,json=filesLeft,proto3" json:"files_left,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	// How many files were left alone: see RESTORE_ACTION_LEFT.
+	FilesLeft int64 `protobuf:"varint,12,opt,name=files_left,json=filesLeft,proto3" json:"files_left,omitempty"`
+	// How many paths were looked at while `counting`.
+	FilesExamined int64 `protobuf:"varint,13,opt,name=files_examined,json=filesExamined,proto3" json:"files_examined,omitempty"`
+	// Files written or deleted a second, since the present replica began with them.
+	FilesPerSecond float64 `protobuf:"fixed64,14,opt,name=files_per_second,json=filesPerSecond,proto3" json:"files_per_second,omitempty"`
+	// Bytes written a second, over the same time.
+	BytesPerSecond float64 `protobuf:"fixed64,15,opt,name=bytes_per_second,json=bytesPerSecond,proto3" json:"bytes_per_second,omitempty"`
+	// An estimate of the time to the end. Unset while there is none, and after the end.
+	RemainingDuration *durationpb.Duration `protobuf:"bytes,16,opt,name=remaining_duration,json=remainingDuration,proto3" json:"remaining_duration,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *RestoreProgress) Reset() {
 	*x = RestoreProgress{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[16]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1622,7 +1767,7 @@ func (x *RestoreProgress) String() string {
 func (*RestoreProgress) ProtoMessage() {}
 
 func (x *RestoreProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[16]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1635,7 +1780,7 @@ func (x *RestoreProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreProgress.ProtoReflect.Descriptor instead.
 func (*RestoreProgress) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{16}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *RestoreProgress) GetState() RestoreState {
@@ -1722,6 +1867,34 @@ func (x *RestoreProgress) GetFilesLeft() int64 {
 	return 0
 }
 
+func (x *RestoreProgress) GetFilesExamined() int64 {
+	if x != nil {
+		return x.FilesExamined
+	}
+	return 0
+}
+
+func (x *RestoreProgress) GetFilesPerSecond() float64 {
+	if x != nil {
+		return x.FilesPerSecond
+	}
+	return 0
+}
+
+func (x *RestoreProgress) GetBytesPerSecond() float64 {
+	if x != nil {
+		return x.BytesPerSecond
+	}
+	return 0
+}
+
+func (x *RestoreProgress) GetRemainingDuration() *durationpb.Duration {
+	if x != nil {
+		return x.RemainingDuration
+	}
+	return nil
+}
+
 // One file or directory of a restore. Missing directories are created; existing ones stay as they are.
 type RestoreItem struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1735,11 +1908,11 @@ type RestoreItem struct {
 	SourceRevision int64 `protobuf:"varint,4,opt,name=source_revision,json=sourceRevision,proto3" json:"source_revision,omitempty"`
 	// The size of the content in bytes. Zero for a delete.
 	SizeBytes int64 `protobuf:"varint,5,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
-	// Why it was not restored, with the details of any error of the API. Set for FAILED and LEFT only.
+	// Why it was not restored, with the details of any error of the API. Set for FAILED only.
 	Error *status.Status `protobuf:"bytes,6,opt,name=error,proto3" json:"error,omitempty"`
 	// The type: a file or a directory.
 	Type FileType `protobuf:"varint,7,opt,name=type,proto3,enum=safefile.v1.FileType" json:"type,omitempty"`
-	// What is not certain about the restored content, for people. Empty when all is.
+	// Why the file was left, or what is not certain about the restored content, for people. Otherwise empty.
 	Note          string `protobuf:"bytes,8,opt,name=note,proto3" json:"note,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1747,7 +1920,7 @@ type RestoreItem struct {
 
 func (x *RestoreItem) Reset() {
 	*x = RestoreItem{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[17]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1759,7 +1932,7 @@ func (x *RestoreItem) String() string {
 func (*RestoreItem) ProtoMessage() {}
 
 func (x *RestoreItem) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[17]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1772,7 +1945,7 @@ func (x *RestoreItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RestoreItem.ProtoReflect.Descriptor instead.
 func (*RestoreItem) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{17}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RestoreItem) GetPath() string {
@@ -1836,7 +2009,7 @@ type Restore struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The id of the restore.
 	RestoreId string `protobuf:"bytes,1,opt,name=restore_id,json=restoreId,proto3" json:"restore_id,omitempty"`
-	// The request that started it, with volume and request_id filled in.
+	// The request that started it, with volume and request_id filled in. With `plan_id`, it has the options of the plan.
 	Request *StartRestoreRequest `protobuf:"bytes,2,opt,name=request,proto3" json:"request,omitempty"`
 	// The progress.
 	Progress *RestoreProgress `protobuf:"bytes,3,opt,name=progress,proto3" json:"progress,omitempty"`
@@ -1851,14 +2024,18 @@ type Restore struct {
 	// The incarnation (the run of a replica) that carries it out.
 	Incarnation string `protobuf:"bytes,8,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
 	// The W3C trace id of the call that started it, 32 lower-case hex digits.
-	TraceId       string `protobuf:"bytes,9,opt,name=trace_id,json=traceId,proto3" json:"trace_id,omitempty"`
+	TraceId string `protobuf:"bytes,9,opt,name=trace_id,json=traceId,proto3" json:"trace_id,omitempty"`
+	// The caller that started it. Empty for a caller without a name.
+	Identity string `protobuf:"bytes,10,opt,name=identity,proto3" json:"identity,omitempty"`
+	// How often it was interrupted and taken over.
+	Takeovers     int32 `protobuf:"varint,11,opt,name=takeovers,proto3" json:"takeovers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Restore) Reset() {
 	*x = Restore{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[18]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1870,7 +2047,7 @@ func (x *Restore) String() string {
 func (*Restore) ProtoMessage() {}
 
 func (x *Restore) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[18]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1883,7 +2060,7 @@ func (x *Restore) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Restore.ProtoReflect.Descriptor instead.
 func (*Restore) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{18}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Restore) GetRestoreId() string {
@@ -1949,6 +2126,20 @@ func (x *Restore) GetTraceId() string {
 	return ""
 }
 
+func (x *Restore) GetIdentity() string {
+	if x != nil {
+		return x.Identity
+	}
+	return ""
+}
+
+func (x *Restore) GetTakeovers() int32 {
+	if x != nil {
+		return x.Takeovers
+	}
+	return 0
+}
+
 // The restore to describe.
 type GetRestoreRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -1960,7 +2151,7 @@ type GetRestoreRequest struct {
 
 func (x *GetRestoreRequest) Reset() {
 	*x = GetRestoreRequest{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[19]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1972,7 +2163,7 @@ func (x *GetRestoreRequest) String() string {
 func (*GetRestoreRequest) ProtoMessage() {}
 
 func (x *GetRestoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[19]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1985,7 +2176,7 @@ func (x *GetRestoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRestoreRequest.ProtoReflect.Descriptor instead.
 func (*GetRestoreRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{19}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *GetRestoreRequest) GetRestoreId() string {
@@ -2006,7 +2197,7 @@ type GetRestoreResponse struct {
 
 func (x *GetRestoreResponse) Reset() {
 	*x = GetRestoreResponse{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[20]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2018,7 +2209,7 @@ func (x *GetRestoreResponse) String() string {
 func (*GetRestoreResponse) ProtoMessage() {}
 
 func (x *GetRestoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[20]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2031,7 +2222,7 @@ func (x *GetRestoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRestoreResponse.ProtoReflect.Descriptor instead.
 func (*GetRestoreResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{20}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *GetRestoreResponse) GetRestore() *Restore {
@@ -2059,7 +2250,7 @@ type ListRestoresRequest struct {
 
 func (x *ListRestoresRequest) Reset() {
 	*x = ListRestoresRequest{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[21]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2071,7 +2262,7 @@ func (x *ListRestoresRequest) String() string {
 func (*ListRestoresRequest) ProtoMessage() {}
 
 func (x *ListRestoresRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[21]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2084,7 +2275,7 @@ func (x *ListRestoresRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRestoresRequest.ProtoReflect.Descriptor instead.
 func (*ListRestoresRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{21}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *ListRestoresRequest) GetVolume() string {
@@ -2128,7 +2319,7 @@ type ListRestoresResponse struct {
 
 func (x *ListRestoresResponse) Reset() {
 	*x = ListRestoresResponse{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[22]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2140,7 +2331,7 @@ func (x *ListRestoresResponse) String() string {
 func (*ListRestoresResponse) ProtoMessage() {}
 
 func (x *ListRestoresResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[22]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2153,7 +2344,7 @@ func (x *ListRestoresResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListRestoresResponse.ProtoReflect.Descriptor instead.
 func (*ListRestoresResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{22}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ListRestoresResponse) GetRestores() []*Restore {
@@ -2183,7 +2374,7 @@ type WatchRestoreRequest struct {
 
 func (x *WatchRestoreRequest) Reset() {
 	*x = WatchRestoreRequest{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[23]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2195,7 +2386,7 @@ func (x *WatchRestoreRequest) String() string {
 func (*WatchRestoreRequest) ProtoMessage() {}
 
 func (x *WatchRestoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[23]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2208,7 +2399,7 @@ func (x *WatchRestoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRestoreRequest.ProtoReflect.Descriptor instead.
 func (*WatchRestoreRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{23}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *WatchRestoreRequest) GetRestoreId() string {
@@ -2243,7 +2434,7 @@ type WatchRestoreResponse struct {
 
 func (x *WatchRestoreResponse) Reset() {
 	*x = WatchRestoreResponse{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[24]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2255,7 +2446,7 @@ func (x *WatchRestoreResponse) String() string {
 func (*WatchRestoreResponse) ProtoMessage() {}
 
 func (x *WatchRestoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[24]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2268,7 +2459,7 @@ func (x *WatchRestoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WatchRestoreResponse.ProtoReflect.Descriptor instead.
 func (*WatchRestoreResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{24}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *WatchRestoreResponse) GetCursor() string {
@@ -2332,7 +2523,7 @@ type CancelRestoreRequest struct {
 
 func (x *CancelRestoreRequest) Reset() {
 	*x = CancelRestoreRequest{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[25]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2344,7 +2535,7 @@ func (x *CancelRestoreRequest) String() string {
 func (*CancelRestoreRequest) ProtoMessage() {}
 
 func (x *CancelRestoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[25]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2357,7 +2548,7 @@ func (x *CancelRestoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelRestoreRequest.ProtoReflect.Descriptor instead.
 func (*CancelRestoreRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{25}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *CancelRestoreRequest) GetRestoreId() string {
@@ -2378,7 +2569,7 @@ type CancelRestoreResponse struct {
 
 func (x *CancelRestoreResponse) Reset() {
 	*x = CancelRestoreResponse{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[26]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2390,7 +2581,7 @@ func (x *CancelRestoreResponse) String() string {
 func (*CancelRestoreResponse) ProtoMessage() {}
 
 func (x *CancelRestoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[26]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2403,7 +2594,7 @@ func (x *CancelRestoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CancelRestoreResponse.ProtoReflect.Descriptor instead.
 func (*CancelRestoreResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{26}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *CancelRestoreResponse) GetRestore() *Restore {
@@ -2433,7 +2624,7 @@ type VerifyStoreRequest struct {
 
 func (x *VerifyStoreRequest) Reset() {
 	*x = VerifyStoreRequest{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[27]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2445,7 +2636,7 @@ func (x *VerifyStoreRequest) String() string {
 func (*VerifyStoreRequest) ProtoMessage() {}
 
 func (x *VerifyStoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[27]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2458,7 +2649,7 @@ func (x *VerifyStoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyStoreRequest.ProtoReflect.Descriptor instead.
 func (*VerifyStoreRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{27}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *VerifyStoreRequest) GetVolume() string {
@@ -2511,7 +2702,7 @@ type VerifyProgress struct {
 
 func (x *VerifyProgress) Reset() {
 	*x = VerifyProgress{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[28]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2523,7 +2714,7 @@ func (x *VerifyProgress) String() string {
 func (*VerifyProgress) ProtoMessage() {}
 
 func (x *VerifyProgress) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[28]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2536,7 +2727,7 @@ func (x *VerifyProgress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyProgress.ProtoReflect.Descriptor instead.
 func (*VerifyProgress) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{28}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *VerifyProgress) GetBytesDone() int64 {
@@ -2583,7 +2774,7 @@ type VerifyFinding struct {
 
 func (x *VerifyFinding) Reset() {
 	*x = VerifyFinding{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[29]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2595,7 +2786,7 @@ func (x *VerifyFinding) String() string {
 func (*VerifyFinding) ProtoMessage() {}
 
 func (x *VerifyFinding) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[29]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2608,7 +2799,7 @@ func (x *VerifyFinding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyFinding.ProtoReflect.Descriptor instead.
 func (*VerifyFinding) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{29}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *VerifyFinding) GetProblem() VerifyProblem {
@@ -2683,7 +2874,7 @@ type VerifySummary struct {
 
 func (x *VerifySummary) Reset() {
 	*x = VerifySummary{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[30]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2695,7 +2886,7 @@ func (x *VerifySummary) String() string {
 func (*VerifySummary) ProtoMessage() {}
 
 func (x *VerifySummary) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[30]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2708,7 +2899,7 @@ func (x *VerifySummary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifySummary.ProtoReflect.Descriptor instead.
 func (*VerifySummary) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{30}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *VerifySummary) GetBytes() int64 {
@@ -2777,7 +2968,7 @@ type VerifyStoreResponse struct {
 
 func (x *VerifyStoreResponse) Reset() {
 	*x = VerifyStoreResponse{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[31]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2789,7 +2980,7 @@ func (x *VerifyStoreResponse) String() string {
 func (*VerifyStoreResponse) ProtoMessage() {}
 
 func (x *VerifyStoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[31]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2802,7 +2993,7 @@ func (x *VerifyStoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyStoreResponse.ProtoReflect.Descriptor instead.
 func (*VerifyStoreResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{31}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *VerifyStoreResponse) GetEvent() isVerifyStoreResponse_Event {
@@ -2883,7 +3074,7 @@ type ApplyRetentionRequest struct {
 
 func (x *ApplyRetentionRequest) Reset() {
 	*x = ApplyRetentionRequest{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[32]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2895,7 +3086,7 @@ func (x *ApplyRetentionRequest) String() string {
 func (*ApplyRetentionRequest) ProtoMessage() {}
 
 func (x *ApplyRetentionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[32]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2908,7 +3099,7 @@ func (x *ApplyRetentionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyRetentionRequest.ProtoReflect.Descriptor instead.
 func (*ApplyRetentionRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{32}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ApplyRetentionRequest) GetVolume() string {
@@ -2963,7 +3154,7 @@ type RevisionRange struct {
 
 func (x *RevisionRange) Reset() {
 	*x = RevisionRange{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[33]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2975,7 +3166,7 @@ func (x *RevisionRange) String() string {
 func (*RevisionRange) ProtoMessage() {}
 
 func (x *RevisionRange) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[33]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2988,7 +3179,7 @@ func (x *RevisionRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevisionRange.ProtoReflect.Descriptor instead.
 func (*RevisionRange) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{33}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *RevisionRange) GetPath() string {
@@ -3044,7 +3235,7 @@ type ApplyRetentionResponse struct {
 
 func (x *ApplyRetentionResponse) Reset() {
 	*x = ApplyRetentionResponse{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[34]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3056,7 +3247,7 @@ func (x *ApplyRetentionResponse) String() string {
 func (*ApplyRetentionResponse) ProtoMessage() {}
 
 func (x *ApplyRetentionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[34]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3069,7 +3260,7 @@ func (x *ApplyRetentionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyRetentionResponse.ProtoReflect.Descriptor instead.
 func (*ApplyRetentionResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{34}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ApplyRetentionResponse) GetRevisionsSeen() int64 {
@@ -3158,7 +3349,7 @@ type RetentionPolicy struct {
 
 func (x *RetentionPolicy) Reset() {
 	*x = RetentionPolicy{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[35]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3170,7 +3361,7 @@ func (x *RetentionPolicy) String() string {
 func (*RetentionPolicy) ProtoMessage() {}
 
 func (x *RetentionPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[35]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3183,7 +3374,7 @@ func (x *RetentionPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetentionPolicy.ProtoReflect.Descriptor instead.
 func (*RetentionPolicy) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{35}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *RetentionPolicy) GetPath() string {
@@ -3267,7 +3458,7 @@ type GetRetentionRequest struct {
 
 func (x *GetRetentionRequest) Reset() {
 	*x = GetRetentionRequest{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[36]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3279,7 +3470,7 @@ func (x *GetRetentionRequest) String() string {
 func (*GetRetentionRequest) ProtoMessage() {}
 
 func (x *GetRetentionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[36]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3292,7 +3483,7 @@ func (x *GetRetentionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRetentionRequest.ProtoReflect.Descriptor instead.
 func (*GetRetentionRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{36}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *GetRetentionRequest) GetVolume() string {
@@ -3313,7 +3504,7 @@ type GetRetentionResponse struct {
 
 func (x *GetRetentionResponse) Reset() {
 	*x = GetRetentionResponse{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[37]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3325,7 +3516,7 @@ func (x *GetRetentionResponse) String() string {
 func (*GetRetentionResponse) ProtoMessage() {}
 
 func (x *GetRetentionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[37]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3338,7 +3529,7 @@ func (x *GetRetentionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRetentionResponse.ProtoReflect.Descriptor instead.
 func (*GetRetentionResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{37}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *GetRetentionResponse) GetPolicies() []*RetentionPolicy {
@@ -3363,7 +3554,7 @@ type SetRetentionRequest struct {
 
 func (x *SetRetentionRequest) Reset() {
 	*x = SetRetentionRequest{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[38]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3375,7 +3566,7 @@ func (x *SetRetentionRequest) String() string {
 func (*SetRetentionRequest) ProtoMessage() {}
 
 func (x *SetRetentionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[38]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3388,7 +3579,7 @@ func (x *SetRetentionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRetentionRequest.ProtoReflect.Descriptor instead.
 func (*SetRetentionRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{38}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *SetRetentionRequest) GetVolume() string {
@@ -3423,7 +3614,7 @@ type SetRetentionResponse struct {
 
 func (x *SetRetentionResponse) Reset() {
 	*x = SetRetentionResponse{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[39]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3435,7 +3626,7 @@ func (x *SetRetentionResponse) String() string {
 func (*SetRetentionResponse) ProtoMessage() {}
 
 func (x *SetRetentionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[39]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3448,7 +3639,7 @@ func (x *SetRetentionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRetentionResponse.ProtoReflect.Descriptor instead.
 func (*SetRetentionResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{39}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *SetRetentionResponse) GetPolicies() []*RetentionPolicy {
@@ -3485,7 +3676,7 @@ type ExportTreeRequest struct {
 
 func (x *ExportTreeRequest) Reset() {
 	*x = ExportTreeRequest{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[40]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3497,7 +3688,7 @@ func (x *ExportTreeRequest) String() string {
 func (*ExportTreeRequest) ProtoMessage() {}
 
 func (x *ExportTreeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[40]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3510,7 +3701,7 @@ func (x *ExportTreeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportTreeRequest.ProtoReflect.Descriptor instead.
 func (*ExportTreeRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{40}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ExportTreeRequest) GetVolume() string {
@@ -3608,7 +3799,7 @@ type ExportTreeResponse struct {
 
 func (x *ExportTreeResponse) Reset() {
 	*x = ExportTreeResponse{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[41]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3620,7 +3811,7 @@ func (x *ExportTreeResponse) String() string {
 func (*ExportTreeResponse) ProtoMessage() {}
 
 func (x *ExportTreeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[41]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3633,7 +3824,7 @@ func (x *ExportTreeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportTreeResponse.ProtoReflect.Descriptor instead.
 func (*ExportTreeResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{41}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ExportTreeResponse) GetPart() isExportTreeResponse_Part {
@@ -3726,7 +3917,7 @@ type ImportHeader struct {
 
 func (x *ImportHeader) Reset() {
 	*x = ImportHeader{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[42]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3738,7 +3929,7 @@ func (x *ImportHeader) String() string {
 func (*ImportHeader) ProtoMessage() {}
 
 func (x *ImportHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[42]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3751,7 +3942,7 @@ func (x *ImportHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportHeader.ProtoReflect.Descriptor instead.
 func (*ImportHeader) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{42}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *ImportHeader) GetVolume() string {
@@ -3841,7 +4032,7 @@ type ImportTreeRequest struct {
 
 func (x *ImportTreeRequest) Reset() {
 	*x = ImportTreeRequest{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[43]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3853,7 +4044,7 @@ func (x *ImportTreeRequest) String() string {
 func (*ImportTreeRequest) ProtoMessage() {}
 
 func (x *ImportTreeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[43]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3866,7 +4057,7 @@ func (x *ImportTreeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportTreeRequest.ProtoReflect.Descriptor instead.
 func (*ImportTreeRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{43}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ImportTreeRequest) GetPart() isImportTreeRequest_Part {
@@ -3945,7 +4136,7 @@ type ImportTreeResponse struct {
 
 func (x *ImportTreeResponse) Reset() {
 	*x = ImportTreeResponse{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[44]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3957,7 +4148,7 @@ func (x *ImportTreeResponse) String() string {
 func (*ImportTreeResponse) ProtoMessage() {}
 
 func (x *ImportTreeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[44]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3970,7 +4161,7 @@ func (x *ImportTreeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportTreeResponse.ProtoReflect.Descriptor instead.
 func (*ImportTreeResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{44}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ImportTreeResponse) GetRestoreId() string {
@@ -4012,7 +4203,7 @@ type RebuildIndexRequest struct {
 
 func (x *RebuildIndexRequest) Reset() {
 	*x = RebuildIndexRequest{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[45]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4024,7 +4215,7 @@ func (x *RebuildIndexRequest) String() string {
 func (*RebuildIndexRequest) ProtoMessage() {}
 
 func (x *RebuildIndexRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[45]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4037,7 +4228,7 @@ func (x *RebuildIndexRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebuildIndexRequest.ProtoReflect.Descriptor instead.
 func (*RebuildIndexRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{45}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *RebuildIndexRequest) GetVolume() string {
@@ -4066,7 +4257,7 @@ type RebuildIndexResponse struct {
 
 func (x *RebuildIndexResponse) Reset() {
 	*x = RebuildIndexResponse{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[46]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4078,7 +4269,7 @@ func (x *RebuildIndexResponse) String() string {
 func (*RebuildIndexResponse) ProtoMessage() {}
 
 func (x *RebuildIndexResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[46]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4091,7 +4282,7 @@ func (x *RebuildIndexResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebuildIndexResponse.ProtoReflect.Descriptor instead.
 func (*RebuildIndexResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{46}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *RebuildIndexResponse) GetPaths() int64 {
@@ -4147,7 +4338,7 @@ type ListIncidentsRequest struct {
 
 func (x *ListIncidentsRequest) Reset() {
 	*x = ListIncidentsRequest{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[47]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4159,7 +4350,7 @@ func (x *ListIncidentsRequest) String() string {
 func (*ListIncidentsRequest) ProtoMessage() {}
 
 func (x *ListIncidentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[47]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4172,7 +4363,7 @@ func (x *ListIncidentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListIncidentsRequest.ProtoReflect.Descriptor instead.
 func (*ListIncidentsRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{47}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ListIncidentsRequest) GetVolume() string {
@@ -4216,7 +4407,7 @@ type ListIncidentsResponse struct {
 
 func (x *ListIncidentsResponse) Reset() {
 	*x = ListIncidentsResponse{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[48]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4228,7 +4419,7 @@ func (x *ListIncidentsResponse) String() string {
 func (*ListIncidentsResponse) ProtoMessage() {}
 
 func (x *ListIncidentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[48]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4241,7 +4432,7 @@ func (x *ListIncidentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListIncidentsResponse.ProtoReflect.Descriptor instead.
 func (*ListIncidentsResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{48}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *ListIncidentsResponse) GetIncidents() []*Incident {
@@ -4330,14 +4521,27 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\foperation_id\x18\x02 \x01(\tR\voperationId\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tR\trequestId\x12\x19\n" +
-	"\btrace_id\x18\x04 \x01(\tR\atraceId\"\xf9\x04\n" +
+	"\btrace_id\x18\x04 \x01(\tR\atraceId\"\xa2\x02\n" +
+	"\fUndoSelector\x12\x1d\n" +
+	"\n" +
+	"restore_id\x18\x01 \x01(\tR\trestoreId\x12!\n" +
+	"\foperation_id\x18\x02 \x01(\tR\voperationId\x12=\n" +
+	"\x06labels\x18\x03 \x03(\v2%.safefile.v1.UndoSelector.LabelsEntryR\x06labels\x129\n" +
+	"\n" +
+	"since_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampR\tsinceTime\x12\x1b\n" +
+	"\tlast_only\x18\x05 \x01(\bR\blastOnly\x1a9\n" +
+	"\vLabelsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xea\x05\n" +
 	"\x13StartRestoreRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x12\n" +
 	"\x04tree\x18\x03 \x01(\bR\x04tree\x12:\n" +
 	"\n" +
 	"as_of_time\x18\x04 \x01(\v2\x1a.google.protobuf.TimestampH\x00R\basOfTime\x12(\n" +
-	"\x0fas_of_operation\x18\x05 \x01(\tH\x00R\rasOfOperation\x12G\n" +
+	"\x0fas_of_operation\x18\x05 \x01(\tH\x00R\rasOfOperation\x12/\n" +
+	"\x04undo\x18\x10 \x01(\v2\x19.safefile.v1.UndoSelectorH\x00R\x04undo\x12\x19\n" +
+	"\aplan_id\x18\x11 \x01(\tH\x00R\x06planId\x12G\n" +
 	"\x10overwrite_policy\x18\x06 \x01(\x0e2\x1c.safefile.v1.OverwritePolicyR\x0foverwritePolicy\x12\x18\n" +
 	"\ainclude\x18\a \x03(\tR\ainclude\x12\x18\n" +
 	"\aexclude\x18\b \x03(\tR\aexclude\x12!\n" +
@@ -4351,7 +4555,8 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\bpriority\x18\r \x01(\x05R\bpriority\x12D\n" +
 	"\x06labels\x18\x0e \x03(\v2,.safefile.v1.StartRestoreRequest.LabelsEntryR\x06labels\x12\x1d\n" +
 	"\n" +
-	"keep_times\x18\x0f \x01(\bR\tkeepTimes\x1a9\n" +
+	"keep_times\x18\x0f \x01(\bR\tkeepTimes\x12#\n" +
+	"\rallow_writers\x18\x12 \x01(\bR\fallowWriters\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\a\n" +
@@ -4362,7 +4567,7 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\arestore\x18\x02 \x01(\v2\x14.safefile.v1.RestoreR\arestore\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tR\trequestId\x12\x19\n" +
-	"\btrace_id\x18\x04 \x01(\tR\atraceId\"\xb4\x03\n" +
+	"\btrace_id\x18\x04 \x01(\tR\atraceId\"\xf9\x04\n" +
 	"\x0fRestoreProgress\x12/\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x19.safefile.v1.RestoreStateR\x05state\x12\x1f\n" +
 	"\vfiles_total\x18\x02 \x01(\x03R\n" +
@@ -4381,7 +4586,11 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	" \x01(\tR\vcurrentPath\x12\x1a\n" +
 	"\bcounting\x18\v \x01(\bR\bcounting\x12\x1d\n" +
 	"\n" +
-	"files_left\x18\f \x01(\x03R\tfilesLeft\"\xa2\x02\n" +
+	"files_left\x18\f \x01(\x03R\tfilesLeft\x12%\n" +
+	"\x0efiles_examined\x18\r \x01(\x03R\rfilesExamined\x12(\n" +
+	"\x10files_per_second\x18\x0e \x01(\x01R\x0efilesPerSecond\x12(\n" +
+	"\x10bytes_per_second\x18\x0f \x01(\x01R\x0ebytesPerSecond\x12H\n" +
+	"\x12remaining_duration\x18\x10 \x01(\v2\x19.google.protobuf.DurationR\x11remainingDuration\"\xa2\x02\n" +
 	"\vRestoreItem\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x122\n" +
 	"\x06action\x18\x02 \x01(\x0e2\x1a.safefile.v1.RestoreActionR\x06action\x12\x1a\n" +
@@ -4391,7 +4600,7 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"size_bytes\x18\x05 \x01(\x03R\tsizeBytes\x12(\n" +
 	"\x05error\x18\x06 \x01(\v2\x12.google.rpc.StatusR\x05error\x12)\n" +
 	"\x04type\x18\a \x01(\x0e2\x15.safefile.v1.FileTypeR\x04type\x12\x12\n" +
-	"\x04note\x18\b \x01(\tR\x04note\"\xaf\x03\n" +
+	"\x04note\x18\b \x01(\tR\x04note\"\xe9\x03\n" +
 	"\aRestore\x12\x1d\n" +
 	"\n" +
 	"restore_id\x18\x01 \x01(\tR\trestoreId\x12:\n" +
@@ -4403,7 +4612,10 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"createTime\x125\n" +
 	"\bend_time\x18\a \x01(\v2\x1a.google.protobuf.TimestampR\aendTime\x12 \n" +
 	"\vincarnation\x18\b \x01(\tR\vincarnation\x12\x19\n" +
-	"\btrace_id\x18\t \x01(\tR\atraceId\"2\n" +
+	"\btrace_id\x18\t \x01(\tR\atraceId\x12\x1a\n" +
+	"\bidentity\x18\n" +
+	" \x01(\tR\bidentity\x12\x1c\n" +
+	"\ttakeovers\x18\v \x01(\x05R\ttakeovers\"2\n" +
 	"\x11GetRestoreRequest\x12\x1d\n" +
 	"\n" +
 	"restore_id\x18\x01 \x01(\tR\trestoreId\"D\n" +
@@ -4579,11 +4791,13 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"page_token\x18\x04 \x01(\tR\tpageToken\"t\n" +
 	"\x15ListIncidentsResponse\x123\n" +
 	"\tincidents\x18\x01 \x03(\v2\x15.safefile.v1.IncidentR\tincidents\x12&\n" +
-	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken*l\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken*\xac\x01\n" +
 	"\x0fOverwritePolicy\x12 \n" +
 	"\x1cOVERWRITE_POLICY_UNSPECIFIED\x10\x00\x12\x1b\n" +
 	"\x17OVERWRITE_POLICY_ALWAYS\x10\x01\x12\x1a\n" +
-	"\x16OVERWRITE_POLICY_NEVER\x10\x02*\xdb\x01\n" +
+	"\x16OVERWRITE_POLICY_NEVER\x10\x02\x12\x1f\n" +
+	"\x1bOVERWRITE_POLICY_IF_CHANGED\x10\x03\x12\x1d\n" +
+	"\x19OVERWRITE_POLICY_IF_NEWER\x10\x04*\xdb\x01\n" +
 	"\fRestoreState\x12\x1d\n" +
 	"\x19RESTORE_STATE_UNSPECIFIED\x10\x00\x12\x19\n" +
 	"\x15RESTORE_STATE_PENDING\x10\x01\x12\x19\n" +
@@ -4644,7 +4858,7 @@ func file_safefile_v1_recovery_service_proto_rawDescGZIP() []byte {
 }
 
 var file_safefile_v1_recovery_service_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_safefile_v1_recovery_service_proto_msgTypes = make([]protoimpl.MessageInfo, 51)
+var file_safefile_v1_recovery_service_proto_msgTypes = make([]protoimpl.MessageInfo, 53)
 var file_safefile_v1_recovery_service_proto_goTypes = []any{
 	(OverwritePolicy)(0),           // 0: safefile.v1.OverwritePolicy
 	(RestoreState)(0),              // 1: safefile.v1.RestoreState
@@ -4664,157 +4878,163 @@ var file_safefile_v1_recovery_service_proto_goTypes = []any{
 	(*UndeleteFileResponse)(nil),   // 15: safefile.v1.UndeleteFileResponse
 	(*PinRevisionRequest)(nil),     // 16: safefile.v1.PinRevisionRequest
 	(*PinRevisionResponse)(nil),    // 17: safefile.v1.PinRevisionResponse
-	(*StartRestoreRequest)(nil),    // 18: safefile.v1.StartRestoreRequest
-	(*StartRestoreResponse)(nil),   // 19: safefile.v1.StartRestoreResponse
-	(*RestoreProgress)(nil),        // 20: safefile.v1.RestoreProgress
-	(*RestoreItem)(nil),            // 21: safefile.v1.RestoreItem
-	(*Restore)(nil),                // 22: safefile.v1.Restore
-	(*GetRestoreRequest)(nil),      // 23: safefile.v1.GetRestoreRequest
-	(*GetRestoreResponse)(nil),     // 24: safefile.v1.GetRestoreResponse
-	(*ListRestoresRequest)(nil),    // 25: safefile.v1.ListRestoresRequest
-	(*ListRestoresResponse)(nil),   // 26: safefile.v1.ListRestoresResponse
-	(*WatchRestoreRequest)(nil),    // 27: safefile.v1.WatchRestoreRequest
-	(*WatchRestoreResponse)(nil),   // 28: safefile.v1.WatchRestoreResponse
-	(*CancelRestoreRequest)(nil),   // 29: safefile.v1.CancelRestoreRequest
-	(*CancelRestoreResponse)(nil),  // 30: safefile.v1.CancelRestoreResponse
-	(*VerifyStoreRequest)(nil),     // 31: safefile.v1.VerifyStoreRequest
-	(*VerifyProgress)(nil),         // 32: safefile.v1.VerifyProgress
-	(*VerifyFinding)(nil),          // 33: safefile.v1.VerifyFinding
-	(*VerifySummary)(nil),          // 34: safefile.v1.VerifySummary
-	(*VerifyStoreResponse)(nil),    // 35: safefile.v1.VerifyStoreResponse
-	(*ApplyRetentionRequest)(nil),  // 36: safefile.v1.ApplyRetentionRequest
-	(*RevisionRange)(nil),          // 37: safefile.v1.RevisionRange
-	(*ApplyRetentionResponse)(nil), // 38: safefile.v1.ApplyRetentionResponse
-	(*RetentionPolicy)(nil),        // 39: safefile.v1.RetentionPolicy
-	(*GetRetentionRequest)(nil),    // 40: safefile.v1.GetRetentionRequest
-	(*GetRetentionResponse)(nil),   // 41: safefile.v1.GetRetentionResponse
-	(*SetRetentionRequest)(nil),    // 42: safefile.v1.SetRetentionRequest
-	(*SetRetentionResponse)(nil),   // 43: safefile.v1.SetRetentionResponse
-	(*ExportTreeRequest)(nil),      // 44: safefile.v1.ExportTreeRequest
-	(*ExportTreeResponse)(nil),     // 45: safefile.v1.ExportTreeResponse
-	(*ImportHeader)(nil),           // 46: safefile.v1.ImportHeader
-	(*ImportTreeRequest)(nil),      // 47: safefile.v1.ImportTreeRequest
-	(*ImportTreeResponse)(nil),     // 48: safefile.v1.ImportTreeResponse
-	(*RebuildIndexRequest)(nil),    // 49: safefile.v1.RebuildIndexRequest
-	(*RebuildIndexResponse)(nil),   // 50: safefile.v1.RebuildIndexResponse
-	(*ListIncidentsRequest)(nil),   // 51: safefile.v1.ListIncidentsRequest
-	(*ListIncidentsResponse)(nil),  // 52: safefile.v1.ListIncidentsResponse
-	nil,                            // 53: safefile.v1.StartRestoreRequest.LabelsEntry
-	nil,                            // 54: safefile.v1.ImportHeader.LabelsEntry
-	(*Revision)(nil),               // 55: safefile.v1.Revision
-	(*ContentHeader)(nil),          // 56: safefile.v1.ContentHeader
-	(*ContentChunk)(nil),           // 57: safefile.v1.ContentChunk
-	(*ContentTrailer)(nil),         // 58: safefile.v1.ContentTrailer
-	(*MutationOptions)(nil),        // 59: safefile.v1.MutationOptions
-	(*MutationResult)(nil),         // 60: safefile.v1.MutationResult
-	(*timestamppb.Timestamp)(nil),  // 61: google.protobuf.Timestamp
-	(*status.Status)(nil),          // 62: google.rpc.Status
-	(FileType)(0),                  // 63: safefile.v1.FileType
+	(*UndoSelector)(nil),           // 18: safefile.v1.UndoSelector
+	(*StartRestoreRequest)(nil),    // 19: safefile.v1.StartRestoreRequest
+	(*StartRestoreResponse)(nil),   // 20: safefile.v1.StartRestoreResponse
+	(*RestoreProgress)(nil),        // 21: safefile.v1.RestoreProgress
+	(*RestoreItem)(nil),            // 22: safefile.v1.RestoreItem
+	(*Restore)(nil),                // 23: safefile.v1.Restore
+	(*GetRestoreRequest)(nil),      // 24: safefile.v1.GetRestoreRequest
+	(*GetRestoreResponse)(nil),     // 25: safefile.v1.GetRestoreResponse
+	(*ListRestoresRequest)(nil),    // 26: safefile.v1.ListRestoresRequest
+	(*ListRestoresResponse)(nil),   // 27: safefile.v1.ListRestoresResponse
+	(*WatchRestoreRequest)(nil),    // 28: safefile.v1.WatchRestoreRequest
+	(*WatchRestoreResponse)(nil),   // 29: safefile.v1.WatchRestoreResponse
+	(*CancelRestoreRequest)(nil),   // 30: safefile.v1.CancelRestoreRequest
+	(*CancelRestoreResponse)(nil),  // 31: safefile.v1.CancelRestoreResponse
+	(*VerifyStoreRequest)(nil),     // 32: safefile.v1.VerifyStoreRequest
+	(*VerifyProgress)(nil),         // 33: safefile.v1.VerifyProgress
+	(*VerifyFinding)(nil),          // 34: safefile.v1.VerifyFinding
+	(*VerifySummary)(nil),          // 35: safefile.v1.VerifySummary
+	(*VerifyStoreResponse)(nil),    // 36: safefile.v1.VerifyStoreResponse
+	(*ApplyRetentionRequest)(nil),  // 37: safefile.v1.ApplyRetentionRequest
+	(*RevisionRange)(nil),          // 38: safefile.v1.RevisionRange
+	(*ApplyRetentionResponse)(nil), // 39: safefile.v1.ApplyRetentionResponse
+	(*RetentionPolicy)(nil),        // 40: safefile.v1.RetentionPolicy
+	(*GetRetentionRequest)(nil),    // 41: safefile.v1.GetRetentionRequest
+	(*GetRetentionResponse)(nil),   // 42: safefile.v1.GetRetentionResponse
+	(*SetRetentionRequest)(nil),    // 43: safefile.v1.SetRetentionRequest
+	(*SetRetentionResponse)(nil),   // 44: safefile.v1.SetRetentionResponse
+	(*ExportTreeRequest)(nil),      // 45: safefile.v1.ExportTreeRequest
+	(*ExportTreeResponse)(nil),     // 46: safefile.v1.ExportTreeResponse
+	(*ImportHeader)(nil),           // 47: safefile.v1.ImportHeader
+	(*ImportTreeRequest)(nil),      // 48: safefile.v1.ImportTreeRequest
+	(*ImportTreeResponse)(nil),     // 49: safefile.v1.ImportTreeResponse
+	(*RebuildIndexRequest)(nil),    // 50: safefile.v1.RebuildIndexRequest
+	(*RebuildIndexResponse)(nil),   // 51: safefile.v1.RebuildIndexResponse
+	(*ListIncidentsRequest)(nil),   // 52: safefile.v1.ListIncidentsRequest
+	(*ListIncidentsResponse)(nil),  // 53: safefile.v1.ListIncidentsResponse
+	nil,                            // 54: safefile.v1.UndoSelector.LabelsEntry
+	nil,                            // 55: safefile.v1.StartRestoreRequest.LabelsEntry
+	nil,                            // 56: safefile.v1.ImportHeader.LabelsEntry
+	(*Revision)(nil),               // 57: safefile.v1.Revision
+	(*ContentHeader)(nil),          // 58: safefile.v1.ContentHeader
+	(*ContentChunk)(nil),           // 59: safefile.v1.ContentChunk
+	(*ContentTrailer)(nil),         // 60: safefile.v1.ContentTrailer
+	(*MutationOptions)(nil),        // 61: safefile.v1.MutationOptions
+	(*MutationResult)(nil),         // 62: safefile.v1.MutationResult
+	(*timestamppb.Timestamp)(nil),  // 63: google.protobuf.Timestamp
 	(*durationpb.Duration)(nil),    // 64: google.protobuf.Duration
-	(*Incident)(nil),               // 65: safefile.v1.Incident
+	(*status.Status)(nil),          // 65: google.rpc.Status
+	(FileType)(0),                  // 66: safefile.v1.FileType
+	(*Incident)(nil),               // 67: safefile.v1.Incident
 }
 var file_safefile_v1_recovery_service_proto_depIdxs = []int32{
-	55, // 0: safefile.v1.ListRevisionsResponse.revisions:type_name -> safefile.v1.Revision
-	55, // 1: safefile.v1.GetRevisionResponse.revision:type_name -> safefile.v1.Revision
-	56, // 2: safefile.v1.ReadRevisionResponse.header:type_name -> safefile.v1.ContentHeader
-	57, // 3: safefile.v1.ReadRevisionResponse.chunk:type_name -> safefile.v1.ContentChunk
-	58, // 4: safefile.v1.ReadRevisionResponse.trailer:type_name -> safefile.v1.ContentTrailer
-	55, // 5: safefile.v1.DiffRevisionsResponse.base:type_name -> safefile.v1.Revision
-	55, // 6: safefile.v1.DiffRevisionsResponse.target:type_name -> safefile.v1.Revision
-	59, // 7: safefile.v1.RollbackFileRequest.options:type_name -> safefile.v1.MutationOptions
-	60, // 8: safefile.v1.RollbackFileResponse.result:type_name -> safefile.v1.MutationResult
-	59, // 9: safefile.v1.UndeleteFileRequest.options:type_name -> safefile.v1.MutationOptions
-	60, // 10: safefile.v1.UndeleteFileResponse.result:type_name -> safefile.v1.MutationResult
-	59, // 11: safefile.v1.PinRevisionRequest.options:type_name -> safefile.v1.MutationOptions
-	55, // 12: safefile.v1.PinRevisionResponse.revision:type_name -> safefile.v1.Revision
-	61, // 13: safefile.v1.StartRestoreRequest.as_of_time:type_name -> google.protobuf.Timestamp
-	0,  // 14: safefile.v1.StartRestoreRequest.overwrite_policy:type_name -> safefile.v1.OverwritePolicy
-	53, // 15: safefile.v1.StartRestoreRequest.labels:type_name -> safefile.v1.StartRestoreRequest.LabelsEntry
-	22, // 16: safefile.v1.StartRestoreResponse.restore:type_name -> safefile.v1.Restore
-	1,  // 17: safefile.v1.RestoreProgress.state:type_name -> safefile.v1.RestoreState
-	2,  // 18: safefile.v1.RestoreItem.action:type_name -> safefile.v1.RestoreAction
-	62, // 19: safefile.v1.RestoreItem.error:type_name -> google.rpc.Status
-	63, // 20: safefile.v1.RestoreItem.type:type_name -> safefile.v1.FileType
-	18, // 21: safefile.v1.Restore.request:type_name -> safefile.v1.StartRestoreRequest
-	20, // 22: safefile.v1.Restore.progress:type_name -> safefile.v1.RestoreProgress
-	21, // 23: safefile.v1.Restore.failures:type_name -> safefile.v1.RestoreItem
-	62, // 24: safefile.v1.Restore.error:type_name -> google.rpc.Status
-	61, // 25: safefile.v1.Restore.create_time:type_name -> google.protobuf.Timestamp
-	61, // 26: safefile.v1.Restore.end_time:type_name -> google.protobuf.Timestamp
-	22, // 27: safefile.v1.GetRestoreResponse.restore:type_name -> safefile.v1.Restore
-	22, // 28: safefile.v1.ListRestoresResponse.restores:type_name -> safefile.v1.Restore
-	20, // 29: safefile.v1.WatchRestoreResponse.progress:type_name -> safefile.v1.RestoreProgress
-	21, // 30: safefile.v1.WatchRestoreResponse.item:type_name -> safefile.v1.RestoreItem
-	22, // 31: safefile.v1.CancelRestoreResponse.restore:type_name -> safefile.v1.Restore
-	3,  // 32: safefile.v1.VerifyFinding.problem:type_name -> safefile.v1.VerifyProblem
-	64, // 33: safefile.v1.VerifySummary.duration:type_name -> google.protobuf.Duration
-	32, // 34: safefile.v1.VerifyStoreResponse.progress:type_name -> safefile.v1.VerifyProgress
-	33, // 35: safefile.v1.VerifyStoreResponse.finding:type_name -> safefile.v1.VerifyFinding
-	34, // 36: safefile.v1.VerifyStoreResponse.summary:type_name -> safefile.v1.VerifySummary
-	39, // 37: safefile.v1.ApplyRetentionRequest.policies:type_name -> safefile.v1.RetentionPolicy
-	64, // 38: safefile.v1.ApplyRetentionResponse.duration:type_name -> google.protobuf.Duration
-	37, // 39: safefile.v1.ApplyRetentionResponse.removed:type_name -> safefile.v1.RevisionRange
-	64, // 40: safefile.v1.RetentionPolicy.keep_within:type_name -> google.protobuf.Duration
-	39, // 41: safefile.v1.GetRetentionResponse.policies:type_name -> safefile.v1.RetentionPolicy
-	39, // 42: safefile.v1.SetRetentionRequest.policies:type_name -> safefile.v1.RetentionPolicy
-	39, // 43: safefile.v1.SetRetentionResponse.policies:type_name -> safefile.v1.RetentionPolicy
-	61, // 44: safefile.v1.ExportTreeRequest.as_of_time:type_name -> google.protobuf.Timestamp
-	56, // 45: safefile.v1.ExportTreeResponse.header:type_name -> safefile.v1.ContentHeader
-	57, // 46: safefile.v1.ExportTreeResponse.chunk:type_name -> safefile.v1.ContentChunk
-	58, // 47: safefile.v1.ExportTreeResponse.trailer:type_name -> safefile.v1.ContentTrailer
-	0,  // 48: safefile.v1.ImportHeader.overwrite_policy:type_name -> safefile.v1.OverwritePolicy
-	54, // 49: safefile.v1.ImportHeader.labels:type_name -> safefile.v1.ImportHeader.LabelsEntry
-	46, // 50: safefile.v1.ImportTreeRequest.header:type_name -> safefile.v1.ImportHeader
-	57, // 51: safefile.v1.ImportTreeRequest.chunk:type_name -> safefile.v1.ContentChunk
-	58, // 52: safefile.v1.ImportTreeRequest.trailer:type_name -> safefile.v1.ContentTrailer
-	22, // 53: safefile.v1.ImportTreeResponse.restore:type_name -> safefile.v1.Restore
-	64, // 54: safefile.v1.RebuildIndexResponse.duration:type_name -> google.protobuf.Duration
-	65, // 55: safefile.v1.ListIncidentsResponse.incidents:type_name -> safefile.v1.Incident
-	4,  // 56: safefile.v1.RecoveryService.ListRevisions:input_type -> safefile.v1.ListRevisionsRequest
-	6,  // 57: safefile.v1.RecoveryService.GetRevision:input_type -> safefile.v1.GetRevisionRequest
-	8,  // 58: safefile.v1.RecoveryService.ReadRevision:input_type -> safefile.v1.ReadRevisionRequest
-	10, // 59: safefile.v1.RecoveryService.DiffRevisions:input_type -> safefile.v1.DiffRevisionsRequest
-	12, // 60: safefile.v1.RecoveryService.RollbackFile:input_type -> safefile.v1.RollbackFileRequest
-	14, // 61: safefile.v1.RecoveryService.UndeleteFile:input_type -> safefile.v1.UndeleteFileRequest
-	16, // 62: safefile.v1.RecoveryService.PinRevision:input_type -> safefile.v1.PinRevisionRequest
-	18, // 63: safefile.v1.RecoveryService.StartRestore:input_type -> safefile.v1.StartRestoreRequest
-	23, // 64: safefile.v1.RecoveryService.GetRestore:input_type -> safefile.v1.GetRestoreRequest
-	25, // 65: safefile.v1.RecoveryService.ListRestores:input_type -> safefile.v1.ListRestoresRequest
-	27, // 66: safefile.v1.RecoveryService.WatchRestore:input_type -> safefile.v1.WatchRestoreRequest
-	29, // 67: safefile.v1.RecoveryService.CancelRestore:input_type -> safefile.v1.CancelRestoreRequest
-	31, // 68: safefile.v1.RecoveryService.VerifyStore:input_type -> safefile.v1.VerifyStoreRequest
-	36, // 69: safefile.v1.RecoveryService.ApplyRetention:input_type -> safefile.v1.ApplyRetentionRequest
-	40, // 70: safefile.v1.RecoveryService.GetRetention:input_type -> safefile.v1.GetRetentionRequest
-	42, // 71: safefile.v1.RecoveryService.SetRetention:input_type -> safefile.v1.SetRetentionRequest
-	44, // 72: safefile.v1.RecoveryService.ExportTree:input_type -> safefile.v1.ExportTreeRequest
-	47, // 73: safefile.v1.RecoveryService.ImportTree:input_type -> safefile.v1.ImportTreeRequest
-	49, // 74: safefile.v1.RecoveryService.RebuildIndex:input_type -> safefile.v1.RebuildIndexRequest
-	51, // 75: safefile.v1.RecoveryService.ListIncidents:input_type -> safefile.v1.ListIncidentsRequest
-	5,  // 76: safefile.v1.RecoveryService.ListRevisions:output_type -> safefile.v1.ListRevisionsResponse
-	7,  // 77: safefile.v1.RecoveryService.GetRevision:output_type -> safefile.v1.GetRevisionResponse
-	9,  // 78: safefile.v1.RecoveryService.ReadRevision:output_type -> safefile.v1.ReadRevisionResponse
-	11, // 79: safefile.v1.RecoveryService.DiffRevisions:output_type -> safefile.v1.DiffRevisionsResponse
-	13, // 80: safefile.v1.RecoveryService.RollbackFile:output_type -> safefile.v1.RollbackFileResponse
-	15, // 81: safefile.v1.RecoveryService.UndeleteFile:output_type -> safefile.v1.UndeleteFileResponse
-	17, // 82: safefile.v1.RecoveryService.PinRevision:output_type -> safefile.v1.PinRevisionResponse
-	19, // 83: safefile.v1.RecoveryService.StartRestore:output_type -> safefile.v1.StartRestoreResponse
-	24, // 84: safefile.v1.RecoveryService.GetRestore:output_type -> safefile.v1.GetRestoreResponse
-	26, // 85: safefile.v1.RecoveryService.ListRestores:output_type -> safefile.v1.ListRestoresResponse
-	28, // 86: safefile.v1.RecoveryService.WatchRestore:output_type -> safefile.v1.WatchRestoreResponse
-	30, // 87: safefile.v1.RecoveryService.CancelRestore:output_type -> safefile.v1.CancelRestoreResponse
-	35, // 88: safefile.v1.RecoveryService.VerifyStore:output_type -> safefile.v1.VerifyStoreResponse
-	38, // 89: safefile.v1.RecoveryService.ApplyRetention:output_type -> safefile.v1.ApplyRetentionResponse
-	41, // 90: safefile.v1.RecoveryService.GetRetention:output_type -> safefile.v1.GetRetentionResponse
-	43, // 91: safefile.v1.RecoveryService.SetRetention:output_type -> safefile.v1.SetRetentionResponse
-	45, // 92: safefile.v1.RecoveryService.ExportTree:output_type -> safefile.v1.ExportTreeResponse
-	48, // 93: safefile.v1.RecoveryService.ImportTree:output_type -> safefile.v1.ImportTreeResponse
-	50, // 94: safefile.v1.RecoveryService.RebuildIndex:output_type -> safefile.v1.RebuildIndexResponse
-	52, // 95: safefile.v1.RecoveryService.ListIncidents:output_type -> safefile.v1.ListIncidentsResponse
-	76, // [76:96] is the sub-list for method output_type
-	56, // [56:76] is the sub-list for method input_type
-	56, // [56:56] is the sub-list for extension type_name
-	56, // [56:56] is the sub-list for extension extendee
-	0,  // [0:56] is the sub-list for field type_name
+	57, // 0: safefile.v1.ListRevisionsResponse.revisions:type_name -> safefile.v1.Revision
+	57, // 1: safefile.v1.GetRevisionResponse.revision:type_name -> safefile.v1.Revision
+	58, // 2: safefile.v1.ReadRevisionResponse.header:type_name -> safefile.v1.ContentHeader
+	59, // 3: safefile.v1.ReadRevisionResponse.chunk:type_name -> safefile.v1.ContentChunk
+	60, // 4: safefile.v1.ReadRevisionResponse.trailer:type_name -> safefile.v1.ContentTrailer
+	57, // 5: safefile.v1.DiffRevisionsResponse.base:type_name -> safefile.v1.Revision
+	57, // 6: safefile.v1.DiffRevisionsResponse.target:type_name -> safefile.v1.Revision
+	61, // 7: safefile.v1.RollbackFileRequest.options:type_name -> safefile.v1.MutationOptions
+	62, // 8: safefile.v1.RollbackFileResponse.result:type_name -> safefile.v1.MutationResult
+	61, // 9: safefile.v1.UndeleteFileRequest.options:type_name -> safefile.v1.MutationOptions
+	62, // 10: safefile.v1.UndeleteFileResponse.result:type_name -> safefile.v1.MutationResult
+	61, // 11: safefile.v1.PinRevisionRequest.options:type_name -> safefile.v1.MutationOptions
+	57, // 12: safefile.v1.PinRevisionResponse.revision:type_name -> safefile.v1.Revision
+	54, // 13: safefile.v1.UndoSelector.labels:type_name -> safefile.v1.UndoSelector.LabelsEntry
+	63, // 14: safefile.v1.UndoSelector.since_time:type_name -> google.protobuf.Timestamp
+	63, // 15: safefile.v1.StartRestoreRequest.as_of_time:type_name -> google.protobuf.Timestamp
+	18, // 16: safefile.v1.StartRestoreRequest.undo:type_name -> safefile.v1.UndoSelector
+	0,  // 17: safefile.v1.StartRestoreRequest.overwrite_policy:type_name -> safefile.v1.OverwritePolicy
+	55, // 18: safefile.v1.StartRestoreRequest.labels:type_name -> safefile.v1.StartRestoreRequest.LabelsEntry
+	23, // 19: safefile.v1.StartRestoreResponse.restore:type_name -> safefile.v1.Restore
+	1,  // 20: safefile.v1.RestoreProgress.state:type_name -> safefile.v1.RestoreState
+	64, // 21: safefile.v1.RestoreProgress.remaining_duration:type_name -> google.protobuf.Duration
+	2,  // 22: safefile.v1.RestoreItem.action:type_name -> safefile.v1.RestoreAction
+	65, // 23: safefile.v1.RestoreItem.error:type_name -> google.rpc.Status
+	66, // 24: safefile.v1.RestoreItem.type:type_name -> safefile.v1.FileType
+	19, // 25: safefile.v1.Restore.request:type_name -> safefile.v1.StartRestoreRequest
+	21, // 26: safefile.v1.Restore.progress:type_name -> safefile.v1.RestoreProgress
+	22, // 27: safefile.v1.Restore.failures:type_name -> safefile.v1.RestoreItem
+	65, // 28: safefile.v1.Restore.error:type_name -> google.rpc.Status
+	63, // 29: safefile.v1.Restore.create_time:type_name -> google.protobuf.Timestamp
+	63, // 30: safefile.v1.Restore.end_time:type_name -> google.protobuf.Timestamp
+	23, // 31: safefile.v1.GetRestoreResponse.restore:type_name -> safefile.v1.Restore
+	23, // 32: safefile.v1.ListRestoresResponse.restores:type_name -> safefile.v1.Restore
+	21, // 33: safefile.v1.WatchRestoreResponse.progress:type_name -> safefile.v1.RestoreProgress
+	22, // 34: safefile.v1.WatchRestoreResponse.item:type_name -> safefile.v1.RestoreItem
+	23, // 35: safefile.v1.CancelRestoreResponse.restore:type_name -> safefile.v1.Restore
+	3,  // 36: safefile.v1.VerifyFinding.problem:type_name -> safefile.v1.VerifyProblem
+	64, // 37: safefile.v1.VerifySummary.duration:type_name -> google.protobuf.Duration
+	33, // 38: safefile.v1.VerifyStoreResponse.progress:type_name -> safefile.v1.VerifyProgress
+	34, // 39: safefile.v1.VerifyStoreResponse.finding:type_name -> safefile.v1.VerifyFinding
+	35, // 40: safefile.v1.VerifyStoreResponse.summary:type_name -> safefile.v1.VerifySummary
+	40, // 41: safefile.v1.ApplyRetentionRequest.policies:type_name -> safefile.v1.RetentionPolicy
+	64, // 42: safefile.v1.ApplyRetentionResponse.duration:type_name -> google.protobuf.Duration
+	38, // 43: safefile.v1.ApplyRetentionResponse.removed:type_name -> safefile.v1.RevisionRange
+	64, // 44: safefile.v1.RetentionPolicy.keep_within:type_name -> google.protobuf.Duration
+	40, // 45: safefile.v1.GetRetentionResponse.policies:type_name -> safefile.v1.RetentionPolicy
+	40, // 46: safefile.v1.SetRetentionRequest.policies:type_name -> safefile.v1.RetentionPolicy
+	40, // 47: safefile.v1.SetRetentionResponse.policies:type_name -> safefile.v1.RetentionPolicy
+	63, // 48: safefile.v1.ExportTreeRequest.as_of_time:type_name -> google.protobuf.Timestamp
+	58, // 49: safefile.v1.ExportTreeResponse.header:type_name -> safefile.v1.ContentHeader
+	59, // 50: safefile.v1.ExportTreeResponse.chunk:type_name -> safefile.v1.ContentChunk
+	60, // 51: safefile.v1.ExportTreeResponse.trailer:type_name -> safefile.v1.ContentTrailer
+	0,  // 52: safefile.v1.ImportHeader.overwrite_policy:type_name -> safefile.v1.OverwritePolicy
+	56, // 53: safefile.v1.ImportHeader.labels:type_name -> safefile.v1.ImportHeader.LabelsEntry
+	47, // 54: safefile.v1.ImportTreeRequest.header:type_name -> safefile.v1.ImportHeader
+	59, // 55: safefile.v1.ImportTreeRequest.chunk:type_name -> safefile.v1.ContentChunk
+	60, // 56: safefile.v1.ImportTreeRequest.trailer:type_name -> safefile.v1.ContentTrailer
+	23, // 57: safefile.v1.ImportTreeResponse.restore:type_name -> safefile.v1.Restore
+	64, // 58: safefile.v1.RebuildIndexResponse.duration:type_name -> google.protobuf.Duration
+	67, // 59: safefile.v1.ListIncidentsResponse.incidents:type_name -> safefile.v1.Incident
+	4,  // 60: safefile.v1.RecoveryService.ListRevisions:input_type -> safefile.v1.ListRevisionsRequest
+	6,  // 61: safefile.v1.RecoveryService.GetRevision:input_type -> safefile.v1.GetRevisionRequest
+	8,  // 62: safefile.v1.RecoveryService.ReadRevision:input_type -> safefile.v1.ReadRevisionRequest
+	10, // 63: safefile.v1.RecoveryService.DiffRevisions:input_type -> safefile.v1.DiffRevisionsRequest
+	12, // 64: safefile.v1.RecoveryService.RollbackFile:input_type -> safefile.v1.RollbackFileRequest
+	14, // 65: safefile.v1.RecoveryService.UndeleteFile:input_type -> safefile.v1.UndeleteFileRequest
+	16, // 66: safefile.v1.RecoveryService.PinRevision:input_type -> safefile.v1.PinRevisionRequest
+	19, // 67: safefile.v1.RecoveryService.StartRestore:input_type -> safefile.v1.StartRestoreRequest
+	24, // 68: safefile.v1.RecoveryService.GetRestore:input_type -> safefile.v1.GetRestoreRequest
+	26, // 69: safefile.v1.RecoveryService.ListRestores:input_type -> safefile.v1.ListRestoresRequest
+	28, // 70: safefile.v1.RecoveryService.WatchRestore:input_type -> safefile.v1.WatchRestoreRequest
+	30, // 71: safefile.v1.RecoveryService.CancelRestore:input_type -> safefile.v1.CancelRestoreRequest
+	32, // 72: safefile.v1.RecoveryService.VerifyStore:input_type -> safefile.v1.VerifyStoreRequest
+	37, // 73: safefile.v1.RecoveryService.ApplyRetention:input_type -> safefile.v1.ApplyRetentionRequest
+	41, // 74: safefile.v1.RecoveryService.GetRetention:input_type -> safefile.v1.GetRetentionRequest
+	43, // 75: safefile.v1.RecoveryService.SetRetention:input_type -> safefile.v1.SetRetentionRequest
+	45, // 76: safefile.v1.RecoveryService.ExportTree:input_type -> safefile.v1.ExportTreeRequest
+	48, // 77: safefile.v1.RecoveryService.ImportTree:input_type -> safefile.v1.ImportTreeRequest
+	50, // 78: safefile.v1.RecoveryService.RebuildIndex:input_type -> safefile.v1.RebuildIndexRequest
+	52, // 79: safefile.v1.RecoveryService.ListIncidents:input_type -> safefile.v1.ListIncidentsRequest
+	5,  // 80: safefile.v1.RecoveryService.ListRevisions:output_type -> safefile.v1.ListRevisionsResponse
+	7,  // 81: safefile.v1.RecoveryService.GetRevision:output_type -> safefile.v1.GetRevisionResponse
+	9,  // 82: safefile.v1.RecoveryService.ReadRevision:output_type -> safefile.v1.ReadRevisionResponse
+	11, // 83: safefile.v1.RecoveryService.DiffRevisions:output_type -> safefile.v1.DiffRevisionsResponse
+	13, // 84: safefile.v1.RecoveryService.RollbackFile:output_type -> safefile.v1.RollbackFileResponse
+	15, // 85: safefile.v1.RecoveryService.UndeleteFile:output_type -> safefile.v1.UndeleteFileResponse
+	17, // 86: safefile.v1.RecoveryService.PinRevision:output_type -> safefile.v1.PinRevisionResponse
+	20, // 87: safefile.v1.RecoveryService.StartRestore:output_type -> safefile.v1.StartRestoreResponse
+	25, // 88: safefile.v1.RecoveryService.GetRestore:output_type -> safefile.v1.GetRestoreResponse
+	27, // 89: safefile.v1.RecoveryService.ListRestores:output_type -> safefile.v1.ListRestoresResponse
+	29, // 90: safefile.v1.RecoveryService.WatchRestore:output_type -> safefile.v1.WatchRestoreResponse
+	31, // 91: safefile.v1.RecoveryService.CancelRestore:output_type -> safefile.v1.CancelRestoreResponse
+	36, // 92: safefile.v1.RecoveryService.VerifyStore:output_type -> safefile.v1.VerifyStoreResponse
+	39, // 93: safefile.v1.RecoveryService.ApplyRetention:output_type -> safefile.v1.ApplyRetentionResponse
+	42, // 94: safefile.v1.RecoveryService.GetRetention:output_type -> safefile.v1.GetRetentionResponse
+	44, // 95: safefile.v1.RecoveryService.SetRetention:output_type -> safefile.v1.SetRetentionResponse
+	46, // 96: safefile.v1.RecoveryService.ExportTree:output_type -> safefile.v1.ExportTreeResponse
+	49, // 97: safefile.v1.RecoveryService.ImportTree:output_type -> safefile.v1.ImportTreeResponse
+	51, // 98: safefile.v1.RecoveryService.RebuildIndex:output_type -> safefile.v1.RebuildIndexResponse
+	53, // 99: safefile.v1.RecoveryService.ListIncidents:output_type -> safefile.v1.ListIncidentsResponse
+	80, // [80:100] is the sub-list for method output_type
+	60, // [60:80] is the sub-list for method input_type
+	60, // [60:60] is the sub-list for extension type_name
+	60, // [60:60] is the sub-list for extension extendee
+	0,  // [0:60] is the sub-list for field type_name
 }
 
 func init() { file_safefile_v1_recovery_service_proto_init() }
@@ -4829,29 +5049,31 @@ func file_safefile_v1_recovery_service_proto_init() {
 		(*ReadRevisionResponse_Trailer)(nil),
 	}
 	file_safefile_v1_recovery_service_proto_msgTypes[6].OneofWrappers = []any{}
-	file_safefile_v1_recovery_service_proto_msgTypes[14].OneofWrappers = []any{
+	file_safefile_v1_recovery_service_proto_msgTypes[15].OneofWrappers = []any{
 		(*StartRestoreRequest_AsOfTime)(nil),
 		(*StartRestoreRequest_AsOfOperation)(nil),
+		(*StartRestoreRequest_Undo)(nil),
+		(*StartRestoreRequest_PlanId)(nil),
 	}
-	file_safefile_v1_recovery_service_proto_msgTypes[24].OneofWrappers = []any{
+	file_safefile_v1_recovery_service_proto_msgTypes[25].OneofWrappers = []any{
 		(*WatchRestoreResponse_Progress)(nil),
 		(*WatchRestoreResponse_Item)(nil),
 	}
-	file_safefile_v1_recovery_service_proto_msgTypes[31].OneofWrappers = []any{
+	file_safefile_v1_recovery_service_proto_msgTypes[32].OneofWrappers = []any{
 		(*VerifyStoreResponse_Progress)(nil),
 		(*VerifyStoreResponse_Finding)(nil),
 		(*VerifyStoreResponse_Summary)(nil),
 	}
-	file_safefile_v1_recovery_service_proto_msgTypes[40].OneofWrappers = []any{
+	file_safefile_v1_recovery_service_proto_msgTypes[41].OneofWrappers = []any{
 		(*ExportTreeRequest_AsOfTime)(nil),
 		(*ExportTreeRequest_AsOfOperation)(nil),
 	}
-	file_safefile_v1_recovery_service_proto_msgTypes[41].OneofWrappers = []any{
+	file_safefile_v1_recovery_service_proto_msgTypes[42].OneofWrappers = []any{
 		(*ExportTreeResponse_Header)(nil),
 		(*ExportTreeResponse_Chunk)(nil),
 		(*ExportTreeResponse_Trailer)(nil),
 	}
-	file_safefile_v1_recovery_service_proto_msgTypes[43].OneofWrappers = []any{
+	file_safefile_v1_recovery_service_proto_msgTypes[44].OneofWrappers = []any{
 		(*ImportTreeRequest_Header)(nil),
 		(*ImportTreeRequest_Chunk)(nil),
 		(*ImportTreeRequest_Trailer)(nil),
@@ -4862,7 +5084,7 @@ func file_safefile_v1_recovery_service_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_safefile_v1_recovery_service_proto_rawDesc), len(file_safefile_v1_recovery_service_proto_rawDesc)),
 			NumEnums:      4,
-			NumMessages:   51,
+			NumMessages:   53,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -73,17 +73,18 @@ type RecoveryServiceClient interface {
 	UndeleteFile(ctx context.Context, in *UndeleteFileRequest, opts ...grpc.CallOption) (*UndeleteFileResponse, error)
 	// Protects a revision from retention, or removes that protection. The file does not change.
 	PinRevision(ctx context.Context, in *PinRevisionRequest, opts ...grpc.CallOption) (*PinRevisionResponse, error)
-	// Starts to restore a file or a tree to an earlier point, and returns at once. Each file is restored by its own
-	// change. So a restore that is cancelled, fails or is interrupted leaves each file either as it was or completely
+	// Starts a job that restores a file or a tree to an earlier point, takes changes back, or carries out a dry run. It
+	// returns once the job is on the volume; when its replica dies or drains, another one goes on. Each file is restored
+	// by its own change. So a restore that is cancelled or fails leaves each file either as it was or completely
 	// restored. PATH_NOT_FOUND when the path neither exists nor has revisions; INVALID_ARGUMENT when it is a directory
-	// and `tree` is not set.
+	// and `tree` is not set; RECOVERY_RESTORE when the request names a restore that is not known or cannot be used.
 	StartRestore(ctx context.Context, in *StartRestoreRequest, opts ...grpc.CallOption) (*StartRestoreResponse, error)
 	// Describes the present state of a restore. RECOVERY_RESTORE when it is not known; restores are kept for 30 days.
 	GetRestore(ctx context.Context, in *GetRestoreRequest, opts ...grpc.CallOption) (*GetRestoreResponse, error)
-	// Lists the restores of a volume, newest first and in pages.
+	// Lists the caller's restores, or all for an administrator, newest first and in pages.
 	ListRestores(ctx context.Context, in *ListRestoresRequest, opts ...grpc.CallOption) (*ListRestoresResponse, error)
 	// Sends the progress and the items of a restore while it runs. The last event has the final state; then the stream
-	// ends with OK. A watch can be resumed. RECOVERY_RESTORE when the restore is not known.
+	// ends with OK. A watch can be resumed at any replica. RECOVERY_RESTORE when the restore is not known.
 	WatchRestore(ctx context.Context, in *WatchRestoreRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[WatchRestoreResponse], error)
 	// Stops a restore once the files that are under way are done. Restored files stay restored. RECOVERY_RESTORE when the
 	// restore is not known or has ended.
@@ -394,17 +395,18 @@ type RecoveryServiceServer interface {
 	UndeleteFile(context.Context, *UndeleteFileRequest) (*UndeleteFileResponse, error)
 	// Protects a revision from retention, or removes that protection. The file does not change.
 	PinRevision(context.Context, *PinRevisionRequest) (*PinRevisionResponse, error)
-	// Starts to restore a file or a tree to an earlier point, and returns at once. Each file is restored by its own
-	// change. So a restore that is cancelled, fails or is interrupted leaves each file either as it was or completely
+	// Starts a job that restores a file or a tree to an earlier point, takes changes back, or carries out a dry run. It
+	// returns once the job is on the volume; when its replica dies or drains, another one goes on. Each file is restored
+	// by its own change. So a restore that is cancelled or fails leaves each file either as it was or completely
 	// restored. PATH_NOT_FOUND when the path neither exists nor has revisions; INVALID_ARGUMENT when it is a directory
-	// and `tree` is not set.
+	// and `tree` is not set; RECOVERY_RESTORE when the request names a restore that is not known or cannot be used.
 	StartRestore(context.Context, *StartRestoreRequest) (*StartRestoreResponse, error)
 	// Describes the present state of a restore. RECOVERY_RESTORE when it is not known; restores are kept for 30 days.
 	GetRestore(context.Context, *GetRestoreRequest) (*GetRestoreResponse, error)
-	// Lists the restores of a volume, newest first and in pages.
+	// Lists the caller's restores, or all for an administrator, newest first and in pages.
 	ListRestores(context.Context, *ListRestoresRequest) (*ListRestoresResponse, error)
 	// Sends the progress and the items of a restore while it runs. The last event has the final state; then the stream
-	// ends with OK. A watch can be resumed. RECOVERY_RESTORE when the restore is not known.
+	// ends with OK. A watch can be resumed at any replica. RECOVERY_RESTORE when the restore is not known.
 	WatchRestore(*WatchRestoreRequest, grpc.ServerStreamingServer[WatchRestoreResponse]) error
 	// Stops a restore once the files that are under way are done. Restored files stay restored. RECOVERY_RESTORE when the
 	// restore is not known or has ended.

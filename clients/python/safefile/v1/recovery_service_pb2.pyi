@@ -18,6 +18,8 @@ class OverwritePolicy(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     OVERWRITE_POLICY_UNSPECIFIED: _ClassVar[OverwritePolicy]
     OVERWRITE_POLICY_ALWAYS: _ClassVar[OverwritePolicy]
     OVERWRITE_POLICY_NEVER: _ClassVar[OverwritePolicy]
+    OVERWRITE_POLICY_IF_CHANGED: _ClassVar[OverwritePolicy]
+    OVERWRITE_POLICY_IF_NEWER: _ClassVar[OverwritePolicy]
 
 class RestoreState(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = ()
@@ -48,6 +50,8 @@ class VerifyProblem(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
 OVERWRITE_POLICY_UNSPECIFIED: OverwritePolicy
 OVERWRITE_POLICY_ALWAYS: OverwritePolicy
 OVERWRITE_POLICY_NEVER: OverwritePolicy
+OVERWRITE_POLICY_IF_CHANGED: OverwritePolicy
+OVERWRITE_POLICY_IF_NEWER: OverwritePolicy
 RESTORE_STATE_UNSPECIFIED: RestoreState
 RESTORE_STATE_PENDING: RestoreState
 RESTORE_STATE_RUNNING: RestoreState
@@ -223,8 +227,29 @@ class PinRevisionResponse(_message.Message):
     trace_id: str
     def __init__(self, revision: _Optional[_Union[_common_pb2.Revision, _Mapping]] = ..., operation_id: _Optional[str] = ..., request_id: _Optional[str] = ..., trace_id: _Optional[str] = ...) -> None: ...
 
+class UndoSelector(_message.Message):
+    __slots__ = ("restore_id", "operation_id", "labels", "since_time", "last_only")
+    class LabelsEntry(_message.Message):
+        __slots__ = ("key", "value")
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: str
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[str] = ...) -> None: ...
+    RESTORE_ID_FIELD_NUMBER: _ClassVar[int]
+    OPERATION_ID_FIELD_NUMBER: _ClassVar[int]
+    LABELS_FIELD_NUMBER: _ClassVar[int]
+    SINCE_TIME_FIELD_NUMBER: _ClassVar[int]
+    LAST_ONLY_FIELD_NUMBER: _ClassVar[int]
+    restore_id: str
+    operation_id: str
+    labels: _containers.ScalarMap[str, str]
+    since_time: _timestamp_pb2.Timestamp
+    last_only: bool
+    def __init__(self, restore_id: _Optional[str] = ..., operation_id: _Optional[str] = ..., labels: _Optional[_Mapping[str, str]] = ..., since_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., last_only: _Optional[bool] = ...) -> None: ...
+
 class StartRestoreRequest(_message.Message):
-    __slots__ = ("volume", "path", "tree", "as_of_time", "as_of_operation", "overwrite_policy", "include", "exclude", "delete_extra", "target_path", "dry_run", "request_id", "priority", "labels", "keep_times")
+    __slots__ = ("volume", "path", "tree", "as_of_time", "as_of_operation", "undo", "plan_id", "overwrite_policy", "include", "exclude", "delete_extra", "target_path", "dry_run", "request_id", "priority", "labels", "keep_times", "allow_writers")
     class LabelsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -237,6 +262,8 @@ class StartRestoreRequest(_message.Message):
     TREE_FIELD_NUMBER: _ClassVar[int]
     AS_OF_TIME_FIELD_NUMBER: _ClassVar[int]
     AS_OF_OPERATION_FIELD_NUMBER: _ClassVar[int]
+    UNDO_FIELD_NUMBER: _ClassVar[int]
+    PLAN_ID_FIELD_NUMBER: _ClassVar[int]
     OVERWRITE_POLICY_FIELD_NUMBER: _ClassVar[int]
     INCLUDE_FIELD_NUMBER: _ClassVar[int]
     EXCLUDE_FIELD_NUMBER: _ClassVar[int]
@@ -247,11 +274,14 @@ class StartRestoreRequest(_message.Message):
     PRIORITY_FIELD_NUMBER: _ClassVar[int]
     LABELS_FIELD_NUMBER: _ClassVar[int]
     KEEP_TIMES_FIELD_NUMBER: _ClassVar[int]
+    ALLOW_WRITERS_FIELD_NUMBER: _ClassVar[int]
     volume: str
     path: str
     tree: bool
     as_of_time: _timestamp_pb2.Timestamp
     as_of_operation: str
+    undo: UndoSelector
+    plan_id: str
     overwrite_policy: OverwritePolicy
     include: _containers.RepeatedScalarFieldContainer[str]
     exclude: _containers.RepeatedScalarFieldContainer[str]
@@ -262,7 +292,8 @@ class StartRestoreRequest(_message.Message):
     priority: int
     labels: _containers.ScalarMap[str, str]
     keep_times: bool
-    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., tree: _Optional[bool] = ..., as_of_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., as_of_operation: _Optional[str] = ..., overwrite_policy: _Optional[_Union[OverwritePolicy, str]] = ..., include: _Optional[_Iterable[str]] = ..., exclude: _Optional[_Iterable[str]] = ..., delete_extra: _Optional[bool] = ..., target_path: _Optional[str] = ..., dry_run: _Optional[bool] = ..., request_id: _Optional[str] = ..., priority: _Optional[int] = ..., labels: _Optional[_Mapping[str, str]] = ..., keep_times: _Optional[bool] = ...) -> None: ...
+    allow_writers: bool
+    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., tree: _Optional[bool] = ..., as_of_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., as_of_operation: _Optional[str] = ..., undo: _Optional[_Union[UndoSelector, _Mapping]] = ..., plan_id: _Optional[str] = ..., overwrite_policy: _Optional[_Union[OverwritePolicy, str]] = ..., include: _Optional[_Iterable[str]] = ..., exclude: _Optional[_Iterable[str]] = ..., delete_extra: _Optional[bool] = ..., target_path: _Optional[str] = ..., dry_run: _Optional[bool] = ..., request_id: _Optional[str] = ..., priority: _Optional[int] = ..., labels: _Optional[_Mapping[str, str]] = ..., keep_times: _Optional[bool] = ..., allow_writers: _Optional[bool] = ...) -> None: ...
 
 class StartRestoreResponse(_message.Message):
     __slots__ = ("restore_id", "restore", "request_id", "trace_id")
@@ -277,7 +308,7 @@ class StartRestoreResponse(_message.Message):
     def __init__(self, restore_id: _Optional[str] = ..., restore: _Optional[_Union[Restore, _Mapping]] = ..., request_id: _Optional[str] = ..., trace_id: _Optional[str] = ...) -> None: ...
 
 class RestoreProgress(_message.Message):
-    __slots__ = ("state", "files_total", "files_done", "files_restored", "files_skipped", "files_deleted", "files_failed", "bytes_total", "bytes_done", "current_path", "counting", "files_left")
+    __slots__ = ("state", "files_total", "files_done", "files_restored", "files_skipped", "files_deleted", "files_failed", "bytes_total", "bytes_done", "current_path", "counting", "files_left", "files_examined", "files_per_second", "bytes_per_second", "remaining_duration")
     STATE_FIELD_NUMBER: _ClassVar[int]
     FILES_TOTAL_FIELD_NUMBER: _ClassVar[int]
     FILES_DONE_FIELD_NUMBER: _ClassVar[int]
@@ -290,6 +321,10 @@ class RestoreProgress(_message.Message):
     CURRENT_PATH_FIELD_NUMBER: _ClassVar[int]
     COUNTING_FIELD_NUMBER: _ClassVar[int]
     FILES_LEFT_FIELD_NUMBER: _ClassVar[int]
+    FILES_EXAMINED_FIELD_NUMBER: _ClassVar[int]
+    FILES_PER_SECOND_FIELD_NUMBER: _ClassVar[int]
+    BYTES_PER_SECOND_FIELD_NUMBER: _ClassVar[int]
+    REMAINING_DURATION_FIELD_NUMBER: _ClassVar[int]
     state: RestoreState
     files_total: int
     files_done: int
@@ -302,7 +337,11 @@ class RestoreProgress(_message.Message):
     current_path: str
     counting: bool
     files_left: int
-    def __init__(self, state: _Optional[_Union[RestoreState, str]] = ..., files_total: _Optional[int] = ..., files_done: _Optional[int] = ..., files_restored: _Optional[int] = ..., files_skipped: _Optional[int] = ..., files_deleted: _Optional[int] = ..., files_failed: _Optional[int] = ..., bytes_total: _Optional[int] = ..., bytes_done: _Optional[int] = ..., current_path: _Optional[str] = ..., counting: _Optional[bool] = ..., files_left: _Optional[int] = ...) -> None: ...
+    files_examined: int
+    files_per_second: float
+    bytes_per_second: float
+    remaining_duration: _duration_pb2.Duration
+    def __init__(self, state: _Optional[_Union[RestoreState, str]] = ..., files_total: _Optional[int] = ..., files_done: _Optional[int] = ..., files_restored: _Optional[int] = ..., files_skipped: _Optional[int] = ..., files_deleted: _Optional[int] = ..., files_failed: _Optional[int] = ..., bytes_total: _Optional[int] = ..., bytes_done: _Optional[int] = ..., current_path: _Optional[str] = ..., counting: _Optional[bool] = ..., files_left: _Optional[int] = ..., files_examined: _Optional[int] = ..., files_per_second: _Optional[float] = ..., bytes_per_second: _Optional[float] = ..., remaining_duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
 
 class RestoreItem(_message.Message):
     __slots__ = ("path", "action", "revision", "source_revision", "size_bytes", "error", "type", "note")
@@ -325,7 +364,7 @@ class RestoreItem(_message.Message):
     def __init__(self, path: _Optional[str] = ..., action: _Optional[_Union[RestoreAction, str]] = ..., revision: _Optional[int] = ..., source_revision: _Optional[int] = ..., size_bytes: _Optional[int] = ..., error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ..., type: _Optional[_Union[_common_pb2.FileType, str]] = ..., note: _Optional[str] = ...) -> None: ...
 
 class Restore(_message.Message):
-    __slots__ = ("restore_id", "request", "progress", "failures", "error", "create_time", "end_time", "incarnation", "trace_id")
+    __slots__ = ("restore_id", "request", "progress", "failures", "error", "create_time", "end_time", "incarnation", "trace_id", "identity", "takeovers")
     RESTORE_ID_FIELD_NUMBER: _ClassVar[int]
     REQUEST_FIELD_NUMBER: _ClassVar[int]
     PROGRESS_FIELD_NUMBER: _ClassVar[int]
@@ -335,6 +374,8 @@ class Restore(_message.Message):
     END_TIME_FIELD_NUMBER: _ClassVar[int]
     INCARNATION_FIELD_NUMBER: _ClassVar[int]
     TRACE_ID_FIELD_NUMBER: _ClassVar[int]
+    IDENTITY_FIELD_NUMBER: _ClassVar[int]
+    TAKEOVERS_FIELD_NUMBER: _ClassVar[int]
     restore_id: str
     request: StartRestoreRequest
     progress: RestoreProgress
@@ -344,7 +385,9 @@ class Restore(_message.Message):
     end_time: _timestamp_pb2.Timestamp
     incarnation: str
     trace_id: str
-    def __init__(self, restore_id: _Optional[str] = ..., request: _Optional[_Union[StartRestoreRequest, _Mapping]] = ..., progress: _Optional[_Union[RestoreProgress, _Mapping]] = ..., failures: _Optional[_Iterable[_Union[RestoreItem, _Mapping]]] = ..., error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ..., create_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., incarnation: _Optional[str] = ..., trace_id: _Optional[str] = ...) -> None: ...
+    identity: str
+    takeovers: int
+    def __init__(self, restore_id: _Optional[str] = ..., request: _Optional[_Union[StartRestoreRequest, _Mapping]] = ..., progress: _Optional[_Union[RestoreProgress, _Mapping]] = ..., failures: _Optional[_Iterable[_Union[RestoreItem, _Mapping]]] = ..., error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ..., create_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., end_time: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., incarnation: _Optional[str] = ..., trace_id: _Optional[str] = ..., identity: _Optional[str] = ..., takeovers: _Optional[int] = ...) -> None: ...
 
 class GetRestoreRequest(_message.Message):
     __slots__ = ("restore_id",)

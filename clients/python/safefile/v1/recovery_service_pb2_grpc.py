@@ -206,10 +206,11 @@ class RecoveryServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def StartRestore(self, request, context):
-        """Starts to restore a file or a tree to an earlier point, and returns at once. Each file is restored by its own
-        change. So a restore that is cancelled, fails or is interrupted leaves each file either as it was or completely
+        """Starts a job that restores a file or a tree to an earlier point, takes changes back, or carries out a dry run. It
+        returns once the job is on the volume; when its replica dies or drains, another one goes on. Each file is restored
+        by its own change. So a restore that is cancelled or fails leaves each file either as it was or completely
         restored. PATH_NOT_FOUND when the path neither exists nor has revisions; INVALID_ARGUMENT when it is a directory
-        and `tree` is not set.
+        and `tree` is not set; RECOVERY_RESTORE when the request names a restore that is not known or cannot be used.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -223,7 +224,7 @@ class RecoveryServiceServicer:
         raise NotImplementedError('Method not implemented!')
 
     def ListRestores(self, request, context):
-        """Lists the restores of a volume, newest first and in pages.
+        """Lists the caller's restores, or all for an administrator, newest first and in pages.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -231,7 +232,7 @@ class RecoveryServiceServicer:
 
     def WatchRestore(self, request, context):
         """Sends the progress and the items of a restore while it runs. The last event has the final state; then the stream
-        ends with OK. A watch can be resumed. RECOVERY_RESTORE when the restore is not known.
+        ends with OK. A watch can be resumed at any replica. RECOVERY_RESTORE when the restore is not known.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

@@ -64,18 +64,19 @@ class RecoveryServiceStub:
     PinRevision: _grpc.UnaryUnaryMultiCallable[_recovery_service_pb2.PinRevisionRequest, _recovery_service_pb2.PinRevisionResponse]
     """Protects a revision from retention, or removes that protection. The file does not change."""
     StartRestore: _grpc.UnaryUnaryMultiCallable[_recovery_service_pb2.StartRestoreRequest, _recovery_service_pb2.StartRestoreResponse]
-    """Starts to restore a file or a tree to an earlier point, and returns at once. Each file is restored by its own
-    change. So a restore that is cancelled, fails or is interrupted leaves each file either as it was or completely
+    """Starts a job that restores a file or a tree to an earlier point, takes changes back, or carries out a dry run. It
+    returns once the job is on the volume; when its replica dies or drains, another one goes on. Each file is restored
+    by its own change. So a restore that is cancelled or fails leaves each file either as it was or completely
     restored. PATH_NOT_FOUND when the path neither exists nor has revisions; INVALID_ARGUMENT when it is a directory
-    and `tree` is not set.
+    and `tree` is not set; RECOVERY_RESTORE when the request names a restore that is not known or cannot be used.
     """
     GetRestore: _grpc.UnaryUnaryMultiCallable[_recovery_service_pb2.GetRestoreRequest, _recovery_service_pb2.GetRestoreResponse]
     """Describes the present state of a restore. RECOVERY_RESTORE when it is not known; restores are kept for 30 days."""
     ListRestores: _grpc.UnaryUnaryMultiCallable[_recovery_service_pb2.ListRestoresRequest, _recovery_service_pb2.ListRestoresResponse]
-    """Lists the restores of a volume, newest first and in pages."""
+    """Lists the caller's restores, or all for an administrator, newest first and in pages."""
     WatchRestore: _grpc.UnaryStreamMultiCallable[_recovery_service_pb2.WatchRestoreRequest, _recovery_service_pb2.WatchRestoreResponse]
     """Sends the progress and the items of a restore while it runs. The last event has the final state; then the stream
-    ends with OK. A watch can be resumed. RECOVERY_RESTORE when the restore is not known.
+    ends with OK. A watch can be resumed at any replica. RECOVERY_RESTORE when the restore is not known.
     """
     CancelRestore: _grpc.UnaryUnaryMultiCallable[_recovery_service_pb2.CancelRestoreRequest, _recovery_service_pb2.CancelRestoreResponse]
     """Stops a restore once the files that are under way are done. Restored files stay restored. RECOVERY_RESTORE when the
@@ -150,18 +151,19 @@ class RecoveryServiceAsyncStub(RecoveryServiceStub):
     PinRevision: _aio.UnaryUnaryMultiCallable[_recovery_service_pb2.PinRevisionRequest, _recovery_service_pb2.PinRevisionResponse]  # type: ignore[assignment]
     """Protects a revision from retention, or removes that protection. The file does not change."""
     StartRestore: _aio.UnaryUnaryMultiCallable[_recovery_service_pb2.StartRestoreRequest, _recovery_service_pb2.StartRestoreResponse]  # type: ignore[assignment]
-    """Starts to restore a file or a tree to an earlier point, and returns at once. Each file is restored by its own
-    change. So a restore that is cancelled, fails or is interrupted leaves each file either as it was or completely
+    """Starts a job that restores a file or a tree to an earlier point, takes changes back, or carries out a dry run. It
+    returns once the job is on the volume; when its replica dies or drains, another one goes on. Each file is restored
+    by its own change. So a restore that is cancelled or fails leaves each file either as it was or completely
     restored. PATH_NOT_FOUND when the path neither exists nor has revisions; INVALID_ARGUMENT when it is a directory
-    and `tree` is not set.
+    and `tree` is not set; RECOVERY_RESTORE when the request names a restore that is not known or cannot be used.
     """
     GetRestore: _aio.UnaryUnaryMultiCallable[_recovery_service_pb2.GetRestoreRequest, _recovery_service_pb2.GetRestoreResponse]  # type: ignore[assignment]
     """Describes the present state of a restore. RECOVERY_RESTORE when it is not known; restores are kept for 30 days."""
     ListRestores: _aio.UnaryUnaryMultiCallable[_recovery_service_pb2.ListRestoresRequest, _recovery_service_pb2.ListRestoresResponse]  # type: ignore[assignment]
-    """Lists the restores of a volume, newest first and in pages."""
+    """Lists the caller's restores, or all for an administrator, newest first and in pages."""
     WatchRestore: _aio.UnaryStreamMultiCallable[_recovery_service_pb2.WatchRestoreRequest, _recovery_service_pb2.WatchRestoreResponse]  # type: ignore[assignment]
     """Sends the progress and the items of a restore while it runs. The last event has the final state; then the stream
-    ends with OK. A watch can be resumed. RECOVERY_RESTORE when the restore is not known.
+    ends with OK. A watch can be resumed at any replica. RECOVERY_RESTORE when the restore is not known.
     """
     CancelRestore: _aio.UnaryUnaryMultiCallable[_recovery_service_pb2.CancelRestoreRequest, _recovery_service_pb2.CancelRestoreResponse]  # type: ignore[assignment]
     """Stops a restore once the files that are under way are done. Restored files stay restored. RECOVERY_RESTORE when the
@@ -281,10 +283,11 @@ class RecoveryServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _recovery_service_pb2.StartRestoreRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_recovery_service_pb2.StartRestoreResponse, _abc.Awaitable[_recovery_service_pb2.StartRestoreResponse]]:
-        """Starts to restore a file or a tree to an earlier point, and returns at once. Each file is restored by its own
-        change. So a restore that is cancelled, fails or is interrupted leaves each file either as it was or completely
+        """Starts a job that restores a file or a tree to an earlier point, takes changes back, or carries out a dry run. It
+        returns once the job is on the volume; when its replica dies or drains, another one goes on. Each file is restored
+        by its own change. So a restore that is cancelled or fails leaves each file either as it was or completely
         restored. PATH_NOT_FOUND when the path neither exists nor has revisions; INVALID_ARGUMENT when it is a directory
-        and `tree` is not set.
+        and `tree` is not set; RECOVERY_RESTORE when the request names a restore that is not known or cannot be used.
         """
 
     @_abc_1.abstractmethod
@@ -301,7 +304,7 @@ class RecoveryServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _recovery_service_pb2.ListRestoresRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_recovery_service_pb2.ListRestoresResponse, _abc.Awaitable[_recovery_service_pb2.ListRestoresResponse]]:
-        """Lists the restores of a volume, newest first and in pages."""
+        """Lists the caller's restores, or all for an administrator, newest first and in pages."""
 
     @_abc_1.abstractmethod
     def WatchRestore(
@@ -310,7 +313,7 @@ class RecoveryServiceServicer(metaclass=_abc_1.ABCMeta):
         context: _ServicerContext,
     ) -> _typing.Union[_abc.Iterator[_recovery_service_pb2.WatchRestoreResponse], _abc.AsyncIterator[_recovery_service_pb2.WatchRestoreResponse]]:
         """Sends the progress and the items of a restore while it runs. The last event has the final state; then the stream
-        ends with OK. A watch can be resumed. RECOVERY_RESTORE when the restore is not known.
+        ends with OK. A watch can be resumed at any replica. RECOVERY_RESTORE when the restore is not known.
         """
 
     @_abc_1.abstractmethod

@@ -2871,6 +2871,26 @@ pub struct PinRevisionResponse {
     #[prost(string, tag="4")]
     pub trace_id: ::prost::alloc::string::String,
 }
+/// The changes to take back: set exactly one of `restore_id`, `operation_id` and `labels`. Each path goes back to what it
+/// held before them. A path that was changed afterwards stays as it is, and is reported as LEFT.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct UndoSelector {
+    /// All changes of this restore, undo or import, which must have ended. Files also get their modification times back.
+    #[prost(string, tag="1")]
+    pub restore_id: ::prost::alloc::string::String,
+    /// All changes of this operation, such as a transaction.
+    #[prost(string, tag="2")]
+    pub operation_id: ::prost::alloc::string::String,
+    /// All changes that have each of these labels. The caller must be allowed to read all that `path` and `tree` select.
+    #[prost(map="string, string", tag="3")]
+    pub labels: ::std::collections::HashMap<::prost::alloc::string::String, ::prost::alloc::string::String>,
+    /// Only changes from this time on. Unset means all. Only with `labels`.
+    #[prost(message, optional, tag="4")]
+    pub since_time: ::core::option::Option<::prost_types::Timestamp>,
+    /// Only the newest such change of each path. Only with `labels`.
+    #[prost(bool, tag="5")]
+    pub last_only: bool,
+}
 /// What to restore, and to which point.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct StartRestoreRequest {
@@ -2889,8 +2909,8 @@ pub struct StartRestoreRequest {
     pub overwrite_policy: i32,
     /// Restores only paths that match one of these globs, relative to `path`. `*` and `?` match within a name, `**` also
     /// across names, `\[\]` and `{a,b}` match alternatives. A leading dot needs no special pattern. A glob that matches a
-    /// directory selects everything below it. At most 100 globs of up to 1,024 characters. Empty means everything. Only
-    /// with `tree`.
+    /// directory selects everything below it, unless its last name is `*` alone. At most 100 globs of up to 1,024
+    /// characters. Empty means everything. Only with `tree`.
     #[prost(string, repeated, tag="7")]
     pub include: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// Leaves out paths that match one of these globs, even if `include` selects them. They have the same form and limits.
@@ -2905,7 +2925,7 @@ pub struct StartRestoreRequest {
     /// Missing parents are created. It must not lie below `path`, nor above it. Empty restores in place.
     #[prost(string, tag="10")]
     pub target_path: ::prost::alloc::string::String,
-    /// Changes nothing, but sends and counts the items as if it did.
+    /// Changes nothing, but sends and counts the items as if it did. Its id can be given as `plan_id`.
     #[prost(bool, tag="11")]
     pub dry_run: bool,
     /// As in MutationOptions. A second call with the same id and contents returns the same restore.
@@ -2920,14 +2940,18 @@ pub struct StartRestoreRequest {
     /// Also gives each file the modification time that it had. Without this, files get the time of the restore.
     #[prost(bool, tag="15")]
     pub keep_times: bool,
+    /// Lets other callers change the tree while it is restored. A file that they change after the start keeps their change,
+    /// and is reported as LEFT. Without this, their changes wait for the end of the restore. An undo never locks the tree.
+    #[prost(bool, tag="18")]
+    pub allow_writers: bool,
     /// The point to go back to. INVALID_ARGUMENT when it is not set.
-    #[prost(oneof="start_restore_request::Point", tags="4, 5")]
+    #[prost(oneof="start_restore_request::Point", tags="4, 5, 16, 17")]
     pub point: ::core::option::Option<start_restore_request::Point>,
 }
 /// Nested message and enum types in `StartRestoreRequest`.
 pub mod start_restore_request {
     /// The point to go back to. INVALID_ARGUMENT when it is not set.
-    #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
+    #[derive(Clone, PartialEq, ::prost::Oneof)]
     pub enum Point {
         /// A time, not in the future. Each path gets the newest revision that was committed until then. The clocks of
         /// replicas differ a little; name an operation if that matters. A revision that a wrong clock dated too late counts
@@ -2938,6 +2962,14 @@ pub mod start_restore_request {
         /// its time counts. INVALID_ARGUMENT when the operation is not known.
         #[prost(string, tag="5")]
         AsOfOperation(::prost::alloc::string::String),
+        /// The state before certain changes. `path`, `tree` and the globs narrow them; for all, set `tree` and no path. Not
+        /// with target_path, delete_extra or a policy other than ALWAYS. Its revisions get the labels `undo` and `undo-to`.
+        #[prost(message, tag="16")]
+        Undo(super::UndoSelector),
+        /// The id of a dry run that has ended. The job does what that one listed, and nothing else; a path that has changed
+        /// since is reported as LEFT. Beside it, only `volume` and `request_id` may be set.
+        #[prost(string, tag="17")]
+        PlanId(::prost::alloc::string::String),
     }
 }
 /// The new restore.
@@ -2956,13 +2988,13 @@ pub struct StartRestoreResponse {
     #[prost(string, tag="4")]
     pub trace_id: ::prost::alloc::string::String,
 }
-/// The progress of a restore. Counts never fall, except the totals while `counting`.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+/// The progress of a restore. Counts never fall, even when another replica takes over.
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct RestoreProgress {
     /// The state of the restore.
     #[prost(enumeration="RestoreState", tag="1")]
     pub state: i32,
-    /// How many files are selected, as far as it is known.
+    /// How many files are selected. Zero while `counting`.
     #[prost(int64, tag="2")]
     pub files_total: i64,
     /// How many files are done: restored, skipped, deleted, failed or left.
@@ -2980,7 +3012,7 @@ pub struct RestoreProgress {
     /// How many files failed. They are as they were.
     #[prost(int64, tag="7")]
     pub files_failed: i64,
-    /// The size of all files to be written, in bytes, as far as it is known.
+    /// The size of all selected files, in bytes. Zero while `counting`.
     #[prost(int64, tag="8")]
     pub bytes_total: i64,
     /// How many of these bytes are done.
@@ -2989,12 +3021,24 @@ pub struct RestoreProgress {
     /// The path of a file that is under way. Empty when none is.
     #[prost(string, tag="10")]
     pub current_path: ::prost::alloc::string::String,
-    /// True while the totals may still change.
+    /// True while the restore selects its files.
     #[prost(bool, tag="11")]
     pub counting: bool,
-    /// How many files were left alone, because it is not known whether they existed at the point.
+    /// How many files were left alone: see RESTORE_ACTION_LEFT.
     #[prost(int64, tag="12")]
     pub files_left: i64,
+    /// How many paths were looked at while `counting`.
+    #[prost(int64, tag="13")]
+    pub files_examined: i64,
+    /// Files written or deleted a second, since the present replica began with them.
+    #[prost(double, tag="14")]
+    pub files_per_second: f64,
+    /// Bytes written a second, over the same time.
+    #[prost(double, tag="15")]
+    pub bytes_per_second: f64,
+    /// An estimate of the time to the end. Unset while there is none, and after the end.
+    #[prost(message, optional, tag="16")]
+    pub remaining_duration: ::core::option::Option<::prost_types::Duration>,
 }
 /// One file or directory of a restore. Missing directories are created; existing ones stay as they are.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -3014,13 +3058,13 @@ pub struct RestoreItem {
     /// The size of the content in bytes. Zero for a delete.
     #[prost(int64, tag="5")]
     pub size_bytes: i64,
-    /// Why it was not restored, with the details of any error of the API. Set for FAILED and LEFT only.
+    /// Why it was not restored, with the details of any error of the API. Set for FAILED only.
     #[prost(message, optional, tag="6")]
     pub error: ::core::option::Option<::tonic_types::pb::Status>,
     /// The type: a file or a directory.
     #[prost(enumeration="FileType", tag="7")]
     pub r#type: i32,
-    /// What is not certain about the restored content, for people. Empty when all is.
+    /// Why the file was left, or what is not certain about the restored content, for people. Otherwise empty.
     #[prost(string, tag="8")]
     pub note: ::prost::alloc::string::String,
 }
@@ -3030,7 +3074,7 @@ pub struct Restore {
     /// The id of the restore.
     #[prost(string, tag="1")]
     pub restore_id: ::prost::alloc::string::String,
-    /// The request that started it, with volume and request_id filled in.
+    /// The request that started it, with volume and request_id filled in. With `plan_id`, it has the options of the plan.
     #[prost(message, optional, tag="2")]
     pub request: ::core::option::Option<StartRestoreRequest>,
     /// The progress.
@@ -3054,6 +3098,12 @@ pub struct Restore {
     /// The W3C trace id of the call that started it, 32 lower-case hex digits.
     #[prost(string, tag="9")]
     pub trace_id: ::prost::alloc::string::String,
+    /// The caller that started it. Empty for a caller without a name.
+    #[prost(string, tag="10")]
+    pub identity: ::prost::alloc::string::String,
+    /// How often it was interrupted and taken over.
+    #[prost(int32, tag="11")]
+    pub takeovers: i32,
 }
 /// The restore to describe.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -3579,6 +3629,10 @@ pub enum OverwritePolicy {
     Always = 1,
     /// Restores only missing files. Existing ones count as skipped.
     Never = 2,
+    /// Replaces a file only if its bytes differ. One that differs only in mode, owner, attributes or time is kept.
+    IfChanged = 3,
+    /// Replaces a file only if its modification time is earlier than that of the revision.
+    IfNewer = 4,
 }
 impl OverwritePolicy {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -3590,6 +3644,8 @@ impl OverwritePolicy {
             Self::Unspecified => "OVERWRITE_POLICY_UNSPECIFIED",
             Self::Always => "OVERWRITE_POLICY_ALWAYS",
             Self::Never => "OVERWRITE_POLICY_NEVER",
+            Self::IfChanged => "OVERWRITE_POLICY_IF_CHANGED",
+            Self::IfNewer => "OVERWRITE_POLICY_IF_NEWER",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -3598,6 +3654,8 @@ impl OverwritePolicy {
             "OVERWRITE_POLICY_UNSPECIFIED" => Some(Self::Unspecified),
             "OVERWRITE_POLICY_ALWAYS" => Some(Self::Always),
             "OVERWRITE_POLICY_NEVER" => Some(Self::Never),
+            "OVERWRITE_POLICY_IF_CHANGED" => Some(Self::IfChanged),
+            "OVERWRITE_POLICY_IF_NEWER" => Some(Self::IfNewer),
             _ => None,
         }
     }
@@ -3667,8 +3725,8 @@ pub enum RestoreAction {
     Deleted = 4,
     /// The file could not be restored and is as it was. `error` says why.
     Failed = 5,
-    /// The file was left as it was, because its content at the point, or whether it existed then, is not known. `error`
-    /// says why.
+    /// The file was left as it was: it has a later change that the job must not replace, or its state at the point is not
+    /// known. `note` says why.
     Left = 6,
 }
 impl RestoreAction {

@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file safefile/v1/recovery_service.proto.
  */
 export const file_safefile_v1_recovery_service: GenFile = /*@__PURE__*/
-  fileDesc("CiJzYWZlZmlsZS92MS9yZWNvdmVyeV9zZXJ2aWNlLnByb3RvEgtzYWZlZmlsZS52MSJpChRMaXN0UmV2aXNpb25zUmVxdWVzdBIOCgZ2b2x1bWUYASABKAkSDAoEcGF0aBgCIAEoCRIRCglwYWdlX3NpemUYAyABKAUSEgoKcGFnZV90b2tlbhgEIAEoCRIMCgR0cmVlGAUgASgIIloKFUxpc3RSZXZpc2lvbnNSZXNwb25zZRIoCglyZXZpc2lvbnMYASADKAsyFS5zYWZlZmlsZS52MS5SZXZpc2lvbhIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkiRAoSR2V0UmV2aXNpb25SZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIMCgRwYXRoGAIgASgJEhAKCHJldmlzaW9uGAMgASgDIj4KE0dldFJldmlzaW9uUmVzcG9uc2USJwoIcmV2aXNpb24YASABKAsyFS5zYWZlZmlsZS52MS5SZXZpc2lvbiJkChNSZWFkUmV2aXNpb25SZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIMCgRwYXRoGAIgASgJEhAKCHJldmlzaW9uGAMgASgDEg4KBm9mZnNldBgEIAEoAxINCgVsaW1pdBgFIAEoAyKoAQoUUmVhZFJldmlzaW9uUmVzcG9uc2USLAoGaGVhZGVyGAEgASgLMhouc2FmZWZpbGUudjEuQ29udGVudEhlYWRlckgAEioKBWNodW5rGAIgASgLMhkuc2FmZWZpbGUudjEuQ29udGVudENodW5rSAASLgoHdHJhaWxlchgDIAEoCzIbLnNhZmVmaWxlLnYxLkNvbnRlbnRUcmFpbGVySABCBgoEcGFydCKSAQoURGlmZlJldmlzaW9uc1JlcXVlc3QSDgoGdm9sdW1lGAEgASgJEgwKBHBhdGgYAiABKAkSFQoNYmFzZV9yZXZpc2lvbhgDIAEoAxIXCg90YXJnZXRfcmV2aXNpb24YBCABKAMSGgoNY29udGV4dF9saW5lcxgFIAEoBUgAiAEBQhAKDl9jb250ZXh0X2xpbmVzIrUBChVEaWZmUmV2aXNpb25zUmVzcG9uc2USIwoEYmFzZRgBIAEoCzIVLnNhZmVmaWxlLnYxLlJldmlzaW9uEiUKBnRhcmdldBgCIAEoCzIVLnNhZmVmaWxlLnYxLlJldmlzaW9uEhEKCWlkZW50aWNhbBgDIAEoCBIOCgZiaW5hcnkYBCABKAgSDAoEZGlmZhgFIAEoCRIRCgl0cnVuY2F0ZWQYBiABKAgSDAoEbm90ZRgHIAEoCSJ0ChNSb2xsYmFja0ZpbGVSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIMCgRwYXRoGAIgASgJEi0KB29wdGlvbnMYAyABKAsyHC5zYWZlZmlsZS52MS5NdXRhdGlvbk9wdGlvbnMSEAoIcmV2aXNpb24YBCABKAMiQwoUUm9sbGJhY2tGaWxlUmVzcG9uc2USKwoGcmVzdWx0GAEgASgLMhsuc2FmZWZpbGUudjEuTXV0YXRpb25SZXN1bHQidAoTVW5kZWxldGVGaWxlUmVxdWVzdBIOCgZ2b2x1bWUYASABKAkSDAoEcGF0aBgCIAEoCRItCgdvcHRpb25zGAMgASgLMhwuc2FmZWZpbGUudjEuTXV0YXRpb25PcHRpb25zEhAKCHJldmlzaW9uGAQgASgDIkMKFFVuZGVsZXRlRmlsZVJlc3BvbnNlEisKBnJlc3VsdBgBIAEoCzIbLnNhZmVmaWxlLnYxLk11dGF0aW9uUmVzdWx0IoMBChJQaW5SZXZpc2lvblJlcXVlc3QSDgoGdm9sdW1lGAEgASgJEgwKBHBhdGgYAiABKAkSLQoHb3B0aW9ucxgDIAEoCzIcLnNhZmVmaWxlLnYxLk11dGF0aW9uT3B0aW9ucxIQCghyZXZpc2lvbhgEIAEoAxIOCgZwaW5uZWQYBSABKAgiegoTUGluUmV2aXNpb25SZXNwb25zZRInCghyZXZpc2lvbhgBIAEoCzIVLnNhZmVmaWxlLnYxLlJldmlzaW9uEhQKDG9wZXJhdGlvbl9pZBgCIAEoCRISCgpyZXF1ZXN0X2lkGAMgASgJEhAKCHRyYWNlX2lkGAQgASgJItQDChNTdGFydFJlc3RvcmVSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIMCgRwYXRoGAIgASgJEgwKBHRyZWUYAyABKAgSMAoKYXNfb2ZfdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXBIABIZCg9hc19vZl9vcGVyYXRpb24YBSABKAlIABI2ChBvdmVyd3JpdGVfcG9saWN5GAYgASgOMhwuc2FmZWZpbGUudjEuT3ZlcndyaXRlUG9saWN5Eg8KB2luY2x1ZGUYByADKAkSDwoHZXhjbHVkZRgIIAMoCRIUCgxkZWxldGVfZXh0cmEYCSABKAgSEwoLdGFyZ2V0X3BhdGgYCiABKAkSDwoHZHJ5X3J1bhgLIAEoCBISCgpyZXF1ZXN0X2lkGAwgASgJEhAKCHByaW9yaXR5GA0gASgFEjwKBmxhYmVscxgOIAMoCzIsLnNhZmVmaWxlLnYxLlN0YXJ0UmVzdG9yZVJlcXVlc3QuTGFiZWxzRW50cnkSEgoKa2VlcF90aW1lcxgPIAEoCBotCgtMYWJlbHNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBQgcKBXBvaW50IncKFFN0YXJ0UmVzdG9yZVJlc3BvbnNlEhIKCnJlc3RvcmVfaWQYASABKAkSJQoHcmVzdG9yZRgCIAEoCzIULnNhZmVmaWxlLnYxLlJlc3RvcmUSEgoKcmVxdWVzdF9pZBgDIAEoCRIQCgh0cmFjZV9pZBgEIAEoCSKlAgoPUmVzdG9yZVByb2dyZXNzEigKBXN0YXRlGAEgASgOMhkuc2FmZWZpbGUudjEuUmVzdG9yZVN0YXRlEhMKC2ZpbGVzX3RvdGFsGAIgASgDEhIKCmZpbGVzX2RvbmUYAyABKAMSFgoOZmlsZXNfcmVzdG9yZWQYBCABKAMSFQoNZmlsZXNfc2tpcHBlZBgFIAEoAxIVCg1maWxlc19kZWxldGVkGAYgASgDEhQKDGZpbGVzX2ZhaWxlZBgHIAEoAxITCgtieXRlc190b3RhbBgIIAEoAxISCgpieXRlc19kb25lGAkgASgDEhQKDGN1cnJlbnRfcGF0aBgKIAEoCRIQCghjb3VudGluZxgLIAEoCBISCgpmaWxlc19sZWZ0GAwgASgDItwBCgtSZXN0b3JlSXRlbRIMCgRwYXRoGAEgASgJEioKBmFjdGlvbhgCIAEoDjIaLnNhZmVmaWxlLnYxLlJlc3RvcmVBY3Rpb24SEAoIcmV2aXNpb24YAyABKAMSFwoPc291cmNlX3JldmlzaW9uGAQgASgDEhIKCnNpemVfYnl0ZXMYBSABKAMSIQoFZXJyb3IYBiABKAsyEi5nb29nbGUucnBjLlN0YXR1cxIjCgR0eXBlGAcgASgOMhUuc2FmZWZpbGUudjEuRmlsZVR5cGUSDAoEbm90ZRgIIAEoCSLVAgoHUmVzdG9yZRISCgpyZXN0b3JlX2lkGAEgASgJEjEKB3JlcXVlc3QYAiABKAsyIC5zYWZlZmlsZS52MS5TdGFydFJlc3RvcmVSZXF1ZXN0Ei4KCHByb2dyZXNzGAMgASgLMhwuc2FmZWZpbGUudjEuUmVzdG9yZVByb2dyZXNzEioKCGZhaWx1cmVzGAQgAygLMhguc2FmZWZpbGUudjEuUmVzdG9yZUl0ZW0SIQoFZXJyb3IYBSABKAsyEi5nb29nbGUucnBjLlN0YXR1cxIvCgtjcmVhdGVfdGltZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYByABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhMKC2luY2FybmF0aW9uGAggASgJEhAKCHRyYWNlX2lkGAkgASgJIicKEUdldFJlc3RvcmVSZXF1ZXN0EhIKCnJlc3RvcmVfaWQYASABKAkiOwoSR2V0UmVzdG9yZVJlc3BvbnNlEiUKB3Jlc3RvcmUYASABKAsyFC5zYWZlZmlsZS52MS5SZXN0b3JlImEKE0xpc3RSZXN0b3Jlc1JlcXVlc3QSDgoGdm9sdW1lGAEgASgJEhMKC2FjdGl2ZV9vbmx5GAIgASgIEhEKCXBhZ2Vfc2l6ZRgDIAEoBRISCgpwYWdlX3Rva2VuGAQgASgJIlcKFExpc3RSZXN0b3Jlc1Jlc3BvbnNlEiYKCHJlc3RvcmVzGAEgAygLMhQuc2FmZWZpbGUudjEuUmVzdG9yZRIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkiOQoTV2F0Y2hSZXN0b3JlUmVxdWVzdBISCgpyZXN0b3JlX2lkGAEgASgJEg4KBmN1cnNvchgCIAEoCSKLAQoUV2F0Y2hSZXN0b3JlUmVzcG9uc2USDgoGY3Vyc29yGAEgASgJEjAKCHByb2dyZXNzGAIgASgLMhwuc2FmZWZpbGUudjEuUmVzdG9yZVByb2dyZXNzSAASKAoEaXRlbRgDIAEoCzIYLnNhZmVmaWxlLnYxLlJlc3RvcmVJdGVtSABCBwoFZXZlbnQiKgoUQ2FuY2VsUmVzdG9yZVJlcXVlc3QSEgoKcmVzdG9yZV9pZBgBIAEoCSI+ChVDYW5jZWxSZXN0b3JlUmVzcG9uc2USJQoHcmVzdG9yZRgBIAEoCzIULnNhZmVmaWxlLnYxLlJlc3RvcmUibQoSVmVyaWZ5U3RvcmVSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIMCgRwYXRoGAIgASgJEg8KB2RyeV9ydW4YAyABKAgSDgoGcmVzdW1lGAQgASgIEhgKEGJ5dGVzX3Blcl9zZWNvbmQYBSABKAMiUQoOVmVyaWZ5UHJvZ3Jlc3MSEgoKYnl0ZXNfZG9uZRgBIAEoAxITCgtieXRlc190b3RhbBgCIAEoAxIWCg5yZXZpc2lvbnNfZG9uZRgDIAEoAyKjAQoNVmVyaWZ5RmluZGluZxIrCgdwcm9ibGVtGAEgASgOMhouc2FmZWZpbGUudjEuVmVyaWZ5UHJvYmxlbRIMCgRwYXRoGAIgASgJEhAKCHJldmlzaW9uGAMgASgDEhIKCnN0b3JlX25hbWUYBCABKAkSDgoGb2Zmc2V0GAUgASgDEg8KB21lc3NhZ2UYBiABKAkSEAoIcmVwYWlyZWQYByABKAgipAEKDVZlcmlmeVN1bW1hcnkSDQoFYnl0ZXMYASABKAMSEQoJcmV2aXNpb25zGAIgASgDEhAKCGZpbmRpbmdzGAMgASgDEisKCGR1cmF0aW9uGAQgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhAKCHJlcGFpcmVkGAUgASgDEg8KB2RhbWFnZWQYBiABKAMSDwoHcmVzdW1lZBgHIAEoCCKtAQoTVmVyaWZ5U3RvcmVSZXNwb25zZRIvCghwcm9ncmVzcxgBIAEoCzIbLnNhZmVmaWxlLnYxLlZlcmlmeVByb2dyZXNzSAASLQoHZmluZGluZxgCIAEoCzIaLnNhZmVmaWxlLnYxLlZlcmlmeUZpbmRpbmdIABItCgdzdW1tYXJ5GAMgASgLMhouc2FmZWZpbGUudjEuVmVyaWZ5U3VtbWFyeUgAQgcKBWV2ZW50IooBChVBcHBseVJldGVudGlvblJlcXVlc3QSDgoGdm9sdW1lGAEgASgJEgwKBHBhdGgYAiABKAkSDwoHZHJ5X3J1bhgDIAEoCBISCgpyZXF1ZXN0X2lkGAQgASgJEi4KCHBvbGljaWVzGAUgAygLMhwuc2FmZWZpbGUudjEuUmV0ZW50aW9uUG9saWN5ImAKDVJldmlzaW9uUmFuZ2USDAoEcGF0aBgBIAEoCRIWCg5maXJzdF9yZXZpc2lvbhgCIAEoAxIVCg1sYXN0X3JldmlzaW9uGAMgASgDEhIKCnNpemVfYnl0ZXMYBCABKAMi+AEKFkFwcGx5UmV0ZW50aW9uUmVzcG9uc2USFgoOcmV2aXNpb25zX3NlZW4YASABKAMSGQoRcmV2aXNpb25zX3JlbW92ZWQYAiABKAMSEwoLYnl0ZXNfZnJlZWQYAyABKAMSKwoIZHVyYXRpb24YBCABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb24SEgoKcmVxdWVzdF9pZBgFIAEoCRIVCg1ieXRlc19yZW1vdmVkGAYgASgDEisKB3JlbW92ZWQYByADKAsyGi5zYWZlZmlsZS52MS5SZXZpc2lvblJhbmdlEhEKCXRydW5jYXRlZBgIIAEoCCLxAQoPUmV0ZW50aW9uUG9saWN5EgwKBHBhdGgYASABKAkSEAoIa2VlcF9hbGwYAiABKAgSEQoJa2VlcF9sYXN0GAMgASgFEhMKC2tlZXBfaG91cmx5GAQgASgFEhIKCmtlZXBfZGFpbHkYBSABKAUSEwoLa2VlcF93ZWVrbHkYBiABKAUSFAoMa2VlcF9tb250aGx5GAcgASgFEhMKC2tlZXBfeWVhcmx5GAggASgFEi4KC2tlZXBfd2l0aGluGAkgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhIKCmtlZXBfYnl0ZXMYCiABKAMiJQoTR2V0UmV0ZW50aW9uUmVxdWVzdBIOCgZ2b2x1bWUYASABKAkiRgoUR2V0UmV0ZW50aW9uUmVzcG9uc2USLgoIcG9saWNpZXMYASADKAsyHC5zYWZlZmlsZS52MS5SZXRlbnRpb25Qb2xpY3kiawoTU2V0UmV0ZW50aW9uUmVxdWVzdBIOCgZ2b2x1bWUYASABKAkSLgoIcG9saWNpZXMYAiADKAsyHC5zYWZlZmlsZS52MS5SZXRlbnRpb25Qb2xpY3kSFAoMcmVtb3ZlX3BhdGhzGAMgAygJIkYKFFNldFJldGVudGlvblJlc3BvbnNlEi4KCHBvbGljaWVzGAEgAygLMhwuc2FmZWZpbGUudjEuUmV0ZW50aW9uUG9saWN5IsMBChFFeHBvcnRUcmVlUmVxdWVzdBIOCgZ2b2x1bWUYASABKAkSDAoEcGF0aBgCIAEoCRIwCgphc19vZl90aW1lGAMgASgLMhouZ29vZ2xlLnByb3RvYnVmLlRpbWVzdGFtcEgAEhkKD2FzX29mX29wZXJhdGlvbhgEIAEoCUgAEg8KB2luY2x1ZGUYBSADKAkSDwoHZXhjbHVkZRgGIAMoCRIYChBhbGxvd19pbmNvbXBsZXRlGAcgASgIQgcKBXBvaW50IqYBChJFeHBvcnRUcmVlUmVzcG9uc2USLAoGaGVhZGVyGAEgASgLMhouc2FmZWZpbGUudjEuQ29udGVudEhlYWRlckgAEioKBWNodW5rGAIgASgLMhkuc2FmZWZpbGUudjEuQ29udGVudENodW5rSAASLgoHdHJhaWxlchgDIAEoCzIbLnNhZmVmaWxlLnYxLkNvbnRlbnRUcmFpbGVySABCBgoEcGFydCLKAgoMSW1wb3J0SGVhZGVyEg4KBnZvbHVtZRgBIAEoCRIMCgRwYXRoGAIgASgJEjYKEG92ZXJ3cml0ZV9wb2xpY3kYAyABKA4yHC5zYWZlZmlsZS52MS5PdmVyd3JpdGVQb2xpY3kSGAoQc3RyaXBfY29tcG9uZW50cxgEIAEoDRITCgtrZWVwX293bmVycxgFIAEoCBIYChBhbGxvd19pbmNvbXBsZXRlGAYgASgIEg8KB2RyeV9ydW4YByABKAgSEgoKcmVxdWVzdF9pZBgIIAEoCRIQCghwcmlvcml0eRgJIAEoBRI1CgZsYWJlbHMYCiADKAsyJS5zYWZlZmlsZS52MS5JbXBvcnRIZWFkZXIuTGFiZWxzRW50cnkaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASKkAQoRSW1wb3J0VHJlZVJlcXVlc3QSKwoGaGVhZGVyGAEgASgLMhkuc2FmZWZpbGUudjEuSW1wb3J0SGVhZGVySAASKgoFY2h1bmsYAiABKAsyGS5zYWZlZmlsZS52MS5Db250ZW50Q2h1bmtIABIuCgd0cmFpbGVyGAMgASgLMhsuc2FmZWZpbGUudjEuQ29udGVudFRyYWlsZXJIAEIGCgRwYXJ0InUKEkltcG9ydFRyZWVSZXNwb25zZRISCgpyZXN0b3JlX2lkGAEgASgJEiUKB3Jlc3RvcmUYAiABKAsyFC5zYWZlZmlsZS52MS5SZXN0b3JlEhIKCnJlcXVlc3RfaWQYAyABKAkSEAoId2FybmluZ3MYBCADKAkiJQoTUmVidWlsZEluZGV4UmVxdWVzdBIOCgZ2b2x1bWUYASABKAkiiAEKFFJlYnVpbGRJbmRleFJlc3BvbnNlEg0KBXBhdGhzGAEgASgDEhEKCXJldmlzaW9ucxgCIAEoAxIQCghqb3VybmFscxgDIAEoAxIPCgdyZWNvcmRzGAQgASgDEisKCGR1cmF0aW9uGAUgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uImYKFExpc3RJbmNpZGVudHNSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIXCg91bnJlc29sdmVkX29ubHkYAiABKAgSEQoJcGFnZV9zaXplGAMgASgFEhIKCnBhZ2VfdG9rZW4YBCABKAkiWgoVTGlzdEluY2lkZW50c1Jlc3BvbnNlEigKCWluY2lkZW50cxgBIAMoCzIVLnNhZmVmaWxlLnYxLkluY2lkZW50EhcKD25leHRfcGFnZV90b2tlbhgCIAEoCSpsCg9PdmVyd3JpdGVQb2xpY3kSIAocT1ZFUldSSVRFX1BPTElDWV9VTlNQRUNJRklFRBAAEhsKF09WRVJXUklURV9QT0xJQ1lfQUxXQVlTEAESGgoWT1ZFUldSSVRFX1BPTElDWV9ORVZFUhACKtsBCgxSZXN0b3JlU3RhdGUSHQoZUkVTVE9SRV9TVEFURV9VTlNQRUNJRklFRBAAEhkKFVJFU1RPUkVfU1RBVEVfUEVORElORxABEhkKFVJFU1RPUkVfU1RBVEVfUlVOTklORxACEhsKF1JFU1RPUkVfU1RBVEVfU1VDQ0VFREVEEAMSIgoeUkVTVE9SRV9TVEFURV9QQVJUSUFMTFlfRkFJTEVEEAQSGAoUUkVTVE9SRV9TVEFURV9GQUlMRUQQBRIbChdSRVNUT1JFX1NUQVRFX0NBTkNFTExFRBAGKtMBCg1SZXN0b3JlQWN0aW9uEh4KGlJFU1RPUkVfQUNUSU9OX1VOU1BFQ0lGSUVEEAASGwoXUkVTVE9SRV9BQ1RJT05fUkVTVE9SRUQQARIcChhSRVNUT1JFX0FDVElPTl9VTkNIQU5HRUQQAhIXChNSRVNUT1JFX0FDVElPTl9LRVBUEAMSGgoWUkVTVE9SRV9BQ1RJT05fREVMRVRFRBAEEhkKFVJFU1RPUkVfQUNUSU9OX0ZBSUxFRBAFEhcKE1JFU1RPUkVfQUNUSU9OX0xFRlQQBiqIAQoNVmVyaWZ5UHJvYmxlbRIeChpWRVJJRllfUFJPQkxFTV9VTlNQRUNJRklFRBAAEhoKFlZFUklGWV9QUk9CTEVNX0NPUlJVUFQQARIaChZWRVJJRllfUFJPQkxFTV9NSVNTSU5HEAISHwobVkVSSUZZX1BST0JMRU1fTElWRV9ESUZGRVJTEAMytg0KD1JlY292ZXJ5U2VydmljZRJWCg1MaXN0UmV2aXNpb25zEiEuc2FmZWZpbGUudjEuTGlzdFJldmlzaW9uc1JlcXVlc3QaIi5zYWZlZmlsZS52MS5MaXN0UmV2aXNpb25zUmVzcG9uc2USUAoLR2V0UmV2aXNpb24SHy5zYWZlZmlsZS52MS5HZXRSZXZpc2lvblJlcXVlc3QaIC5zYWZlZmlsZS52MS5HZXRSZXZpc2lvblJlc3BvbnNlElUKDFJlYWRSZXZpc2lvbhIgLnNhZmVmaWxlLnYxLlJlYWRSZXZpc2lvblJlcXVlc3QaIS5zYWZlZmlsZS52MS5SZWFkUmV2aXNpb25SZXNwb25zZTABElYKDURpZmZSZXZpc2lvbnMSIS5zYWZlZmlsZS52MS5EaWZmUmV2aXNpb25zUmVxdWVzdBoiLnNhZmVmaWxlLnYxLkRpZmZSZXZpc2lvbnNSZXNwb25zZRJTCgxSb2xsYmFja0ZpbGUSIC5zYWZlZmlsZS52MS5Sb2xsYmFja0ZpbGVSZXF1ZXN0GiEuc2FmZWZpbGUudjEuUm9sbGJhY2tGaWxlUmVzcG9uc2USUwoMVW5kZWxldGVGaWxlEiAuc2FmZWZpbGUudjEuVW5kZWxldGVGaWxlUmVxdWVzdBohLnNhZmVmaWxlLnYxLlVuZGVsZXRlRmlsZVJlc3BvbnNlElAKC1BpblJldmlzaW9uEh8uc2FmZWZpbGUudjEuUGluUmV2aXNpb25SZXF1ZXN0GiAuc2FmZWZpbGUudjEuUGluUmV2aXNpb25SZXNwb25zZRJTCgxTdGFydFJlc3RvcmUSIC5zYWZlZmlsZS52MS5TdGFydFJlc3RvcmVSZXF1ZXN0GiEuc2FmZWZpbGUudjEuU3RhcnRSZXN0b3JlUmVzcG9uc2USTQoKR2V0UmVzdG9yZRIeLnNhZmVmaWxlLnYxLkdldFJlc3RvcmVSZXF1ZXN0Gh8uc2FmZWZpbGUudjEuR2V0UmVzdG9yZVJlc3BvbnNlElMKDExpc3RSZXN0b3JlcxIgLnNhZmVmaWxlLnYxLkxpc3RSZXN0b3Jlc1JlcXVlc3QaIS5zYWZlZmlsZS52MS5MaXN0UmVzdG9yZXNSZXNwb25zZRJVCgxXYXRjaFJlc3RvcmUSIC5zYWZlZmlsZS52MS5XYXRjaFJlc3RvcmVSZXF1ZXN0GiEuc2FmZWZpbGUudjEuV2F0Y2hSZXN0b3JlUmVzcG9uc2UwARJWCg1DYW5jZWxSZXN0b3JlEiEuc2FmZWZpbGUudjEuQ2FuY2VsUmVzdG9yZVJlcXVlc3QaIi5zYWZlZmlsZS52MS5DYW5jZWxSZXN0b3JlUmVzcG9uc2USUgoLVmVyaWZ5U3RvcmUSHy5zYWZlZmlsZS52MS5WZXJpZnlTdG9yZVJlcXVlc3QaIC5zYWZlZmlsZS52MS5WZXJpZnlTdG9yZVJlc3BvbnNlMAESWQoOQXBwbHlSZXRlbnRpb24SIi5zYWZlZmlsZS52MS5BcHBseVJldGVudGlvblJlcXVlc3QaIy5zYWZlZmlsZS52MS5BcHBseVJldGVudGlvblJlc3BvbnNlElMKDEdldFJldGVudGlvbhIgLnNhZmVmaWxlLnYxLkdldFJldGVudGlvblJlcXVlc3QaIS5zYWZlZmlsZS52MS5HZXRSZXRlbnRpb25SZXNwb25zZRJTCgxTZXRSZXRlbnRpb24SIC5zYWZlZmlsZS52MS5TZXRSZXRlbnRpb25SZXF1ZXN0GiEuc2FmZWZpbGUudjEuU2V0UmV0ZW50aW9uUmVzcG9uc2USTwoKRXhwb3J0VHJlZRIeLnNhZmVmaWxlLnYxLkV4cG9ydFRyZWVSZXF1ZXN0Gh8uc2FmZWZpbGUudjEuRXhwb3J0VHJlZVJlc3BvbnNlMAESTwoKSW1wb3J0VHJlZRIeLnNhZmVmaWxlLnYxLkltcG9ydFRyZWVSZXF1ZXN0Gh8uc2FmZWZpbGUudjEuSW1wb3J0VHJlZVJlc3BvbnNlKAESUwoMUmVidWlsZEluZGV4EiAuc2FmZWZpbGUudjEuUmVidWlsZEluZGV4UmVxdWVzdBohLnNhZmVmaWxlLnYxLlJlYnVpbGRJbmRleFJlc3BvbnNlElYKDUxpc3RJbmNpZGVudHMSIS5zYWZlZmlsZS52MS5MaXN0SW5jaWRlbnRzUmVxdWVzdBoiLnNhZmVmaWxlLnYxLkxpc3RJbmNpZGVudHNSZXNwb25zZWIGcHJvdG8z", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_google_rpc_status, file_safefile_v1_common]);
+  fileDesc("CiJzYWZlZmlsZS92MS9yZWNvdmVyeV9zZXJ2aWNlLnByb3RvEgtzYWZlZmlsZS52MSJpChRMaXN0UmV2aXNpb25zUmVxdWVzdBIOCgZ2b2x1bWUYASABKAkSDAoEcGF0aBgCIAEoCRIRCglwYWdlX3NpemUYAyABKAUSEgoKcGFnZV90b2tlbhgEIAEoCRIMCgR0cmVlGAUgASgIIloKFUxpc3RSZXZpc2lvbnNSZXNwb25zZRIoCglyZXZpc2lvbnMYASADKAsyFS5zYWZlZmlsZS52MS5SZXZpc2lvbhIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkiRAoSR2V0UmV2aXNpb25SZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIMCgRwYXRoGAIgASgJEhAKCHJldmlzaW9uGAMgASgDIj4KE0dldFJldmlzaW9uUmVzcG9uc2USJwoIcmV2aXNpb24YASABKAsyFS5zYWZlZmlsZS52MS5SZXZpc2lvbiJkChNSZWFkUmV2aXNpb25SZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIMCgRwYXRoGAIgASgJEhAKCHJldmlzaW9uGAMgASgDEg4KBm9mZnNldBgEIAEoAxINCgVsaW1pdBgFIAEoAyKoAQoUUmVhZFJldmlzaW9uUmVzcG9uc2USLAoGaGVhZGVyGAEgASgLMhouc2FmZWZpbGUudjEuQ29udGVudEhlYWRlckgAEioKBWNodW5rGAIgASgLMhkuc2FmZWZpbGUudjEuQ29udGVudENodW5rSAASLgoHdHJhaWxlchgDIAEoCzIbLnNhZmVmaWxlLnYxLkNvbnRlbnRUcmFpbGVySABCBgoEcGFydCKSAQoURGlmZlJldmlzaW9uc1JlcXVlc3QSDgoGdm9sdW1lGAEgASgJEgwKBHBhdGgYAiABKAkSFQoNYmFzZV9yZXZpc2lvbhgDIAEoAxIXCg90YXJnZXRfcmV2aXNpb24YBCABKAMSGgoNY29udGV4dF9saW5lcxgFIAEoBUgAiAEBQhAKDl9jb250ZXh0X2xpbmVzIrUBChVEaWZmUmV2aXNpb25zUmVzcG9uc2USIwoEYmFzZRgBIAEoCzIVLnNhZmVmaWxlLnYxLlJldmlzaW9uEiUKBnRhcmdldBgCIAEoCzIVLnNhZmVmaWxlLnYxLlJldmlzaW9uEhEKCWlkZW50aWNhbBgDIAEoCBIOCgZiaW5hcnkYBCABKAgSDAoEZGlmZhgFIAEoCRIRCgl0cnVuY2F0ZWQYBiABKAgSDAoEbm90ZRgHIAEoCSJ0ChNSb2xsYmFja0ZpbGVSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIMCgRwYXRoGAIgASgJEi0KB29wdGlvbnMYAyABKAsyHC5zYWZlZmlsZS52MS5NdXRhdGlvbk9wdGlvbnMSEAoIcmV2aXNpb24YBCABKAMiQwoUUm9sbGJhY2tGaWxlUmVzcG9uc2USKwoGcmVzdWx0GAEgASgLMhsuc2FmZWZpbGUudjEuTXV0YXRpb25SZXN1bHQidAoTVW5kZWxldGVGaWxlUmVxdWVzdBIOCgZ2b2x1bWUYASABKAkSDAoEcGF0aBgCIAEoCRItCgdvcHRpb25zGAMgASgLMhwuc2FmZWZpbGUudjEuTXV0YXRpb25PcHRpb25zEhAKCHJldmlzaW9uGAQgASgDIkMKFFVuZGVsZXRlRmlsZVJlc3BvbnNlEisKBnJlc3VsdBgBIAEoCzIbLnNhZmVmaWxlLnYxLk11dGF0aW9uUmVzdWx0IoMBChJQaW5SZXZpc2lvblJlcXVlc3QSDgoGdm9sdW1lGAEgASgJEgwKBHBhdGgYAiABKAkSLQoHb3B0aW9ucxgDIAEoCzIcLnNhZmVmaWxlLnYxLk11dGF0aW9uT3B0aW9ucxIQCghyZXZpc2lvbhgEIAEoAxIOCgZwaW5uZWQYBSABKAgiegoTUGluUmV2aXNpb25SZXNwb25zZRInCghyZXZpc2lvbhgBIAEoCzIVLnNhZmVmaWxlLnYxLlJldmlzaW9uEhQKDG9wZXJhdGlvbl9pZBgCIAEoCRISCgpyZXF1ZXN0X2lkGAMgASgJEhAKCHRyYWNlX2lkGAQgASgJIuEBCgxVbmRvU2VsZWN0b3ISEgoKcmVzdG9yZV9pZBgBIAEoCRIUCgxvcGVyYXRpb25faWQYAiABKAkSNQoGbGFiZWxzGAMgAygLMiUuc2FmZWZpbGUudjEuVW5kb1NlbGVjdG9yLkxhYmVsc0VudHJ5Ei4KCnNpbmNlX3RpbWUYBCABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhEKCWxhc3Rfb25seRgFIAEoCBotCgtMYWJlbHNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIqkEChNTdGFydFJlc3RvcmVSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIMCgRwYXRoGAIgASgJEgwKBHRyZWUYAyABKAgSMAoKYXNfb2ZfdGltZRgEIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXBIABIZCg9hc19vZl9vcGVyYXRpb24YBSABKAlIABIpCgR1bmRvGBAgASgLMhkuc2FmZWZpbGUudjEuVW5kb1NlbGVjdG9ySAASEQoHcGxhbl9pZBgRIAEoCUgAEjYKEG92ZXJ3cml0ZV9wb2xpY3kYBiABKA4yHC5zYWZlZmlsZS52MS5PdmVyd3JpdGVQb2xpY3kSDwoHaW5jbHVkZRgHIAMoCRIPCgdleGNsdWRlGAggAygJEhQKDGRlbGV0ZV9leHRyYRgJIAEoCBITCgt0YXJnZXRfcGF0aBgKIAEoCRIPCgdkcnlfcnVuGAsgASgIEhIKCnJlcXVlc3RfaWQYDCABKAkSEAoIcHJpb3JpdHkYDSABKAUSPAoGbGFiZWxzGA4gAygLMiwuc2FmZWZpbGUudjEuU3RhcnRSZXN0b3JlUmVxdWVzdC5MYWJlbHNFbnRyeRISCgprZWVwX3RpbWVzGA8gASgIEhUKDWFsbG93X3dyaXRlcnMYEiABKAgaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4AUIHCgVwb2ludCJ3ChRTdGFydFJlc3RvcmVSZXNwb25zZRISCgpyZXN0b3JlX2lkGAEgASgJEiUKB3Jlc3RvcmUYAiABKAsyFC5zYWZlZmlsZS52MS5SZXN0b3JlEhIKCnJlcXVlc3RfaWQYAyABKAkSEAoIdHJhY2VfaWQYBCABKAkiqAMKD1Jlc3RvcmVQcm9ncmVzcxIoCgVzdGF0ZRgBIAEoDjIZLnNhZmVmaWxlLnYxLlJlc3RvcmVTdGF0ZRITCgtmaWxlc190b3RhbBgCIAEoAxISCgpmaWxlc19kb25lGAMgASgDEhYKDmZpbGVzX3Jlc3RvcmVkGAQgASgDEhUKDWZpbGVzX3NraXBwZWQYBSABKAMSFQoNZmlsZXNfZGVsZXRlZBgGIAEoAxIUCgxmaWxlc19mYWlsZWQYByABKAMSEwoLYnl0ZXNfdG90YWwYCCABKAMSEgoKYnl0ZXNfZG9uZRgJIAEoAxIUCgxjdXJyZW50X3BhdGgYCiABKAkSEAoIY291bnRpbmcYCyABKAgSEgoKZmlsZXNfbGVmdBgMIAEoAxIWCg5maWxlc19leGFtaW5lZBgNIAEoAxIYChBmaWxlc19wZXJfc2Vjb25kGA4gASgBEhgKEGJ5dGVzX3Blcl9zZWNvbmQYDyABKAESNQoScmVtYWluaW5nX2R1cmF0aW9uGBAgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uItwBCgtSZXN0b3JlSXRlbRIMCgRwYXRoGAEgASgJEioKBmFjdGlvbhgCIAEoDjIaLnNhZmVmaWxlLnYxLlJlc3RvcmVBY3Rpb24SEAoIcmV2aXNpb24YAyABKAMSFwoPc291cmNlX3JldmlzaW9uGAQgASgDEhIKCnNpemVfYnl0ZXMYBSABKAMSIQoFZXJyb3IYBiABKAsyEi5nb29nbGUucnBjLlN0YXR1cxIjCgR0eXBlGAcgASgOMhUuc2FmZWZpbGUudjEuRmlsZVR5cGUSDAoEbm90ZRgIIAEoCSL6AgoHUmVzdG9yZRISCgpyZXN0b3JlX2lkGAEgASgJEjEKB3JlcXVlc3QYAiABKAsyIC5zYWZlZmlsZS52MS5TdGFydFJlc3RvcmVSZXF1ZXN0Ei4KCHByb2dyZXNzGAMgASgLMhwuc2FmZWZpbGUudjEuUmVzdG9yZVByb2dyZXNzEioKCGZhaWx1cmVzGAQgAygLMhguc2FmZWZpbGUudjEuUmVzdG9yZUl0ZW0SIQoFZXJyb3IYBSABKAsyEi5nb29nbGUucnBjLlN0YXR1cxIvCgtjcmVhdGVfdGltZRgGIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXASLAoIZW5kX3RpbWUYByABKAsyGi5nb29nbGUucHJvdG9idWYuVGltZXN0YW1wEhMKC2luY2FybmF0aW9uGAggASgJEhAKCHRyYWNlX2lkGAkgASgJEhAKCGlkZW50aXR5GAogASgJEhEKCXRha2VvdmVycxgLIAEoBSInChFHZXRSZXN0b3JlUmVxdWVzdBISCgpyZXN0b3JlX2lkGAEgASgJIjsKEkdldFJlc3RvcmVSZXNwb25zZRIlCgdyZXN0b3JlGAEgASgLMhQuc2FmZWZpbGUudjEuUmVzdG9yZSJhChNMaXN0UmVzdG9yZXNSZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRITCgthY3RpdmVfb25seRgCIAEoCBIRCglwYWdlX3NpemUYAyABKAUSEgoKcGFnZV90b2tlbhgEIAEoCSJXChRMaXN0UmVzdG9yZXNSZXNwb25zZRImCghyZXN0b3JlcxgBIAMoCzIULnNhZmVmaWxlLnYxLlJlc3RvcmUSFwoPbmV4dF9wYWdlX3Rva2VuGAIgASgJIjkKE1dhdGNoUmVzdG9yZVJlcXVlc3QSEgoKcmVzdG9yZV9pZBgBIAEoCRIOCgZjdXJzb3IYAiABKAkiiwEKFFdhdGNoUmVzdG9yZVJlc3BvbnNlEg4KBmN1cnNvchgBIAEoCRIwCghwcm9ncmVzcxgCIAEoCzIcLnNhZmVmaWxlLnYxLlJlc3RvcmVQcm9ncmVzc0gAEigKBGl0ZW0YAyABKAsyGC5zYWZlZmlsZS52MS5SZXN0b3JlSXRlbUgAQgcKBWV2ZW50IioKFENhbmNlbFJlc3RvcmVSZXF1ZXN0EhIKCnJlc3RvcmVfaWQYASABKAkiPgoVQ2FuY2VsUmVzdG9yZVJlc3BvbnNlEiUKB3Jlc3RvcmUYASABKAsyFC5zYWZlZmlsZS52MS5SZXN0b3JlIm0KElZlcmlmeVN0b3JlUmVxdWVzdBIOCgZ2b2x1bWUYASABKAkSDAoEcGF0aBgCIAEoCRIPCgdkcnlfcnVuGAMgASgIEg4KBnJlc3VtZRgEIAEoCBIYChBieXRlc19wZXJfc2Vjb25kGAUgASgDIlEKDlZlcmlmeVByb2dyZXNzEhIKCmJ5dGVzX2RvbmUYASABKAMSEwoLYnl0ZXNfdG90YWwYAiABKAMSFgoOcmV2aXNpb25zX2RvbmUYAyABKAMiowEKDVZlcmlmeUZpbmRpbmcSKwoHcHJvYmxlbRgBIAEoDjIaLnNhZmVmaWxlLnYxLlZlcmlmeVByb2JsZW0SDAoEcGF0aBgCIAEoCRIQCghyZXZpc2lvbhgDIAEoAxISCgpzdG9yZV9uYW1lGAQgASgJEg4KBm9mZnNldBgFIAEoAxIPCgdtZXNzYWdlGAYgASgJEhAKCHJlcGFpcmVkGAcgASgIIqQBCg1WZXJpZnlTdW1tYXJ5Eg0KBWJ5dGVzGAEgASgDEhEKCXJldmlzaW9ucxgCIAEoAxIQCghmaW5kaW5ncxgDIAEoAxIrCghkdXJhdGlvbhgEIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhIQCghyZXBhaXJlZBgFIAEoAxIPCgdkYW1hZ2VkGAYgASgDEg8KB3Jlc3VtZWQYByABKAgirQEKE1ZlcmlmeVN0b3JlUmVzcG9uc2USLwoIcHJvZ3Jlc3MYASABKAsyGy5zYWZlZmlsZS52MS5WZXJpZnlQcm9ncmVzc0gAEi0KB2ZpbmRpbmcYAiABKAsyGi5zYWZlZmlsZS52MS5WZXJpZnlGaW5kaW5nSAASLQoHc3VtbWFyeRgDIAEoCzIaLnNhZmVmaWxlLnYxLlZlcmlmeVN1bW1hcnlIAEIHCgVldmVudCKKAQoVQXBwbHlSZXRlbnRpb25SZXF1ZXN0Eg4KBnZvbHVtZRgBIAEoCRIMCgRwYXRoGAIgASgJEg8KB2RyeV9ydW4YAyABKAgSEgoKcmVxdWVzdF9pZBgEIAEoCRIuCghwb2xpY2llcxgFIAMoCzIcLnNhZmVmaWxlLnYxLlJldGVudGlvblBvbGljeSJgCg1SZXZpc2lvblJhbmdlEgwKBHBhdGgYASABKAkSFgoOZmlyc3RfcmV2aXNpb24YAiABKAMSFQoNbGFzdF9yZXZpc2lvbhgDIAEoAxISCgpzaXplX2J5dGVzGAQgASgDIvgBChZBcHBseVJldGVudGlvblJlc3BvbnNlEhYKDnJldmlzaW9uc19zZWVuGAEgASgDEhkKEXJldmlzaW9uc19yZW1vdmVkGAIgASgDEhMKC2J5dGVzX2ZyZWVkGAMgASgDEisKCGR1cmF0aW9uGAQgASgLMhkuZ29vZ2xlLnByb3RvYnVmLkR1cmF0aW9uEhIKCnJlcXVlc3RfaWQYBSABKAkSFQoNYnl0ZXNfcmVtb3ZlZBgGIAEoAxIrCgdyZW1vdmVkGAcgAygLMhouc2FmZWZpbGUudjEuUmV2aXNpb25SYW5nZRIRCgl0cnVuY2F0ZWQYCCABKAgi8QEKD1JldGVudGlvblBvbGljeRIMCgRwYXRoGAEgASgJEhAKCGtlZXBfYWxsGAIgASgIEhEKCWtlZXBfbGFzdBgDIAEoBRITCgtrZWVwX2hvdXJseRgEIAEoBRISCgprZWVwX2RhaWx5GAUgASgFEhMKC2tlZXBfd2Vla2x5GAYgASgFEhQKDGtlZXBfbW9udGhseRgHIAEoBRITCgtrZWVwX3llYXJseRgIIAEoBRIuCgtrZWVwX3dpdGhpbhgJIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbhISCgprZWVwX2J5dGVzGAogASgDIiUKE0dldFJldGVudGlvblJlcXVlc3QSDgoGdm9sdW1lGAEgASgJIkYKFEdldFJldGVudGlvblJlc3BvbnNlEi4KCHBvbGljaWVzGAEgAygLMhwuc2FmZWZpbGUudjEuUmV0ZW50aW9uUG9saWN5ImsKE1NldFJldGVudGlvblJlcXVlc3QSDgoGdm9sdW1lGAEgASgJEi4KCHBvbGljaWVzGAIgAygLMhwuc2FmZWZpbGUudjEuUmV0ZW50aW9uUG9saWN5EhQKDHJlbW92ZV9wYXRocxgDIAMoCSJGChRTZXRSZXRlbnRpb25SZXNwb25zZRIuCghwb2xpY2llcxgBIAMoCzIcLnNhZmVmaWxlLnYxLlJldGVudGlvblBvbGljeSLDAQoRRXhwb3J0VHJlZVJlcXVlc3QSDgoGdm9sdW1lGAEgASgJEgwKBHBhdGgYAiABKAkSMAoKYXNfb2ZfdGltZRgDIAEoCzIaLmdvb2dsZS5wcm90b2J1Zi5UaW1lc3RhbXBIABIZCg9hc19vZl9vcGVyYXRpb24YBCABKAlIABIPCgdpbmNsdWRlGAUgAygJEg8KB2V4Y2x1ZGUYBiADKAkSGAoQYWxsb3dfaW5jb21wbGV0ZRgHIAEoCEIHCgVwb2ludCKmAQoSRXhwb3J0VHJlZVJlc3BvbnNlEiwKBmhlYWRlchgBIAEoCzIaLnNhZmVmaWxlLnYxLkNvbnRlbnRIZWFkZXJIABIqCgVjaHVuaxgCIAEoCzIZLnNhZmVmaWxlLnYxLkNvbnRlbnRDaHVua0gAEi4KB3RyYWlsZXIYAyABKAsyGy5zYWZlZmlsZS52MS5Db250ZW50VHJhaWxlckgAQgYKBHBhcnQiygIKDEltcG9ydEhlYWRlchIOCgZ2b2x1bWUYASABKAkSDAoEcGF0aBgCIAEoCRI2ChBvdmVyd3JpdGVfcG9saWN5GAMgASgOMhwuc2FmZWZpbGUudjEuT3ZlcndyaXRlUG9saWN5EhgKEHN0cmlwX2NvbXBvbmVudHMYBCABKA0SEwoLa2VlcF9vd25lcnMYBSABKAgSGAoQYWxsb3dfaW5jb21wbGV0ZRgGIAEoCBIPCgdkcnlfcnVuGAcgASgIEhIKCnJlcXVlc3RfaWQYCCABKAkSEAoIcHJpb3JpdHkYCSABKAUSNQoGbGFiZWxzGAogAygLMiUuc2FmZWZpbGUudjEuSW1wb3J0SGVhZGVyLkxhYmVsc0VudHJ5Gi0KC0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEipAEKEUltcG9ydFRyZWVSZXF1ZXN0EisKBmhlYWRlchgBIAEoCzIZLnNhZmVmaWxlLnYxLkltcG9ydEhlYWRlckgAEioKBWNodW5rGAIgASgLMhkuc2FmZWZpbGUudjEuQ29udGVudENodW5rSAASLgoHdHJhaWxlchgDIAEoCzIbLnNhZmVmaWxlLnYxLkNvbnRlbnRUcmFpbGVySABCBgoEcGFydCJ1ChJJbXBvcnRUcmVlUmVzcG9uc2USEgoKcmVzdG9yZV9pZBgBIAEoCRIlCgdyZXN0b3JlGAIgASgLMhQuc2FmZWZpbGUudjEuUmVzdG9yZRISCgpyZXF1ZXN0X2lkGAMgASgJEhAKCHdhcm5pbmdzGAQgAygJIiUKE1JlYnVpbGRJbmRleFJlcXVlc3QSDgoGdm9sdW1lGAEgASgJIogBChRSZWJ1aWxkSW5kZXhSZXNwb25zZRINCgVwYXRocxgBIAEoAxIRCglyZXZpc2lvbnMYAiABKAMSEAoIam91cm5hbHMYAyABKAMSDwoHcmVjb3JkcxgEIAEoAxIrCghkdXJhdGlvbhgFIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvbiJmChRMaXN0SW5jaWRlbnRzUmVxdWVzdBIOCgZ2b2x1bWUYASABKAkSFwoPdW5yZXNvbHZlZF9vbmx5GAIgASgIEhEKCXBhZ2Vfc2l6ZRgDIAEoBRISCgpwYWdlX3Rva2VuGAQgASgJIloKFUxpc3RJbmNpZGVudHNSZXNwb25zZRIoCglpbmNpZGVudHMYASADKAsyFS5zYWZlZmlsZS52MS5JbmNpZGVudBIXCg9uZXh0X3BhZ2VfdG9rZW4YAiABKAkqrAEKD092ZXJ3cml0ZVBvbGljeRIgChxPVkVSV1JJVEVfUE9MSUNZX1VOU1BFQ0lGSUVEEAASGwoXT1ZFUldSSVRFX1BPTElDWV9BTFdBWVMQARIaChZPVkVSV1JJVEVfUE9MSUNZX05FVkVSEAISHwobT1ZFUldSSVRFX1BPTElDWV9JRl9DSEFOR0VEEAMSHQoZT1ZFUldSSVRFX1BPTElDWV9JRl9ORVdFUhAEKtsBCgxSZXN0b3JlU3RhdGUSHQoZUkVTVE9SRV9TVEFURV9VTlNQRUNJRklFRBAAEhkKFVJFU1RPUkVfU1RBVEVfUEVORElORxABEhkKFVJFU1RPUkVfU1RBVEVfUlVOTklORxACEhsKF1JFU1RPUkVfU1RBVEVfU1VDQ0VFREVEEAMSIgoeUkVTVE9SRV9TVEFURV9QQVJUSUFMTFlfRkFJTEVEEAQSGAoUUkVTVE9SRV9TVEFURV9GQUlMRUQQBRIbChdSRVNUT1JFX1NUQVRFX0NBTkNFTExFRBAGKtMBCg1SZXN0b3JlQWN0aW9uEh4KGlJFU1RPUkVfQUNUSU9OX1VOU1BFQ0lGSUVEEAASGwoXUkVTVE9SRV9BQ1RJT05fUkVTVE9SRUQQARIcChhSRVNUT1JFX0FDVElPTl9VTkNIQU5HRUQQAhIXChNSRVNUT1JFX0FDVElPTl9LRVBUEAMSGgoWUkVTVE9SRV9BQ1RJT05fREVMRVRFRBAEEhkKFVJFU1RPUkVfQUNUSU9OX0ZBSUxFRBAFEhcKE1JFU1RPUkVfQUNUSU9OX0xFRlQQBiqIAQoNVmVyaWZ5UHJvYmxlbRIeChpWRVJJRllfUFJPQkxFTV9VTlNQRUNJRklFRBAAEhoKFlZFUklGWV9QUk9CTEVNX0NPUlJVUFQQARIaChZWRVJJRllfUFJPQkxFTV9NSVNTSU5HEAISHwobVkVSSUZZX1BST0JMRU1fTElWRV9ESUZGRVJTEAMytg0KD1JlY292ZXJ5U2VydmljZRJWCg1MaXN0UmV2aXNpb25zEiEuc2FmZWZpbGUudjEuTGlzdFJldmlzaW9uc1JlcXVlc3QaIi5zYWZlZmlsZS52MS5MaXN0UmV2aXNpb25zUmVzcG9uc2USUAoLR2V0UmV2aXNpb24SHy5zYWZlZmlsZS52MS5HZXRSZXZpc2lvblJlcXVlc3QaIC5zYWZlZmlsZS52MS5HZXRSZXZpc2lvblJlc3BvbnNlElUKDFJlYWRSZXZpc2lvbhIgLnNhZmVmaWxlLnYxLlJlYWRSZXZpc2lvblJlcXVlc3QaIS5zYWZlZmlsZS52MS5SZWFkUmV2aXNpb25SZXNwb25zZTABElYKDURpZmZSZXZpc2lvbnMSIS5zYWZlZmlsZS52MS5EaWZmUmV2aXNpb25zUmVxdWVzdBoiLnNhZmVmaWxlLnYxLkRpZmZSZXZpc2lvbnNSZXNwb25zZRJTCgxSb2xsYmFja0ZpbGUSIC5zYWZlZmlsZS52MS5Sb2xsYmFja0ZpbGVSZXF1ZXN0GiEuc2FmZWZpbGUudjEuUm9sbGJhY2tGaWxlUmVzcG9uc2USUwoMVW5kZWxldGVGaWxlEiAuc2FmZWZpbGUudjEuVW5kZWxldGVGaWxlUmVxdWVzdBohLnNhZmVmaWxlLnYxLlVuZGVsZXRlRmlsZVJlc3BvbnNlElAKC1BpblJldmlzaW9uEh8uc2FmZWZpbGUudjEuUGluUmV2aXNpb25SZXF1ZXN0GiAuc2FmZWZpbGUudjEuUGluUmV2aXNpb25SZXNwb25zZRJTCgxTdGFydFJlc3RvcmUSIC5zYWZlZmlsZS52MS5TdGFydFJlc3RvcmVSZXF1ZXN0GiEuc2FmZWZpbGUudjEuU3RhcnRSZXN0b3JlUmVzcG9uc2USTQoKR2V0UmVzdG9yZRIeLnNhZmVmaWxlLnYxLkdldFJlc3RvcmVSZXF1ZXN0Gh8uc2FmZWZpbGUudjEuR2V0UmVzdG9yZVJlc3BvbnNlElMKDExpc3RSZXN0b3JlcxIgLnNhZmVmaWxlLnYxLkxpc3RSZXN0b3Jlc1JlcXVlc3QaIS5zYWZlZmlsZS52MS5MaXN0UmVzdG9yZXNSZXNwb25zZRJVCgxXYXRjaFJlc3RvcmUSIC5zYWZlZmlsZS52MS5XYXRjaFJlc3RvcmVSZXF1ZXN0GiEuc2FmZWZpbGUudjEuV2F0Y2hSZXN0b3JlUmVzcG9uc2UwARJWCg1DYW5jZWxSZXN0b3JlEiEuc2FmZWZpbGUudjEuQ2FuY2VsUmVzdG9yZVJlcXVlc3QaIi5zYWZlZmlsZS52MS5DYW5jZWxSZXN0b3JlUmVzcG9uc2USUgoLVmVyaWZ5U3RvcmUSHy5zYWZlZmlsZS52MS5WZXJpZnlTdG9yZVJlcXVlc3QaIC5zYWZlZmlsZS52MS5WZXJpZnlTdG9yZVJlc3BvbnNlMAESWQoOQXBwbHlSZXRlbnRpb24SIi5zYWZlZmlsZS52MS5BcHBseVJldGVudGlvblJlcXVlc3QaIy5zYWZlZmlsZS52MS5BcHBseVJldGVudGlvblJlc3BvbnNlElMKDEdldFJldGVudGlvbhIgLnNhZmVmaWxlLnYxLkdldFJldGVudGlvblJlcXVlc3QaIS5zYWZlZmlsZS52MS5HZXRSZXRlbnRpb25SZXNwb25zZRJTCgxTZXRSZXRlbnRpb24SIC5zYWZlZmlsZS52MS5TZXRSZXRlbnRpb25SZXF1ZXN0GiEuc2FmZWZpbGUudjEuU2V0UmV0ZW50aW9uUmVzcG9uc2USTwoKRXhwb3J0VHJlZRIeLnNhZmVmaWxlLnYxLkV4cG9ydFRyZWVSZXF1ZXN0Gh8uc2FmZWZpbGUudjEuRXhwb3J0VHJlZVJlc3BvbnNlMAESTwoKSW1wb3J0VHJlZRIeLnNhZmVmaWxlLnYxLkltcG9ydFRyZWVSZXF1ZXN0Gh8uc2FmZWZpbGUudjEuSW1wb3J0VHJlZVJlc3BvbnNlKAESUwoMUmVidWlsZEluZGV4EiAuc2FmZWZpbGUudjEuUmVidWlsZEluZGV4UmVxdWVzdBohLnNhZmVmaWxlLnYxLlJlYnVpbGRJbmRleFJlc3BvbnNlElYKDUxpc3RJbmNpZGVudHMSIS5zYWZlZmlsZS52MS5MaXN0SW5jaWRlbnRzUmVxdWVzdBoiLnNhZmVmaWxlLnYxLkxpc3RJbmNpZGVudHNSZXNwb25zZWIGcHJvdG8z", [file_google_protobuf_duration, file_google_protobuf_timestamp, file_google_rpc_status, file_safefile_v1_common]);
 
 /**
  * The path whose revisions to list.
@@ -583,6 +583,56 @@ export const PinRevisionResponseSchema: GenMessage<PinRevisionResponse> = /*@__P
   messageDesc(file_safefile_v1_recovery_service, 13);
 
 /**
+ * The changes to take back: set exactly one of `restore_id`, `operation_id` and `labels`. Each path goes back to what it
+ * held before them. A path that was changed afterwards stays as it is, and is reported as LEFT.
+ *
+ * @generated from message safefile.v1.UndoSelector
+ */
+export type UndoSelector = Message<"safefile.v1.UndoSelector"> & {
+  /**
+   * All changes of this restore, undo or import, which must have ended. Files also get their modification times back.
+   *
+   * @generated from field: string restore_id = 1;
+   */
+  restoreId: string;
+
+  /**
+   * All changes of this operation, such as a transaction.
+   *
+   * @generated from field: string operation_id = 2;
+   */
+  operationId: string;
+
+  /**
+   * All changes that have each of these labels. The caller must be allowed to read all that `path` and `tree` select.
+   *
+   * @generated from field: map<string, string> labels = 3;
+   */
+  labels: { [key: string]: string };
+
+  /**
+   * Only changes from this time on. Unset means all. Only with `labels`.
+   *
+   * @generated from field: google.protobuf.Timestamp since_time = 4;
+   */
+  sinceTime?: Timestamp | undefined;
+
+  /**
+   * Only the newest such change of each path. Only with `labels`.
+   *
+   * @generated from field: bool last_only = 5;
+   */
+  lastOnly: boolean;
+};
+
+/**
+ * Describes the message safefile.v1.UndoSelector.
+ * Use `create(UndoSelectorSchema)` to create a new message.
+ */
+export const UndoSelectorSchema: GenMessage<UndoSelector> = /*@__PURE__*/
+  messageDesc(file_safefile_v1_recovery_service, 14);
+
+/**
  * What to restore, and to which point.
  *
  * @generated from message safefile.v1.StartRestoreRequest
@@ -634,6 +684,24 @@ export type StartRestoreRequest = Message<"safefile.v1.StartRestoreRequest"> & {
      */
     value: string;
     case: "asOfOperation";
+  } | {
+    /**
+     * The state before certain changes. `path`, `tree` and the globs narrow them; for all, set `tree` and no path. Not
+     * with target_path, delete_extra or a policy other than ALWAYS. Its revisions get the labels `undo` and `undo-to`.
+     *
+     * @generated from field: safefile.v1.UndoSelector undo = 16;
+     */
+    value: UndoSelector;
+    case: "undo";
+  } | {
+    /**
+     * The id of a dry run that has ended. The job does what that one listed, and nothing else; a path that has changed
+     * since is reported as LEFT. Beside it, only `volume` and `request_id` may be set.
+     *
+     * @generated from field: string plan_id = 17;
+     */
+    value: string;
+    case: "planId";
   } | { case: undefined; value?: undefined };
 
   /**
@@ -646,8 +714,8 @@ export type StartRestoreRequest = Message<"safefile.v1.StartRestoreRequest"> & {
   /**
    * Restores only paths that match one of these globs, relative to `path`. `*` and `?` match within a name, `**` also
    * across names, `[]` and `{a,b}` match alternatives. A leading dot needs no special pattern. A glob that matches a
-   * directory selects everything below it. At most 100 globs of up to 1,024 characters. Empty means everything. Only
-   * with `tree`.
+   * directory selects everything below it, unless its last name is `*` alone. At most 100 globs of up to 1,024
+   * characters. Empty means everything. Only with `tree`.
    *
    * @generated from field: repeated string include = 7;
    */
@@ -678,7 +746,7 @@ export type StartRestoreRequest = Message<"safefile.v1.StartRestoreRequest"> & {
   targetPath: string;
 
   /**
-   * Changes nothing, but sends and counts the items as if it did.
+   * Changes nothing, but sends and counts the items as if it did. Its id can be given as `plan_id`.
    *
    * @generated from field: bool dry_run = 11;
    */
@@ -711,6 +779,14 @@ export type StartRestoreRequest = Message<"safefile.v1.StartRestoreRequest"> & {
    * @generated from field: bool keep_times = 15;
    */
   keepTimes: boolean;
+
+  /**
+   * Lets other callers change the tree while it is restored. A file that they change after the start keeps their change,
+   * and is reported as LEFT. Without this, their changes wait for the end of the restore. An undo never locks the tree.
+   *
+   * @generated from field: bool allow_writers = 18;
+   */
+  allowWriters: boolean;
 };
 
 /**
@@ -718,7 +794,7 @@ export type StartRestoreRequest = Message<"safefile.v1.StartRestoreRequest"> & {
  * Use `create(StartRestoreRequestSchema)` to create a new message.
  */
 export const StartRestoreRequestSchema: GenMessage<StartRestoreRequest> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_recovery_service, 14);
+  messageDesc(file_safefile_v1_recovery_service, 15);
 
 /**
  * The new restore.
@@ -760,10 +836,10 @@ export type StartRestoreResponse = Message<"safefile.v1.StartRestoreResponse"> &
  * Use `create(StartRestoreResponseSchema)` to create a new message.
  */
 export const StartRestoreResponseSchema: GenMessage<StartRestoreResponse> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_recovery_service, 15);
+  messageDesc(file_safefile_v1_recovery_service, 16);
 
 /**
- * The progress of a restore. Counts never fall, except the totals while `counting`.
+ * The progress of a restore. Counts never fall, even when another replica takes over.
  *
  * @generated from message safefile.v1.RestoreProgress
  */
@@ -776,7 +852,7 @@ export type RestoreProgress = Message<"safefile.v1.RestoreProgress"> & {
   state: RestoreState;
 
   /**
-   * How many files are selected, as far as it is known.
+   * How many files are selected. Zero while `counting`.
    *
    * @generated from field: int64 files_total = 2;
    */
@@ -818,7 +894,7 @@ export type RestoreProgress = Message<"safefile.v1.RestoreProgress"> & {
   filesFailed: bigint;
 
   /**
-   * The size of all files to be written, in bytes, as far as it is known.
+   * The size of all selected files, in bytes. Zero while `counting`.
    *
    * @generated from field: int64 bytes_total = 8;
    */
@@ -839,18 +915,46 @@ export type RestoreProgress = Message<"safefile.v1.RestoreProgress"> & {
   currentPath: string;
 
   /**
-   * True while the totals may still change.
+   * True while the restore selects its files.
    *
    * @generated from field: bool counting = 11;
    */
   counting: boolean;
 
   /**
-   * How many files were left alone, because it is not known whether they existed at the point.
+   * How many files were left alone: see RESTORE_ACTION_LEFT.
    *
    * @generated from field: int64 files_left = 12;
    */
   filesLeft: bigint;
+
+  /**
+   * How many paths were looked at while `counting`.
+   *
+   * @generated from field: int64 files_examined = 13;
+   */
+  filesExamined: bigint;
+
+  /**
+   * Files written or deleted a second, since the present replica began with them.
+   *
+   * @generated from field: double files_per_second = 14;
+   */
+  filesPerSecond: number;
+
+  /**
+   * Bytes written a second, over the same time.
+   *
+   * @generated from field: double bytes_per_second = 15;
+   */
+  bytesPerSecond: number;
+
+  /**
+   * An estimate of the time to the end. Unset while there is none, and after the end.
+   *
+   * @generated from field: google.protobuf.Duration remaining_duration = 16;
+   */
+  remainingDuration?: Duration | undefined;
 };
 
 /**
@@ -858,7 +962,7 @@ export type RestoreProgress = Message<"safefile.v1.RestoreProgress"> & {
  * Use `create(RestoreProgressSchema)` to create a new message.
  */
 export const RestoreProgressSchema: GenMessage<RestoreProgress> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_recovery_service, 16);
+  messageDesc(file_safefile_v1_recovery_service, 17);
 
 /**
  * One file or directory of a restore. Missing directories are created; existing ones stay as they are.
@@ -902,7 +1006,7 @@ export type RestoreItem = Message<"safefile.v1.RestoreItem"> & {
   sizeBytes: bigint;
 
   /**
-   * Why it was not restored, with the details of any error of the API. Set for FAILED and LEFT only.
+   * Why it was not restored, with the details of any error of the API. Set for FAILED only.
    *
    * @generated from field: google.rpc.Status error = 6;
    */
@@ -916,7 +1020,7 @@ export type RestoreItem = Message<"safefile.v1.RestoreItem"> & {
   type: FileType;
 
   /**
-   * What is not certain about the restored content, for people. Empty when all is.
+   * Why the file was left, or what is not certain about the restored content, for people. Otherwise empty.
    *
    * @generated from field: string note = 8;
    */
@@ -928,7 +1032,7 @@ export type RestoreItem = Message<"safefile.v1.RestoreItem"> & {
  * Use `create(RestoreItemSchema)` to create a new message.
  */
 export const RestoreItemSchema: GenMessage<RestoreItem> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_recovery_service, 17);
+  messageDesc(file_safefile_v1_recovery_service, 18);
 
 /**
  * A restore.
@@ -944,7 +1048,7 @@ export type Restore = Message<"safefile.v1.Restore"> & {
   restoreId: string;
 
   /**
-   * The request that started it, with volume and request_id filled in.
+   * The request that started it, with volume and request_id filled in. With `plan_id`, it has the options of the plan.
    *
    * @generated from field: safefile.v1.StartRestoreRequest request = 2;
    */
@@ -998,6 +1102,20 @@ export type Restore = Message<"safefile.v1.Restore"> & {
    * @generated from field: string trace_id = 9;
    */
   traceId: string;
+
+  /**
+   * The caller that started it. Empty for a caller without a name.
+   *
+   * @generated from field: string identity = 10;
+   */
+  identity: string;
+
+  /**
+   * How often it was interrupted and taken over.
+   *
+   * @generated from field: int32 takeovers = 11;
+   */
+  takeovers: number;
 };
 
 /**
@@ -1005,7 +1123,7 @@ export type Restore = Message<"safefile.v1.Restore"> & {
  * Use `create(RestoreSchema)` to create a new message.
  */
 export const RestoreSchema: GenMessage<Restore> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_recovery_service, 18);
+  messageDesc(file_safefile_v1_recovery_service, 19);
 
 /**
  * The restore to describe.
@@ -1026,7 +1144,7 @@ export type GetRestoreRequest = Message<"safefile.v1.GetRestoreRequest"> & {
  * Use `create(GetRestoreRequestSchema)` to create a new message.
  */
 export const GetRestoreRequestSchema: GenMessage<GetRestoreRequest> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_recovery_service, 19);
+  messageDesc(file_safefile_v1_recovery_service, 20);
 
 /**
  * The restore.
@@ -1047,7 +1165,7 @@ export type GetRestoreResponse = Message<"safefile.v1.GetRestoreResponse"> & {
  * Use `create(GetRestoreResponseSchema)` to create a new message.
  */
 export const GetRestoreResponseSchema: GenMessage<GetRestoreResponse> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_recovery_service, 20);
+  messageDesc(file_safefile_v1_recovery_service, 21);
 
 /**
  * The restores to list.
@@ -1090,7 +1208,7 @@ export type ListRestoresRequest = Message<"safefile.v1.ListRestoresRequest"> & {
  * Use `create(ListRestoresRequestSchema)` to create a new message.
  */
 export const ListRestoresRequestSchema: GenMessage<ListRestoresRequest> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_recovery_service, 21);
+  messageDesc(file_safefile_v1_recovery_service, 22);
 
 /**
  * One page of restores.
@@ -1118,7 +1236,7 @@ export type ListRestoresResponse = Message<"safefile.v1.ListRestoresResponse"> &
  * Use `create(ListRestoresResponseSchema)` to create a new message.
  */
 export const ListRestoresResponseSchema: GenMessage<ListRestoresResponse> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_recovery_service, 22);
+  messageDesc(file_safefile_v1_recovery_service, 23);
 
 /**
  * The restore to watch.
@@ -1146,7 +1264,7 @@ export type WatchRestoreRequest = Message<"safefile.v1.WatchRestoreRequest"> & {
  * Use `create(WatchRestoreRequestSchema)` to create a new message.
  */
 export const WatchRestoreRequestSchema: GenMessage<WatchRestoreRequest> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_recovery_service, 23);
+  messageDesc(file_safefile_v1_recovery_service, 24);
 
 /**
  * One event of a restore.
@@ -1190,7 +1308,7 @@ export type WatchRestoreResponse = Message<"safefile.v1.WatchRestoreResponse"> &
  * Use `create(WatchRestoreResponseSchema)` to create a new message.
  */
 export const WatchRestoreResponseSchema: GenMessage<WatchRestoreResponse> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_recovery_service, 24);
+  messageDesc(file_safefile_v1_recovery_service, 25);
 
 /**
  * The restore to stop.
@@ -1211,7 +1329,7 @@ export type CancelRestoreRequest = Message<"safefile.v1.CancelRestoreRequest"> &
  * Use `create(CancelRestoreRequestSchema)` to create a new message.
  */
 export const CancelRestoreRequestSchema: GenMessage<CancelRestoreRequest> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_recovery_service, 25);
+  messageDesc(file_safefile_v1_recovery_service, 26);
 
 /**
  * The restore, which is about to stop.
@@ -1232,7 +1350,7 @@ export type CancelRestoreResponse = Message<"safefile.v1.CancelRestoreResponse">
  * Use `create(CancelRestoreResponseSchema)` to create a new message.
  */
 export const CancelRestoreResponseSchema: GenMessage<CancelRestoreResponse> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_recovery_service, 26);
+  messageDesc(file_safefile_v1_recovery_service, 27);
 
 /**
  * The contents to verify.
@@ -1282,7 +1400,7 @@ export type VerifyStoreRequest = Message<"safefile.v1.VerifyStoreRequest"> & {
  * Use `create(VerifyStoreRequestSchema)` to create a new message.
  */
 export const VerifyStoreRequestSchema: GenMessage<VerifyStoreRequest> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_recovery_service, 27);
+  messageDesc(file_safefile_v1_recovery_service, 28);
 
 /**
  * The progress of a verification.
@@ -1317,7 +1435,7 @@ export type VerifyProgress = Message<"safefile.v1.VerifyProgress"> & {
  * Use `create(VerifyProgressSchema)` to create a new message.
  */
 export const VerifyProgressSchema: GenMessage<VerifyProgress> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_recovery_service, 28);
+  messageDesc(file_safefile_v1_recovery_service, 29);
 
 /**
  * One problem.
@@ -1380,7 +1498,7 @@ export type VerifyFinding = Message<"safefile.v1.VerifyFinding"> & {
  * Use `create(VerifyFindingSchema)` to create a new message.
  */
 export const VerifyFindingSchema: GenMessage<VerifyFinding> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_recovery_service, 29);
+  messageDesc(file_safefile_v1_recovery_service, 30);
 
 /**
  * The result of a verification.
@@ -1443,7 +1561,7 @@ export type VerifySummary = Message<"safefile.v1.VerifySummary"> & {
  * Use `create(VerifySummarySchema)` to create a new message.
  */
 export const VerifySummarySchema: GenMessage<VerifySummary> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_recovery_service, 30);
+  messageDesc(file_safefile_v1_recovery_service, 31);
 
 /**
  * One event of a verification.
@@ -1488,7 +1606,7 @@ export type VerifyStoreResponse = Message<"safefile.v1.VerifyStoreResponse"> & {
  * Use `create(VerifyStoreResponseSchema)` to create a new message.
  */
 export const VerifyStoreResponseSchema: GenMessage<VerifyStoreResponse> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_recovery_service, 31);
+  messageDesc(file_safefile_v1_recovery_service, 32);
 
 /**
  * The paths to which to apply retention.
@@ -1537,7 +1655,7 @@ export type ApplyRetentionRequest = Message<"safefile.v1.ApplyRetentionRequest">
  * Use `create(ApplyRetentionRequestSchema)` to create a new message.
  */
 export const ApplyRetentionRequestSchema: GenMessage<ApplyRetentionRequest> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_recovery_service, 32);
+  messageDesc(file_safefile_v1_recovery_service, 33);
 
 /**
  * Consecutive revisions of one path.
@@ -1579,7 +1697,7 @@ export type RevisionRange = Message<"safefile.v1.RevisionRange"> & {
  * Use `create(RevisionRangeSchema)` to create a new message.
  */
 export const RevisionRangeSchema: GenMessage<RevisionRange> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_recovery_service, 33);
+  messageDesc(file_safefile_v1_recovery_service, 34);
 
 /**
  * What retention removed.
@@ -1649,7 +1767,7 @@ export type ApplyRetentionResponse = Message<"safefile.v1.ApplyRetentionResponse
  * Use `create(ApplyRetentionResponseSchema)` to create a new message.
  */
 export const ApplyRetentionResponseSchema: GenMessage<ApplyRetentionResponse> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_recovery_service, 34);
+  messageDesc(file_safefile_v1_recovery_service, 35);
 
 /**
  * Which revisions of each file stay. One rule is enough to keep a revision, and zero turns a rule off. A policy needs at
@@ -1734,7 +1852,7 @@ export type RetentionPolicy = Message<"safefile.v1.RetentionPolicy"> & {
  * Use `create(RetentionPolicySchema)` to create a new message.
  */
 export const RetentionPolicySchema: GenMessage<RetentionPolicy> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_recovery_service, 35);
+  messageDesc(file_safefile_v1_recovery_service, 36);
 
 /**
  * The volume whose policies to list.
@@ -1755,7 +1873,7 @@ export type GetRetentionRequest = Message<"safefile.v1.GetRetentionRequest"> & {
  * Use `create(GetRetentionRequestSchema)` to create a new message.
  */
 export const GetRetentionRequestSchema: GenMessage<GetRetentionRequest> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_recovery_service, 36);
+  messageDesc(file_safefile_v1_recovery_service, 37);
 
 /**
  * The policies.
@@ -1776,7 +1894,7 @@ export type GetRetentionResponse = Message<"safefile.v1.GetRetentionResponse"> &
  * Use `create(GetRetentionResponseSchema)` to create a new message.
  */
 export const GetRetentionResponseSchema: GenMessage<GetRetentionResponse> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_recovery_service, 37);
+  messageDesc(file_safefile_v1_recovery_service, 38);
 
 /**
  * The policies to change. Those of other paths stay. A volume has at most 1,000.
@@ -1811,7 +1929,7 @@ export type SetRetentionRequest = Message<"safefile.v1.SetRetentionRequest"> & {
  * Use `create(SetRetentionRequestSchema)` to create a new message.
  */
 export const SetRetentionRequestSchema: GenMessage<SetRetentionRequest> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_recovery_service, 38);
+  messageDesc(file_safefile_v1_recovery_service, 39);
 
 /**
  * The policies after the change.
@@ -1832,7 +1950,7 @@ export type SetRetentionResponse = Message<"safefile.v1.SetRetentionResponse"> &
  * Use `create(SetRetentionResponseSchema)` to create a new message.
  */
 export const SetRetentionResponseSchema: GenMessage<SetRetentionResponse> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_recovery_service, 39);
+  messageDesc(file_safefile_v1_recovery_service, 40);
 
 /**
  * What to export: at most 1,000,000 files and directories.
@@ -1905,7 +2023,7 @@ export type ExportTreeRequest = Message<"safefile.v1.ExportTreeRequest"> & {
  * Use `create(ExportTreeRequestSchema)` to create a new message.
  */
 export const ExportTreeRequestSchema: GenMessage<ExportTreeRequest> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_recovery_service, 40);
+  messageDesc(file_safefile_v1_recovery_service, 41);
 
 /**
  * A part of a download, as in ReadFileResponse.
@@ -1950,7 +2068,7 @@ export type ExportTreeResponse = Message<"safefile.v1.ExportTreeResponse"> & {
  * Use `create(ExportTreeResponseSchema)` to create a new message.
  */
 export const ExportTreeResponseSchema: GenMessage<ExportTreeResponse> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_recovery_service, 41);
+  messageDesc(file_safefile_v1_recovery_service, 42);
 
 /**
  * Where and how to import an archive. It may have 1,000,000 entries, and unpacked the size of the largest upload.
@@ -2036,7 +2154,7 @@ export type ImportHeader = Message<"safefile.v1.ImportHeader"> & {
  * Use `create(ImportHeaderSchema)` to create a new message.
  */
 export const ImportHeaderSchema: GenMessage<ImportHeader> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_recovery_service, 42);
+  messageDesc(file_safefile_v1_recovery_service, 43);
 
 /**
  * A part of an import.
@@ -2081,7 +2199,7 @@ export type ImportTreeRequest = Message<"safefile.v1.ImportTreeRequest"> & {
  * Use `create(ImportTreeRequestSchema)` to create a new message.
  */
 export const ImportTreeRequestSchema: GenMessage<ImportTreeRequest> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_recovery_service, 43);
+  messageDesc(file_safefile_v1_recovery_service, 44);
 
 /**
  * The job of an import.
@@ -2123,7 +2241,7 @@ export type ImportTreeResponse = Message<"safefile.v1.ImportTreeResponse"> & {
  * Use `create(ImportTreeResponseSchema)` to create a new message.
  */
 export const ImportTreeResponseSchema: GenMessage<ImportTreeResponse> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_recovery_service, 44);
+  messageDesc(file_safefile_v1_recovery_service, 45);
 
 /**
  * The volume whose index to rebuild.
@@ -2144,7 +2262,7 @@ export type RebuildIndexRequest = Message<"safefile.v1.RebuildIndexRequest"> & {
  * Use `create(RebuildIndexRequestSchema)` to create a new message.
  */
 export const RebuildIndexRequestSchema: GenMessage<RebuildIndexRequest> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_recovery_service, 45);
+  messageDesc(file_safefile_v1_recovery_service, 46);
 
 /**
  * The new index.
@@ -2193,7 +2311,7 @@ export type RebuildIndexResponse = Message<"safefile.v1.RebuildIndexResponse"> &
  * Use `create(RebuildIndexResponseSchema)` to create a new message.
  */
 export const RebuildIndexResponseSchema: GenMessage<RebuildIndexResponse> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_recovery_service, 46);
+  messageDesc(file_safefile_v1_recovery_service, 47);
 
 /**
  * The incidents to list.
@@ -2236,7 +2354,7 @@ export type ListIncidentsRequest = Message<"safefile.v1.ListIncidentsRequest"> &
  * Use `create(ListIncidentsRequestSchema)` to create a new message.
  */
 export const ListIncidentsRequestSchema: GenMessage<ListIncidentsRequest> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_recovery_service, 47);
+  messageDesc(file_safefile_v1_recovery_service, 48);
 
 /**
  * One page of incidents.
@@ -2264,7 +2382,7 @@ export type ListIncidentsResponse = Message<"safefile.v1.ListIncidentsResponse">
  * Use `create(ListIncidentsResponseSchema)` to create a new message.
  */
 export const ListIncidentsResponseSchema: GenMessage<ListIncidentsResponse> = /*@__PURE__*/
-  messageDesc(file_safefile_v1_recovery_service, 48);
+  messageDesc(file_safefile_v1_recovery_service, 49);
 
 /**
  * What a restore does with existing files. A file that already has the right content and mode is always skipped, so a
@@ -2293,6 +2411,20 @@ export enum OverwritePolicy {
    * @generated from enum value: OVERWRITE_POLICY_NEVER = 2;
    */
   NEVER = 2,
+
+  /**
+   * Replaces a file only if its bytes differ. One that differs only in mode, owner, attributes or time is kept.
+   *
+   * @generated from enum value: OVERWRITE_POLICY_IF_CHANGED = 3;
+   */
+  IF_CHANGED = 3,
+
+  /**
+   * Replaces a file only if its modification time is earlier than that of the revision.
+   *
+   * @generated from enum value: OVERWRITE_POLICY_IF_NEWER = 4;
+   */
+  IF_NEWER = 4,
 }
 
 /**
@@ -2412,8 +2544,8 @@ export enum RestoreAction {
   FAILED = 5,
 
   /**
-   * The file was left as it was, because its content at the point, or whether it existed then, is not known. `error`
-   * says why.
+   * The file was left as it was: it has a later change that the job must not replace, or its state at the point is not
+   * known. `note` says why.
    *
    * @generated from enum value: RESTORE_ACTION_LEFT = 6;
    */
@@ -2554,10 +2686,11 @@ export const RecoveryService: GenService<{
     output: typeof PinRevisionResponseSchema;
   },
   /**
-   * Starts to restore a file or a tree to an earlier point, and returns at once. Each file is restored by its own
-   * change. So a restore that is cancelled, fails or is interrupted leaves each file either as it was or completely
+   * Starts a job that restores a file or a tree to an earlier point, takes changes back, or carries out a dry run. It
+   * returns once the job is on the volume; when its replica dies or drains, another one goes on. Each file is restored
+   * by its own change. So a restore that is cancelled or fails leaves each file either as it was or completely
    * restored. PATH_NOT_FOUND when the path neither exists nor has revisions; INVALID_ARGUMENT when it is a directory
-   * and `tree` is not set.
+   * and `tree` is not set; RECOVERY_RESTORE when the request names a restore that is not known or cannot be used.
    *
    * @generated from rpc safefile.v1.RecoveryService.StartRestore
    */
@@ -2577,7 +2710,7 @@ export const RecoveryService: GenService<{
     output: typeof GetRestoreResponseSchema;
   },
   /**
-   * Lists the restores of a volume, newest first and in pages.
+   * Lists the caller's restores, or all for an administrator, newest first and in pages.
    *
    * @generated from rpc safefile.v1.RecoveryService.ListRestores
    */
@@ -2588,7 +2721,7 @@ export const RecoveryService: GenService<{
   },
   /**
    * Sends the progress and the items of a restore while it runs. The last event has the final state; then the stream
-   * ends with OK. A watch can be resumed. RECOVERY_RESTORE when the restore is not known.
+   * ends with OK. A watch can be resumed at any replica. RECOVERY_RESTORE when the restore is not known.
    *
    * @generated from rpc safefile.v1.RecoveryService.WatchRestore
    */
