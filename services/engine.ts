@@ -21,6 +21,7 @@ import type { FilePath } from "./model/path.js";
 import { Backup } from "./pipeline/backup.js";
 import { Commit } from "./pipeline/commit.js";
 import { Contents } from "./pipeline/contents.js";
+import { Drafts } from "./pipeline/drafts.js";
 import { Execute } from "./pipeline/execute.js";
 import { Lock } from "./pipeline/lock.js";
 import { type Observer, Pipeline } from "./pipeline/pipeline.js";
@@ -138,7 +139,8 @@ export async function buildEngine(outside: Outside, config: Config, told: Told) 
     );
   const fence = new Fence(volume, batons, resolver, () => incarnation.nextOperation(), repairPath);
   const clientLocks = new ClientLocks(leases, lockRecords, fence, config);
-  const lock = new Lock(leases, index, announcer, begin, recover.run.bind(recover), clientLocks);
+  const drafts = new Drafts(volume, batons, heads, config.inlineBytesMax);
+  const lock = new Lock(leases, index, announcer, begin, recover.run.bind(recover), clientLocks, drafts);
   const backup = new Backup(volume, journals, heads, store, config);
   const execute = new Execute(volume, store, config, contents);
   const verify = new Verify(contents);

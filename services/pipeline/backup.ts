@@ -136,7 +136,7 @@ export class Backup {
 
   private async base(intent: Intent, part: number, head: Head | undefined, locked: LockedOperation): Promise<PathBase> {
     const { path } = intent;
-    const found = await this.find(path, head, locked.attempt.takeFound());
+    const found = await this.find(path, head, locked.attempt.takeFound(part));
     const live = found?.live;
     const isOnly = locked.plan.operation.intents.length === 1;
     if (live && isOnly) locked.held.use(live);

@@ -6,10 +6,12 @@ import type { Intent, Source } from "../model/operation-request.js";
 import { directoryLeaf, writeLeaf } from "../protocol/names.js";
 import { ContentCorruptError, type Store } from "../store/store.js";
 import { appendWithHoles } from "../volume/holes.js";
+import { takesDraft } from "../volume/lane/jobs.js";
 import type { Handle, Volume } from "../volume/volume.js";
 import { inlineBytesOf } from "./backup.js";
 import type { Base, PathBase } from "./base.js";
 import type { Contents } from "./contents.js";
+import { Drafted } from "./drafted.js";
 import { type Given, give } from "./given.js";
 import type { LockedOperation } from "./locked-operation.js";
 import type { Plan } from "./plan.js";
@@ -48,7 +50,7 @@ export class Execute {
   }
 
   async run(plan: Plan, base: Base, locked: LockedOperation): Promise<Staged> {
-    const timeMs = Math.max(Date.now(), ...base.paths.map(({ head }) => (head?.record.timeMs ?? 0) + 1));
+    const timeMs = Math.max(locked.timeMs, ...base.paths.map(({ head }) => (head?.record.timeMs ?? 0) + 1));
     const directories: (NewDirectory | undefined)[] = [];
     const files: (StagedFile | undefined)[] = [];
     await eachOf(base.paths, PARALLEL, async (path, part) => {
@@ -91,16 +93,18 @@ export class Execute {
     const live = bases.length > 1 ? undefined : (base.live ?? (await this.makeParents(base, locked)));
     const inlineBytesMax =
       source.from === "bytes" ? this.limits.inlineBytesMax : inlineBytesOf(this.limits, bases.length);
-    const written = await this.write(handle, source, base, bases, inlineBytesMax);
+    const look = locked.attempt.looks[part];
+    const draft = new Drafted(handle, look && takesDraft(look) ? locked.drafts[part] : undefined, look?.filled);
+    const written = await this.write(draft, source, base, bases, inlineBytesMax);
     const { sha256, sizeBytes, attributes, held } = written;
     // An append keeps the mode of an existing file. The requested one is for a file that the append creates.
     const modeWanted = source.from === "append" && base.content ? undefined : intent.mode;
-    const { mode, owner, acl } = await this.rights.ofFile(intent, attributes, modeWanted);
+    const { mode, owner, acl } = await this.rights.ofFile(intent, attributes, modeWanted, look?.inheritsNothing);
     const xattrs = { ...attributes?.xattrs, ...intent.xattrs?.set };
     for (const name of intent.xattrs?.remove ?? []) delete xattrs[name];
     const mtimeNs = this.mtimeOf(base, bases, timeMs);
     const wanted = { mode, owner: intent.owner ?? owner, acl, xattrs, mtimeNs };
-    const filled = held && (await handle.fill(held, wanted));
+    const filled = held && (await draft.fill(held, wanted));
     if (!held) await handle.setAttributes(wanted);
     // Only on a local volume, and only for contents in the journal, does the record make the change durable. All other
     // staged files are flushed themselves (I1), on a network volume while the record is journaled.
@@ -132,7 +136,7 @@ export class Execute {
   }
 
   private async write(
-    handle: Handle,
+    draft: Drafted,
     source: Source,
     base: PathBase,
     bases: readonly PathBase[],
@@ -141,7 +145,7 @@ export class Execute {
     const { path } = base.intent;
     if (source.from === "upload") {
       const { sha256, sizeBytes } = source;
-      const body = sizeBytes <= inlineBytesMax ? { inline: await readAll(handle, sizeBytes) } : undefined;
+      const body = sizeBytes <= inlineBytesMax ? { inline: await readAll(draft.handle, sizeBytes) } : undefined;
       return { sha256, sizeBytes, body, attributes: base.content, held: undefined };
     }
     if (source.from === "bytes" && source.bytes.length <= Math.min(inlineBytesMax, this.limits.uploadBytesMax)) {
@@ -150,14 +154,15 @@ export class Execute {
       return { sha256, sizeBytes: bytes.length, body: { inline: bytes }, attributes: base.content, held: bytes };
     }
     const given = await give(source, base, bases, this.store);
-    const written = await this.pour(given, handle, inlineBytesMax, base.intent);
+    const written = await this.pour(given, draft, inlineBytesMax, base.intent);
     if (source.from === "patch" && source.sha256 && !sameBytes(source.sha256, written.sha256))
       throw new ChecksumMismatchError({ field: "sha256", path });
     return written;
   }
 
   /** Writes the chunks into the staged file. A small content is only gathered, for the record and `Handle.fill`. */
-  private async pour({ chunks, known, attributes }: Given, handle: Handle, inlineBytesMax: number, intent: Intent) {
+  private async pour({ chunks, known, attributes }: Given, draft: Drafted, inlineBytesMax: number, intent: Intent) {
+    const { handle } = draft;
     const rules = this.contents?.rulesOf(intent);
     const digest = createHash("sha256");
     let small: Uint8Array[] | undefined = [];
@@ -169,6 +174,7 @@ export class Execute {
           throw new LimitExceededError({ field: "data", limit: `${this.limits.uploadBytesMax} bytes in one file` });
         if (!known) digest.update(chunk);
         if (small && sizeBytes + chunk.length > inlineBytesMax) {
+          await draft.discard();
           if (small.length > 0) await appendWithHoles(handle, Buffer.concat(small), 0);
           small = undefined;
         }

@@ -8,6 +8,7 @@ import type { LeaseId } from "../model/operation.js";
 import { isBrief, type Lease, type Operation } from "../model/operation-request.js";
 import { ownedId } from "../model/owned-id.js";
 import type { Attempt } from "../protocol/attempt.js";
+import type { Drafts } from "./drafts.js";
 import { LockedOperation, type OperationLease } from "./locked-operation.js";
 import type { Plan } from "./plan.js";
 
@@ -21,6 +22,7 @@ export class Lock {
     /** Stops an operation that failed after it was staged, and throws the client error. */
     private readonly recover: (plan: Plan, locked: LockedOperation, failure: unknown) => Promise<unknown>,
     private readonly clientLocks: ClientLocks,
+    private readonly drafts: Drafts,
   ) {}
 
   async run(plan: Plan): Promise<LockedOperation> {
@@ -98,7 +100,8 @@ export class Lock {
   private async enter(locked: LockedOperation, isRepeated: boolean): Promise<LockedOperation> {
     try {
       if (!isRepeated) {
-        await locked.attempt.enter(locked);
+        locked.drafts = await this.drafts.of(locked.plan.operation, locked.timeMs);
+        await locked.attempt.enter(locked, locked.drafts);
         // The lease lasted until the batons were taken. From here on a rival must take them, and so resolve this
         // operation, before it can publish (I3).
         locked.assertHeld();

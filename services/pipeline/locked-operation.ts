@@ -4,6 +4,7 @@ import type { HeldLease } from "../leases/leases.js";
 import type { LeaseWait } from "../model/lease-wait.js";
 import type { Lease } from "../model/operation-request.js";
 import type { Attempt } from "../protocol/attempt.js";
+import type { Draft } from "../volume/lane/jobs.js";
 import type { Plan } from "./plan.js";
 
 /** The lease of one operation: acquired for it, or lent by its caller. */
@@ -15,6 +16,10 @@ export class LockedOperation implements AsyncDisposable {
   readonly held = new AsyncDisposableStack();
   /** What the index must learn of the operation; undefined until the stage `commit` hands its record to the journal. */
   announcement: Announcement | undefined;
+  /** When the operation got its lease: the modification time of its files. */
+  readonly timeMs = Date.now();
+  /** What the lane may have written into the staged files, by index of the path. */
+  drafts: readonly (Draft | undefined)[] = [];
 
   /** Set by telemetry, and called when the lease is released. */
   onReleased: ((heldMs: number) => void) | undefined;

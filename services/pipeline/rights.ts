@@ -1,4 +1,4 @@
-import { type DirectoryRights, type Permissions, permissionsIn, withMode } from "../model/acl.js";
+import { type DirectoryRights, NO_ACL, type Permissions, permissionsIn, withMode } from "../model/acl.js";
 import type { Content } from "../model/content.js";
 import type { Intent } from "../model/operation-request.js";
 import { type FilePath, parentOf } from "../model/path.js";
@@ -17,7 +17,7 @@ export interface NewDirectory {
 }
 
 /** The user and the group that the service runs as. */
-const own = (): Owner => ({ uid: process.geteuid?.() ?? 0, gid: process.getegid?.() ?? 0 });
+export const own = (): Owner => ({ uid: process.geteuid?.() ?? 0, gid: process.getegid?.() ?? 0 });
 
 /**
  * Decides owner, mode and ACL of new files and directories: the same as if a program had created them at their live
@@ -34,11 +34,13 @@ export class Rights {
     { path, source: from }: Pick<Intent, "path" | "source">,
     source: Pick<Content, "mode" | "owner" | "acl"> | undefined,
     mode: number | undefined,
+    inheritsNothing = false,
   ): Promise<FileRights> {
     const bits = mode ?? source?.mode;
     // Old records do not contain the ACL, so it is read from the file itself.
     const acl = source && (source.acl ?? (await this.aclAt(from && "path" in from ? from.path : path)));
     if (source && bits !== undefined && acl) return { owner: source.owner, mode: bits, acl: withMode(acl, bits) };
+    if (inheritsNothing) return { owner: source?.owner, ...permissionsIn({ defaultAcl: NO_ACL }, "file", bits) };
     const parent = await this.inheritedAt(path);
     const owner = parent.setgid ? { ...own(), gid: parent.owner.gid } : undefined;
     return { owner: source?.owner ?? owner, ...permissionsIn(parent, "file", bits) };

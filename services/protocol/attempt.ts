@@ -4,10 +4,14 @@ import { eachOf } from "../model/each.js";
 import { isRepair, type OperationId, partsOf } from "../model/operation.js";
 import { type FilePath, type PathHash, pathHash } from "../model/path.js";
 import type { OperationRecord } from "../model/record.js";
+import { LIKELY_MODE } from "../volume/lane/enter.js";
+import { type Draft, LANE_PATHS_MAX, type Look, type Target } from "../volume/lane/jobs.js";
+import { laneCounts, laneOf } from "../volume/lane/lane.js";
 import { codeOf, type Handle, type LiveName, type Name, type Stat, type Volume, went } from "../volume/volume.js";
-import { type Baton, type Batons, isFinished, takenAfter } from "./baton.js";
+import { type Baton, type Batons, batonName, isFinished } from "./baton.js";
 import { committedName, fencedName, removeTree, stagedName, uploadName } from "./names.js";
 import { leafOf, type Part } from "./part.js";
+import { directoryTarget } from "./publication.js";
 import type { Resolver } from "./resolver.js";
 import { fateOf } from "./staging.js";
 
@@ -15,8 +19,6 @@ import { fateOf } from "./staging.js";
 const PARALLEL = 16;
 const TAKE_ATTEMPTS_MAX = 1000;
 const DIRECTORY_ATTEMPTS_MAX = 16;
-/** The mode of most files, which then need no call to set it. Only the service may enter a staging directory. */
-const LIKELY_MODE = 0o644;
 
 /** Throws when the operation must not go on: its lease is lost, or its caller has gone. */
 type Going = Pick<AbortSignal, "throwIfAborted">;
@@ -39,7 +41,7 @@ const passedBack = (baton: Baton): Baton => ({ ...baton, owner: baton.last });
  *   finished    Every file has its new content, and the batons name this operation as the last one.
  *   stopped     The staged name is fenced, and the batons name the operation before this one. No file has changed.
  *
- * `enter()` does `stage()` and `take()`, in one trip to the volume where it can. Any replica that meets a baton of this operation may
+ * `enter()` does `stage()` and `take()`, on the lane where it can. Any replica that meets a baton of this operation may
  * finish or stop it, too (see `Resolver`), so every step here expects that a rival was first.
  */
 export class Attempt implements AsyncDisposable {
@@ -58,8 +60,11 @@ export class Attempt implements AsyncDisposable {
   hasCommitted = false;
   /** Attributes of the files right after they were published, by index of the part; undefined where they were not read. */
   readonly published: (Stat | undefined)[] = [];
-  /** The live file of an operation on one path, as it was right after its baton was taken; undefined when it was not looked up. */
-  private found: { readonly live: LiveName; readonly stat: Stat | undefined } | undefined;
+  /** What the lane saw and wrote right after the batons were taken, by index of the part. */
+  looks: readonly Omit<Look, "live">[] = [];
+  /** The looks whose live names were not handed over yet. */
+  private found: (Look | undefined)[] = [];
+  private isPublished = false;
   private isPassedOn = false;
   private staged = false;
   /** A single file commits by its own rename. Several changes are staged in one directory, and commit by the rename of that. */
@@ -85,69 +90,40 @@ export class Attempt implements AsyncDisposable {
     this.name = volume.control(stagedAt);
   }
 
-  /** `stage`, then `take`. */
-  async enter(going: Going): Promise<void> {
-    if ((await this.enterAtOnce(going)) || (await this.enterTogether(going))) return;
-    if (!this.staged) await this.stage();
-    await this.take(going);
+  /** `stage`, then `take`. The lane does as much of it as it can, and may write `drafts` into the staged files. */
+  async enter(going: Going, drafts: readonly (Draft | undefined)[] = []): Promise<void> {
+    const { paths } = this;
+    const isPlain = this.parts.every(({ makes, uploadId }) => makes !== "directory" && !uploadId);
+    // The lane makes one call after the other, and a network volume answers several at once in the time of one.
+    const pathsMax = this.volume.kind === "local" ? LANE_PATHS_MAX : 1;
+    going.throwIfAborted();
+    await (isPlain && paths.length <= pathsMax ? this.enterLane(paths, drafts) : this.stage());
+    if (this.batons.size < paths.length) await this.take(going);
   }
 
-  /** For a single file whose baton is cached: stages and takes in one trip to the volume. False when the baton has moved on. */
-  private async enterAtOnce(going: Going): Promise<boolean> {
-    const [part, ...others] = this.parts;
-    const isPlain = part && others.length + this.checks.length === 0 && !this.asDirectory && !part.uploadId;
-    const seen = isPlain && this.allBatons.guess(pathHash(part.path));
-    if (!seen) return false;
-    going.throwIfAborted();
-    const next = takenAfter(seen, this.operation);
+  private async enterLane(paths: readonly FilePath[], drafts: readonly (Draft | undefined)[]): Promise<void> {
     this.staged = true;
-    const [created, renamed, found] = await this.volume.inOrder([
-      () => this.volume.create(this.name, LIKELY_MODE),
-      () => this.allBatons.rename(seen, next),
-      () => this.volume.find(part.path),
-    ]);
-    if (created.status === "rejected") throw notStaged(created.reason);
-    this.files[0] = created.value;
-    // A failed look-up is not an error yet: the stage `backup` looks the file up again and meets the same error.
-    if (found.status === "fulfilled") this.found = found.value;
-    if (!this.allBatons.moved(next, renamed)) return false;
-    this.batons.set(part.path, next);
-    return true;
-  }
-
-  /** As `enterAtOnce`, for a few files whose batons are all cached. False when one of the batons has moved on. */
-  private async enterTogether(going: Going): Promise<boolean> {
-    const paths = this.paths;
-    const isPlain = this.asDirectory && this.parts.every(({ makes, uploadId }) => makes === "file" && !uploadId);
-    // Only a local volume takes many calls in one trip.
-    if (this.staged || !isPlain || paths.length > PARALLEL || this.volume.kind !== "local") return false;
-    const seen = paths.flatMap((path) => this.allBatons.guess(pathHash(path)) ?? []);
-    if (seen.length < paths.length) return false;
-    going.throwIfAborted();
-    const next = seen.map((baton) => takenAfter(baton, this.operation));
-    this.staged = true;
-    const [made, ...others] = await this.volume.inOrder([
-      () => this.volume.makeDirectory(this.name),
-      ...this.parts.map((part, index) => () => this.volume.create(this.leafOf(part, index))),
-      ...seen.map((baton, at) => () => this.allBatons.rename(baton, next[at] as Baton)),
-    ]);
-    const created = others.splice(0, this.parts.length) as PromiseSettledResult<Handle>[];
-    for (const [index, file] of created.entries()) if (file.status === "fulfilled") this.files[index] = file.value;
-    const failed = [made, ...created].find((each) => each.status === "rejected");
-    if (failed) throw notStaged(failed.reason);
-    // The calls run in order and end at the first that fails, so the batons behind it were not tried.
-    for (const [at, renamed] of others.entries()) {
-      const baton = next[at] as Baton;
-      if (!this.allBatons.moved(baton, renamed as PromiseSettledResult<void>)) return false;
+    const known = paths.map(pathHash).map((hash) => this.allBatons.takeGuess(hash) ?? hash);
+    const { files, batons, looks, error } = await laneOf(this.volume).enter({
+      operation: this.operation,
+      directory: this.asDirectory ? this.stagedAt : undefined,
+      parts: this.parts.map((part, at) => [this.nameOf(part, at), part.path, part.makes === "file", drafts[at]]),
+      batons: known,
+    });
+    this.files.push(...files);
+    this.looks = looks;
+    this.found = [...looks];
+    for (const [at, baton] of batons.entries()) {
+      this.allBatons.note(baton);
       this.batons.set(paths[at] as FilePath, baton);
     }
-    return true;
+    if (error !== undefined) throw files.length < this.parts.length ? notStaged(error) : error;
   }
 
   /** The live file that `enter` found. It is handed over once; the caller disposes of it. */
-  takeFound(): { readonly live: LiveName; readonly stat: Stat | undefined } | undefined {
-    const { found } = this;
-    this.found = undefined;
+  takeFound(part = 0): Pick<Look, "live" | "stat"> | undefined {
+    const found = this.found[part];
+    this.found[part] = undefined;
     return found;
   }
 
@@ -164,15 +140,15 @@ export class Attempt implements AsyncDisposable {
     if (this.asDirectory) await this.volume.makeDirectory(this.name);
     this.staged = true;
     await eachOf(this.parts, PARALLEL, async (part, index) => {
-      const leaf = this.asDirectory ? this.leafOf(part, index) : this.name;
+      const leaf = this.volume.control(this.nameOf(part, index));
       if (part.makes !== "file") await this.volume.makeDirectory(leaf, part.mode);
       else if (part.uploadId) this.files[index] = await this.stageUpload(part.uploadId, leaf);
       else this.files[index] = await this.volume.create(leaf, LIKELY_MODE);
     });
   }
 
-  private leafOf(part: Part, index: number): Name {
-    return this.volume.control(`${this.stagedAt}/${leafOf(part, index)}`);
+  private nameOf(part: Part, index: number): string {
+    return this.asDirectory ? `${this.stagedAt}/${leafOf(part, index)}` : this.stagedAt;
   }
 
   private async stageUpload(uploadId: string, leaf: Name): Promise<Handle> {
@@ -186,7 +162,8 @@ export class Attempt implements AsyncDisposable {
 
   /** Takes the batons of all paths, in sorted order. Resolves earlier operations that have not finished. */
   async take(going: Going): Promise<void> {
-    await eachOf(this.paths, PARALLEL, async (path) =>
+    const paths = this.paths.filter((path) => !this.batons.has(path));
+    await eachOf(paths, PARALLEL, async (path) =>
       this.batons.set(path, await this.takeOne(path, pathHash(path), going)),
     );
   }
@@ -239,13 +216,12 @@ export class Attempt implements AsyncDisposable {
    */
   async commit(live: LiveName | undefined, isNew = false): Promise<void> {
     const createOnly = !this.asDirectory && (isNew || this.parts[0]?.createOnly);
-    if (this.asDirectory || !live) {
-      const committed = this.volume.control(committedName(this.operation));
-      await this.commitBy(() => this.afterWriteBack(() => this.volume.rename(this.name, committed)));
-    } else await this.commitAt(live, (target) => (createOnly ? this.create(target) : this.publish(target)));
+    if (this.asDirectory || !live) await this.commitBy(() => this.commitDirectory());
+    else await this.commitAt(live, (target) => (createOnly ? this.create(target) : this.publish(target)));
     // Another process may have removed the created file at once. A rival then found it unpublished, and stopped the operation.
     if (
       createOnly &&
+      !this.isPublished &&
       !(await went(this.volume.unlink(this.name), ["ENOENT"])) &&
       (await this.whatBecame()) === "STOPPED"
     )
@@ -265,27 +241,39 @@ export class Attempt implements AsyncDisposable {
     throw Object.assign(new Error("the directory of the live file vanishes again and again"), { code: "ENOENT" });
   }
 
-  /** Commits and passes the baton on in one trip. Where only the rename succeeded, `finish` does the rest. */
-  private async publish(live: LiveName): Promise<void> {
-    const baton = this.batonOf(live.path);
-    const next = { ...baton, last: this.operation };
+  private commitDirectory(): Promise<void> {
+    const target = this.volume.kind === "local" && this.record && directoryTarget(this.record);
+    const committed = this.volume.control(committedName(this.operation));
+    return target ? this.publishOnLane(target) : this.afterWriteBack(() => this.volume.rename(this.name, committed));
+  }
+
+  private publish(live: LiveName, by: "rename" | "link" = "rename"): Promise<void> {
     // On a network volume each call is a trip, and `finish` makes those after the commit point at the same time.
-    if (this.volume.kind === "network") return await this.afterWriteBack(() => this.volume.rename(this.name, live));
-    const [written, published, looked, renamed] = await this.volume.inOrder([
-      () => (this.files[0] as Handle).writeBack(),
-      () => this.volume.rename(this.name, live),
-      () => (this.files[0] as Handle).stat(),
-      () => this.allBatons.rename(baton, next),
-    ]);
-    if (written.status === "rejected") throw written.reason;
-    if (published.status === "rejected") throw published.reason;
-    if (looked.status === "fulfilled") this.published[0] = looked.value;
-    this.isPassedOn = renamed.status === "fulfilled" && this.allBatons.moved(next, renamed);
+    if (this.volume.kind === "network") return this.afterWriteBack(() => this.volume[by](this.name, live));
+    return this.publishOnLane({ by, live });
+  }
+
+  /** Commits and finishes in one trip. Where the lane ends after the commit point, `finish` does the rest. */
+  private async publishOnLane(target: Target<LiveName>): Promise<void> {
+    const moves = [...this.batons].map(([path, baton]) => [baton, this.passedOn(path)] as const);
+    const { reached, stats, error } = await laneOf(this.volume).publish({
+      staged: this.stagedAt,
+      files: this.files.filter((file) => file !== undefined),
+      target,
+      batons: moves.map(([taken, finished]) => [batonName(taken), batonName(finished)]),
+    });
+    if (reached === "staged") throw error;
+    this.isPublished = reached !== "committed";
+    for (const file of this.files) this.published.push(file && stats.shift());
+    if (reached !== "finished") return;
+    this.isPassedOn = true;
+    laneCounts.finished += 1;
+    for (const [, finished] of moves) this.allBatons.note(finished);
   }
 
   private async create(live: LiveName): Promise<void> {
     try {
-      await this.afterWriteBack(() => this.volume.link(this.name, live));
+      await this.publish(live, "link");
     } catch (error) {
       if (codeOf(error) !== "EEXIST") throw error;
       const [mine, found] = await Promise.all([this.files[0]?.stat(), this.volume.stat(live)]);
@@ -335,16 +323,13 @@ export class Attempt implements AsyncDisposable {
 
   /** After the commit point: publishes what is left and passes the batons on. Rivals may have done either already. */
   async finish(): Promise<void> {
-    const failures = this.asDirectory
-      ? await this.resolver.publishAll(this.operation, true)
-      : new Map<FilePath, unknown>();
-    const published = this.parts.filter(({ path }) => !failures.has(path));
+    if (this.isPublished && this.isPassedOn) return;
+    const isLeft = this.asDirectory && !this.isPublished;
+    const failures = isLeft ? await this.resolver.publishAll(this.operation, true) : new Map<FilePath, unknown>();
+    const paths = this.isPassedOn ? [] : this.paths.filter((path) => !failures.has(path));
     await Promise.all([
       this.look(),
-      ...(this.isPassedOn ? [] : published).map(({ path }) =>
-        this.passOn(path, (baton) => ({ ...baton, last: this.operation })),
-      ),
-      ...this.checks.map((path) => this.passOn(path, passedBack)),
+      ...paths.map((path) => this.allBatons.move(this.batonOf(path), this.passedOn(path))),
     ]);
     for (const failure of failures.values()) throw failure;
   }
@@ -356,9 +341,10 @@ export class Attempt implements AsyncDisposable {
       if (look.status === "fulfilled") this.published[part] = look.value;
   }
 
-  private passOn(path: FilePath, next: (baton: Baton) => Baton): Promise<boolean> {
+  /** The baton of `path` as this operation leaves it when it has committed. */
+  private passedOn(path: FilePath): Baton {
     const baton = this.batonOf(path);
-    return this.allBatons.move(baton, next(baton));
+    return this.checks.includes(path) ? passedBack(baton) : { ...baton, last: this.operation };
   }
 
   /**
@@ -389,7 +375,9 @@ export class Attempt implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all([this.takeFound()?.live, ...this.files].map((held) => held?.[Symbol.asyncDispose]()));
+    await Promise.all(
+      [...this.found.splice(0).map((look) => look?.live), ...this.files].map((held) => held?.[Symbol.asyncDispose]()),
+    );
   }
 }
 

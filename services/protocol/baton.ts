@@ -1,60 +1,15 @@
 import { LRUCache } from "lru-cache";
-import { NO_OPERATION, type OperationId } from "../model/operation.js";
+import { type Baton, batonName, firstBaton, isFinished, newestBaton } from "../model/baton.js";
+import type { OperationId } from "../model/operation.js";
 import type { PathHash } from "../model/path.js";
 import { codeOf, type Name, type Volume, went } from "../volume/volume.js";
 import { KeptBatons } from "./kept-batons.js";
 import { batonDirectory, birthName, bornName } from "./names.js";
 
-/**
- * The ownership record of a path: a file whose name holds the fields below. It is changed by compare-and-swap, which is
- * one rename from the name that was seen to the next name. Without a baton, two replicas that both believe that they
- * hold the lease could replace the same revision, and one change would be lost (I3).
- *
- *     finished   owner = last: no operation is at work on this path
- *        ↓       an operation takes the baton: it becomes the owner, and the epoch grows
- *     taken      owner ≠ last: the owner is at work, or died at it; the next operation has to resolve it first
- *        ↓       the baton is passed on: last := owner if the owner committed, else owner := last
- *     finished
- */
-export interface Baton {
-  readonly hash: PathHash;
-  /** Grows with every owner: the fencing token of the path. */
-  readonly epoch: number;
-  readonly owner: OperationId;
-  /** The newest committed operation of the path when the owner took the baton: the base of the owner's change. */
-  readonly last: OperationId;
-}
-
-const OPERATION = "(-|[0-9A-HJKMNP-TV-Z]{26}\\.[1-9][0-9]*r?)";
-const BATON = new RegExp(`^([0-9a-f]{40})\\.([0-9]+)\\.${OPERATION}\\.${OPERATION}$`);
+export { type Baton, batonName, isFinished, parseBaton } from "../model/baton.js";
 
 /** A listing that runs beside a rename may miss both names, so `look` lists a few times. */
 const LOOKS_MAX = 4;
-
-export const isFinished = (baton: Baton): boolean => baton.owner === baton.last;
-
-/** The baton that `operation` makes of one whose owner has committed on this path. */
-export const takenAfter = ({ hash, epoch, owner }: Baton, operation: OperationId): Baton => ({
-  hash,
-  epoch: epoch + 1,
-  owner: operation,
-  last: owner,
-});
-
-export const batonName = (baton: Baton): string =>
-  `${batonDirectory(baton.hash)}/${baton.hash}.${baton.epoch}.${baton.owner}.${baton.last}`;
-
-export function parseBaton(name: string): Baton | undefined {
-  const parts = BATON.exec(name);
-  if (!parts) return undefined;
-  const [, hash, epoch, owner, last] = parts;
-  return {
-    hash: hash as PathHash,
-    epoch: Number(epoch),
-    owner: owner as OperationId,
-    last: last as OperationId,
-  };
-}
 
 /** Finds, renames and creates batons. Its callers decide when that is allowed. */
 export class Batons {
@@ -79,16 +34,23 @@ export class Batons {
     return this.kept.get(hash) ?? this.left.get(hash);
   }
 
+  /** As `guess`, for a caller that is about to rename the baton. */
+  takeGuess(hash: PathHash): Baton | undefined {
+    const guessed = this.guess(hash);
+    this.left.delete(hash);
+    return guessed;
+  }
+
   /**
    * The baton of a path as its directory lists it. Undefined proves nothing: none was made yet, or a rename is under
-   * way. A listing beside a rename may hold both names; then the later one counts.
+   * way.
    */
   async look(hash: PathHash): Promise<Baton | undefined> {
     // Spares the caller the work of resolving an own operation. On a volume that refuses changes, reads go on without it.
     if (this.kept.get(hash)) await this.kept.passOn(hash).catch(() => undefined);
     for (let look = 1; ; look++) {
       const names = (await this.volume.list(this.volume.control(batonDirectory(hash)))) ?? [];
-      const baton = this.newest(hash, names);
+      const baton = newestBaton(hash, names);
       // `.born` says that there is a baton, so this listing most likely ran beside its rename.
       if (baton || look === LOOKS_MAX || !names.includes(`${hash}.born`)) return baton;
     }
@@ -108,13 +70,6 @@ export class Batons {
     return baton;
   }
 
-  private newest(hash: PathHash, names: readonly string[]): Baton | undefined {
-    const batons = names.filter((name) => name.startsWith(hash)).flatMap((name) => parseBaton(name) ?? []);
-    return batons.sort(
-      (left, right) => right.epoch - left.epoch || Number(isFinished(right)) - Number(isFinished(left)),
-    )[0];
-  }
-
   /** The compare-and-swap. False when `seen` is gone: another operation has moved the baton, so look again. */
   async move(seen: Baton, next: Baton): Promise<boolean> {
     const [renamed] = await Promise.allSettled([this.rename(seen, next)]);
@@ -127,6 +82,12 @@ export class Batons {
     const renaming = this.volume.rename(this.volume.control(batonName(seen)), this.volume.control(batonName(next)));
     this.kept.follow(seen, renaming);
     return renaming;
+  }
+
+  /** Notes a baton that the lane has moved. */
+  note(baton: Baton): void {
+    if (isFinished(baton)) this.left.set(baton.hash, baton);
+    this.kept.overtake(baton);
   }
 
   /** Turns the result of `rename` into that of `move`. */
@@ -155,7 +116,7 @@ export class Batons {
     }
     const single = await this.volume.readSmall(born);
     if (!single) return;
-    const baton: Baton = { hash, epoch: 0, owner: NO_OPERATION, last: NO_OPERATION };
+    const baton = firstBaton(hash);
     await went(this.volume.rename(this.volume.control(single), this.volume.control(batonName(baton))), ["ENOENT"]);
   }
 

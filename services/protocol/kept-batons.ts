@@ -51,6 +51,12 @@ export class KeptBatons {
     );
   }
 
+  /** A kept baton has moved when a later one is seen. */
+  overtake({ hash, epoch }: Baton): void {
+    const kept = this.kept.get(hash);
+    if (kept && kept.baton.epoch < epoch) this.forget(kept);
+  }
+
   async passOn(hash: PathHash): Promise<void> {
     const baton = this.get(hash);
     if (baton) await this.move(baton, { ...baton, last: baton.owner });

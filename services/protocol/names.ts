@@ -1,7 +1,6 @@
 /** Every name that the commit protocol uses, below `.safefile/` (docs/internals/storage-format.md has the table). */
 import assert from "node:assert/strict";
 import { type IncarnationId, type OperationId, partsOf } from "../model/operation.js";
-import type { PathHash } from "../model/path.js";
 import { codeOf, type Volume, went } from "../volume/volume.js";
 
 /** Created when a volume is first used. */
@@ -47,10 +46,7 @@ export const checkpointDraftName = (incarnation: IncarnationId, number: number):
   `${stagingOf(incarnation)}/checkpoint.${number}`;
 export { incarnationName } from "../journal/position.js";
 
-export const batonDirectory = (hash: PathHash): string => `batons/${hash.slice(0, 2)}/${hash.slice(2, 4)}`;
-export const bornName = (hash: PathHash): string => `${batonDirectory(hash)}/${hash}.born`;
-/** The single-use file that becomes a path's first baton. */
-export const birthName = (operation: OperationId, hash: PathHash): string => `births/${operation}.${hash}`;
+export { batonDirectory, birthName, bornName } from "../model/baton.js";
 
 /**
  * Names inside a staged directory, by the index of the change: the new content, the new directory, and an empty

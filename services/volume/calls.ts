@@ -55,6 +55,8 @@ export interface Calls {
   examineBeneath(root: number, path: string, name: string, sizeBytes: number): Promise<Examined | undefined>;
   /** `readRights` of a directory. Undefined when a call failed, or where this is no faster than the single calls. */
   rightsBeneath(root: number, path: string): Promise<DirectoryRights | undefined>;
+  /** True if `dryRun` finds nothing. False also where this is no faster than the single calls. */
+  isChangeable(root: number, path: string, control: number): Promise<boolean>;
   /** Opens a plain file, reads and closes it. Undefined where the caller has to make these calls one by one. */
   readPiece(path: string, sizeBytes: number, position: number): Promise<Uint8Array | undefined>;
   fstat(fd: number): Promise<Stat>;

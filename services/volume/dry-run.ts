@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import type { FilePath } from "../model/path.js";
-import { assertWritable, type Status, statusOf } from "./native.js";
+import { assertWritable, isWritableNow, type Status, statusNow, statusOf } from "./native.js";
 import { NotPlainError } from "./volume.js";
 
 /** CAP_FOWNER: the right to do with any file what otherwise only its owner may do. */
@@ -22,11 +22,28 @@ export async function dryRun(path: FilePath, directory: number, name: string, co
   ]);
   // If their attributes cannot be read, the change is not refused beforehand.
   if (!own || !around) return;
+  assertSameMount(path, own, around, found);
+  await assertWritable(`/proc/self/fd/${directory}`);
+  if (found) assertMovable(found, around);
+}
+
+/** Whether `dryRun` would throw nothing, found out on this thread. */
+export function isChangeableNow(path: FilePath, directory: number, name: string, control: number): boolean {
+  const [own, around, found] = [statusNow(control, ""), statusNow(directory, ""), statusNow(directory, name)];
+  if (!own || !around) return true;
+  try {
+    assertSameMount(path, own, around, found);
+    if (found) assertMovable(found, around);
+  } catch {
+    return false;
+  }
+  return isWritableNow(directory);
+}
+
+function assertSameMount(path: FilePath, own: Status, around: Status, found: Status | undefined): void {
   if (around.mount !== own.mount || (found && found.mount !== around.mount)) throw new NotPlainError(path, "mount");
   // A subvolume of btrfs is no mount, and yet no file can be renamed into it or out of it.
   if (around.device !== own.device) throw refused("EXDEV", "another subvolume");
-  await assertWritable(`/proc/self/fd/${directory}`);
-  if (found) assertMovable(found, around);
 }
 
 function assertMovable(found: Status, around: Status): void {

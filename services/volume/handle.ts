@@ -5,6 +5,7 @@ import type { Calls } from "./calls.js";
 import { setXattr } from "./native.js";
 import { copyFile, fdatasync, ftruncate, give, some, statfs, writev } from "./pool.js";
 import { setAcl } from "./rights.js";
+import { secondsOf } from "./stat.js";
 import {
   type Attributes,
   codeOf,
@@ -18,6 +19,7 @@ import {
 
 /** A volume with fewer free blocks counts as full. */
 const BLOCKS_FREE_MIN = 16;
+const CLOSED = -1;
 
 /** Called at once for every flush that failed, and every close that may have lost data, whichever caller made it (I10). */
 export type OnDurabilityError = (error: DurabilityError) => void;
@@ -40,7 +42,7 @@ export class PosixHandle implements Handle {
 
   constructor(
     private readonly calls: Calls,
-    private readonly fd: number,
+    public fd: number,
     private readonly onDurabilityError: OnDurabilityError,
     /**
      * Whether all that was written is durable, so that a failed close loses nothing. True from the start only for a file
@@ -86,7 +88,7 @@ export class PosixHandle implements Handle {
   async setAttributes(attributes: Attributes): Promise<void> {
     const { owner } = attributes;
     await this.setXattrs(attributes);
-    const seconds = secondsOf(attributes);
+    const seconds = secondsOf(attributes.mtimeNs);
     // None depends on another, so they travel together. All have ended when this ends, also after an error: the caller
     // may close the descriptor then, and its number may become another file's.
     await allOf([
@@ -106,7 +108,9 @@ export class PosixHandle implements Handle {
   async fill(bytes: Uint8Array, attributes: Attributes): Promise<Inspected> {
     await this.setXattrs(attributes);
     const { owner, mode } = attributes;
-    return this.writing(this.calls.fill(this.fd, { bytes, owner, mode: mode & 0o777, seconds: secondsOf(attributes) }));
+    return this.writing(
+      this.calls.fill(this.fd, { bytes, owner, mode: mode & 0o777, seconds: secondsOf(attributes.mtimeNs) }),
+    );
   }
 
   /**
@@ -166,15 +170,17 @@ export class PosixHandle implements Handle {
     }
   }
 
+  /** The file is closed, with or without `error`. Its number may be another file's by now. */
+  closed(error?: unknown): void {
+    this.fd = CLOSED;
+    if (error !== undefined && !this.isFlushed) failed(this.onDurabilityError, error);
+  }
+
   /** Never throws: a failed close that may lose data goes to `onDurabilityError`, which ends the incarnation. */
   async [Symbol.asyncDispose](): Promise<void> {
+    if (this.fd === CLOSED) return;
     // Otherwise the flush might meet another file that has got the descriptor's number.
     await this.syncing?.catch(() => undefined);
-    await this.calls.close(this.fd).catch((error: unknown) => {
-      if (!this.isFlushed) failed(this.onDurabilityError, error);
-    });
+    await this.calls.close(this.fd).catch((error: unknown) => this.closed(error));
   }
 }
-
-/** Rounded to microseconds: a time set by a double reads back a little lower, and must not sink with every copy. */
-export const secondsOf = ({ mtimeNs }: Pick<Attributes, "mtimeNs">): number => Number((mtimeNs + 500n) / 1000n) / 1e6;

@@ -50,6 +50,8 @@ const OPENAT2 = 437;
 export const O_PATH = 0o10000000;
 /** Does not follow a symlink, and does not wait for a writer at a FIFO. */
 export const OPEN_PLAIN = constants.O_NOFOLLOW | constants.O_NONBLOCK;
+/** Creates a file that must not exist. */
+export const CREATE = constants.O_CREAT | constants.O_EXCL | constants.O_RDWR | constants.O_NOFOLLOW;
 const O_CLOEXEC = 0o2000000;
 const RESOLVE_NO_XDEV = 1n;
 const RESOLVE_NO_MAGICLINKS = 2n;
@@ -146,6 +148,10 @@ export async function assertWritable(directory: string): Promise<void> {
   if (hasAccess) await callInPool(faccessat, AT_FDCWD, directory, constants.W_OK | constants.X_OK, AT_EACCESS);
 }
 
+/** As `assertWritable`, on this thread. */
+export const isWritableNow = (directory: number): boolean =>
+  !hasAccess || faccessat(directory, ".", constants.W_OK | constants.X_OK, AT_EACCESS) === 0;
+
 /** AT_SYMLINK_NOFOLLOW, AT_NO_AUTOMOUNT and AT_EMPTY_PATH. */
 const STATX_FLAGS = 0x100 | 0x800 | 0x1000;
 /** STATX_BASIC_STATS and STATX_MNT_ID. */
@@ -212,6 +218,12 @@ export function statusOf(directory: number, name: string): Promise<Status | unde
     );
   });
   return pulse.watch(looked);
+}
+
+/** As `statusOf`, on this thread. */
+export function statusNow(directory: number, name: string): Status | undefined {
+  const found = Buffer.allocUnsafe(STATX_BYTES);
+  return statx(directory, name, STATX_FLAGS, STATX_MASK, found) === 0 ? toStatus(found) : undefined;
 }
 
 /** Reads the fields of struct statx. */

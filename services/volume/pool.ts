@@ -58,6 +58,7 @@ export const pool: Calls = {
   glance: async () => undefined,
   examineBeneath: async () => undefined,
   rightsBeneath: async () => undefined,
+  isChangeable: async () => false,
   readPiece: async () => undefined,
   inspect: async (fd, sizeBytes) => {
     const digest = createHash("sha256");

@@ -7,13 +7,17 @@ import { Caches } from "./caches.js";
 import type { Calls } from "./calls.js";
 import { DirectHandle } from "./direct.js";
 import { dryRun } from "./dry-run.js";
-import { failed, type OnDurabilityError, PosixHandle, release, secondsOf } from "./handle.js";
+import { failed, type OnDurabilityError, PosixHandle, release } from "./handle.js";
+import { HeldName } from "./held-name.js";
 import { judge, type VolumeKind } from "./kind.js";
+import { threadLanes } from "./lane/lane.js";
+import { ThreadLane } from "./lane/thread-lane.js";
 import { type LiveEntry, readEntries } from "./live-entries.js";
-import { O_PATH, OPEN_PLAIN, syncFileSystem } from "./native.js";
+import { CREATE, O_PATH, OPEN_PLAIN, syncFileSystem } from "./native.js";
 import { copyFile, fsync, NOTHING, pool, statfs } from "./pool.js";
 import { handNothingOn, readAcl, readRights, setRights } from "./rights.js";
 import { NFS, withoutSillyRenames } from "./silly-renames.js";
+import { secondsOf } from "./stat.js";
 import { isStale, steady } from "./steady.js";
 import { inOrder, thread } from "./thread.js";
 import {
@@ -52,21 +56,6 @@ const PROBLEMS: Readonly<Record<string, string>> = {
   ENOTDIR: "is not a directory",
   EACCES: "or its .safefile may not be read and written by the user that runs this process; make that user their owner",
 };
-
-class HeldName implements LiveName {
-  readonly at: string;
-  constructor(
-    readonly path: FilePath,
-    private readonly calls: Calls,
-    readonly directory: number,
-  ) {
-    this.at = `/proc/self/fd/${directory}/${baseNameOf(path)}`;
-  }
-  /** Does not wait for the close: the directory was opened for its path only, so no data can be lost. */
-  async [Symbol.asyncDispose](): Promise<void> {
-    void release(this.calls, this.directory);
-  }
-}
 
 /** A volume on a directory tree of the real file system. */
 export class PosixVolume implements Volume {
@@ -136,6 +125,7 @@ export class PosixVolume implements Volume {
       onDurabilityError,
       caches,
     );
+    if (calls === thread) threadLanes.set(volume, new ThreadLane(root, control, onDurabilityError));
     return caches && type === NFS ? withoutSillyRenames(volume) : volume;
   }
 
@@ -224,6 +214,7 @@ export class PosixVolume implements Volume {
   }
 
   async dryRun(path: FilePath): Promise<void> {
+    if (await this.calls.isChangeable(this.root, path, this.controlDirectory)) return;
     const live = await unless(["ENOENT"], this.locate(path));
     // Missing parents would be made in the nearest directory that exists, so that is the one to check.
     if (!live) return this.dryRun(parentOf(path) as FilePath);
@@ -279,8 +270,7 @@ export class PosixVolume implements Volume {
   }
 
   async create(name: Name, mode = 0o600): Promise<Handle> {
-    const flags = constants.O_CREAT | constants.O_EXCL | constants.O_RDWR | constants.O_NOFOLLOW;
-    return new PosixHandle(this.calls, await this.calls.open(name.at, flags, mode), this.onDurabilityError, false);
+    return new PosixHandle(this.calls, await this.calls.open(name.at, CREATE, mode), this.onDurabilityError, false);
   }
 
   openWrite(name: Name): Promise<Handle> {
@@ -442,7 +432,7 @@ export class PosixVolume implements Volume {
 
   async dateDirectory(directory: FilePath, mtimeNs: bigint): Promise<void> {
     const fd = await this.openDirectory(directory);
-    const seconds = secondsOf({ mtimeNs });
+    const seconds = secondsOf(mtimeNs);
     await this.calls.utimes(`/proc/self/fd/${fd}/.`, seconds, seconds).finally(() => release(this.calls, fd));
   }
 

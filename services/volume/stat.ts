@@ -1,4 +1,4 @@
-import type fs from "node:fs";
+import fs from "node:fs";
 import type { Found } from "./calls.js";
 import type { EntryType, Inspected, Stat } from "./volume.js";
 
@@ -16,19 +16,27 @@ export type PackedStat = readonly [
   ctimeNs: bigint,
 ];
 
-export function packStat(stats: fs.BigIntStats): PackedStat {
-  const type: EntryType = stats.isFile()
-    ? "file"
-    : stats.isDirectory()
-      ? "directory"
-      : stats.isSymbolicLink()
-        ? "symlink"
-        : "other";
-  const { ino, dev, size, mode, uid, gid, nlink, mtimeNs, ctimeNs } = stats;
-  const [bits, links] = [Number(mode & 0o777n), Number(nlink)];
+const TYPES: Readonly<Record<number, EntryType>> = {
+  [fs.constants.S_IFREG]: "file",
+  [fs.constants.S_IFDIR]: "directory",
+  [fs.constants.S_IFLNK]: "symlink",
+};
+
+export const toStat = ({ ino, dev, size, mode, uid, gid, nlink, mtimeNs, ctimeNs }: fs.BigIntStats): Stat => ({
+  type: TYPES[Number(mode) & fs.constants.S_IFMT] ?? "other",
   // Node reads all 64 bits as a signed number. Some network file systems use the highest one, too.
-  const inode = BigInt.asUintN(64, ino);
-  return [type, inode, dev, Number(size), bits, Number(uid), Number(gid), links, mtimeNs, ctimeNs];
+  inode: BigInt.asUintN(64, ino),
+  device: dev,
+  sizeBytes: Number(size),
+  mode: Number(mode) & 0o777,
+  owner: { uid: Number(uid), gid: Number(gid) },
+  links: Number(nlink),
+  mtimeNs,
+  ctimeNs,
+});
+
+export function packStat({ type, inode, device, sizeBytes, mode, owner, links, mtimeNs, ctimeNs }: Stat): PackedStat {
+  return [type, inode, device, sizeBytes, mode, owner.uid, owner.gid, links, mtimeNs, ctimeNs];
 }
 
 export function unpackStat(packed: PackedStat): Stat {
@@ -36,10 +44,16 @@ export function unpackStat(packed: PackedStat): Stat {
   return { type, inode, device, sizeBytes, mode, owner: { uid, gid }, links, mtimeNs, ctimeNs };
 }
 
-export const toStat = (stats: fs.BigIntStats): Stat => unpackStat(packStat(stats));
+/** Rounded to microseconds: a time set by a double reads back a little lower, and must not sink with every copy. */
+export const secondsOf = (mtimeNs: bigint): number => Number((mtimeNs + 500n) / 1000n) / 1e6;
 
 /** The digest travels as a string of its bytes, because a buffer of its own would take longer than all the rest. */
 export type PackedInspected = readonly [stat: PackedStat, sha256: string];
+
+export const packInspected = ({ stat, sha256 }: Inspected): PackedInspected => [
+  packStat(stat),
+  Buffer.from(sha256).toString("latin1"),
+];
 
 export const unpackInspected = ([stat, sha256]: PackedInspected): Inspected => ({
   stat: unpackStat(stat),

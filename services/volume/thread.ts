@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { Worker } from "node:worker_threads";
 import type { Calls, Filling } from "./calls.js";
-import type { Answer, CallName, Sent } from "./kernel.js";
+import type { Answer, CallName, JobName, Sent } from "./kernel.js";
+import { Slots } from "./lane/slots.js";
 import { pool } from "./pool.js";
 import { pulse } from "./pulse.js";
 import { type PackedFound, unpackFound, unpackInspected, unpackStat } from "./stat.js";
@@ -29,6 +30,9 @@ const SEVERAL: ReadonlySet<Sent[0]> = new Set([
   "glance",
   "inspect",
   "inOrder",
+  "isChangeable",
+  "enter",
+  "publish",
 ]);
 
 interface Waiting {
@@ -175,6 +179,7 @@ class CallThread {
     const worker = new Worker(new URL("./kernel.js", import.meta.url), {
       // Descriptors belong to the whole process, and must not be closed when this thread ends.
       trackUnmanagedFds: false,
+      workerData: slots.memory,
     });
     worker.on("message", (answers: readonly Answer[]) => this.answered(answers));
     // Thrown where nothing catches it: without its thread a replica cannot go on.
@@ -186,6 +191,11 @@ class CallThread {
 }
 
 const calls = new CallThread();
+
+export const slots = new Slots();
+
+export const sendJob = <T>(name: JobName, root: number, control: number, job: object): Promise<T> =>
+  calls.call(name, root, control, job);
 
 export const inOrder = calls.inOrder.bind(calls);
 
@@ -215,6 +225,7 @@ export const thread: Calls = {
     sizeBytes > PIECE_BYTES_MAX
       ? pool.examineBeneath(root, path, name, sizeBytes)
       : calls.call("examineBeneath", root, path, name, sizeBytes),
+  isChangeable: on("isChangeable"),
   rightsBeneath: on("rightsBeneath"),
   readPiece: (path, sizeBytes, position) =>
     sizeBytes > PIECE_BYTES_MAX

@@ -23,6 +23,7 @@ export const SUITES = {
     needsDisk: true,
   },
   "kept batons": { file: "test/protocol/kept-batons.test.js", env: {}, only: "survivor|cache" },
+  drafts: { file: "test/pipeline/lane.test.js", env: {}, only: "wrong draft" },
   "stale guess": { file: "test/protocol/stale-guess.test.js", env: {} },
   interleavings: { file: "test/protocol/interleaving.test.js", env: { SAFEFILE_TEST_INTERLEAVINGS: "40" } },
   contended: {
@@ -60,18 +61,15 @@ export interface Plant extends Edit {
 }
 
 /** Writes new contents over the live file in place, instead of renaming the staged file onto it. */
-const PUBLISH = "const baton = this.batonOf(live.path);";
-const IN_PLACE = `const into = await this.volume.openWrite(live).catch(() => undefined);
-        if (into) {
+const PUBLISH = "return this.publishOnLane({ by, live });";
+const IN_PLACE = `return this.volume.openWrite(live).then(async (into) => {
           const bytes = Buffer.alloc((await this.files[0].stat()).sizeBytes);
           await this.files[0].read(bytes, 0);
           await into.truncate(0);
           await into.write(bytes, 0);
           await into[Symbol.asyncDispose]();
           await this.volume.unlink(this.name);
-          return;
-        }
-        ${PUBLISH}`;
+        }, () => this.publishOnLane({ by, live }));`;
 const LOST =
   /acknowledged \S+ is not there|is not its newest revision|a revision of \S+ is missing|There is no file at|no journal holds the record/;
 
@@ -80,18 +78,15 @@ const LOST =
  * minute. A benchmark uses this edit too: it shows what the service's own write-back costs.
  */
 export const LEFT_TO_THE_KERNEL: Edit = {
-  file: "services/volume/kernel.js",
-  text: `let end = 0;
-        for (const [from, to] of dataIn(bytes, 0))`,
-  planted: `const { createRequire } = process.getBuiltinModule("node:module");
-        globalThis.allocate ??= createRequire(import.meta.url)("koffi")
-            .load("libc.so.6")
-            .func("int fallocate(int fd, int mode, int64_t offset, int64_t length)");
-        if (bytes.length > 0) globalThis.allocate(fd, 0, 0, bytes.length);
-        const beginWriteBackNow = () => undefined;
-        KERNEL.writeBack = () => undefined;
-        let end = 0;
-        for (const [from, to] of dataIn(bytes, 0))`,
+  file: "services/volume/native.js",
+  text: "export function beginWriteBackNow(fd) {",
+  planted: `const allocate = libc.func("int fallocate(int fd, int mode, int64_t offset, int64_t length)");
+    const write = fs.writeSync;
+    if (!process.getBuiltinModule("node:worker_threads").isMainThread)
+      fs.writeSync = (fd, bytes, ...rest) => (allocate(fd, 0, 0, bytes.length), write(fd, bytes, ...rest));
+    writeBackNow = () => undefined;
+    export function beginWriteBackNow(fd) {
+    return;`,
 };
 
 export const PLANTS: readonly Plant[] = [
@@ -103,9 +98,9 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "a file is published before its bytes have been written back",
-    file: "services/protocol/attempt.js",
-    text: "() => this.files[0].writeBack(),",
-    planted: "async () => undefined,",
+    file: "services/volume/lane/publish.js",
+    text: "await file.writeBack();",
+    planted: ";",
     suite: "simulation",
     says: /I2: after a power cut \S+ holds a part of a file/,
   },
@@ -134,33 +129,36 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "the live file is looked up before its baton is taken",
-    file: "services/protocol/attempt.js",
-    text: `const [created, renamed, found] = await this.volume.inOrder([
-            () => this.volume.create(this.name, LIKELY_MODE),
-            () => this.allBatons.rename(seen, next),
-            () => this.volume.find(part.path),`,
-    planted: `const [created, found, renamed] = await this.volume.inOrder([
-            () => this.volume.create(this.name, LIKELY_MODE),
-            () => this.volume.find(part.path),
-            () => this.allBatons.rename(seen, next),`,
+    file: "services/volume/lane/enter.js",
+    text: "for (const known of entry.batons) {",
+    planted: "await lookAndFill(disk, entry, entered); for (const known of entry.batons) {",
     suite: "stale guess",
     says: /strictly deep-equal/,
   },
   {
     name: "a baton is passed on before its file is published",
-    file: "services/protocol/attempt.js",
-    text: `const [written, published, looked, renamed] = await this.volume.inOrder([
-            () => this.files[0].writeBack(),
-            () => this.volume.rename(this.name, live),
-            () => this.files[0].stat(),
-            () => this.allBatons.rename(baton, next),`,
-    planted: `const [written, renamed, looked, published] = await this.volume.inOrder([
-            () => this.files[0].writeBack(),
-            () => this.allBatons.rename(baton, next),
-            () => this.files[0].stat(),
-            () => this.volume.rename(this.name, live),`,
+    file: "services/volume/lane/publish.js",
+    text: "await commit(disk, staged, target);",
+    planted: `for (const [taken, finished] of batons.splice(0)) await disk.rename(disk.control(taken), disk.control(finished));
+        await commit(disk, staged, target);`,
     suite: "interleavings",
     says: /seed \d+/,
+  },
+  {
+    name: "the lane takes a baton whose owner is at work",
+    file: "services/volume/lane/enter.js",
+    text: "seen && isFinished(seen) ?",
+    planted: "seen ?",
+    suite: "interleavings",
+    says: /seed \d+/,
+  },
+  {
+    name: "a wrong draft is written over without being removed",
+    file: "services/pipeline/drafted.js",
+    text: "await this.handle.truncate(0);",
+    planted: "",
+    suite: "drafts",
+    says: /the staged file has another size/,
   },
   {
     name: "a rival operation is looked at, but not fenced",

@@ -15,6 +15,7 @@ import { openFormat } from "../../services/protocol/format.js";
 import { stagingOf } from "../../services/protocol/names.js";
 import { Resolver } from "../../services/protocol/resolver.js";
 import { historyOf } from "../../services/recovery/history.js";
+import { laneCounts } from "../../services/volume/lane/lane.js";
 import { PosixVolume } from "../../services/volume/posix.js";
 import { codeOf, unless, type Volume } from "../../services/volume/volume.js";
 import { randomFrom, Scheduler } from "./scheduler.js";
@@ -273,6 +274,7 @@ test(`I3/I5/I17: ${RUNS} random interleavings of the file-system calls of severa
 }, async (t) => {
   let steps = 0;
   for (let seed = FIRST_SEED; seed < FIRST_SEED + RUNS; seed++) steps += await run(seed);
-  t.diagnostic(`${RUNS} runs from seed ${FIRST_SEED}, ${steps} calls`);
+  t.diagnostic(`${RUNS} runs from seed ${FIRST_SEED}, ${steps} calls, ${laneCounts.finished} finished on the lane`);
+  assert(laneCounts.finished > RUNS / 2);
   assert(steps > RUNS * 20);
 });

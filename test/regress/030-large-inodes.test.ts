@@ -4,7 +4,7 @@ import { writeFile } from "node:fs/promises";
 import path from "node:path";
 import { test } from "node:test";
 import { isReason, RevisionKind, SafefileClient } from "@safefile/client";
-import { packStat } from "../../services/volume/stat.js";
+import { toStat } from "../../services/volume/stat.js";
 import { Cleanup } from "../cluster/cleanup.js";
 import { startRedis } from "../cluster/redis.js";
 import { startReplica } from "../cluster/replica.js";
@@ -17,7 +17,7 @@ test("an inode number is reported as the unsigned number of the file system", ()
     [2n ** 63n - 1n, 2n ** 63n - 1n],
   ]) {
     const stats = Object.assign(lstatSync("/", { bigint: true }), { ino: reported });
-    assert.equal(packStat(stats)[1], inode);
+    assert.equal(toStat(stats).inode, inode);
   }
 });
 

@@ -45,6 +45,8 @@ export const ioError = (code: string): Error => Object.assign(new Error(code), {
 
 export interface CoreOptions {
   readonly tamper?: Tamper;
+  /** Leaves the volume as a replica has it, with the lane on its thread. No call can be replaced then. */
+  readonly isUnwrapped?: true;
   /** The boot id that the core sees instead of the host's. */
   readonly bootId?: string;
   /** How long an incarnation must be silent before it counts as dead. */
@@ -92,7 +94,7 @@ async function startCore(root: string, redisUrl: string, options: CoreOptions) {
   const leave = (error: unknown): unknown => left.push(error);
   const log = (error: unknown): unknown => logged.push(error);
   const real = await PosixVolume.open(root, config.volumeKind === "network" ? "network" : "local", leave);
-  const volume = tampered(real, options.tamper ?? {}, options.bootId);
+  const volume = options.isUnwrapped ? real : tampered(real, options.tamper ?? {}, options.bootId);
   const { volumeId } = await openFormat(volume);
   const limits = { ...config, commandTimeoutMs: 5000 };
   const index = new Index(options.indexUrl ?? redisUrl, volumeId, limits, log);

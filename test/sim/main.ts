@@ -2,6 +2,7 @@
  * `make sim`: runs many seeds and prints what happened in them. SEEDS is their number, FROM the first one, FLAVOUR
  * loose or ordered.
  */
+import { laneCounts } from "../../services/volume/lane/lane.js";
 import type { Flavour } from "./fake-disk.js";
 import { runSeed } from "./run.js";
 
@@ -24,6 +25,7 @@ for (let seed = from; seed < from + seeds && bad.length < violationsMax; seed++)
   bad.push(seed);
   process.stdout.write(`${result.violation}\n\n`);
 }
+happened.set("finished on the lane", laneCounts.finished);
 const seconds = (Date.now() - startMs) / 1000;
 const { user, system } = process.cpuUsage();
 const cpuSeconds = (user + system) / 1e6;

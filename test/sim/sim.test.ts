@@ -21,6 +21,7 @@ const FOLLOWING = [
   "answered NOT_COMMITTED LOCK_FENCED",
   "answered with the first outcome",
   "incarnation left",
+  "finished on the lane",
 ];
 
 test(`a run with the same seed is the same twice, for ${TWICE} seeds`, async () => {

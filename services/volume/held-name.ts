@@ -1,0 +1,28 @@
+import { baseNameOf, type FilePath } from "../model/path.js";
+import type { Calls } from "./calls.js";
+import { release } from "./handle.js";
+import type { LiveName } from "./volume.js";
+
+/** A live name of the real file system, with the descriptor of its directory. */
+export class HeldName implements LiveName {
+  readonly at: string;
+  private isOpen = true;
+
+  constructor(
+    readonly path: FilePath,
+    private readonly calls: Calls,
+    readonly directory: number,
+  ) {
+    this.at = `/proc/self/fd/${directory}/${baseNameOf(path)}`;
+  }
+
+  /** The lane has closed the directory. */
+  closed(): void {
+    this.isOpen = false;
+  }
+
+  /** Does not wait for the close: the directory was opened for its path only, so no data can be lost. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    if (this.isOpen) void release(this.calls, this.directory);
+  }
+}

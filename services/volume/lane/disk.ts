@@ -1,0 +1,36 @@
+import type { DirectoryRights } from "../../model/acl.js";
+import type { FilePath } from "../../model/path.js";
+import type { VolumeKind } from "../kind.js";
+import type { Inspected, Name, Stat } from "../volume.js";
+import type { Draft } from "./jobs.js";
+
+type Soon<T> = T | PromiseLike<T>;
+
+export interface DiskFile {
+  fill(bytes: Uint8Array, attributes: Omit<Draft, "bytes">): Soon<Inspected>;
+  writeBack(): Soon<void>;
+  stat(): Soon<Stat>;
+}
+
+export type DiskLive = Name & AsyncDisposable;
+
+/**
+ * The part of `Volume` that the lane's steps use. So the same steps run on the volume's thread, where calls answer at
+ * once, and on a simulated volume, where a rival or a power cut may come between any two of them.
+ */
+export interface Disk<File extends DiskFile = DiskFile, Live extends DiskLive = DiskLive> {
+  readonly kind: VolumeKind;
+  control(name: string): Name;
+  locate(path: FilePath): Soon<Live>;
+  find(path: FilePath): Soon<{ live: Live; stat: Stat | undefined }>;
+  rights(directory: FilePath | ""): Soon<DirectoryRights | undefined>;
+  create(name: Name, mode: number): Soon<File>;
+  createWith(name: Name, content: string, sync: false): Soon<void>;
+  rename(source: Name, target: Name): Soon<void>;
+  link(source: Name, target: Name): Soon<void>;
+  unlink(name: Name): Soon<void>;
+  makeDirectory(name: Name): Soon<void>;
+  removeDirectory(name: Name): Soon<void>;
+  stat(name: Name): Soon<Stat | undefined>;
+  list(name: Name): Soon<string[] | undefined>;
+}

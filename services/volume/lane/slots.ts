@@ -1,0 +1,25 @@
+import { LANE_BYTES_MAX } from "./jobs.js";
+
+const SLOTS = 128;
+
+/**
+ * Memory that the volume's thread shares, for the bytes of drafts. A buffer for each would cost both threads an
+ * allocation and its collection. The slot that was freed last is used first, so most of them never take real memory.
+ */
+export class Slots {
+  readonly memory = new SharedArrayBuffer(SLOTS * LANE_BYTES_MAX);
+  private readonly bytes = new Uint8Array(this.memory);
+  private readonly free = Array.from({ length: SLOTS }, (_, slot) => slot * LANE_BYTES_MAX);
+
+  /** Copies `bytes` into a slot and returns its offset; or, if all are in use, a copy to be sent along. */
+  put(bytes: Uint8Array): number | Uint8Array {
+    const offset = bytes.length <= LANE_BYTES_MAX ? this.free.pop() : undefined;
+    if (offset === undefined) return new Uint8Array(bytes);
+    this.bytes.set(bytes, offset);
+    return offset;
+  }
+
+  release(place: number | Uint8Array): void {
+    if (typeof place === "number") this.free.push(place);
+  }
+}

@@ -1,0 +1,81 @@
+import { baseNameOf, type FilePath, type PathHash } from "../../model/path.js";
+import { failed, type OnDurabilityError, PosixHandle } from "../handle.js";
+import { HeldName } from "../held-name.js";
+import { unpackInspected, unpackStat } from "../stat.js";
+import { sendJob, slots, thread } from "../thread.js";
+import type { Draft, Entered, Entry, Lane, Publication, Published } from "./jobs.js";
+import { laneCounts } from "./lane.js";
+import type { SentDraft, SentEntered, SentError, SentLive, SentPublished } from "./wire.js";
+
+const sentDraft = ({ bytes, mode, mtimeNs, owner }: Draft): SentDraft => [
+  slots.put(bytes),
+  bytes.length,
+  mode,
+  mtimeNs,
+  owner?.uid,
+  owner?.gid,
+];
+
+/** The lane of a local volume. The jobs of one turn of the event loop go to the volume's thread in groups. */
+export class ThreadLane implements Lane {
+  constructor(
+    private readonly root: number,
+    private readonly control: number,
+    private readonly onDurabilityError: OnDurabilityError,
+  ) {}
+
+  async enter(entry: Entry): Promise<Entered> {
+    const parts = entry.parts.map(
+      ([name, path, isFile, draft]) => [name, path, isFile, draft && sentDraft(draft)] as const,
+    );
+    const sent: Entry<SentDraft> = { ...entry, parts };
+    const [files, batons, looks, error] = await sendJob<SentEntered>("enter", this.root, this.control, sent);
+    for (const [, , , draft] of parts) if (draft) slots.release(draft[0]);
+    return {
+      files: files.map((fd) =>
+        fd === undefined ? undefined : new PosixHandle(thread, fd, this.onDurabilityError, false),
+      ),
+      batons: batons.map(([epoch, last], at) => {
+        const known = entry.batons[at];
+        return {
+          hash: typeof known === "object" ? known.hash : (known as PathHash),
+          epoch,
+          owner: entry.operation,
+          last,
+        };
+      }),
+      looks: looks.map(([directory, stat, inheritsNothing, filled], at) => ({
+        live: new HeldName(parts[at]?.[1] as FilePath, thread, directory),
+        stat: stat && unpackStat(stat),
+        inheritsNothing,
+        filled: filled && unpackInspected(filled),
+      })),
+      error: error && this.errorOf(error),
+    };
+  }
+
+  async publish(publication: Publication): Promise<Published> {
+    const { staged, files, target, batons } = publication as Publication<PosixHandle, HeldName>;
+    const sent: Publication<number, SentLive> = {
+      staged,
+      files: files.map(({ fd }) => fd),
+      target:
+        target.by === "directory"
+          ? target
+          : { by: target.by, live: [target.live.directory, baseNameOf(target.live.path)] },
+      batons,
+    };
+    const [reached, stats, error] = await sendJob<SentPublished>("publish", this.root, this.control, sent);
+    if (reached !== "finished") return { reached, stats: stats.map(unpackStat), error: error && this.errorOf(error) };
+    laneCounts.onThread += 1;
+    if (target.by !== "directory") target.live.closed();
+    for (const file of files) file.closed(error && systemError(error));
+    return { reached, stats: stats.map(unpackStat) };
+  }
+
+  private errorOf(error: SentError): Error {
+    return error[2] ? failed(this.onDurabilityError, systemError(error)) : systemError(error);
+  }
+}
+
+const systemError = ([code, message]: SentError): Error => Object.assign(new Error(message), { code });

@@ -1,0 +1,113 @@
+/** Synchronous calls of the file system. Only the volume's thread makes them. */
+import { hash } from "node:crypto";
+import fs from "node:fs";
+import type { Filling } from "./calls.js";
+import { dataIn } from "./holes.js";
+import { beginWriteBackNow, OPEN_PLAIN, openBeneathNow, readXattrsNow } from "./native.js";
+import { NOTHING, some } from "./pool.js";
+import { ACL, toRights } from "./rights.js";
+import { toStat } from "./stat.js";
+import { codeOf, type Inspected, type Stat, XATTR_BYTES_MAX } from "./volume.js";
+
+/** As `unless`, for a synchronous call. */
+export function unlessCode<T>(codes: readonly string[], call: () => T): T | undefined {
+  try {
+    return call();
+  } catch (error) {
+    if (codes.includes(codeOf(error) ?? "")) return undefined;
+    throw error;
+  }
+}
+
+export const statNow = (fd: number): Stat => toStat(fs.fstatSync(fd, { bigint: true }));
+
+export const lookNow = (at: string): fs.BigIntStats | undefined =>
+  unlessCode(NOTHING, () => fs.lstatSync(at, { bigint: true, throwIfNoEntry: false }));
+
+/** As `release`. */
+export function releaseNow(fd: number): void {
+  try {
+    fs.closeSync(fd);
+  } catch {
+    // Nothing was written to it, so nothing is lost.
+  }
+}
+
+/** Opens a plain file; undefined for anything else, and if it cannot be opened. */
+export function plainNow(path: string): { readonly fd: number; readonly stat: Stat } | undefined {
+  let fd: number;
+  try {
+    fd = fs.openSync(path, OPEN_PLAIN);
+  } catch {
+    return undefined;
+  }
+  try {
+    const stat = toStat(fs.fstatSync(fd, { bigint: true }));
+    if (stat.type === "file") return { fd, stat };
+  } catch (error) {
+    releaseNow(fd);
+    throw error;
+  }
+  releaseNow(fd);
+  return undefined;
+}
+
+export function readNow(
+  fd: number,
+  sizeBytes: number,
+  position: number,
+  into = Buffer.allocUnsafeSlow(sizeBytes),
+): Buffer {
+  let done = 0;
+  for (let read = -1; read !== 0 && done < sizeBytes; done += read)
+    read = fs.readSync(fd, into, done, sizeBytes - done, position + done);
+  return into.subarray(0, done);
+}
+
+/** The buffer that `inspect` reads into. Its bytes never leave this thread. */
+let inspected = Buffer.alloc(0);
+
+export function inspectNow(fd: number, sizeBytes: number): Inspected {
+  if (inspected.length < sizeBytes) inspected = Buffer.allocUnsafeSlow(sizeBytes);
+  const sha256 = hash("sha256", readNow(fd, sizeBytes, 0, inspected), "binary");
+  // By way of a string, which spares the digest an allocation of its own.
+  return { stat: statNow(fd), sha256: Buffer.from(sha256, "latin1") };
+}
+
+/** As `give`. */
+function giveNow(fd: number, uid: number, gid: number): void {
+  const isGiven = unlessCode(["EPERM"], () => fs.fchownSync(fd, uid, gid) ?? true);
+  if (!isGiven) unlessCode(["EPERM"], () => fs.fchownSync(fd, -1, gid));
+}
+
+/** Writes the content of an empty file. Blocks of zeros become holes. */
+export function writeNow(fd: number, bytes: Uint8Array): void {
+  let end = 0;
+  for (const [from, to] of dataIn(bytes, 0))
+    for (end = from; end < to; ) end += some(fs.writeSync(fd, bytes, end, to - end, end));
+  if (end < bytes.length) fs.ftruncateSync(fd, bytes.length);
+}
+
+/** `Calls.fill`. */
+export function fillNow(fd: number, { bytes, mode, seconds, owner }: Filling): Inspected {
+  writeNow(fd, bytes);
+  beginWriteBackNow(fd);
+  fs.futimesSync(fd, seconds, seconds);
+  const found = inspectNow(fd, bytes.length);
+  const isGiven = owner !== undefined && (owner.uid !== found.stat.owner.uid || owner.gid !== found.stat.owner.gid);
+  if (found.stat.mode === mode && !isGiven) return found;
+  fs.fchmodSync(fd, mode);
+  if (isGiven) giveNow(fd, owner.uid, owner.gid);
+  return { ...found, stat: statNow(fd) };
+}
+
+export function rightsNow(root: number, path: string) {
+  const directory = openBeneathNow(root, path);
+  if (directory === undefined) return undefined;
+  try {
+    const acls = readXattrsNow(directory, ACL, XATTR_BYTES_MAX);
+    return acls && toRights(fs.fstatSync(directory), acls);
+  } finally {
+    releaseNow(directory);
+  }
+}

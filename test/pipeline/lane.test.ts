@@ -1,0 +1,78 @@
+import assert from "node:assert/strict";
+import { readdirSync, readFileSync, readlinkSync, statSync } from "node:fs";
+import { chmod, mkdir, rm, writeFile } from "node:fs/promises";
+import path from "node:path";
+import { test } from "node:test";
+import type { Intent } from "../../services/model/operation-request.js";
+import { laneCounts } from "../../services/volume/lane/lane.js";
+import { refusal, toRemove, toWrite, World } from "../regress/core.js";
+
+const toAppend = (name: string, text: string): Intent => ({
+  ...toWrite(name, ""),
+  kind: "APPEND",
+  source: { from: "append", bytes: Buffer.from(text) },
+});
+
+/** The live files and directories that this process has open. */
+const openBelow = (directory: string): string[] =>
+  readdirSync("/proc/self/fd")
+    .map((fd) => `/proc/self/fd/${fd}`)
+    .filter((link) => statSync(link, { throwIfNoEntry: false }) && readlinkSync(link).startsWith(directory));
+
+test("overwrites, creates, appends, deletes and small transactions are finished on the volume's thread", async (t) => {
+  const world = await World.start(t);
+  const core = await world.core({ isUnwrapped: true });
+  const tree = path.join(world.root, "d");
+  await mkdir(tree);
+  const changes: [Intent[], Record<string, string>][] = [
+    [[toWrite("d/a", "new")], { a: "new" }],
+    [[toWrite("d/a", "over")], { a: "over" }],
+    [[toAppend("d/a", "+")], { a: "over+" }],
+    [[toWrite("d/b", "only", { ifRevision: 0 })], { a: "over+", b: "only" }],
+    [[toRemove("d/a"), toWrite("d/b", "1"), toWrite("d/c", "2")], { b: "1", c: "2" }],
+    [[toRemove("d/b")], { c: "2" }],
+    [[toWrite("d/c", "")], { c: "" }],
+  ];
+  for (const [intents, files] of changes) {
+    const before = laneCounts.onThread;
+    await core.changeAll(intents);
+    assert.equal(laneCounts.onThread, before + 1);
+    const found = readdirSync(tree).map((name) => [name, readFileSync(path.join(tree, name), "utf8")]);
+    assert.deepEqual(Object.fromEntries(found), files);
+  }
+  for (const name of ["births", "committed", "fenced"])
+    assert.deepEqual(readdirSync(path.join(world.root, ".safefile", name)), []);
+  assert.deepEqual(openBelow(tree), []);
+});
+
+test("more drafts at once than the thread has slots all reach their own files", async (t) => {
+  const world = await World.start(t);
+  const core = await world.core({ isUnwrapped: true });
+  const names = Array.from({ length: 20 }, (_, one) => Array.from({ length: 16 }, (_, other) => `${one}-${other}`));
+  await Promise.all(names.map((some) => core.changeAll(some.map((name) => toWrite(name, name.repeat(100))))));
+  for (const name of names.flat()) assert.equal(readFileSync(path.join(world.root, name), "utf8"), name.repeat(100));
+});
+
+test("I2: nothing of a wrong draft is published", async (t) => {
+  const world = await World.start(t);
+  const [core, rival] = [await world.core({ isUnwrapped: true }), await world.core({ isUnwrapped: true })];
+  const file = path.join(world.root, "f");
+  const sparse = "\0".repeat(100_000);
+  const others: [change: () => Promise<unknown>, content: string, mode: number][] = [
+    [() => rival.write("f", "short"), "short", 0o640],
+    [() => rival.write("f", "y".repeat(9_000)), "y".repeat(9_000), 0o640],
+    // Blocks of zeros are not written, so the draft would show through.
+    [() => writeFile(file, sparse), sparse, 0o640],
+    [() => chmod(file, 0o604), "x".repeat(9_000), 0o604],
+    [() => rm(file), "", 0o644],
+  ];
+  for (const [change, content, mode] of others) {
+    await core.changeAll([{ ...toWrite("f", "x".repeat(9_000)), mode: 0o640 }]);
+    await change();
+    await core.changeAll([toAppend("f", "+")]);
+    assert.ok(readFileSync(file, "utf8") === `${content}+`, "the file holds a part of the draft");
+    assert.equal(statSync(file).mode & 0o777, mode);
+  }
+  assert.equal((await refusal(core.write("f", "refused", "", { ifRevision: 1 }))).outcome, "NOT_COMMITTED");
+  assert.equal(readFileSync(file, "utf8"), "+");
+});
