@@ -25,6 +25,7 @@ import { meaningOf, type SafeOperationError } from "./errors/index.js";
 import { Ledger } from "./incidents/ledger.js";
 import { Index } from "./index/index.js";
 import { Leases } from "./leases/leases.js";
+import { Monitoring } from "./monitoring.js";
 import { Notices } from "./notices.js";
 import { openFormat } from "./protocol/format.js";
 import { isAlone } from "./protocol/incarnation.js";
@@ -32,10 +33,12 @@ import { Outcomes } from "./query/outcomes.js";
 import { Trees } from "./query/tree.js";
 import { connectAs } from "./redis/connecting.js";
 import { Servers } from "./redis/servers.js";
+import type { Reports } from "./report/reports.js";
 import type { Restores } from "./restore/restores.js";
 import { buildRestores } from "./restore-jobs.js";
 import { watchLeases } from "./telemetry/locks.js";
 import { observer, unobserved } from "./telemetry/observer.js";
+import { measuring } from "./telemetry/operations.js";
 import { isMeasured } from "./telemetry/register.js";
 import type { OnDurabilityError } from "./volume/handle.js";
 import { PosixVolume } from "./volume/posix.js";
@@ -44,6 +47,7 @@ import { codeOf, type DurabilityError } from "./volume/volume.js";
 import { Chains } from "./watch/chains.js";
 import { Feed } from "./watch/feed.js";
 import { Watches } from "./watch/watches.js";
+import { Endpoint } from "./webhook/endpoint.js";
 
 /** The largest directory that MoveFile and DeleteFile accept, as the protos state it. */
 const TREE_ENTRIES_MAX = 1000;
@@ -59,6 +63,7 @@ export interface Parts {
   readonly watches: Watches;
   readonly volume: PosixVolume;
   readonly notices: Notices;
+  readonly monitoring: Monitoring;
   readonly redis: Servers;
   readonly files: NamedFiles;
   readonly audit: Audit;
@@ -109,6 +114,7 @@ export async function assemble(config: Config, log: Logger, life: Life): Promise
   const access = await openAccess(config, files);
   const redisLogin = await openRedisLogin(config, files);
   const contentRules = await ContentRules.open(config, files);
+  const endpoint = await Endpoint.open(config, files);
   const connect = connectAs(() => redisLogin.value);
   const failStop = (reason: string): void => {
     if (!parts) {
@@ -172,7 +178,19 @@ export async function assemble(config: Config, log: Logger, life: Life): Promise
     },
   );
   notices.incidents.incarnation = engine.incarnation.id;
-  parts = { engine, volume, notices, redis, files, ...serve(engine, notices, config, log, life, access) };
+  engine.submit = measuring(engine.submit);
+  const underWay = () => ({ streams: parts?.server.calls.streams ?? 0, restores: parts?.restores.active ?? 0 });
+  const { incidents } = notices;
+  const monitoring = new Monitoring({ engine, incidents, redis, life, endpoint, underWay }, config, log);
+  parts = {
+    engine,
+    volume,
+    notices,
+    monitoring,
+    redis,
+    files,
+    ...serve(engine, notices, monitoring.reports, config, log, life, access),
+  };
   return parts;
 }
 
@@ -194,7 +212,15 @@ function auditOf(engine: Engine, notices: Notices, config: Config, log: Logger, 
 }
 
 /** Joins the engine to the handlers of the four services. */
-function serve(engine: Engine, notices: Notices, config: Config, log: Logger, life: Life, access: Access) {
+function serve(
+  engine: Engine,
+  notices: Notices,
+  reports: Reports,
+  config: Config,
+  log: Logger,
+  life: Life,
+  access: Access,
+) {
   const { incarnation, journals, index, leases, heads, files, listing, revisions, clientLocks, breaking } = engine;
   const { volumeName, auditReads } = config;
   const audit = auditOf(engine, notices, config, log, access);
@@ -257,7 +283,7 @@ function serve(engine: Engine, notices: Notices, config: Config, log: Logger, li
       feed: new LockFeed(leases, clientLocks.records, config),
       onBroken,
     }),
-    admin: adminService({ volumeName, replica: life, incidents, audit, limits: config }),
+    admin: adminService({ volumeName, replica: life, incidents, reports, audit, limits: config }),
   };
   const calls = new Calls(
     { ...config, callsMax: config.operationsMax + config.readsMax + config.watchersMax },

@@ -23,7 +23,7 @@ const PAUSE_FACTOR = 10;
 /** Calls that are answered while files cannot be brought back, as far as they read none of those. */
 const READS: ReadonlySet<string> = new Set([
   ...["StatFile", "ReadFile", "ListFiles", "ListRevisions", "ReadRevision"],
-  ...["ListIncidents", "ListAuditEvents", "VerifyAudit", "DrainReplica", "GetVersion"],
+  ...["ListIncidents", "ListAuditEvents", "VerifyAudit", "DrainReplica", "GetVersion", "GetReport"],
 ]);
 /** How many times within `volumeSilentMs` the replica checks whether the volume answers. */
 const LOOKS = 5;
@@ -114,6 +114,7 @@ export class Replica implements Life {
     const addresses = await server.listen(this.config.listen);
     if (this.config.healthListen !== undefined) await server.listenForHealth(this.config.healthListen);
     this.repeat("reading the files of settings", this.closing.signal, () => this.parts.files.look(), FILES_MS);
+    this.parts.monitoring.start();
     // Recovery does not wait for Redis: it needs only the volume, and other programs read these files already.
     await this.replay();
     await this.parts.redis.usable();
@@ -132,6 +133,7 @@ export class Replica implements Life {
     setInterval(() => this.lookAtVolume(), this.config.volumeSilentMs / LOOKS).unref();
     this.serving = true;
     server.setServing(!this.silent);
+    this.parts.monitoring.announce();
     return addresses;
   }
 
@@ -384,6 +386,7 @@ export class Replica implements Life {
       await within(this.config.drainGraceMs / 2, trail.close()).catch((error: unknown) =>
         this.log.warn({ error: String(error) }, "another replica has to complete the audit trail"),
       );
+    await this.parts.monitoring.close();
     leases.close();
     index.close();
     this.parts.redis.close();

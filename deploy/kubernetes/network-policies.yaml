@@ -14,7 +14,7 @@ spec:
         - namespaceSelector:
             matchLabels: { safefile-client: "true" }
       ports: [{ port: 7420 }]
-  # Redis and DNS. Add your collector of telemetry and your issuer of tokens.
+  # Redis and DNS. Add your collector of telemetry, the receiver of your webhook and your issuer of tokens.
   egress:
     - to:
         - podSelector:

@@ -9,6 +9,7 @@ import { accessProblems, accessSettings } from "./access.js";
 import { contentSettings } from "./content.js";
 import { number } from "./fields.js";
 import { ConfigError, readConfigFile, type Written } from "./file.js";
+import { monitoringSettings } from "./monitoring.js";
 import { redisProblems, redisSettings } from "./redis.js";
 import { problemOf, unknownName } from "./value.js";
 import { isMeantForUs, variableOf } from "./variables.js";
@@ -386,6 +387,7 @@ export const schema = z.strictObject({
     1_000,
     "How many incidents of one kind a replica records per minute. Further ones are only counted, so that a flood does not fill the disk.",
   ),
+  ...monitoringSettings,
   eventWatchesMax: number(
     64,
     1,

@@ -78,6 +78,13 @@ export class Servers {
     }
   }
 
+  /** How many milliseconds one of the servers takes to answer. Throws when it does not. */
+  async ping(url: string): Promise<number> {
+    const startMs = performance.now();
+    await this.watched.get(url)!.client.ping();
+    return performance.now() - startMs;
+  }
+
   /** Reads the settings of all servers again, since operators may change them at any time. */
   async look(): Promise<void> {
     await Promise.all([...this.watched.values()].map((each) => this.lookAt(each)));

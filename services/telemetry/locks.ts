@@ -1,6 +1,7 @@
 import { metrics, type Span, TraceFlags } from "@opentelemetry/api";
 import type { LeaseWait } from "../model/lease-wait.js";
 import { BOUNDARIES_SECONDS } from "./boundaries.js";
+import { figures } from "./figures.js";
 
 /** Reasons that end a wait for a lease. Other failures of the stage happen after the wait. */
 const ENDS_OF_WAITS = new Set(["LOCK_TIMEOUT", "LOCK_DEADLOCK", "LOCK_UNAVAILABLE"]);
@@ -45,12 +46,14 @@ export function watchLeases(count: () => { readonly waiting: number; readonly he
 }
 
 /** Records a granted lease, and links its span to the call that was in the way, which may be of another replica. */
-export function granted(span: Span, lease: Granted): void {
+export function granted(span: Span | undefined, lease: Granted): void {
   const { waitedMs, hasWaited, isKept, holder } = lease.wait;
   waits.record(waitedMs / 1000, { reason: "OK" });
   requests.add(1, { waited: hasWaited, reason: "OK" });
-  lease.onReleased = (heldMs) => holds.record(heldMs / 1000);
-  if (!span.isRecording()) return;
+  figures.durationsOf("lockWait").record(waitedMs);
+  if (hasWaited) figures.add("locksContended");
+  lease.onReleased = released;
+  if (!span?.isRecording()) return;
   span.setAttributes({
     "safefile.lock.wait_ms": Math.round(waitedMs * 1000) / 1000,
     "safefile.lock.waited": hasWaited,
@@ -63,11 +66,20 @@ export function granted(span: Span, lease: Granted): void {
   span.addLink({ context, attributes: { "safefile.link": "lock.holder" } });
 }
 
+function released(heldMs: number): void {
+  holds.record(heldMs / 1000);
+  figures.durationsOf("lockHold").record(heldMs);
+}
+
 /** Records that the stage `lock` failed. */
 export function refused(waitedMs: number, reason: string): void {
   const isWait = ENDS_OF_WAITS.has(reason);
-  if (isWait) waits.record(waitedMs / 1000, { reason });
-  requests.add(1, { waited: isWait && reason !== "LOCK_UNAVAILABLE", reason });
+  const waited = isWait && reason !== "LOCK_UNAVAILABLE";
+  requests.add(1, { waited, reason });
+  if (!isWait) return;
+  waits.record(waitedMs / 1000, { reason });
+  figures.durationsOf("lockWait").record(waitedMs);
+  if (waited) figures.add("locksContended");
 }
 
 /** Undefined when the stage's result has no lease. */

@@ -1,4 +1,4 @@
-import { type Attributes, metrics, type Span, SpanStatusCode, trace } from "@opentelemetry/api";
+import { type Attributes, context, metrics, ROOT_CONTEXT, type Span, SpanStatusCode, trace } from "@opentelemetry/api";
 import { SafeOperationError } from "../errors/index.js";
 import type { Operation } from "../model/operation-request.js";
 import { pathHash } from "../model/path.js";
@@ -8,7 +8,9 @@ import type { Observer } from "../pipeline/pipeline.js";
 import { BOUNDARIES_SECONDS } from "./boundaries.js";
 import { nowMs } from "./clock.js";
 import { granted, grantedIn, refused } from "./locks.js";
+import { recovered } from "./operations.js";
 import { reasonOf } from "./reason.js";
+import { spanBudget } from "./span-budget.js";
 
 const tracer = trace.getTracer("safefile");
 const durations = metrics.getMeter("safefile").createHistogram("safefile.stage.duration", {
@@ -17,35 +19,50 @@ const durations = metrics.getMeter("safefile").createHistogram("safefile.stage.d
   advice: { explicitBucketBoundaries: [...BOUNDARIES_SECONDS] },
 });
 
-/** Used when nothing is exported, since even spans that go nowhere cost time. */
-export const unobserved: Observer = { stage: (_stage, _operation, call) => call() };
+/** Used when nothing is exported. It watches only the stages that the report needs. */
+export const unobserved: Observer = {
+  stage: (stage, operation, call) =>
+    stage === "lock" || stage === "recover" ? measured(stage, operation, call, undefined) : call(),
+};
 
-/** Makes a span and a measurement for each stage. Spans of Redis commands are its children. */
+/** Measures each stage, and makes a span of it when its call is traced. Spans of Redis commands are its children. */
 export const observer: Observer = {
   stage(stage, operation, call) {
-    return tracer.startActiveSpan(stage, { startTime: nowMs() }, async (span) => {
-      const startMs = performance.now();
-      let reason = "OK";
-      if (span.isRecording()) span.setAttributes(attributesOf(operation));
-      try {
-        const result = await call();
-        const lease = stage === "lock" ? grantedIn(result) : undefined;
-        if (lease) granted(span, lease);
-        if (span.isRecording() && (stage === "commit" || stage === "recover"))
-          span.setAttributes(outcomeOf(recordIn(result), operation));
-        return result;
-      } catch (error) {
-        reason = reasonOf(error);
-        if (stage === "lock") refused(performance.now() - startMs, reason);
-        if (span.isRecording()) describe(span, error, stage, operation);
-        throw error;
-      } finally {
-        span.end(nowMs());
-        durations.record((performance.now() - startMs) / 1000, { stage, reason });
-      }
-    });
+    const parent = trace.getActiveSpan();
+    if (!parent) return measured(stage, operation, call, undefined);
+    if (!spanBudget.admitsStage(parent))
+      return context.with(ROOT_CONTEXT, () => measured(stage, operation, call, undefined));
+    const options = { startTime: nowMs(), attributes: attributesOf(operation) };
+    return tracer.startActiveSpan(stage, options, (span) => measured(stage, operation, call, span));
   },
 };
+
+async function measured<T>(
+  stage: StageName,
+  operation: Operation,
+  call: () => Promise<T>,
+  span: Span | undefined,
+): Promise<T> {
+  const startMs = performance.now();
+  let reason = "OK";
+  try {
+    const result = await call();
+    const lease = stage === "lock" ? grantedIn(result) : undefined;
+    if (lease) granted(span, lease);
+    if (stage === "recover") recovered();
+    if (stage === "commit" || stage === "recover") span?.setAttributes(outcomeOf(recordIn(result), operation));
+    return result;
+  } catch (error) {
+    reason = reasonOf(error);
+    if (stage === "lock") refused(performance.now() - startMs, reason);
+    if (stage === "recover") recovered(error);
+    if (span) describe(span, error, stage, operation);
+    throw error;
+  } finally {
+    span?.end(nowMs());
+    durations.record((performance.now() - startMs) / 1000, { stage, reason });
+  }
+}
 
 /** Hashes and sizes only, since a path may reveal as much as the content of its file (I15). */
 function attributesOf({ id, intents }: Operation): Attributes {

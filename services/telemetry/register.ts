@@ -7,6 +7,7 @@
 import { register } from "node:module";
 import { setTimeout as sleep } from "node:timers/promises";
 import { isMainThread } from "node:worker_threads";
+import { spanBudget } from "./span-budget.js";
 
 const { env } = process;
 
@@ -21,6 +22,7 @@ const EXPORT_MS_MAX = 2_000;
 
 /** Whether traces or metrics are exported or printed. */
 export let isMeasured = false;
+export let isTraced = false;
 
 let shutdown: () => Promise<void> = async () => undefined;
 
@@ -46,7 +48,7 @@ async function start(): Promise<void> {
   if (env.OTEL_SDK_DISABLED?.toLowerCase() === "true" || !(traces || metrics)) return;
 
   // The detector `process` is left out: it would export the command line, which may name paths (I15).
-  env.OTEL_NODE_RESOURCE_DETECTORS ??= "env,host";
+  env.OTEL_NODE_RESOURCE_DETECTORS ??= "host,serviceinstance,env";
   env.OTEL_EXPORTER_OTLP_TIMEOUT ??= String(EXPORT_MS_MAX);
   // Loopback only, because there is no authentication. OpenTelemetry's default is every interface.
   env.OTEL_EXPORTER_PROMETHEUS_HOST ??= "127.0.0.1";
@@ -55,16 +57,39 @@ async function start(): Promise<void> {
   // The hook must be registered before anything imports ioredis. It leaves all other modules alone.
   if (traces) register("@opentelemetry/instrumentation/hook.mjs", import.meta.url, { data: { include: ["ioredis"] } });
   const { NodeSDK } = await import("@opentelemetry/sdk-node");
+  if (metrics && !env.OTEL_LOG_LEVEL) await warnOfClosedPort();
   const sdk = new NodeSDK({
     ...(named ? {} : { serviceName: "safefile" }),
     ...(onConsole ? { spanProcessors: [await consoleTraces()] } : traces ? {} : { spanProcessors: [] }),
     ...(metrics ? {} : { metricReaders: [] }),
+    ...(onConsole || env.OTEL_TRACES_SAMPLER?.trim() ? {} : { sampler: await defaultSampler() }),
     logRecordProcessors: [],
     instrumentations: traces ? [(await import("./redis.js")).redisSpans()] : [],
   });
   sdk.start();
   isMeasured = true;
+  isTraced = traces;
   shutdown = () => sdk.shutdown();
+}
+
+/** Follows the decision of a caller that traces, and the budget otherwise. */
+async function defaultSampler() {
+  const { ParentBasedSampler, SamplingDecision } = await import("@opentelemetry/sdk-trace");
+  spanBudget.isInUse = true;
+  const shouldSample = () => ({
+    decision: spanBudget.admitsCall() ? SamplingDecision.RECORD_AND_SAMPLED : SamplingDecision.NOT_RECORD,
+  });
+  return new ParentBasedSampler({ root: { shouldSample, toString: () => "SpanBudget" } });
+}
+
+/** OpenTelemetry tells only its own log, which is off, that it cannot open the Prometheus endpoint. */
+async function warnOfClosedPort(): Promise<void> {
+  const { diag, DiagLogLevel } = await import("@opentelemetry/api");
+  const error = (problem: unknown): void => {
+    if (problem instanceof Error && "syscall" in problem && problem.syscall === "listen")
+      process.emitWarning(`Metrics are not served: ${problem.message}. Set OTEL_EXPORTER_PROMETHEUS_PORT or _HOST.`);
+  };
+  diag.setLogger({ error, warn: error, info: error, debug: error, verbose: error }, DiagLogLevel.ERROR);
 }
 
 async function consoleTraces() {

@@ -2,7 +2,6 @@ import { randomUUID } from "node:crypto";
 import {
   type Context,
   context,
-  isSpanContextValid,
   propagation,
   ROOT_CONTEXT,
   type Span,
@@ -10,9 +9,10 @@ import {
   SpanStatusCode,
   trace,
 } from "@opentelemetry/api";
+import { called } from "./calls.js";
 import { nowMs } from "./clock.js";
 import { reasonOf, statusOf } from "./reason.js";
-import { isMeasured } from "./register.js";
+import { isTraced } from "./register.js";
 
 /** The headers of a call. They are gRPC metadata, but only `api/` may import gRPC. */
 export interface Carrier {
@@ -31,12 +31,12 @@ export type RpcAttributes = Readonly<Record<`safefile.${string}`, string | numbe
 export interface RpcSpan {
   /** 32 hex digits, not all zero. The caller's trace id if it sent one. */
   readonly traceId: string;
-  /** 16 hex digits; empty when nothing is exported. */
+  /** 16 hex digits; empty when the call is not traced. */
   readonly spanId: string;
   /** Adds attributes to the span. They must not hold paths, labels or content (I15). */
   set(attributes: RpcAttributes): void;
   /** Marks the call as failed, for handlers that report a failure without throwing. */
-  fail(status: string, reason: string): void;
+  fail(error: unknown): void;
 }
 
 /** Statuses that count as faults of the server. The others mean that the request cannot be met as it is. */
@@ -48,69 +48,73 @@ const TRACEPARENT = /^00-(?!0{32})([0-9a-f]{32})-(?!0{16})[0-9a-f]{16}-[0-9a-f]{
 const tracer = trace.getTracer("safefile");
 
 /**
- * Runs one call in a span that is a child of the caller's. The span ends with the promise of `call`, which for a stream
- * must last as long as the stream. An error that `call` throws marks the span as failed and is thrown again.
+ * Counts one call, and runs it in a span below the caller's if it is sampled. It ends with the promise of `call`, which
+ * for a stream must last as long as the stream. An error that `call` throws marks it as failed and is thrown again.
  */
-export function traced<T>(carrier: Carrier, rpc: Rpc, call: (span: RpcSpan) => Promise<T>): Promise<T> {
-  if (!isMeasured) return call(new Unmeasured(carrier));
-  const name = `${rpc.service}/${rpc.method}`;
+export async function traced<T>(carrier: Carrier, rpc: Rpc, call: (span: RpcSpan) => Promise<T>): Promise<T> {
+  const sampled = isTraced ? sample(carrier, rpc) : undefined;
+  const measured = new MeasuredCall(carrier, rpc, sampled && trace.getSpan(sampled));
+  try {
+    return await (sampled ? context.with(sampled, call, undefined, measured) : call(measured));
+  } catch (error) {
+    measured.fail(error);
+    throw error;
+  } finally {
+    measured.end();
+  }
+}
+
+/** The context with the call's span. A call that is not sampled gets none, so that its stages make no spans at all. */
+function sample(carrier: Carrier, { service, method }: Rpc): Context | undefined {
+  const name = `${service}/${method}`;
   const parent = callerOf(carrier);
   const attributes = { "rpc.system.name": "grpc", "rpc.method": name };
   const span = tracer.startSpan(name, { kind: SpanKind.SERVER, attributes, startTime: nowMs() }, parent);
-  const spanContext = span.spanContext();
-  const traceId = isSpanContextValid(spanContext) ? spanContext.traceId : traceIdOf(carrier);
-  const end = new RpcEnd(span);
-  const rpcSpan: RpcSpan = {
-    traceId,
-    spanId: isSpanContextValid(spanContext) ? spanContext.spanId : "",
-    set: (attributes) => void span.setAttributes(attributes),
-    fail: (status, reason) => end.fail(status, reason),
-  };
-  return context.with(trace.setSpan(parent, span), async () => {
-    try {
-      return await call(rpcSpan);
-    } catch (error) {
-      end.fail(statusOf(error), reasonOf(error));
-      throw error;
-    } finally {
-      end.end();
-    }
-  });
+  return span.isRecording() ? trace.setSpan(parent, span) : undefined;
 }
 
-/** Stands in for a span when nothing is exported. Makes the trace id on demand: changes need it, reads rarely. */
-class Unmeasured implements RpcSpan {
-  readonly spanId = "";
+class MeasuredCall implements RpcSpan {
+  readonly spanId: string;
   private id: string | undefined;
+  private readonly startMs = performance.now();
+  private status = "OK";
 
-  constructor(private readonly carrier: Carrier) {}
+  constructor(
+    private readonly carrier: Carrier,
+    private readonly rpc: Rpc,
+    private readonly span: Span | undefined,
+  ) {
+    this.spanId = span?.spanContext().spanId ?? "";
+    this.id = span?.spanContext().traceId;
+  }
 
+  /** Made on demand where there is no span: changes need it, reads rarely. */
   get traceId(): string {
     this.id ??= traceIdOf(this.carrier);
     return this.id;
   }
 
-  set(): void {}
+  set(attributes: RpcAttributes): void {
+    this.span?.setAttributes(attributes);
+  }
 
-  fail(): void {}
-}
-
-/** Ends a call's span. Only the first failure counts, since later ones are consequences of it. */
-class RpcEnd {
-  private status = "OK";
-
-  constructor(private readonly span: Span) {}
-
-  fail(status: string, reason: string): void {
+  /** Only the first failure counts, and at once: the handler of an answered call may hang on the volume. */
+  fail(error: unknown): void {
+    const [status, reason] = [statusOf(error), reasonOf(error)];
     if (this.status !== "OK" || status === "OK") return;
     this.status = status;
-    this.span.setAttribute("error.type", reason);
-    if (FAULTS.has(status)) this.span.setStatus({ code: SpanStatusCode.ERROR, message: reason });
+    this.count(error);
+    this.span?.setAttribute("error.type", reason);
+    if (FAULTS.has(status)) this.span?.setStatus({ code: SpanStatusCode.ERROR, message: reason });
   }
 
   end(): void {
-    this.span.setAttribute("rpc.response.status_code", this.status);
-    this.span.end(nowMs());
+    if (this.status === "OK") this.count(undefined);
+    this.span?.setAttribute("rpc.response.status_code", this.status).end(nowMs());
+  }
+
+  private count(error: unknown): void {
+    called(this.rpc.service, this.rpc.method, performance.now() - this.startMs, error);
   }
 }
 

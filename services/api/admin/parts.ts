@@ -1,6 +1,7 @@
 import type { Audit } from "../../audit/audit.js";
 import type { AdminService } from "../../gen/safefile/v1/admin_service_pb.js";
 import type { Incidents } from "../../incidents/incidents.js";
+import type { Reports } from "../../report/reports.js";
 import type { Handlers } from "../grpc/call.js";
 import type { Drains } from "./drain-replica.js";
 import type { WatchEventsLimits } from "./watch-events.js";
@@ -10,6 +11,7 @@ export interface AdminParts {
   readonly volumeName: string;
   readonly replica: Drains;
   readonly incidents: Incidents;
+  readonly reports: Reports;
   readonly audit: Audit;
   readonly limits: WatchEventsLimits & { readonly drainMs: number; readonly drainMsMax: number };
 }

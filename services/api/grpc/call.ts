@@ -145,6 +145,11 @@ export class Calls {
     this.callerLimits = new CallerLimits(limits);
   }
 
+  /** How many calls with a stream are open. */
+  get streams(): number {
+    return [...this.open].filter(({ method }) => method.methodKind !== "unary").length;
+  }
+
   /** Called when the replica begins to drain. Ends watches, and streams of requests that still arrive. */
   drainStreams(): void {
     for (const each of this.open) {
@@ -347,7 +352,7 @@ export class Calls {
     const failure = toSafeOperationError(facts.has("operation_id") ? error : toClientError(error));
     if (failure.reason === "INTERNAL") this.outside.error(error, method.name);
     this.outside.failed(failure, span.traceId);
-    span.fail(failure.status, failure.reason);
+    span.fail(failure);
     const status = toServiceError(shownError(failure, rights), facts.set("trace_id", span.traceId));
     if (callback) callback(status, null);
     else call.emit("error", status);

@@ -3,13 +3,34 @@ import { AUDIT_ACTIONS, type AuditAction, type AuditFlags, audit } from "../audi
 import { rebuildIndex } from "../change.js";
 import { events, incidents } from "../incidents.js";
 import type { Invocation } from "../invocation.js";
-import { parseWhen } from "../when.js";
+import { parseWindow, report } from "../report/report.js";
+import { top } from "../report/top.js";
+import { parseTimeout, parseWhen } from "../when.js";
 import { positive, repeated } from "./options.js";
 
 /** Adds the commands for administrators. */
 export function addAdministration(program: Command, invocation: Invocation): void {
   const { connected } = invocation;
   const when = (text: string): Date => parseWhen(text, invocation.around.now());
+  const window = (usual: string): Option =>
+    new Option("--window <length>", "how far to look back: hour, day, week, or as 15m")
+      .argParser(parseWindow)
+      .default(parseWindow(usual), usual);
+  program
+    .command("report")
+    .description("show the state of the cluster, and its success rate, response times and lock contention")
+    .addOption(window("hour"))
+    .option("--series", "with --json: also the figures of each step of the window")
+    .action(connected(report));
+  program
+    .command("top")
+    .description("show live what the replicas do, until Ctrl-C")
+    .addOption(window("1m"))
+    .addOption(
+      new Option("--interval <time>", "the pause between updates").argParser(parseTimeout).default(2_000, "2s"),
+    )
+    .option("--count <updates>", "end after this many updates", positive)
+    .action(connected(top));
   program
     .command("incidents")
     .description("list what went wrong and what became of it, newest first")

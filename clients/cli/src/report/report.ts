@@ -1,0 +1,41 @@
+import { toJson } from "@bufbuild/protobuf";
+import { durationFromMs } from "@bufbuild/protobuf/wkt";
+import { AdminService, type GetReportResponse, GetReportResponseSchema } from "@safefile/client";
+import { InvalidArgumentError } from "commander";
+import type { CommandContext } from "../command-context.js";
+import { parseTimeout } from "../when.js";
+import { activityLines, replicaLines, resultLines, stateLines } from "./sections.js";
+
+const NAMED_WINDOWS = new Map(Object.entries({ hour: "1h", day: "1d", week: "7d", "1w": "7d" }));
+
+/** Parses a window into milliseconds. */
+export function parseWindow(text: string): number {
+  try {
+    const ms = parseTimeout(NAMED_WINDOWS.get(text) ?? text);
+    if (ms >= parseTimeout("1m") && ms <= parseTimeout("7d")) return ms;
+  } catch {
+    // Its message names another range.
+  }
+  throw new InvalidArgumentError("Give hour, day, week, or a duration from 1m to 7d, as 15m, 6h.");
+}
+
+export const fetchReport = ({ client, volume, signal }: CommandContext, windowMs: number, includeSeries: boolean) =>
+  client.call(AdminService.method.getReport, { volume, window: durationFromMs(windowMs), includeSeries }, { signal });
+
+/** The answer in protobuf's JSON form, with its 64-bit counts as numbers, as in the other commands. */
+export function reportDocument(answer: GetReportResponse): object {
+  const json = JSON.stringify(toJson(GetReportResponseSchema, answer, { alwaysEmitImplicit: true }));
+  return JSON.parse(json, (key, value) => {
+    if (typeof value !== "string" || key === "host" || key === "volume") return value;
+    if (key === "state") return value.replace("REPLICA_STATE_", "").toLowerCase();
+    return /^\d{1,19}$/.test(value) ? Number(value) : value;
+  });
+}
+
+/** `report` */
+export async function report(context: CommandContext, flags: { window: number; series?: boolean }): Promise<void> {
+  const { output } = context;
+  const answer = await fetchReport(context, flags.window, flags.series ?? !output.json);
+  const lines = [stateLines, activityLines, resultLines, replicaLines].flatMap((section) => ["", ...section(answer)]);
+  await output.result(reportDocument(answer), ...lines.slice(1));
+}

@@ -1,0 +1,93 @@
+# Alert rules for Prometheus: one job for each volume, with "safefile" in its name. See docs/monitoring.md.
+# The external label `safefile_docs` is the URL of your copy of the docs folder.
+groups:
+  - name: safefile
+    rules:
+      - alert: SafefileReplicaDown
+        expr: up{job=~".*safefile.*"} == 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "Prometheus cannot reach {{ $labels.instance }}."
+          runbook_url: '{{ or $externalLabels.safefile_docs "docs" }}/troubleshooting.md#the-service-does-not-start'
+      - alert: SafefileNotServing
+        expr: safefile_replica_serving == 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} runs, but takes no calls."
+          runbook_url: '{{ or $externalLabels.safefile_docs "docs" }}/troubleshooting.md#calls-are-refused-with-unavailable'
+      - alert: SafefileCallsFailing
+        expr: sum by (job) (rate(safefile_calls_total{result="failed"}[5m])) / sum by (job) (rate(safefile_calls_total{result!="rejected"}[5m])) > 0.01
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the calls fail."
+          runbook_url: '{{ or $externalLabels.safefile_docs "docs" }}/troubleshooting.md#calls-are-refused-with-unavailable'
+      - alert: SafefileRedisDown
+        expr: min by (job, server) (safefile_redis_up) == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "Redis at {{ $labels.server }} does not answer."
+          runbook_url: '{{ or $externalLabels.safefile_docs "docs" }}/troubleshooting.md#calls-are-refused-with-unavailable'
+      - alert: SafefileVolumeAlmostFull
+        expr: min by (job) (safefile_volume_free / safefile_volume_size) < 0.1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the volume is free."
+          runbook_url: '{{ or $externalLabels.safefile_docs "docs" }}/troubleshooting.md#the-volume-is-full'
+      - alert: SafefileVolumeSlow
+        expr: safefile_volume_latency > 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The volume takes {{ $value | humanizeDuration }} for a small file at {{ $labels.instance }}."
+          runbook_url: '{{ or $externalLabels.safefile_docs "docs" }}/troubleshooting.md#changes-are-slow'
+      - alert: SafefileEventLoopLate
+        expr: nodejs_eventloop_delay_p99 > 0.5
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} lacks processor time."
+          runbook_url: '{{ or $externalLabels.safefile_docs "docs" }}/troubleshooting.md#changes-are-slow'
+      - alert: SafefileLockWaitsLong
+        expr: histogram_quantile(0.99, sum by (job, le) (rate(safefile_lock_wait_bucket[5m]))) > 2.5
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "Changes wait {{ $value | humanizeDuration }} for locks."
+          runbook_url: '{{ or $externalLabels.safefile_docs "docs" }}/troubleshooting.md#a-change-waits-or-ends-with-lock_timeout'
+      - alert: SafefileReplayLarge
+        expr: safefile_journal_replay > 1024 * 1024 * 1024
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "The checkpoints of {{ $labels.instance }} do not advance."
+          runbook_url: '{{ or $externalLabels.safefile_docs "docs" }}/troubleshooting.md#a-restart-takes-long'
+      - alert: SafefileCorruption
+        expr: time() - max by (job) (safefile_incident_last{kind="CORRUPTION"}) < 3600
+        labels: { severity: critical }
+        annotations:
+          summary: "A stored revision does not match its digest."
+          runbook_url: '{{ or $externalLabels.safefile_docs "docs" }}/troubleshooting.md#a-file-is-reported-as-revision_corrupt'
+      - alert: SafefileFlushFailed
+        expr: time() - max by (job) (safefile_incident_last{kind="DURABILITY"}) < 3600
+        labels: { severity: critical }
+        annotations:
+          summary: "A write to the volume could not be made durable."
+          runbook_url: '{{ or $externalLabels.safefile_docs "docs" }}/troubleshooting.md#a-replica-died'
+      - alert: SafefileReplicaDied
+        expr: time() - max by (job) (safefile_incident_last{kind="REPLICA_DEAD"}) < 900
+        labels: { severity: warning }
+        annotations:
+          summary: "A replica ended without draining."
+          runbook_url: '{{ or $externalLabels.safefile_docs "docs" }}/troubleshooting.md#a-replica-died'
+      - alert: SafefileWebhookBehind
+        expr: safefile_webhook_pending > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "The webhook does not take the events of {{ $labels.instance }}."
+          runbook_url: '{{ or $externalLabels.safefile_docs "docs" }}/troubleshooting.md#the-webhook-gets-nothing'

@@ -1,0 +1,70 @@
+/** Turns figures into the messages of a report. */
+import { create } from "@bufbuild/protobuf";
+import * as v1 from "../../gen/safefile/v1/admin_service_pb.js";
+import { Durations, type Figures, type Group } from "../../telemetry/figures.js";
+
+const shareOf = (part: number, whole: number): number | undefined => (whole > 0 ? part / whole : undefined);
+
+export function toActivity(figures: Figures): v1.Activity {
+  const { sums, peaks } = figures;
+  const waits = figures.durationsOf("lockWait");
+  const contended = sums.get("locksContended") ?? 0;
+  const recoveries = sums.get("recoveries") ?? 0;
+  return create(v1.ActivitySchema, {
+    calls: toResults(figures, "call"),
+    operations: toResults(figures, "operation"),
+    lockWait: toDurations(waits),
+    lockHold: toDurations(figures.durationsOf("lockHold")),
+    locksContended: BigInt(contended),
+    contentionRate: shareOf(contended, waits.count),
+    recoveries: BigInt(recoveries),
+    recoveryRate: shareOf(recoveries - (sums.get("recoveriesInDoubt") ?? 0), recoveries),
+    writtenBytes: BigInt(sums.get("writtenBytes") ?? 0),
+    processorSeconds: (sums.get("processorMs") ?? 0) / 1000,
+    memoryBytesMax: BigInt(Math.round(peaks.get("memoryBytes") ?? 0)),
+    eventLoopDelayMsMax: peaks.get("eventLoopDelayMs") ?? 0,
+    uptimeSeconds: (sums.get("uptimeMs") ?? 0) / 1000,
+  });
+}
+
+/** One summary for each RPC or kind of operation, the most frequent first. */
+export const toMembers = (figures: Figures, group: Group): v1.ResultSummary[] =>
+  figures
+    .members(group)
+    .sort(([, left], [, right]) => right.count - left.count)
+    .map(([name]) => toResults(figures, group, name));
+
+/** The results of the member `name` of a group, or of all its members. */
+function toResults(figures: Figures, group: Group, name = ""): v1.ResultSummary {
+  const durations = new Durations();
+  for (const [member, each] of figures.members(group))
+    if (name === "" || member === name) durations.merge(each.toJSON());
+  const counts = { rejected: 0, failed: 0 };
+  const reasons: Record<string, bigint> = {};
+  for (const [key, count] of figures.sums) {
+    const [ofGroup, member, result, reason = ""] = key.split(" ");
+    if (ofGroup !== group || (name !== "" && member !== name)) continue;
+    counts[result === "rejected" ? "rejected" : "failed"] += count;
+    reasons[reason] = (reasons[reason] ?? 0n) + BigInt(count);
+  }
+  const succeeded = durations.count - counts.rejected - counts.failed;
+  return create(v1.ResultSummarySchema, {
+    name,
+    succeeded: BigInt(succeeded),
+    rejected: BigInt(counts.rejected),
+    failed: BigInt(counts.failed),
+    successRate: shareOf(succeeded, succeeded + counts.failed),
+    duration: toDurations(durations),
+    reasons,
+  });
+}
+
+const toDurations = (durations: Durations): v1.DurationSummary =>
+  create(v1.DurationSummarySchema, {
+    count: BigInt(durations.count),
+    meanMs: shareOf(durations.sumMs, durations.count) ?? 0,
+    p50Ms: durations.quantileMs(0.5),
+    p95Ms: durations.quantileMs(0.95),
+    p99Ms: durations.quantileMs(0.99),
+    maxMs: durations.maxMs,
+  });

@@ -1,0 +1,87 @@
+import { create } from "@bufbuild/protobuf";
+import { durationMs, timestampFromMs } from "@bufbuild/protobuf/wkt";
+import * as v1 from "../../gen/safefile/v1/admin_service_pb.js";
+import { HOUR_MS, MINUTE_MS, WINDOW_MS_MAX } from "../../report/page.js";
+import type { ReportedReplica } from "../../report/reports.js";
+import { checkVolume, refuse } from "../grpc/fields.js";
+import { toDuration } from "../grpc/messages.js";
+import { toActivity, toMembers } from "./activity.js";
+import type { AdminHandler, AdminParts } from "./parts.js";
+
+export const getReport =
+  ({ volumeName, reports }: AdminParts): AdminHandler<"getReport"> =>
+  async (request, { signal }) => {
+    checkVolume(request.volume, volumeName);
+    const windowMs = request.window ? durationMs(request.window) : HOUR_MS;
+    if (windowMs < MINUTE_MS || windowMs > WINDOW_MS_MAX) refuse("window", "must be from a minute to 7 days");
+    const report = await reports.make(windowMs, signal);
+    const { window, fileSystem, backup, replicas } = report;
+    const incidents: Record<string, bigint> = {};
+    for (const { kind, createTimeMs } of report.incidents)
+      if (createTimeMs >= window.startMs) incidents[kind] = (incidents[kind] ?? 0n) + 1n;
+    return create(v1.GetReportResponseSchema, {
+      snapshotTime: timestampFromMs(report.timeMs),
+      volume: {
+        volume: volumeName,
+        volumeId: report.format.volumeId,
+        formatVersion: report.format.version,
+        fileSystem: fileSystem?.type,
+        reachable: fileSystem !== undefined,
+        readOnly: fileSystem?.isReadOnly,
+        bytesTotal: toInt64(fileSystem?.sizeBytes),
+        bytesFree: toInt64(fileSystem?.freeBytes),
+        paths: toInt64(backup?.value.paths),
+        revisions: toInt64(backup?.value.revisions),
+        storeBytes: toInt64(backup?.value.storedBytes),
+        logicalBytes: toInt64(backup?.value.logicalBytes),
+        countTime: backup && timestampFromMs(backup.timeMs),
+        latency: toDuration(report.volumeLatencyMs),
+      },
+      replicas: replicas.map(toReplica),
+      redis: report.redis.map(({ address, role, isVoting, latencyMs }) => ({
+        address,
+        role,
+        reachable: latencyMs !== undefined,
+        voting: isVoting,
+        latency: latencyMs === undefined ? undefined : toDuration(latencyMs),
+      })),
+      incidentsUnresolved: toInt64(report.incidents.filter(({ resolveTimeMs }) => resolveTimeMs === undefined).length),
+      locksHeld: toInt64(report.locks?.held),
+      locksWaiting: toInt64(report.locks?.waiting),
+      restoresActive: toInt64(replicas.reduce((sum, { status }) => sum + (status.load?.restores ?? 0), 0)),
+      windowStartTime: timestampFromMs(window.startMs),
+      activity: toActivity(window.total),
+      methods: toMembers(window.total, "call"),
+      kinds: toMembers(window.total, "operation"),
+      step: toDuration(window.stepMs),
+      series: (request.includeSeries ? window.steps : []).map((figures, at) => ({
+        startTime: timestampFromMs(window.startMs + at * window.stepMs),
+        activity: toActivity(figures),
+      })),
+      incidents,
+      warnings: report.warnings,
+    });
+  };
+
+/** File systems that grow on demand claim a size of 8 EiB, which is just beyond the range. */
+const toInt64 = (value = 0): bigint => (value >= 2 ** 63 ? 2n ** 63n - 1n : BigInt(value));
+
+const toReplica = ({ incarnation, status, status: { load }, figures }: ReportedReplica): v1.ReplicaReport =>
+  create(v1.ReplicaReportSchema, {
+    incarnation,
+    host: status.host,
+    version: status.version,
+    state: v1.ReplicaState[status.state],
+    startTime: timestampFromMs(status.startMs),
+    heartbeatTime: timestampFromMs(status.timeMs),
+    operationsActive: toInt64(load?.operations),
+    operationsWaiting: toInt64(load?.waiting),
+    streamsOpen: toInt64(load?.streams),
+    memoryBytes: toInt64(load?.memoryBytes),
+    journalBytes: toInt64(status.journalBytes),
+    replayBytes: toInt64(load?.replayBytes),
+    activity: toActivity(figures),
+    callsPerSecond: load?.callsPerSecond,
+    operationsPerSecond: load?.operationsPerSecond,
+    processorCores: load?.processorCores,
+  });

@@ -1,0 +1,29 @@
+/** The settings for the report and the webhook. */
+import { z } from "zod";
+import { file, number } from "./fields.js";
+
+export const monitoringSettings = {
+  reportMs: number(
+    5_000,
+    100,
+    60_000,
+    "Interval at which a replica writes its figures for [the report](monitoring.md#the-report) to the volume. A replica that is killed loses those of one interval.",
+  ),
+  // Checked when the webhook is opened: a problem found here would be printed with the value, which may hold a token.
+  webhookUrl: z
+    .string()
+    .min(1)
+    .optional()
+    .describe(
+      "An http or https URL that receives incidents as a [webhook](monitoring.md#webhook). Needs `webhookSecretFile`.",
+    ),
+  webhookSecretFile: file(
+    "A file with the secret that signs the webhook's requests: `whsec_`, then 24 to 64 random bytes in base64. Each further line adds a signature. It is read again within 10 s of a change.",
+  ),
+  webhookRetryMs: number(
+    5_000,
+    10,
+    300_000,
+    "The pause after the first failed request of the webhook. It doubles with each further one, up to 5 minutes.",
+  ),
+};

@@ -1,0 +1,50 @@
+import { INCIDENT_KINDS } from "../incidents/incident.js";
+import { onExport } from "../telemetry/gauges.js";
+import type { Sources } from "./reports.js";
+
+/** Exports the present state as metrics. Each source is read by itself, so that a hung one hides no other. */
+export function exportState(sources: Sources): void {
+  const { recorder } = sources;
+  onExport((observe) => {
+    const { user, system } = process.cpuUsage();
+    observe("processor", user / 1e6, { "cpu.mode": "user" });
+    observe("processor", system / 1e6, { "cpu.mode": "system" });
+    observe("memory", process.memoryUsage.rss());
+    observe("uptime", process.uptime());
+    observe("delayP99", recorder.delay.p99Ms / 1000);
+    observe("delayMax", recorder.delay.maxMs / 1000);
+    observe("volumeLatency", recorder.latencyMs / 1000);
+    const { operations, restores, journalBytes, replayBytes } = recorder.gauges();
+    observe("operations", operations);
+    observe("restores", restores);
+    observe("journal", journalBytes);
+    observe("replay", replayBytes);
+  });
+  onExport(async (observe) => {
+    for (const { address: server, role, latencyMs } of await sources.redis()) {
+      observe("redisUp", Number(latencyMs !== undefined), { server, role });
+      if (latencyMs !== undefined) observe("redisLatency", latencyMs / 1000, { server, role });
+    }
+  });
+  onExport(async (observe) => {
+    const found = await sources.fileSystem.read();
+    if (!found) return;
+    observe("volumeSize", found.value.sizeBytes);
+    observe("volumeFree", found.value.freeBytes);
+  });
+  onExport(async (observe) => {
+    const found = await sources.backup.read();
+    if (!found) return;
+    observe("logical", found.value.logicalBytes);
+    observe("stored", found.value.storedBytes);
+  });
+  onExport(async (observe) => {
+    const found = await sources.incidents.read();
+    if (!found) return;
+    for (const kind of INCIDENT_KINDS) {
+      const newestFirst = found.value.filter((incident) => incident.kind === kind);
+      observe("incidentsOpen", newestFirst.filter(({ resolveTimeMs }) => resolveTimeMs === undefined).length, { kind });
+      observe("incidentLast", (newestFirst[0]?.createTimeMs ?? 0) / 1000, { kind });
+    }
+  });
+}

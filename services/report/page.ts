@@ -1,0 +1,65 @@
+import { z } from "zod";
+
+export const MINUTE_MS = 60_000;
+/** The time that one file covers. It is rewritten until that is over, so it must stay small. */
+export const PAGE_MS = 10 * MINUTE_MS;
+export const HOUR_MS = 60 * MINUTE_MS;
+export const WINDOW_MS_MAX = 7 * 24 * HOUR_MS;
+
+const amount = z.number().min(0).max(Number.MAX_SAFE_INTEGER);
+const count = z.int().min(0);
+
+/** A replica at one moment. */
+const Status = z.object({
+  host: z.string(),
+  version: z.string(),
+  state: z.enum(["RECOVERING", "SERVING", "DRAINING", "STOPPED", "DEAD"]),
+  startMs: count,
+  timeMs: count,
+  journalBytes: count,
+  /** Missing for a replica that has ended. */
+  load: z
+    .object({
+      operations: count,
+      waiting: count,
+      streams: count,
+      restores: count,
+      memoryBytes: count,
+      replayBytes: count,
+      callsPerSecond: amount,
+      operationsPerSecond: amount,
+      processorCores: amount,
+    })
+    .optional(),
+});
+export type Status = z.infer<typeof Status>;
+
+/** A file of `.safefile/reports/`: what one replica did in each of ten minutes, and how it was at their end. */
+export const Page = z.object({
+  status: Status,
+  minutes: z.array(
+    z.tuple([
+      count,
+      z.object({
+        sums: z.record(z.string(), count),
+        peaks: z.record(z.string(), amount),
+        durations: z.record(
+          z.string(),
+          z.object({ sumMs: amount, maxMs: amount, buckets: z.record(z.string(), count) }),
+        ),
+      }),
+    ]),
+  ),
+});
+export type Page = z.infer<typeof Page>;
+
+/** The beginning of the step of `stepMs` that `timeMs` lies in. */
+export const startOf = (timeMs: number, stepMs: number): number => timeMs - (timeMs % stepMs);
+
+export const pageName = (timeMs: number, incarnation: string): string => `${startOf(timeMs, PAGE_MS)}.${incarnation}`;
+
+/** Undefined for the name of a draft, or of any other file. */
+export function parsePageName(name: string): { name: string; startMs: number; incarnation: string } | undefined {
+  const [, startMs, incarnation] = /^(\d{1,15})\.([0-9A-Z]{26})$/.exec(name) ?? [];
+  return incarnation === undefined ? undefined : { name, startMs: Number(startMs), incarnation };
+}

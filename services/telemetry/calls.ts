@@ -1,0 +1,37 @@
+import { metrics } from "@opentelemetry/api";
+import { BOUNDARIES_SECONDS } from "./boundaries.js";
+import { figures } from "./figures.js";
+import { reasonOf, resultOf, statusOf } from "./reason.js";
+
+const meter = metrics.getMeter("safefile");
+const durations = meter.createHistogram("rpc.server.call.duration", {
+  unit: "s",
+  description: "How long calls took, without watches, by RPC, gRPC status and the reason of a failure.",
+  advice: { explicitBucketBoundaries: [...BOUNDARIES_SECONDS] },
+});
+const results = { succeeded: 0, rejected: 0, failed: 0 };
+meter
+  .createObservableCounter("safefile.calls", {
+    unit: "{call}",
+    description: "Calls that succeeded, were rightly rejected, or failed because of the service.",
+  })
+  .addCallback((observed) => {
+    for (const [result, count] of Object.entries(results)) observed.observe(count, { result });
+  });
+
+/** Counts a call that has ended. `error` is undefined when it succeeded. */
+export function called(service: string, method: string, ms: number, error: unknown): void {
+  // A watch lasts until one side ends it, so neither its duration nor its status says anything.
+  if (method.startsWith("Watch")) return;
+  durations.record(ms / 1000, {
+    "rpc.method": `${service}/${method}`,
+    "rpc.response.status_code": error === undefined ? "OK" : statusOf(error),
+    "rpc.system.name": "grpc",
+    ...(error !== undefined && { "error.type": reasonOf(error) }),
+  });
+  // Looking at the figures must not change them.
+  if (method === "GetReport") return;
+  figures.durationsOf(`call ${method}`).record(ms);
+  results[error === undefined ? "succeeded" : resultOf(error)] += 1;
+  if (error !== undefined) figures.add(`call ${method} ${resultOf(error)} ${reasonOf(error)}`);
+}

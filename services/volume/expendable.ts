@@ -1,0 +1,44 @@
+import { mkdir, readdir, readFile, rename, unlink, writeFile } from "node:fs/promises";
+import { pulse } from "./pulse.js";
+import { unless, type Volume, went } from "./volume.js";
+
+/**
+ * A directory below `.safefile/` whose files no promise depends on. They are never flushed, and a failed close does not
+ * end the replica, as that of a `Handle` would: a full network volume reports its lack of space there.
+ */
+export class ExpendableFiles {
+  private readonly at: string;
+
+  constructor(volume: Volume, directory: string) {
+    this.at = volume.control(directory).at;
+  }
+
+  async list(): Promise<string[]> {
+    return (await unless(["ENOENT"], pulse.watch(readdir(this.at)))) ?? [];
+  }
+
+  /** Throws ENOENT for a file that is missing. */
+  async read(name: string): Promise<string> {
+    const read = (): Promise<string> => pulse.watch(readFile(`${this.at}/${name}`, "utf8"));
+    // On a network volume the first attempt may meet the file that another host has just replaced.
+    return (await unless(["ESTALE", "ENOENT"], read())) ?? (await read());
+  }
+
+  /** Creates or overwrites a file, and makes the directory where it is missing. */
+  async write(name: string, text: string): Promise<void> {
+    const write = (): Promise<void> => pulse.watch(writeFile(`${this.at}/${name}`, text, { mode: 0o600 }));
+    if (await went(write(), ["ENOENT"])) return;
+    await went(pulse.watch(mkdir(this.at, 0o700)), ["EEXIST"]);
+    await write();
+  }
+
+  /** Replaces a file by one rename. Each name must have a single writer. */
+  async replace(name: string, text: string): Promise<void> {
+    await this.write(`${name}.draft`, text);
+    await pulse.watch(rename(`${this.at}/${name}.draft`, `${this.at}/${name}`));
+  }
+
+  async remove(name: string): Promise<void> {
+    await went(pulse.watch(unlink(`${this.at}/${name}`)), ["ENOENT"]);
+  }
+}

@@ -1,0 +1,25 @@
+import { readFile } from "node:fs/promises";
+import { statfs } from "./pool.js";
+import type { Volume } from "./volume.js";
+
+export interface FileSystem {
+  /** As the kernel names it, such as "ext4" or "nfs4"; empty when it does not tell. */
+  readonly type: string;
+  readonly isReadOnly: boolean;
+  readonly sizeBytes: number;
+  /** What a process without privileges may still take. */
+  readonly freeBytes: number;
+}
+
+/** Describes the file system of a `PosixVolume`, whose names lead through an open descriptor. */
+export async function fileSystemOf(volume: Volume): Promise<FileSystem> {
+  const { at } = volume.control("");
+  const { bsize, blocks, bavail } = await statfs(at);
+  const descriptor = await readFile(at.replace("/fd/", "/fdinfo/").slice(0, -1), "utf8");
+  const mountId = /^mnt_id:\s*(\d+)$/m.exec(descriptor)?.[1];
+  const mounts = (await readFile("/proc/self/mountinfo", "utf8")).split("\n");
+  const [mount = "", superblock = ""] = mounts.find((line) => line.startsWith(`${mountId} `))?.split(" - ") ?? [];
+  const [type = "", , options] = superblock.split(" ");
+  const isReadOnly = `${mount.split(" ")[5]},${options}`.split(",").includes("ro");
+  return { type, isReadOnly, sizeBytes: bsize * blocks, freeBytes: bsize * bavail };
+}

@@ -1,0 +1,39 @@
+import type { Incident } from "../incidents/incident.js";
+
+/** One request of the webhook. Every replica makes the same id for it, so that a receiver can drop repeats. */
+export interface WebhookEvent {
+  readonly id: string;
+  /** `occurred` is for an incident that was over when it was noticed. */
+  readonly type: "opened" | "resolved" | "occurred";
+  readonly timeMs: number;
+  readonly incident: Incident;
+}
+
+/** The newest event of an incident. `hasLasted` says that it began as an open one. */
+export function eventOf(incident: Incident, hasLasted: boolean): WebhookEvent {
+  const { id, createTimeMs, resolveTimeMs } = incident;
+  if (resolveTimeMs === undefined) return { id: `${id}_open`, type: "opened", timeMs: createTimeMs, incident };
+  return { id: `${id}_over`, type: hasLasted ? "resolved" : "occurred", timeMs: resolveTimeMs, incident };
+}
+
+const timeText = (ms: number | undefined): string | null => (ms === undefined ? null : new Date(ms).toISOString());
+
+export const bodyOf = ({ type, timeMs, incident }: WebhookEvent, volume: string): string =>
+  JSON.stringify({
+    type: `incident.${type}`,
+    timestamp: timeText(timeMs),
+    data: {
+      incidentId: incident.id,
+      volume,
+      kind: incident.kind.toLowerCase(),
+      message: incident.message,
+      createTime: timeText(incident.createTimeMs),
+      resolveTime: timeText(incident.resolveTimeMs),
+      incarnation: incident.incarnation,
+      subjectIncarnation: incident.subject,
+      operationId: incident.operation,
+      path: incident.path,
+      revision: incident.revision,
+      traceId: incident.traceId,
+    },
+  });
