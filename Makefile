@@ -14,10 +14,10 @@ export PATH := $(bin):$(path_outside)
 # Set only for recipes, and looked up there: `make help` must work before `make setup`.
 redis = export REDIS_SERVER_BIN="$$(scripts/ensure-redis.sh)"
 
-.PHONY: help setup build packages install-times generate docs vendor check check-lint check-types check-protos check-docs test test-quick test-nfs conformance crash plants linear sim model coverage mutate run recover demo bench bench-quick bench-locks bench-network bench-peers profile soak clean
+.PHONY: help setup build console-pictures packages install-times generate docs vendor check check-lint check-types check-protos check-docs test test-quick test-nfs conformance crash plants linear sim model coverage mutate run recover demo bench bench-quick bench-locks bench-network bench-peers profile soak clean
 
 help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-13s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
 
 setup: node_modules/.package-lock.json ## install packages, Node 24 and, where none is found, Redis
 	@node -e 'process.exit(parseInt(process.versions.node) >= 24 ? 0 : 1)' || { echo "Safefile needs Node 24 and npm could not install it for this platform ($$(node -p 'process.platform + "-" + process.arch')): install Node 24 by hand." >&2; exit 1; }
@@ -33,7 +33,15 @@ node_modules/.package-lock.json: package-lock.json
 build: setup ## compile everything into dist/
 	@# The command has its own copy of what it shares with the replica. As a reference, tsc would leave it out of dist/.
 	@tsc -b clients/cli/services && tsc -b
+	@$(MAKE) -s dist/console/licenses.txt
 	@if [ -f clients/cli/dist/main.js ]; then chmod +x clients/cli/dist/main.js && ln -sfn ../../clients/cli/dist/main.js "$(bin)/safefile"; fi
+
+# The bundler writes this file last.
+dist/console/licenses.txt: package-lock.json $(shell find console scripts/console clients/typescript/src/gen)
+	@node dist/scripts/console/main.js
+
+console-pictures: build ## make the pictures of docs/console.md, by the console's test in Chromium
+	@$(redis) && SAFEFILE_TEST_PICTURES=docs/console node scripts/test.mjs test/console/browser
 
 # ONLY="server client" for some; REPOSITORY=https://HOST/PATH names the repository in them. See docs/install.md.
 packages: build ## build all packages into dist/packages, with checksums and a bill of materials
@@ -58,6 +66,7 @@ check-lint: setup ## formatting, lint rules and the import arrows
 	@biome check --error-on-warnings
 
 check-types: build ## the compiler's opinion of everything
+	@tsc -b console
 
 check-protos: setup ## lint, format, breaking changes and drift of generated code
 	@scripts/check-protos.sh
@@ -143,6 +152,7 @@ bench-peers: ## install what the benchmarks compare with: MinIO, restic, write-f
 	@scripts/peers.sh
 
 # MINUTES (60), KILL_SECONDS (60) and SEED say how long, how often, and which; SAFEFILE_BENCH_DIR where. Some GiB an hour.
+# RETENTION_MINUTES sets a retention and judges that the store stays flat; RATE limits the calls a second.
 soak: build ## an hour of mixed load with a kill every minute; judges every answer, adds to bench/RESULTS.md
 	@$(redis) && exec node --enable-source-maps dist/bench/soak/main.js
 

@@ -31,5 +31,6 @@ if [[ $1 == client ]]; then
 else
   tsc -b clients/cli/services
   tsc -b
+  [[ $1 != server ]] || node dist/scripts/console/main.js
   node dist/scripts/packages/prepare.js "$1"
 fi

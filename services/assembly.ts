@@ -302,5 +302,7 @@ function serve(
       refusalOf: (method, request) => life.refusalOf(method, request),
     },
   );
-  return { audit, restores, watches, server: new Server(calls, services, config, access.tls) };
+  const server = new Server(calls, services, config, access.tls);
+  server.console.onListening = (url) => log.info({ url }, "the console listens");
+  return { audit, restores, watches, server };
 }

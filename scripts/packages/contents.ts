@@ -1,5 +1,5 @@
 /** The compiled code of each npm package. */
-import { chmodSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
 
@@ -46,6 +46,7 @@ export function writeContents(name: NpmPackage, into: string): void {
   chmodSync(path.join(lib, "cli/dist/main.js"), 0o755);
   if (name === "cli") return;
   copy(modulesIn("services"), "dist/services", "lib/services");
+  cpSync(path.join(ROOT, "dist/console"), path.join(lib, "console"), { recursive: true });
   // From a git URL, npm installs only the package at the root. So that one exports the client, too.
   copy(client, "clients/typescript/dist", "lib/client", ".d.ts");
 }

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import path from "node:path";
 import { parse } from "smol-toml";
+import { librariesIn } from "../console/licenses.js";
 import { readSource } from "./contents.js";
 
 export interface Dependency {
@@ -55,6 +56,13 @@ export function npmDependencies(directory: string, has = (_place: string) => tru
   visit(directory);
   return [...found.values()];
 }
+
+/** The libraries that are bundled into the console. */
+export const consoleDependencies = (): Dependency[] =>
+  librariesIn(readSource("dist/console/licenses.txt")).map(({ name, version, license }) => ({
+    ...pinned("npm", name, version),
+    licenses: [{ expression: license }],
+  }));
 
 type Crates = Record<string, string | { version?: string; workspace?: boolean }>;
 

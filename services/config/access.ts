@@ -39,6 +39,18 @@ export const accessSettings = {
   healthListen: address
     .optional()
     .describe("An address that answers health checks in plain text, and nothing else: for probes that speak no TLS."),
+  consoleListen: address
+    .refine((value) => !value.startsWith("unix:"), "must be host:port, since browsers cannot open a Unix socket")
+    .optional()
+    .describe(
+      "Where the replica serves the [web console](console.md), as `host:port`. Without it there is no console. TLS, callers and policies are those of `listen`, and so are the rules for an address that other hosts can reach.",
+    ),
+  consoleHosts: list
+    .pipe(z.array(z.string().regex(/^[\w-]+(\.[\w-]+)*$/, "must be host names, without scheme, port or wildcard")))
+    .optional()
+    .describe(
+      "Further host names by which browsers reach the console, such as that of a proxy. IP addresses, `localhost`, the host of `consoleListen` and the names in `tlsCertFile` always work.",
+    ),
   connectionAgeMsMax: number(
     600_000,
     1_000,
@@ -91,7 +103,7 @@ type AccessSettings = z.infer<z.ZodObject<typeof accessSettings>>;
 
 /** Finds settings that are each valid and do not go together. Returns a sentence for each, by the setting to correct. */
 export function accessProblems(settings: AccessSettings): [keyof AccessSettings, string][] {
-  const { listen, tlsCertFile, tlsKeyFile, tlsClientCaFile, identityFile, policyFile, front } = settings;
+  const { tlsCertFile, tlsKeyFile, tlsClientCaFile, front } = settings;
   const problems: [keyof AccessSettings, string][] = [];
   if (tlsCertFile && !tlsKeyFile) problems.push(["tlsKeyFile", "is missing: it has the key of tlsCertFile"]);
   if (!tlsCertFile && tlsKeyFile) problems.push(["tlsCertFile", "is missing: it has the certificate of tlsKeyFile"]);
@@ -99,18 +111,23 @@ export function accessProblems(settings: AccessSettings): [keyof AccessSettings,
     problems.push(["tlsCertFile", "is missing: without TLS, tlsClientCaFile has no effect"]);
   if (front !== "none" && tlsClientCaFile)
     problems.push(["tlsClientCaFile", `does not go with front: ${front}, since all certificates would name the front`]);
-  if (front === "xfcc" && !listen.every(isLocal))
-    problems.push([
-      "listen",
-      "must be loopback addresses or Unix sockets with front: xfcc, since other hosts could send the header themselves",
-    ]);
   if (settings.auditReads && settings.audit === "off") problems.push(["auditReads", "has no effect with audit: off"]);
+  for (const key of ["listen", "consoleListen"] as const) {
+    const problem = exposureProblem([settings[key] ?? []].flat(), settings);
+    if (problem) problems.push([key, problem]);
+  }
+  return problems;
+}
 
-  const open = listen.filter((each) => !isLocal(each));
-  if (open.length === 0 || front !== "none") return problems;
+/** What is missing before other hosts may reach these addresses. */
+function exposureProblem(addresses: readonly string[], settings: AccessSettings): string | undefined {
+  const { tlsCertFile, tlsClientCaFile, identityFile, policyFile, front } = settings;
+  const open = addresses.filter((each) => !isLocal(each));
+  if (open.length === 0 || front === "trusted") return undefined;
+  if (front === "xfcc")
+    return "must be loopback addresses or Unix sockets with front: xfcc, since other hosts could send the header themselves";
   const needed = { tlsCertFile, policyFile, "tlsClientCaFile or identityFile": tlsClientCaFile ?? identityFile };
   const missing = Object.entries(needed).flatMap(([name, value]) => (value ? [] : name));
-  if (missing.length > 0)
-    problems.push(["listen", `other hosts can reach ${open.join(" and ")}, which also needs ${missing.join(", ")}`]);
-  return problems;
+  if (missing.length === 0) return undefined;
+  return `other hosts can reach ${open.join(" and ")}, which also needs ${missing.join(", ")}`;
 }

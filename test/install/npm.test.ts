@@ -82,7 +82,12 @@ const notesOf = (user: Place): Promise<string> => readFile(path.join(user.cwd, "
 
 async function serve(cleanup: Cleanup, { cwd, env }: Place): Promise<string> {
   const words = [...BASH, SERVE.replace("safefile-server", "exec safefile-server")];
-  const server = startCommand(cleanup, words, { cwd, env: { ...env, SAFEFILE_LISTEN: "127.0.0.1:0" } });
+  const server = startCommand(cleanup, words, {
+    cwd,
+    env: { ...env, SAFEFILE_LISTEN: "127.0.0.1:0", SAFEFILE_CONSOLE_LISTEN: "127.0.0.1:0" },
+  });
+  const [, url] = await server.waitFor(/the console listens url="(\S+)"/);
+  assert.match(await (await fetch(`${url}console.js`)).text(), /Sign in to Safefile/);
   return (await server.waitFor(/^Safefile is ready at (\S+)\. /m))[1]!;
 }
 

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { globSync, readdirSync, readFileSync } from "node:fs";
 import path from "node:path";
 import test from "node:test";
+import { librariesIn } from "../../scripts/console/licenses.js";
 import { DECLARED } from "../../scripts/packages/dependencies.js";
 import { VERSION } from "../../services/model/version.js";
 import { Cleanup } from "../cluster/cleanup.js";
@@ -74,6 +75,7 @@ test("make packages", SLOW, async (t) => {
     const cwd = await unpack(archive, "safefile");
     const inside = globSync("**/node_modules/{*,@*/*}/package.json", { cwd })
       .map((file) => JSON.parse(read(cwd, file)))
+      .concat(librariesIn(read(cwd, "lib/console/licenses.txt")))
       .map(({ name, version }) => `pkg:npm/${name}@${version.replace(/^v/, "")}`);
     assert.deepEqual(new Set(listed(archive).map(decodeURIComponent)), new Set(inside));
   });

@@ -25,6 +25,7 @@ import { readable, readableOne } from "./requests.js";
 import { ALL_RIGHTS, CallerRights, type Rights } from "./rights.js";
 import { shownError, withoutUnread } from "./shown.js";
 import { toSafeOperationError, toServiceError } from "./status.js";
+import type { Answer, Wire } from "./wire.js";
 
 /** What a handler knows of its call, besides the request. */
 export interface CallContext {
@@ -64,10 +65,8 @@ type Handler<M extends DescMethod> = M["methodKind"] extends "unary"
 export type Several<T> = AsyncIterable<T> | readonly [T, ...T[]];
 type Reply<M extends DescMethod> = MessageInitShape<M["output"]>;
 
-type AnyCall = grpc.ServerUnaryCall<object, object> &
-  grpc.ServerReadableStream<object, object> &
-  grpc.ServerWritableStream<object, object>;
-type AnyHandler = (input: unknown, context: CallContext) => Promise<object> | Several<object>;
+type RequestStream = Wire & grpc.ServerReadableStream<object, object>;
+export type AnyHandler = (input: unknown, context: CallContext) => Promise<object> | Several<object>;
 
 export interface CallLimits extends CallerLimitSettings {
   /** Calls at once, over all connections. */
@@ -183,23 +182,24 @@ export class Calls {
     const implementation: grpc.UntypedServiceImplementation = {};
     for (const method of service.methods) {
       const handler = handlers[method.localName] as AnyHandler | undefined;
-      const rpc = { service: service.typeName, method: method.name };
-      const handle = (call: AnyCall, callback?: grpc.sendUnaryData<object>): void => {
-        this.handle(rpc, method, handler, call, callback).catch((error: unknown) =>
-          this.outside.error(error, method.name),
-        );
-      };
+      const handle = (call: Wire, callback?: Answer): void => this.run(method, handler, call, callback);
       implementation[method.localName] = handle as grpc.UntypedHandleCall;
     }
     return implementation;
+  }
+
+  /** Runs one call of any transport. `callback` takes the answer, unless the method streams its answers. */
+  run(method: DescMethod, handler: AnyHandler | undefined, call: Wire, callback: Answer | undefined): void {
+    const rpc = { service: method.parent.typeName, method: method.name };
+    this.handle(rpc, method, handler, call, callback).catch((error: unknown) => this.outside.error(error, method.name));
   }
 
   private async handle(
     rpc: Rpc,
     method: DescMethod,
     handler: AnyHandler | undefined,
-    call: AnyCall,
-    callback: grpc.sendUnaryData<object> | undefined,
+    call: Wire,
+    callback: Answer | undefined,
   ): Promise<void> {
     const ended = new Ended();
     const drained = streamsRequests(method) || isWatch(method) ? new AbortController() : undefined;
@@ -277,7 +277,7 @@ export class Calls {
           return pace?.(message, AbortSignal.any([ended.signal, (drained ?? ended).signal]));
         };
         const isStream = drained && streamsRequests(method);
-        const input = isStream ? readable(call, drained.signal, admit) : readableOne(call.request);
+        const input = isStream ? readable(call as RequestStream, drained.signal, admit) : readableOne(call.request);
         const output = handler(input, context);
         if (streamsAnswers(method)) {
           const isDownload = !streamsRequests(method) && !isWatch(method);
@@ -308,7 +308,7 @@ export class Calls {
   }
 
   /** Sends the messages of a stream. A download whose caller takes no message for `readIdleMs` is ended. */
-  private async stream(output: Several<object>, call: AnyCall, ended: Ended, isDownload: boolean): Promise<void> {
+  private async stream(output: Several<object>, call: Wire, ended: Ended, isDownload: boolean): Promise<void> {
     if (isComplete(output)) {
       if (ended.reason !== undefined) throw ended.reason;
       call.write(output);
@@ -344,8 +344,8 @@ export class Calls {
     method: DescMethod,
     span: RpcSpan,
     facts: Map<string, string>,
-    call: AnyCall,
-    callback: grpc.sendUnaryData<object> | undefined,
+    call: Wire,
+    callback: Answer | undefined,
     rights: Rights,
   ): SafeOperationError {
     // A call that has begun no change has changed nothing, whatever went wrong.

@@ -1,16 +1,15 @@
-import type { ServerHttp2Session } from "node:http2";
 import type { TLSSocket } from "node:tls";
-import type * as grpc from "@grpc/grpc-js";
 import type { Connection, Credentials } from "../../access/callers.js";
 import type { Certificate } from "../../access/certificate.js";
 import { FORWARDED_HEADER } from "../../access/forwarded.js";
 import { CallEndedError } from "../../errors/index.js";
+import type { Session, Wire } from "./wire.js";
 
 /** By session, because Node takes 60 µs to read a certificate. */
-const known = new WeakMap<ServerHttp2Session, Connection>();
+const known = new WeakMap<Session, Connection>();
 
 /** What a call shows of its caller. */
-export function credentialsOf(call: { readonly metadata: grpc.Metadata }): Credentials {
+export function credentialsOf(call: Wire): Credentials {
   const header = (name: string): string | undefined => call.metadata.get(name)[0]?.toString();
   return {
     authorization: header("authorization"),
@@ -27,9 +26,9 @@ export interface Peer {
 }
 
 const NO_PEER: Peer = { host: "", address: "" };
-const peers = new WeakMap<ServerHttp2Session, Peer>();
+const peers = new WeakMap<Session, Peer>();
 
-export function peerOf(call: object): Peer {
+export function peerOf(call: Wire): Peer {
   const session = sessionOf(call);
   if (!session || session.destroyed) return NO_PEER;
   const peer = peers.get(session) ?? readPeer(session);
@@ -37,15 +36,15 @@ export function peerOf(call: object): Peer {
   return peer;
 }
 
-function readPeer({ socket: { remoteAddress: host, remotePort } }: ServerHttp2Session): Peer {
+function readPeer({ socket: { remoteAddress: host, remotePort } }: Session): Peer {
   return host ? { host, address: `${host.includes(":") ? `[${host}]` : host}:${remotePort}` } : NO_PEER;
 }
 
 /** grpc-js shows a verified certificate, but not its connection, nor why another certificate was not trusted. */
-const sessionOf = (call: object) =>
-  (call as { call: { stream: { session?: ServerHttp2Session } } }).call.stream.session;
+const sessionOf = (call: Wire) =>
+  call.session ?? (call as Wire & { call: { stream: { session?: Session } } }).call.stream.session;
 
-function connectionOf(call: object): Connection {
+function connectionOf(call: Wire): Connection {
   const session = sessionOf(call);
   if (!session || session.destroyed) throw new CallEndedError();
   const connection = known.get(session) ?? read(session);
@@ -53,7 +52,7 @@ function connectionOf(call: object): Connection {
   return connection;
 }
 
-function read(session: ServerHttp2Session): Connection {
+function read(session: Session): Connection {
   if (!session.encrypted) return { isTls: false, certificate: undefined, distrust: undefined };
   const socket = session.socket as TLSSocket;
   const certificate = socket.getPeerCertificate();

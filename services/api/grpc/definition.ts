@@ -24,7 +24,7 @@ export class Unreadable {
   constructor(readonly cause: unknown) {}
 }
 
-function read(schema: DescMessage, bytes: Uint8Array): Message | Unreadable {
+export function readRequest(schema: DescMessage, bytes: Uint8Array): Message | Unreadable {
   try {
     return fromBinary(schema, bytes);
   } catch (error) {
@@ -48,7 +48,7 @@ export function definitionOf(service: DescService): grpc.ServiceDefinition {
       requestStream: method.methodKind === "client_streaming" || method.methodKind === "bidi_streaming",
       responseStream: method.methodKind === "server_streaming" || method.methodKind === "bidi_streaming",
       requestSerialize: (message) => Buffer.from(toBinary(method.input, create(method.input, message as Init))),
-      requestDeserialize: (bytes) => read(method.input, bytes),
+      requestDeserialize: (bytes) => readRequest(method.input, bytes),
       responseSerialize: serializerOf(method.output),
       responseDeserialize: (bytes) => fromBinary(method.output, bytes),
     };

@@ -11,15 +11,19 @@ import { AdminService } from "../../gen/safefile/v1/admin_service_pb.js";
 import { FileOpsService } from "../../gen/safefile/v1/file_ops_service_pb.js";
 import { LockService } from "../../gen/safefile/v1/lock_service_pb.js";
 import { RecoveryService } from "../../gen/safefile/v1/recovery_service_pb.js";
+import { ConsoleServer, type ConsoleSettings, type Route } from "../web/console-server.js";
 import { ANSWER_BYTES_MAX } from "./answer-size.js";
-import type { Calls, Handlers } from "./call.js";
+import type { AnyHandler, Calls, Handlers } from "./call.js";
 import { definitionOf } from "./definition.js";
+import { ListenError } from "./listen-error.js";
 import { TlsCredentials } from "./tls-credentials.js";
 import { widenWindows } from "./windows.js";
 
+export { ListenError };
+
 export const SERVICES: readonly DescService[] = [FileOpsService, RecoveryService, LockService, AdminService];
 
-export interface ServerLimits {
+export interface ServerLimits extends ConsoleSettings {
   readonly messageBytesMax: number;
   readonly streamsMax: number;
   readonly receiveWindowBytes: number;
@@ -45,16 +49,9 @@ export interface Services {
   readonly admin: Handlers<typeof AdminService>;
 }
 
-/** The address to listen on cannot be used; the message says why. */
-export class ListenError extends Error {
-  constructor(address: string, cause: Error) {
-    const isTaken = cause.message.includes("EADDRINUSE");
-    super(isTaken ? `another program listens on ${address}` : `${address}: ${cause.message}`, { cause });
-  }
-}
-
-/** The gRPC server: the services, health and reflection. */
+/** The gRPC server: the services, health and reflection. The console opens and closes with it. */
 export class Server {
+  readonly console: ConsoleServer;
   private readonly server: grpc.Server;
   /** Answers health checks at an address of their own. */
   private readonly healthServer = new grpc.Server({ "grpc.enable_channelz": 0 });
@@ -92,12 +89,20 @@ export class Server {
     this.health.addToServer(this.server);
     this.health.addToServer(this.healthServer);
     reflection().addToServer(this.server);
+    const routes = [
+      ...routesOf(FileOpsService, services.fileOps),
+      ...routesOf(RecoveryService, services.recovery),
+      ...routesOf(LockService, services.locks),
+      ...routesOf(AdminService, services.admin),
+    ];
+    this.console = new ConsoleServer(calls, routes, limits, tls);
   }
 
   /** Starts to listen; returns the addresses with their ports. Throws ListenError when one cannot be used. */
   async listen(addresses: readonly string[]): Promise<string[]> {
     const bound: string[] = [];
     for (const address of addresses) bound.push(await bind(this.server, address, this.credentials));
+    await this.console.listen();
     return bound;
   }
 
@@ -116,10 +121,10 @@ export class Server {
     const cut = (): void => {
       this.calls.answerAll(new DrainingError());
       // An immediate shutdown would drop these answers.
-      setTimeout(() => this.server.forceShutdown(), CUT_MS);
+      setTimeout(() => this.cut(), CUT_MS);
     };
     const timer = setTimeout(cut, ms);
-    await closed;
+    await Promise.all([closed, this.console.close()]);
     clearTimeout(timer);
     this.healthServer.forceShutdown();
     this.narrowWindows();
@@ -129,9 +134,13 @@ export class Server {
   cut(): void {
     this.narrowWindows();
     this.server.forceShutdown();
+    this.console.cut();
     this.healthServer.forceShutdown();
   }
 }
+
+const routesOf = <S extends DescService>(service: S, handlers: Handlers<S>): Route[] =>
+  service.methods.map((method) => ({ method, handler: handlers[method.localName] as AnyHandler | undefined }));
 
 /** Binds an address and returns it with its port. */
 async function bind(server: grpc.Server, address: string, credentials: grpc.ServerCredentials): Promise<string> {

@@ -7,10 +7,8 @@ import type { Reloaded } from "../../access/named-files.js";
 /** TLS with certificates that can be replaced while the server runs. Open connections keep the old ones. */
 export class TlsCredentials extends grpc.ServerCredentials {
   constructor(files: Reloaded<TlsFiles>) {
-    // Clients are asked for a certificate, and none is refused here: a refusal by TLS would reach callers as
-    // UNAVAILABLE, which they repeat in vain. `Callers` refuses with a sentence.
-    super({ requestCert: files.value.ca !== undefined, rejectUnauthorized: false }, contextOf(files.value));
-    files.onRenewed = (value) => this.updateSecureContextOptions(contextOf(value));
+    super(clientCertificates(files.value), contextOf(files.value));
+    followRenewals(files, (context) => this.updateSecureContextOptions(context));
   }
 
   override _equals(other: grpc.ServerCredentials): boolean {
@@ -18,7 +16,22 @@ export class TlsCredentials extends grpc.ServerCredentials {
   }
 }
 
-const contextOf = ({ cert, key, ca }: TlsFiles): SecureContextOptions => ({
+/**
+ * Clients are asked for a certificate, and none is refused here: a refusal by TLS would reach callers as UNAVAILABLE,
+ * which they repeat in vain. `Callers` refuses with a sentence.
+ */
+export const clientCertificates = ({ ca }: TlsFiles) => ({ requestCert: ca !== undefined, rejectUnauthorized: false });
+
+/** Adds a server to those that get each new certificate. */
+export function followRenewals(files: Reloaded<TlsFiles>, renew: (context: SecureContextOptions) => void): void {
+  const renewOthers = files.onRenewed;
+  files.onRenewed = (value) => {
+    renewOthers(value);
+    renew(contextOf(value));
+  };
+}
+
+export const contextOf = ({ cert, key, ca }: TlsFiles): SecureContextOptions => ({
   cert,
   key,
   ...(ca ? { ca } : {}),

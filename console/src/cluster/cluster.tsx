@@ -1,0 +1,160 @@
+import {
+  type GetReportResponse,
+  type RedisReport,
+  type ReplicaReport,
+  ReplicaState,
+  type VolumeReport,
+} from "#gen/admin_service_pb.js";
+import { admin } from "../data/api.js";
+import { useQuery } from "../data/query.js";
+import { type Arguments, linkTo } from "../data/route.js";
+import { bytes, count, counted, duration, percent, rounded, words } from "../parts/format.js";
+import { Card, Figure, PageHead, Tabs } from "../parts/layout.js";
+import { Loaded, Notice } from "../parts/status.js";
+import { Table } from "../parts/table.js";
+import { Badge, Time, type Tone } from "../parts/text.js";
+import { Charts } from "./charts.js";
+
+const WINDOW_MINUTES = Object.entries({ "15 min": 15, Hour: 60, "6 hours": 360, Day: 1_440, Week: 10_080 });
+
+const TONES: Partial<Record<ReplicaState, Tone>> = {
+  [ReplicaState.SERVING]: "good",
+  [ReplicaState.RECOVERING]: "warn",
+  [ReplicaState.DRAINING]: "warn",
+  [ReplicaState.FAILED]: "bad",
+  [ReplicaState.DEAD]: "bad",
+};
+
+export function Cluster({ args }: { args: Arguments }) {
+  const [name, minutes] = WINDOW_MINUTES.find(([, each]) => String(each) === args.minutes) ?? ["Hour", 60];
+  const request = { window: { seconds: BigInt(60 * minutes) }, includeSeries: true };
+  const query = useQuery(name, (signal) => admin.getReport(request, { signal }), minutes > 360 ? 30_000 : 5_000);
+  const links = Object.fromEntries(WINDOW_MINUTES.map(([text, each]) => [text, linkTo("cluster", { minutes: each })]));
+  return (
+    <>
+      <PageHead title="Cluster" actions={<Tabs label="Window" current={name} links={links} />}>
+        All replicas of this volume{query.data && " · "}
+        <Time at={query.data?.snapshotTime} />
+      </PageHead>
+      <Loaded query={query}>
+        {(report) => (
+          <>
+            {report.incidentsUnresolved > 0 && (
+              <Notice tone="bad">
+                <a href={linkTo("incidents", { only: "open" })}>
+                  {counted(report.incidentsUnresolved, "open incident")}
+                </a>
+              </Notice>
+            )}
+            {report.warnings.map((warning) => (
+              <Notice key={warning} tone="warn">
+                {warning}
+              </Notice>
+            ))}
+            <Figures report={report} />
+            <Charts report={report} />
+            <Replicas replicas={report.replicas} />
+            <div class="pair">
+              <RedisServers servers={report.redis} />
+              {report.volume && <Volume volume={report.volume} />}
+            </div>
+          </>
+        )}
+      </Loaded>
+    </>
+  );
+}
+
+function Figures({ report: { activity, locksHeld, locksWaiting } }: { report: GetReportResponse }) {
+  const { succeeded = 0n, rejected = 0n, failed = 0n, successRate } = activity?.operations ?? {};
+  const times = activity?.calls?.duration;
+  return (
+    <dl class="figures">
+      <Figure title="Operations" value={count(succeeded + rejected + failed)}>
+        {bytes(activity?.writtenBytes ?? 0)} written
+      </Figure>
+      <Figure title="Success rate" value={percent(successRate)}>
+        {count(failed)} failed, {count(rejected)} rejected
+      </Figure>
+      <Figure title="Median response" value={times?.count ? duration(times.p50Ms) : "–"}>
+        {times?.count ? `p99 ${duration(times.p99Ms)}` : "No calls"}
+      </Figure>
+      <Figure title="Lock contention" value={percent(activity?.contentionRate)}>
+        {count(locksHeld)} held, {count(locksWaiting)} waiting
+      </Figure>
+      <Figure title="Recoveries" value={count(activity?.recoveries ?? 0)}>
+        {activity?.recoveries ? `${percent(activity.recoveryRate)} with a certain outcome` : "None was needed"}
+      </Figure>
+    </dl>
+  );
+}
+
+const Replicas = ({ replicas }: { replicas: readonly ReplicaReport[] }) => (
+  <Card title="Replicas">
+    <Table
+      rows={replicas}
+      keyOf={(replica) => replica.incarnation}
+      columns={{
+        Replica: ({ host, incarnation, version }) => (
+          <div>
+            <strong>{host}</strong>
+            <small>
+              {incarnation} · {version}
+            </small>
+          </div>
+        ),
+        State: ({ state }) => <Badge tone={TONES[state]}>{words(ReplicaState[state])}</Badge>,
+        Started: (replica) => <Time at={replica.startTime} />,
+        "Calls/s": (replica) => rounded(replica.callsPerSecond),
+        Success: (replica) => percent(replica.activity?.operations?.successRate),
+        Cores: (replica) => replica.processorCores.toFixed(2),
+        Memory: (replica) => bytes(replica.memoryBytes),
+        "To replay": (replica) => bytes(replica.replayBytes),
+      }}
+      right={["Calls/s", "Success", "Cores", "Memory", "To replay"]}
+      empty="No replica has reported."
+    />
+  </Card>
+);
+
+const RedisServers = ({ servers }: { servers: readonly RedisReport[] }) => (
+  <Card title="Redis servers">
+    <Table
+      rows={servers}
+      keyOf={(server) => server.address}
+      columns={{
+        Address: (server) => <strong>{server.address}</strong>,
+        Use: (server) => server.role.replace(",", ", "),
+        State: ({ reachable, voting, role }) => {
+          if (!reachable) return <Badge tone="bad">No answer</Badge>;
+          return voting || role === "index" ? (
+            <Badge tone="good">Answers</Badge>
+          ) : (
+            <Badge tone="warn">Not voting</Badge>
+          );
+        },
+        Latency: ({ latency }) => latency && duration(1e3 * Number(latency.seconds) + latency.nanos / 1e6),
+      }}
+      right={["Latency"]}
+      empty="No server is known."
+    />
+  </Card>
+);
+
+function Volume({ volume }: { volume: VolumeReport }) {
+  const { reachable, readOnly, bytesTotal, bytesFree, fileSystem, revisions, paths, storeBytes, logicalBytes } = volume;
+  const problem = reachable ? readOnly && "Read-only" : "No answer";
+  return (
+    <Card title="Volume" actions={<Badge tone={problem ? "bad" : "good"}>{problem || "Writable"}</Badge>}>
+      <div class="padded">
+        <progress aria-label="Used space" max={Number(bytesTotal)} value={Number(bytesTotal - bytesFree)} />
+        {reachable && `${bytes(bytesFree)} of ${bytes(bytesTotal)} free, on ${fileSystem}`}
+        <small>
+          {volume.countTime
+            ? `${counted(paths, "path")} · ${counted(revisions, "revision")} of ${bytes(logicalBytes)}, stored in ${bytes(storeBytes)}`
+            : "The history is not counted yet."}
+        </small>
+      </div>
+    </Card>
+  );
+}

@@ -1,0 +1,82 @@
+import { useEffect, useRef, useState } from "preact/hooks";
+import { isLasting } from "./api.js";
+
+/** The least time between two loads, however often files change. */
+const PAUSE_MS = 400;
+const LOAD_MS_MAX = 120_000;
+
+export interface Query<T> {
+  /** The last answer. It stays while a newer one loads, and after an error that may pass. */
+  readonly data?: T | undefined;
+  readonly error?: unknown;
+  reload(): void;
+}
+
+/** Loads when `key` changes, on `reload`, and every `everyMs` while the tab is visible; one load at a time. */
+export function useQuery<T>(key: string, load: (signal: AbortSignal) => Promise<T>, everyMs?: number): Query<T> {
+  const [state, setState] = useState<{ key: string; data?: T; error?: unknown }>({ key });
+  const latest = useRef({ load, reload: (): void => undefined }).current;
+  latest.load = load;
+  useEffect(() => {
+    const ended = new AbortController();
+    let [isLoading, isWanted, isRefused] = [false, false, false];
+    let data: T | undefined;
+    const run = async (): Promise<void> => {
+      isWanted = true;
+      if (isLoading) return;
+      isLoading = true;
+      while (isWanted && !ended.signal.aborted) {
+        isWanted = false;
+        let error: unknown;
+        try {
+          data = await latest.load(AbortSignal.any([ended.signal, AbortSignal.timeout(LOAD_MS_MAX)]));
+        } catch (thrown) {
+          error = thrown;
+        }
+        isRefused = isLasting(error);
+        if (isRefused) data = undefined;
+        if (!ended.signal.aborted) setState({ key, data, error });
+        await pause(PAUSE_MS);
+      }
+      isLoading = false;
+    };
+    latest.reload = () => void run();
+    latest.reload();
+    const poll = () => document.hidden || isRefused || isLoading || latest.reload();
+    const timer = everyMs === undefined ? undefined : setInterval(poll, everyMs);
+    return () => {
+      ended.abort();
+      clearInterval(timer);
+    };
+  }, [key, everyMs, latest]);
+  return { ...(state.key === key && state), reload: () => latest.reload() };
+}
+
+export const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
+
+export interface Pages<Page> extends Query<readonly Page[]> {
+  /** Doubles the number of pages. Undefined when the list is complete. */
+  readonly more: (() => void) | undefined;
+}
+
+/** The first pages of a list. Each load begins at the first one, so that the list has no hole when it has changed. */
+export function usePages<Page extends { readonly nextPageToken: string }>(
+  key: string,
+  load: (pageToken: string, signal: AbortSignal) => Promise<Page>,
+  { everyMs, count = 1 }: { everyMs?: number; count?: number } = {},
+): Pages<Page> {
+  const wanted = useRef({ key, count });
+  if (wanted.current.key !== key) wanted.current = { key, count };
+  const loadAll = async (signal: AbortSignal): Promise<Page[]> => {
+    const pages = [await load("", signal)];
+    while (pages.length < wanted.current.count && pages.at(-1)!.nextPageToken)
+      pages.push(await load(pages.at(-1)!.nextPageToken, signal));
+    return pages;
+  };
+  const query = useQuery(key, loadAll, everyMs);
+  const more = (): void => {
+    wanted.current.count = 2 * (query.data?.length ?? count);
+    query.reload();
+  };
+  return { ...query, more: query.data?.at(-1)?.nextPageToken ? more : undefined };
+}

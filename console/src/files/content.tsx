@@ -1,0 +1,67 @@
+import { files } from "../data/api.js";
+import { useQuery } from "../data/query.js";
+import { bytes, nameOf, visible } from "../parts/format.js";
+import { Loaded, Notice } from "../parts/status.js";
+
+const SHOWN_BYTES_MAX = 256 * 1024;
+const SHOWN_LINES_MAX = 5_000;
+/** A download is held in memory until it is complete. */
+const DOWNLOAD_BYTES_MAX = 256 * 1024 * 1024;
+const DOWNLOAD_START_MS = 60_000;
+
+/** Reads up to `limit` bytes, or all for 0. A stream that was cut off throws. */
+async function read(path: string, revision: bigint, limit: number, signal: AbortSignal): Promise<Blob> {
+  const chunks: BlobPart[] = [];
+  for await (const { part } of files.readFile({ path, revision, limit: BigInt(limit) }, { signal })) {
+    if (part.case === "header" && part.value.sizeBytes > DOWNLOAD_BYTES_MAX)
+      throw new Error(`The console downloads up to ${bytes(DOWNLOAD_BYTES_MAX)}. Use “safefile get” for this file.`);
+    if (part.case === "chunk") chunks.push(part.value.data.slice());
+  }
+  // With this type, a browser saves the bytes and never shows them as a page.
+  return new Blob(chunks, { type: "application/octet-stream" });
+}
+
+export async function download(path: string, revision: bigint): Promise<void> {
+  const ended = new AbortController();
+  const href = URL.createObjectURL(await read(path, revision, 0, ended.signal).finally(() => ended.abort()));
+  Object.assign(document.createElement("a"), { href, download: nameOf(path) }).click();
+  setTimeout(() => URL.revokeObjectURL(href), DOWNLOAD_START_MS);
+}
+
+/** UTF-8, or UTF-16 with its byte order mark. Other encodings are not guessed. */
+function textOf(content: Uint8Array, isCut: boolean): string | undefined {
+  const encoding = { "255,254": "utf-16le", "254,255": "utf-16be" }[content.subarray(0, 2).join()] ?? "utf-8";
+  try {
+    const text = new TextDecoder(encoding, { fatal: true }).decode(content, { stream: isCut });
+    return text.includes("\0") ? undefined : text;
+  } catch {
+    return undefined;
+  }
+}
+
+export function Content({ path, revision }: { path: string; revision: bigint }) {
+  const query = useQuery("", async (signal) => {
+    const content = new Uint8Array(await (await read(path, revision, SHOWN_BYTES_MAX + 1, signal)).arrayBuffer());
+    const isCut = content.length > SHOWN_BYTES_MAX;
+    return { text: textOf(content, isCut), isCut };
+  });
+  return <Loaded query={query}>{(content) => <Lines {...content} />}</Loaded>;
+}
+
+function Lines({ text, isCut }: { text: string | undefined; isCut: boolean }) {
+  if (text === undefined) return <p class="empty">This is no text in UTF-8 or UTF-16. Download it to open it.</p>;
+  if (text === "") return <p class="empty">The file is empty.</p>;
+  const lines = text.replace(/\r?\n$/, "").split(/\r?\n/);
+  return (
+    <>
+      {(isCut || lines.length > SHOWN_LINES_MAX) && (
+        <Notice tone="warn">This is only the beginning. Download the file to see all of it.</Notice>
+      )}
+      <ol class="lines">
+        {lines.slice(0, SHOWN_LINES_MAX).map((line, at) => (
+          <li key={at}>{visible(line)}</li>
+        ))}
+      </ol>
+    </>
+  );
+}

@@ -1,0 +1,124 @@
+import { useState } from "preact/hooks";
+import type { FileInfo, Revision } from "#gen/common_pb.js";
+import { files, recovery, unlessNotFound } from "../data/api.js";
+import { usePages } from "../data/query.js";
+import { type Arguments, go, linkTo } from "../data/route.js";
+import { useChanges } from "../data/stream.js";
+import { bytes, nameOf, visible } from "../parts/format.js";
+import { Card, PageHead } from "../parts/layout.js";
+import { Live, Loaded, More, Notice } from "../parts/status.js";
+import { Badge, Time } from "../parts/text.js";
+import { authorOf, hasContent, Kind } from "./revision.js";
+import { RollbackDialog } from "./rollback-dialog.js";
+import { shownIn, Viewer } from "./viewer.js";
+
+/** A file: its revisions, and beside them one's content or the difference between two. */
+export function FileHistory({ path, args }: { path: string; args: Arguments }) {
+  const query = usePages(path, async (pageToken, signal) => {
+    const live = pageToken ? undefined : await files.statFile({ path }, { signal }).catch(unlessNotFound);
+    const page = await recovery.listRevisions({ path, pageToken, pageSize: 25 }, { signal }).catch(unlessNotFound);
+    return { file: live?.file, revisions: page?.revisions ?? [], nextPageToken: page?.nextPageToken ?? "" };
+  });
+  const stream = useChanges(path, false, query.reload);
+  const [restoring, setRestoring] = useState<bigint>();
+  const [news, setNews] = useState("");
+  const file = query.data?.[0]?.file;
+  const revisions = query.data?.flatMap((page) => page.revisions) ?? [];
+  const shown = shownIn(args, file, revisions);
+  const onRestored = (sentence: string): void => {
+    setNews(sentence);
+    setRestoring(undefined);
+    query.reload();
+    go(linkTo("files", { path }));
+  };
+  return (
+    <>
+      <PageHead title={visible(nameOf(path))} actions={<Live stream={stream} />}>
+        {file && (
+          <>
+            {bytes(file.sizeBytes)} · mode {file.mode.toString(8).padStart(4, "0")}
+            {file.revision > 0 ? (
+              ` · revision ${file.revision}`
+            ) : (
+              <>
+                {" "}
+                · <Time at={file.updateTime} />
+              </>
+            )}
+          </>
+        )}
+      </PageHead>
+      <div class="news" aria-live="polite">
+        {news && <Notice tone="good">{news}</Notice>}
+      </div>
+      {query.data && !file && (
+        <Notice tone="warn">This file was deleted or moved. Restore a revision to bring it back.</Notice>
+      )}
+      {file?.externallyChanged && (
+        <Notice tone="warn">Another program has changed this file. The next change keeps that as a revision.</Notice>
+      )}
+      <Loaded query={query}>
+        {() => (
+          <div class="history">
+            <Card title="History">
+              {revisions.length === 0 && <p class="empty">Safefile has not changed this file yet.</p>}
+              <ol class="timeline">
+                {revisions.map((each) => (
+                  <Entry
+                    key={String(each.revision)}
+                    revision={each}
+                    file={file}
+                    isShown={each.revision === shown.to}
+                    onRestore={setRestoring}
+                  />
+                ))}
+              </ol>
+              <More more={query.more} />
+            </Card>
+            <Viewer path={path} shown={shown} file={file} revisions={revisions} />
+          </div>
+        )}
+      </Loaded>
+      {restoring !== undefined && (
+        <RollbackDialog path={path} revision={restoring} onDone={onRestored} onClose={() => setRestoring(undefined)} />
+      )}
+    </>
+  );
+}
+
+interface EntryProps {
+  readonly revision: Revision;
+  readonly file: FileInfo | undefined;
+  readonly isShown: boolean;
+  onRestore(revision: bigint): void;
+}
+
+function Entry({ revision, file, isShown, onRestore }: EntryProps) {
+  const { path, revision: number, sourceRevision, labels, pinned } = revision;
+  const isCurrent = number === file?.revision;
+  const title = `Revision ${number}`;
+  return (
+    <li aria-current={isShown}>
+      <div>
+        <strong>{hasContent(revision) ? <a href={linkTo("files", { path, to: number })}>{title}</a> : title}</strong>{" "}
+        <Kind revision={revision} /> {pinned && <Badge>Pinned</Badge>}
+        <small>
+          <Time at={revision.createTime} />
+        </small>
+        <small>
+          by {authorOf(revision)}
+          {sourceRevision > 0 && `, from revision ${sourceRevision}`}
+        </small>
+        {Object.entries(labels).map(([name, value]) => (
+          <small key={name}>{visible(`${name}: ${value}`)}</small>
+        ))}
+      </div>
+      {isCurrent && <small class="current">Current</small>}
+      {!isCurrent && hasContent(revision) && (
+        <button type="button" aria-label={`Restore revision ${number}`} onClick={() => onRestore(number)}>
+          Restore…
+        </button>
+      )}
+    </li>
+  );
+}

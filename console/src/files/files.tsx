@@ -1,0 +1,71 @@
+import { useState } from "preact/hooks";
+import { FileType, RevisionKind } from "#gen/common_pb.js";
+import { files, recovery, unlessNotFound } from "../data/api.js";
+import { useQuery } from "../data/query.js";
+import { type Arguments, go, linkTo, typedPath } from "../data/route.js";
+import { nameOf, visible } from "../parts/format.js";
+import { PageHead } from "../parts/layout.js";
+import { Loaded } from "../parts/status.js";
+import { PathLink } from "../parts/text.js";
+import { Directory } from "./directory.js";
+import { FileHistory } from "./file-history.js";
+import { TreeChanges } from "./tree-changes.js";
+
+/** A deleted file still has its page. For any other missing path, the history below it is shown. */
+async function typeAt(path: string, signal: AbortSignal): Promise<"file" | "directory" | "missing"> {
+  if (path === "") return "directory";
+  const live = await files.statFile({ path }, { signal }).catch(unlessNotFound);
+  if (live) return live.file?.type === FileType.DIRECTORY ? "directory" : "file";
+  const history = await recovery.listRevisions({ path, pageSize: 1 }, { signal }).catch(unlessNotFound);
+  const kind = history?.revisions[0]?.kind ?? RevisionKind.REMOVE_DIRECTORY;
+  return kind === RevisionKind.REMOVE_DIRECTORY || kind === RevisionKind.MAKE_DIRECTORY ? "missing" : "file";
+}
+
+export function Files({ args }: { args: Arguments }) {
+  const { path = "", view } = args;
+  const type = useQuery(path, (signal) => typeAt(path, signal));
+  return (
+    <>
+      <PathBar path={path} />
+      {!type.data && <PageHead title={visible(nameOf(path)) || "Files"} />}
+      <Loaded query={type}>
+        {(found) => {
+          if (found === "file") return <FileHistory path={path} args={args} />;
+          if (found === "directory" && view !== "changes") return <Directory path={path} />;
+          return <TreeChanges path={path} isMissing={found === "missing"} />;
+        }}
+      </Loaded>
+    </>
+  );
+}
+
+function PathBar({ path }: { path: string }) {
+  const [text, setText] = useState("");
+  const names = path === "" ? [] : path.split("/");
+  const open = (event: Event): void => {
+    event.preventDefault();
+    go(linkTo("files", { path: typedPath(text) }));
+  };
+  return (
+    <div class="path-bar">
+      <nav aria-label="Path">
+        <ol>
+          {["", ...names.map((_, at) => names.slice(0, at + 1).join("/"))].map((each) => (
+            <li key={each} aria-current={each === path}>
+              <PathLink path={each} text={nameOf(each) || "Volume"} />
+            </li>
+          ))}
+        </ol>
+      </nav>
+      <form onSubmit={open}>
+        <input
+          aria-label="Go to a path"
+          placeholder="Go to a path…"
+          autoCapitalize="off"
+          value={text}
+          onInput={(event) => setText(event.currentTarget.value)}
+        />
+      </form>
+    </div>
+  );
+}

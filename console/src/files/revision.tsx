@@ -1,0 +1,33 @@
+import { type Revision, RevisionKind } from "#gen/common_pb.js";
+import { callerName, words } from "../parts/format.js";
+import { Badge, type Tone } from "../parts/text.js";
+
+export const hasContent = ({ sha256 }: Revision): boolean => sha256.length > 0;
+export const isRemoval = (revision: Revision): boolean =>
+  !hasContent(revision) && revision.kind !== RevisionKind.MAKE_DIRECTORY;
+
+export const authorOf = ({ kind, identity }: Revision): string =>
+  kind === RevisionKind.EXTERNAL || kind === RevisionKind.EXTERNAL_DELETE ? "another program" : callerName(identity);
+
+const KINDS: Partial<Record<RevisionKind, readonly [string, Tone]>> = {
+  [RevisionKind.WRITE]: ["Written", "info"],
+  [RevisionKind.APPEND]: ["Appended", "info"],
+  [RevisionKind.PATCH]: ["Patched", "info"],
+  [RevisionKind.COPY]: ["Copied here", "info"],
+  [RevisionKind.MOVE]: ["Moved here", "info"],
+  [RevisionKind.DELETE]: ["Deleted", "bad"],
+  [RevisionKind.ROLLBACK]: ["Restored", "good"],
+  [RevisionKind.RESTORE]: ["Restored", "good"],
+  [RevisionKind.EXTERNAL]: ["Written outside", "warn"],
+  [RevisionKind.EXTERNAL_DELETE]: ["Deleted outside", "bad"],
+  [RevisionKind.MAKE_DIRECTORY]: ["Directory made", "plain"],
+  [RevisionKind.REMOVE_DIRECTORY]: ["Directory removed", "bad"],
+};
+
+export function Kind({ revision }: { revision: Revision }) {
+  const { kind } = revision;
+  if (kind === RevisionKind.WRITE && revision.revision === 1n) return <Badge>Created</Badge>;
+  if (kind === RevisionKind.MOVE && !hasContent(revision)) return <Badge tone="bad">Moved away</Badge>;
+  const [text, tone] = KINDS[kind] ?? [words(RevisionKind[kind]), "plain"];
+  return <Badge tone={tone}>{text}</Badge>;
+}

@@ -1,0 +1,57 @@
+import { Code } from "@connectrpc/connect";
+import { useState } from "preact/hooks";
+import { useAction } from "../data/action.js";
+import { files, hasCode, infoOf, recovery, unlessNotFound } from "../data/api.js";
+import { useQuery } from "../data/query.js";
+import { Dialog } from "../parts/dialog.js";
+import { nameOf, visible } from "../parts/format.js";
+import { Loaded } from "../parts/status.js";
+import { Content } from "./content.js";
+import { Difference } from "./difference.js";
+
+interface RollbackProps {
+  readonly path: string;
+  readonly revision: bigint;
+  onDone(sentence: string): void;
+  onClose(): void;
+}
+
+/** Shows what a revision would change, and replaces only the content that it has shown. */
+export function RollbackDialog({ path, revision, onDone, onClose }: RollbackProps) {
+  const [attempt, setAttempt] = useState(0);
+  const preview = useQuery(String(attempt), async (signal) => {
+    // The etag comes first. If the file changes before it is compared, the rollback is refused.
+    const etag = (await files.statFile({ path }, { signal }).catch(unlessNotFound))?.file?.etag;
+    if (!etag) return { precondition: { ifRevision: 0n } };
+    return { precondition: { etag }, diff: await recovery.diffRevisions({ path, baseRevision: revision }, { signal }) };
+  });
+  const action = useAction(async (requestId) => {
+    const options = { requestId, precondition: preview.data!.precondition };
+    try {
+      const { result } = await recovery.rollbackFile({ path, revision, options });
+      const kept = result?.backupRevision ? ` What it replaced is kept as revision ${result.backupRevision}.` : "";
+      onDone(`Revision ${revision} is back, as revision ${result?.revision?.revision}.${kept}`);
+    } catch (error) {
+      if (infoOf(error)?.reason !== "PRECONDITION_FAILED" && !hasCode(error, Code.AlreadyExists)) throw error;
+      setAttempt(attempt + 1);
+      throw new Error("The file has changed since the preview, so nothing was restored. Check the new preview.");
+    }
+  });
+  const title = `Restore revision ${revision} of ${visible(nameOf(path))}?`;
+  return (
+    <Dialog title={title} verb="Restore" action={action} isReady={preview.data !== undefined} onClose={onClose}>
+      <p class="muted">This makes a new revision, so you can undo it.</p>
+      <div class="card">
+        <Loaded query={preview}>
+          {({ diff }) =>
+            diff ? (
+              <Difference answer={diff} titles={["Now", "After the restore"]} isReversed />
+            ) : (
+              <Content path={path} revision={revision} />
+            )
+          }
+        </Loaded>
+      </div>
+    </Dialog>
+  );
+}

@@ -1,0 +1,134 @@
+import { durationMs } from "@bufbuild/protobuf/wkt";
+import { useState } from "preact/hooks";
+import {
+  type GetWaitGraphResponse,
+  type Lock,
+  LockMode,
+  type LockOwner,
+  LockScope,
+  type LockTarget,
+} from "#gen/lock_service_pb.js";
+import { useAction } from "../data/action.js";
+import { locks } from "../data/api.js";
+import { usePages, useQuery } from "../data/query.js";
+import { Dialog } from "../parts/dialog.js";
+import { callerName, count, duration, msOf, visible } from "../parts/format.js";
+import { Card, PageHead } from "../parts/layout.js";
+import { Loaded, Notice } from "../parts/status.js";
+import { Table } from "../parts/table.js";
+import { Badge, PathLink, Time } from "../parts/text.js";
+
+const EVERY_MS = 2_000;
+const TARGETS_MAX = 5;
+
+export function Locks() {
+  const held = usePages("", (pageToken, signal) => locks.listLocks({ pageToken }, { signal }), { everyMs: EVERY_MS });
+  const graph = useQuery("", (signal) => locks.getWaitGraph({}, { signal }), EVERY_MS);
+  const [breaking, setBreaking] = useState<Lock>();
+  const close = (): void => {
+    setBreaking(undefined);
+    held.reload();
+    graph.reload();
+  };
+  return (
+    <>
+      <PageHead title="Locks">The locks of clients and the leases of operations, at all replicas.</PageHead>
+      <Card title="Who waits for whom">
+        <Loaded query={graph}>{(data) => <Waits graph={data} />}</Loaded>
+      </Card>
+      <Card title="Held now">
+        <Loaded query={held}>
+          {(pages) => (
+            <Table
+              rows={pages.flatMap((page) => page.locks.flatMap(({ lock }) => lock ?? []))}
+              keyOf={(lock) => lock.lockId}
+              columns={{
+                Paths: (lock) => <Targets lock={lock} />,
+                Holder: (lock) => <Owner owner={lock.owner} />,
+                Since: (lock) => <Time at={lock.acquireTime} />,
+                "Ends in": (lock) => lock.remaining && duration(durationMs(lock.remaining)),
+                Waiting: (lock) => count(lock.waiters),
+                Action: (lock) => (
+                  <button type="button" onClick={() => setBreaking(lock)}>
+                    Break…
+                  </button>
+                ),
+              }}
+              right={["Ends in", "Waiting", "Action"]}
+              empty="No path that you may see is locked."
+              more={held.more}
+            />
+          )}
+        </Loaded>
+      </Card>
+      {breaking && <BreakDialog lock={breaking} onClose={close} />}
+    </>
+  );
+}
+
+function Waits({ graph: { parties, edges, cycles, snapshotTime, truncated } }: { graph: GetWaitGraphResponse }) {
+  const owners = new Map(parties.map(({ partyId, owner }) => [partyId, owner]));
+  const deadlocked = new Set(cycles.flatMap(({ partyIds }) => partyIds));
+  return (
+    <>
+      {truncated && <Notice tone="warn">More calls wait than fit into this list.</Notice>}
+      {cycles.length > 0 && <Notice tone="warn">Callers wait for each other. Safefile ends one of their waits.</Notice>}
+      <Table
+        rows={edges}
+        keyOf={(edge) => `${edge.waiterPartyId} ${edge.holderPartyId} ${edge.target?.path}`}
+        columns={{
+          Caller: (edge) => <Owner owner={owners.get(edge.waiterPartyId)} />,
+          "Waits for": (edge) => <Owner owner={owners.get(edge.holderPartyId)} />,
+          "To get": (edge) => edge.target && <Target target={edge.target} />,
+          "So far": (edge) => (
+            <Badge tone={deadlocked.has(edge.waiterPartyId) ? "bad" : "warn"}>
+              {deadlocked.has(edge.waiterPartyId) && "Deadlock, "}
+              {duration(Math.max(0, msOf(snapshotTime) - msOf(edge.waitStartTime)))}
+            </Badge>
+          ),
+        }}
+        right={["So far"]}
+        empty="No call waits for a lock."
+      />
+    </>
+  );
+}
+
+const Owner = ({ owner }: { owner: LockOwner | undefined }) => (
+  <div>
+    <strong>{visible(owner?.name ?? "") || (owner?.operationId ? "A change" : "A client")}</strong>
+    <small>{visible(owner?.identity ?? "")}</small>
+  </div>
+);
+
+const Target = ({ target: { path, scope, mode } }: { target: LockTarget }) => (
+  <div>
+    <PathLink path={path} /> {scope === LockScope.SUBTREE && <Badge>and all below</Badge>}{" "}
+    {mode === LockMode.SHARED && <Badge tone="info">shared</Badge>}
+  </div>
+);
+
+function Targets({ lock: { targets, targetsLeftOut } }: { lock: Lock }) {
+  const others = Math.max(0, targets.length - TARGETS_MAX) + targetsLeftOut;
+  return (
+    <div>
+      {targets.slice(0, TARGETS_MAX).map(({ target }) => target && <Target key={target.path} target={target} />)}
+      {others > 0 && <small>and {count(others)} more</small>}
+    </div>
+  );
+}
+
+function BreakDialog({ lock: { lockId, owner }, onClose }: { lock: Lock; onClose(): void }) {
+  const [reason, setReason] = useState("");
+  const action = useAction((requestId) => locks.breakLock({ lockId, reason, requestId }).then(onClose));
+  const title = `Break the lock of ${callerName(owner?.name || owner?.identity || "")}?`;
+  return (
+    <Dialog title={title} verb="Break the lock" action={action} onClose={onClose}>
+      <p class="muted">Its holder can change nothing more under it. Safefile records an incident with your reason.</p>
+      <label>
+        Reason
+        <input required maxLength={512} value={reason} onInput={(event) => setReason(event.currentTarget.value)} />
+      </label>
+    </Dialog>
+  );
+}

@@ -1,0 +1,85 @@
+import { Code, ConnectError } from "@connectrpc/connect";
+import { CircleAlert, CircleCheck, Info } from "lucide-preact";
+import type { ComponentChildren } from "preact";
+import type { Action } from "../data/action.js";
+import { hasCode, isUnanswered, token } from "../data/api.js";
+import type { Query } from "../data/query.js";
+import type { Stream } from "../data/stream.js";
+import { visible } from "./format.js";
+import { Badge, type Tone } from "./text.js";
+
+export function Notice({ tone, children }: { tone: Tone; children: ComponentChildren }) {
+  const Icon = tone === "good" ? CircleCheck : tone === "info" ? Info : CircleAlert;
+  return (
+    <div class={`notice ${tone}`} role={tone === "bad" ? "alert" : "status"}>
+      <Icon />
+      <div>{children}</div>
+    </div>
+  );
+}
+
+export function Problem({ error, children }: { error: unknown; children?: ComponentChildren }) {
+  if (!error) return null;
+  const sentence = visible(ConnectError.from(error).rawMessage);
+  return (
+    <Notice tone="bad">
+      {hasCode(error, Code.PermissionDenied) && (
+        <strong>{token.value ? "You do not have this right." : "Sign in, if you have a token for this."} </strong>
+      )}
+      {isUnanswered(error) ? `The replica did not answer (${sentence}).` : sentence} {children}
+    </Notice>
+  );
+}
+
+export const ActionProblem = ({ action: { error } }: { action: Action }) => (
+  <Problem error={error}>
+    {isUnanswered(error) && "It may have done what you asked. Press the button again: nothing is done twice."}
+  </Problem>
+);
+
+/** Shows an answer, or that it is awaited, or why it is missing or old. */
+export function Loaded<T>({ query, children }: { query: Query<T>; children: (data: T) => ComponentChildren }) {
+  const { data, error, reload } = query;
+  return (
+    <>
+      <Problem error={error}>
+        {data !== undefined && "What you see may be out of date. "}
+        <button type="button" class="link" onClick={reload}>
+          Try again
+        </button>
+      </Problem>
+      {data !== undefined ? children(data) : !error && <Loading />}
+    </>
+  );
+}
+
+export const Loading = () => (
+  <p class="empty loading" role="status">
+    Loading…
+  </p>
+);
+
+const STATES = {
+  connecting: "Connecting",
+  live: "Live",
+  interrupted: "Reconnecting",
+  refused: "Not live",
+  ended: "Not live",
+};
+
+export const Live = ({ stream: { state } }: { stream: Stream }) => (
+  <span role="status" class="live">
+    <Badge tone={state === "live" ? "good" : state === "interrupted" ? "warn" : "plain"}>{STATES[state]}</Badge>
+  </span>
+);
+
+/** Says that a list is incomplete, unless `more` is missing. */
+export const More = ({ more, children }: { more: (() => void) | undefined; children?: ComponentChildren }) =>
+  more ? (
+    <p class="more">
+      {children}
+      <button type="button" onClick={more}>
+        Show more
+      </button>
+    </p>
+  ) : null;

@@ -1,0 +1,27 @@
+import type { Timestamp } from "@bufbuild/protobuf/wkt";
+import type { ComponentChildren } from "preact";
+import { linkTo } from "../data/route.js";
+import { moment, msOf, visible } from "./format.js";
+
+export type Tone = "plain" | "good" | "warn" | "bad" | "info";
+
+export const Badge = ({ tone = "plain", children }: { tone?: Tone; children: ComponentChildren }) => (
+  <span class={`badge ${tone}`}>{children}</span>
+);
+
+export function Time({ at }: { at: Timestamp | undefined }) {
+  // A file's modification time can be any number.
+  const exact: string | null = at ? new Date(msOf(at)).toJSON() : null;
+  if (!exact) return null;
+  return (
+    <time dateTime={exact} title={exact}>
+      {moment(msOf(at))}
+    </time>
+  );
+}
+
+export const PathLink = ({ path, text = path, to }: { path: string; text?: string; to?: bigint }) => (
+  <a class="path" href={linkTo("files", { path, to })}>
+    <bdi>{visible(text) || "the whole volume"}</bdi>
+  </a>
+);

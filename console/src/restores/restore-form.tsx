@@ -1,0 +1,97 @@
+import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import { useState } from "preact/hooks";
+import { OverwritePolicy } from "#gen/recovery_service_pb.js";
+import { useAction } from "../data/action.js";
+import { recovery } from "../data/api.js";
+import { type Arguments, go, linkTo, typedPath } from "../data/route.js";
+import { PageHead } from "../parts/layout.js";
+import { Problem } from "../parts/status.js";
+
+const HOUR_MS = 3_600_000;
+
+const WAYS = {
+  replace: ["Bring back changed and deleted files", "Files that were created since then stay."],
+  exact: ["Make the tree as it was", "Also deletes files that were created since then. They stay in the history."],
+  missing: ["Bring back only deleted files", "No existing file changes."],
+  copy: ["Restore to another directory", "The tree itself does not change."],
+};
+
+/** The value of a datetime-local field, in whole seconds. */
+const fieldOf = (ms: number): string =>
+  new Date(ms - new Date(ms).getTimezoneOffset() * 60_000).toISOString().slice(0, 19);
+
+export function RestoreForm({ args }: { args: Arguments }) {
+  const [path, setPath] = useState(args.path ?? "");
+  // A time from a link keeps its milliseconds until the user changes the field.
+  const [givenMs] = useState(/^\d{1,13}$/.test(args.at ?? "") ? Number(args.at) : Date.now() - HOUR_MS);
+  const [time, setTime] = useState<string>();
+  const [way, setWay] = useState("replace");
+  const [target, setTarget] = useState("");
+  const preview = useAction(async () => {
+    const targetPath = way === "copy" ? typedPath(target) : "";
+    // To the service, an empty target means "in place".
+    if (way === "copy" && targetPath === "") throw new Error("Name a directory below the root as the target.");
+    const { restoreId } = await recovery.startRestore({
+      path: typedPath(path),
+      tree: true,
+      point: { case: "asOfTime", value: timestampFromMs(time === undefined ? givenMs : new Date(time).getTime()) },
+      overwritePolicy: way === "missing" ? OverwritePolicy.NEVER : OverwritePolicy.ALWAYS,
+      deleteExtra: way === "exact",
+      targetPath,
+      dryRun: true,
+    });
+    go(linkTo("restores", { id: restoreId }));
+  });
+  return (
+    <>
+      <PageHead title="Restore a tree">You get a preview first. Nothing changes until you confirm it.</PageHead>
+      <form class="card form" onSubmit={preview.run}>
+        <label>
+          Directory
+          <input
+            placeholder="The whole volume"
+            autoCapitalize="off"
+            value={path}
+            onInput={(event) => setPath(event.currentTarget.value)}
+          />
+        </label>
+        <label>
+          As it was at ({Intl.DateTimeFormat().resolvedOptions().timeZone})
+          <input
+            type="datetime-local"
+            step={1}
+            required
+            defaultValue={fieldOf(givenMs)}
+            onInput={(event) => setTime(event.currentTarget.value)}
+          />
+        </label>
+        <fieldset>
+          <legend>What to do</legend>
+          {Object.entries(WAYS).map(([name, [title, detail]]) => (
+            <label key={name} class="choice">
+              <input type="radio" name="way" checked={way === name} onChange={() => setWay(name)} />
+              <span>
+                {title} <small>{detail}</small>
+              </span>
+            </label>
+          ))}
+        </fieldset>
+        {way === "copy" && (
+          <label>
+            Target
+            <input
+              required
+              autoCapitalize="off"
+              value={target}
+              onInput={(event) => setTarget(event.currentTarget.value)}
+            />
+          </label>
+        )}
+        <Problem error={preview.error} />
+        <button type="submit" class="primary" aria-busy={preview.isBusy}>
+          Preview
+        </button>
+      </form>
+    </>
+  );
+}

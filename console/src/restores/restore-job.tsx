@@ -1,0 +1,186 @@
+import { durationMs } from "@bufbuild/protobuf/wkt";
+import { useRef } from "preact/hooks";
+import {
+  type Restore,
+  RestoreAction,
+  type RestoreItem,
+  type RestoreProgress,
+  RestoreState,
+} from "#gen/recovery_service_pb.js";
+import { useAction } from "../data/action.js";
+import { recovery } from "../data/api.js";
+import { useQuery } from "../data/query.js";
+import { go, linkTo } from "../data/route.js";
+import { useStream } from "../data/stream.js";
+import { bytes, callerName, count, counted, duration, visible } from "../parts/format.js";
+import { Card, Figure, PageHead } from "../parts/layout.js";
+import { useRedraw } from "../parts/redraw.js";
+import { ActionProblem, Loaded, Notice, Problem } from "../parts/status.js";
+import { Table } from "../parts/table.js";
+import { Badge, PathLink, type Tone } from "../parts/text.js";
+import { hasEnded, Point, State, titleOf } from "./summary.js";
+
+/** Of each action, so that many restored files hide no failed or deleted one. */
+const ITEMS_MAX = 2_000;
+
+/** The actions that are listed, in their order. */
+const ACTIONS = new Map<RestoreAction, { done: string; planned: string; tone: Tone }>([
+  [RestoreAction.FAILED, { done: "Failed", planned: "Would fail", tone: "bad" }],
+  [RestoreAction.LEFT, { done: "Left alone", planned: "Leave alone", tone: "warn" }],
+  [RestoreAction.DELETED, { done: "Deleted", planned: "Delete", tone: "bad" }],
+  [RestoreAction.RESTORED, { done: "Restored", planned: "Restore", tone: "good" }],
+]);
+
+/** What the watch of a restore has sent so far. */
+interface Seen {
+  cursor: string;
+  progress?: RestoreProgress;
+  isCut?: boolean;
+  readonly items: ReadonlyMap<RestoreAction, RestoreItem[]>;
+}
+
+/** A restore or its preview, while it runs and afterwards. */
+export function RestoreJob({ restoreId }: { restoreId: string }) {
+  const query = useQuery(restoreId, async (signal) => (await recovery.getRestore({ restoreId }, { signal })).restore!);
+  return (
+    <>
+      {!query.data && <PageHead title="Restore" />}
+      <Loaded query={query}>{(restore) => <Job started={restore} onEnd={query.reload} />}</Loaded>
+    </>
+  );
+}
+
+function Job({ started, onEnd }: { started: Restore; onEnd(): void }) {
+  const { restoreId, request, identity, error } = started;
+  const seen = useRef<Seen>({ cursor: "", items: new Map([...ACTIONS.keys()].map((each) => [each, []])) }).current;
+  const redraw = useRedraw();
+  const stream = useStream(
+    (signal) => recovery.watchRestore({ restoreId, cursor: seen.cursor }, { signal }),
+    ({ cursor, event }) => {
+      seen.cursor = cursor;
+      if (event.case === "progress") seen.progress = event.value;
+      if (event.case === "progress" && hasEnded(event.value.state)) onEnd();
+      if (event.case === "item") keep(seen, event.value);
+      redraw();
+    },
+  );
+  const restore = { ...started, progress: seen.progress ?? started.progress };
+  const isPreview = request?.dryRun ?? false;
+  const isComplete = stream.state === "ended";
+  const step = nextStep(restore);
+  const action = useAction(async (requestId) => step?.run(requestId));
+  const button = step && (
+    <button
+      key={step.text}
+      type="button"
+      class={step.isChange ? "primary" : undefined}
+      disabled={step.isChange && !isComplete}
+      aria-busy={action.isBusy}
+      onClick={action.run}
+    >
+      {step.text}
+    </button>
+  );
+  const rows = [...seen.items.values()].flatMap((items) => items.toSorted((a, b) => (a.path < b.path ? -1 : 1)));
+  return (
+    <>
+      <PageHead title={titleOf(restore)} actions={button}>
+        <span role="status">
+          <State restore={restore} />
+        </span>{" "}
+        Back to <Point restore={restore} />
+        {request?.targetPath && ` · into ${visible(request.targetPath)}`} · by {callerName(identity)}
+      </PageHead>
+      <ActionProblem action={action} />
+      <Problem error={stream.error ?? error?.message} />
+      {isPreview && (
+        <Notice tone="info">
+          A preview changes nothing. When you apply it, a file that has changed since the preview is left alone.
+        </Notice>
+      )}
+      {restore.progress && <Progress progress={restore.progress} isPreview={isPreview} />}
+      <Card title={isPreview ? "What would change" : "What changed"}>
+        {seen.isCut && <Notice tone="warn">This lists only the first {count(ITEMS_MAX)} files of each action.</Notice>}
+        <Table
+          rows={rows}
+          keyOf={(item) => `${item.action} ${item.path}`}
+          columns={{
+            Path: (item) => (
+              <div>
+                <PathLink path={item.path} />
+                <small>{visible(item.error?.message ?? item.note)}</small>
+              </div>
+            ),
+            Action: (item) => {
+              const { tone, planned, done } = ACTIONS.get(item.action)!;
+              return <Badge tone={tone}>{isPreview ? planned : done}</Badge>;
+            },
+            From: ({ path, sourceRevision: to, sizeBytes }) => {
+              if (to === 0n) return null;
+              const text = `revision ${to}`;
+              return request?.targetPath || sizeBytes === 0n ? (
+                text
+              ) : (
+                <a href={linkTo("files", { path, to, tab: "content" })}>{text}</a>
+              );
+            },
+            Size: (item) => item.action === RestoreAction.RESTORED && bytes(item.sizeBytes),
+          }}
+          right={["Size"]}
+          empty={isComplete ? "Nothing." : "Nothing so far."}
+        />
+      </Card>
+    </>
+  );
+}
+
+function keep(seen: Seen, item: RestoreItem): void {
+  const items = seen.items.get(item.action);
+  if (items?.length === ITEMS_MAX) seen.isCut = true;
+  else items?.push(item);
+}
+
+/** A running job can be cancelled, a preview applied, and a restore undone, again by a preview. */
+function nextStep({ restoreId, request, progress }: Restore) {
+  const start = async (wanted: Parameters<typeof recovery.startRestore>[0]): Promise<void> =>
+    go(linkTo("restores", { id: (await recovery.startRestore(wanted)).restoreId }));
+  if (!progress || !hasEnded(progress.state))
+    return { text: "Cancel", run: async () => void (await recovery.cancelRestore({ restoreId })) };
+  const changes = progress.filesRestored + progress.filesDeleted;
+  if (changes === 0n) return undefined;
+  if (!request?.dryRun) {
+    const undo = { path: request?.targetPath || request?.path, tree: request?.tree, dryRun: true };
+    return { text: "Undo…", run: () => start({ ...undo, point: { case: "undo", value: { restoreId } } }) };
+  }
+  if (progress.state === RestoreState.FAILED || progress.state === RestoreState.CANCELLED) return undefined;
+  return {
+    text: `Apply ${counted(changes, "change")}`,
+    isChange: true,
+    run: (requestId: string) => start({ requestId, point: { case: "planId", value: restoreId } }),
+  };
+}
+
+function Progress({ progress, isPreview }: { progress: RestoreProgress; isPreview: boolean }) {
+  const { counting, filesDone, filesTotal, bytesDone, bytesTotal, remainingDuration } = progress;
+  return (
+    <>
+      {!hasEnded(progress.state) && (
+        <div class="card padded">
+          <progress aria-label="Progress" max={Number(filesTotal)} value={Number(filesDone)} />
+          {counting
+            ? `Selecting files: ${count(progress.filesExamined)} examined`
+            : `${count(filesDone)} of ${counted(filesTotal, "file")} · ${bytes(bytesDone)} of ${bytes(bytesTotal)}`}
+          {remainingDuration && ` · about ${duration(durationMs(remainingDuration))} left`}
+          <small>{visible(progress.currentPath)}</small>
+        </div>
+      )}
+      <dl class="figures">
+        <Figure title={isPreview ? "To restore" : "Restored"} value={count(progress.filesRestored)} />
+        <Figure title={isPreview ? "To delete" : "Deleted"} value={count(progress.filesDeleted)} />
+        <Figure title="Unchanged" value={count(progress.filesSkipped)} />
+        <Figure title="Left alone" value={count(progress.filesLeft)} />
+        <Figure title="Failed" value={count(progress.filesFailed)} />
+      </dl>
+    </>
+  );
+}

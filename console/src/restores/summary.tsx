@@ -1,0 +1,32 @@
+import { type Restore, RestoreState } from "#gen/recovery_service_pb.js";
+import { visible, words } from "../parts/format.js";
+import { Badge, Time, type Tone } from "../parts/text.js";
+
+const TONES: Partial<Record<RestoreState, Tone>> = {
+  [RestoreState.RUNNING]: "info",
+  [RestoreState.SUCCEEDED]: "good",
+  [RestoreState.PARTIALLY_FAILED]: "warn",
+  [RestoreState.FAILED]: "bad",
+};
+
+export const hasEnded = (state = RestoreState.PENDING): boolean => state > RestoreState.RUNNING;
+
+export function State({ restore: { request, progress } }: { restore: Restore }) {
+  const state = progress?.state ?? RestoreState.PENDING;
+  if (request?.dryRun && state === RestoreState.SUCCEEDED) return <Badge>Previewed</Badge>;
+  return <Badge tone={TONES[state]}>{words(RestoreState[state])}</Badge>;
+}
+
+export function titleOf({ request }: Restore): string {
+  const verb = request?.point.case === "undo" ? "Undo in" : "Restore of";
+  return `${request?.dryRun ? "Preview: " : ""}${verb} ${visible(request?.path ?? "") || "the whole volume"}`;
+}
+
+/** The point that a restore goes back to. */
+export function Point({ restore: { request } }: { restore: Restore }) {
+  const point = request?.point;
+  if (point?.case === "asOfTime") return <Time at={point.value} />;
+  if (point?.case === "asOfOperation") return <>operation {point.value}</>;
+  if (point?.case === "undo") return <>before {point.value.restoreId ? "an earlier restore" : "certain changes"}</>;
+  return <>the point of its preview</>;
+}

@@ -1,0 +1,43 @@
+/**
+ * A browser lends its place in the network, and its client certificate, to every page that it shows. These rules keep
+ * the pages of other sites from using either.
+ */
+import type { IncomingMessage } from "node:http";
+import { isIP } from "node:net";
+import { TLSSocket } from "node:tls";
+
+const CONTENT_SECURITY_POLICY = [
+  "default-src 'none'",
+  ...["script-src", "style-src", "img-src", "connect-src"].map((source) => `${source} 'self'`),
+  "base-uri 'none'",
+  "form-action 'none'",
+  "frame-ancestors 'none'",
+  // No text can become markup, even by a mistake in the console.
+  "require-trusted-types-for 'script'",
+  "trusted-types 'none'",
+].join("; ");
+
+/** The headers of every answer. */
+export const SAFE_HEADERS = new Map([
+  ["content-security-policy", CONTENT_SECURITY_POLICY],
+  ["cross-origin-opener-policy", "same-origin"],
+  ["cross-origin-resource-policy", "same-origin"],
+  ["referrer-policy", "same-origin"],
+  ["x-content-type-options", "nosniff"],
+  ["cache-control", "no-store"],
+]);
+
+/** Whether the request is meant for this server. Another site can point a name of its own here (DNS rebinding). */
+export function hasKnownHost({ headers, socket }: IncomingMessage, names: readonly string[]): boolean {
+  const [, v6, name = ""] = /^(?:\[(.+)\]|(\w[\w.-]*?)\.?)(?::\d+)?$/.exec(headers.host?.toLowerCase() ?? "") ?? [];
+  if (isIP(v6 ?? name) !== 0 || name === "localhost" || names.includes(name)) return true;
+  return name !== "" && socket instanceof TLSSocket && socket.getX509Certificate()?.checkHost(name) !== undefined;
+}
+
+/** Whether a call comes from the console itself, or from a program that is no browser. */
+export function isSameOrigin({ headers }: IncomingMessage): boolean {
+  const site = headers["sec-fetch-site"];
+  if (site !== undefined) return site === "same-origin";
+  // Over plain HTTP, browsers send that header to loopback only.
+  return headers.origin === undefined || URL.parse(headers.origin)?.host === headers.host;
+}

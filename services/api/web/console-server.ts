@@ -1,0 +1,161 @@
+import { once } from "node:events";
+import * as http from "node:http";
+import * as https from "node:https";
+import type { AddressInfo, Socket } from "node:net";
+import { buffer } from "node:stream/consumers";
+import type { DescMethod } from "@bufbuild/protobuf";
+import type { TlsFiles } from "../../access/access.js";
+import type { Reloaded } from "../../access/named-files.js";
+import type { AnyHandler, Calls } from "../grpc/call.js";
+import { ListenError } from "../grpc/listen-error.js";
+import { streamsAnswers } from "../grpc/method-kind.js";
+import { clientCertificates, contextOf, followRenewals } from "../grpc/tls-credentials.js";
+import { type Asset, readAssets } from "./assets.js";
+import { hasKnownHost, isSameOrigin, SAFE_HEADERS } from "./browser-rules.js";
+import { GRPC_WEB, WebCall } from "./web-call.js";
+
+export interface ConsoleSettings {
+  readonly consoleListen?: string | undefined;
+  readonly consoleHosts?: readonly string[] | undefined;
+  readonly connectionAgeMsMax: number;
+  readonly volumeName: string;
+}
+
+export interface Route {
+  readonly method: DescMethod;
+  readonly handler: AnyHandler | undefined;
+}
+
+/** The RPCs that the console uses. Its port offers no others. */
+const OFFERED: ReadonlySet<string> = new Set([
+  ...["StatFile", "ListFiles", "ReadFile", "WatchFiles"],
+  ...["ListRevisions", "DiffRevisions", "RollbackFile"],
+  ...["StartRestore", "GetRestore", "ListRestores", "WatchRestore", "CancelRestore"],
+  ...["ListLocks", "GetWaitGraph", "BreakLock", "ListIncidents", "ListAuditEvents", "GetReport", "GetVersion"],
+]);
+
+/** No request of the console carries contents. Requests are read before their caller is known, so both are small. */
+const REQUEST_BYTES_MAX = 256 * 1024;
+const CONNECTIONS_MAX = 512;
+/** For the handshake, and for a request to arrive. Answers, such as watches, may take longer. */
+const REQUEST_MS_MAX = 30_000;
+
+/** Serves the console's files, and hands its calls to `Calls` as gRPC does. Does nothing without `consoleListen`. */
+export class ConsoleServer {
+  onListening: (url: string) => void = () => undefined;
+  private server: http.Server | undefined;
+  private assets: ReadonlyMap<string, Asset> = new Map();
+  private readonly routes = new Map<string, Route>();
+  private readonly hostNames: string[];
+  private readonly sockets = new Set<Socket>();
+  private readonly answering = new Set<http.ServerResponse>();
+  private readonly firstUseMs = new WeakMap<Socket, number>();
+
+  constructor(
+    private readonly calls: Calls,
+    routes: readonly Route[],
+    private readonly settings: ConsoleSettings,
+    private readonly tls: Reloaded<TlsFiles> | undefined,
+  ) {
+    for (const route of routes)
+      if (OFFERED.has(route.method.name))
+        this.routes.set(`/${route.method.parent.typeName}/${route.method.name}`, route);
+    this.hostNames = (settings.consoleHosts ?? []).map((name) => name.toLowerCase());
+  }
+
+  /** Throws ListenError. */
+  async listen(): Promise<void> {
+    const address = this.settings.consoleListen;
+    if (address === undefined) return;
+    const host = address.slice(0, address.lastIndexOf(":"));
+    this.hostNames.push(host.toLowerCase());
+    const server = this.createServer();
+    server.maxConnections = CONNECTIONS_MAX;
+    server.on("connection", (socket) => this.sockets.add(socket.once("close", () => this.sockets.delete(socket))));
+    server.on("request", (request, response) => {
+      // Pipelined requests take turns. Node does not report the end of an answer that never got its socket.
+      if (response.socket) this.begin(request, response);
+      else response.once("socket", () => process.nextTick(() => this.begin(request, response)));
+    });
+    try {
+      this.assets = await readAssets();
+      await once(server.listen(Number(address.slice(host.length + 1)), host.replace(/^\[|\]$/g, "")), "listening");
+    } catch (error) {
+      throw new ListenError(`${address} (consoleListen)`, error as Error);
+    }
+    // A connection that cannot be accepted must not end the replica.
+    this.server = server.on("error", () => undefined);
+    this.onListening(`${this.tls ? "https" : "http"}://${host}:${(server.address() as AddressInfo).port}/`);
+  }
+
+  /** Takes no new connections, and waits for the answers under way. */
+  async close(): Promise<void> {
+    this.server?.close();
+    await Promise.allSettled([...this.answering].map((each) => once(each, "close")));
+    // Browsers keep connections on which they have not sent anything yet.
+    this.cut();
+  }
+
+  /** Ends all connections at once. */
+  cut(): void {
+    this.server?.close();
+    for (const socket of this.sockets) socket.destroy();
+  }
+
+  private createServer(): http.Server {
+    const options = { requestTimeout: REQUEST_MS_MAX, keepAlive: true, keepAliveInitialDelay: REQUEST_MS_MAX };
+    if (!this.tls) return http.createServer(options);
+    const { value } = this.tls;
+    const secure = { ...clientCertificates(value), ...contextOf(value), handshakeTimeout: REQUEST_MS_MAX };
+    const server = https.createServer({ ...options, ...secure });
+    followRenewals(this.tls, (context) => server.setSecureContext(context));
+    return server;
+  }
+
+  private begin(request: http.IncomingMessage, response: http.ServerResponse): void {
+    this.answering.add(response.once("close", () => this.answering.delete(response)));
+    // Only a request that was cut off fails here. `Calls` answers the failures of handlers.
+    this.answer(request, response).catch(() => response.destroy());
+  }
+
+  private async answer(request: http.IncomingMessage, response: http.ServerResponse): Promise<void> {
+    const refuse = (status: number, sentence: string): void =>
+      void response.writeHead(status, { "content-type": "text/plain; charset=utf-8" }).end(`${sentence}\n`);
+    response.setHeaders(SAFE_HEADERS);
+    if (this.isOld(request.socket)) response.setHeader("connection", "close");
+    if (!hasKnownHost(request, this.hostNames))
+      return refuse(421, "The console is not known by this host name. An administrator can add it to consoleHosts.");
+    const [path = ""] = (request.url ?? "").split("?");
+    const asset = this.assets.get(path);
+    if (asset && (request.method === "GET" || request.method === "HEAD")) return asset.send(request, response);
+    const route = this.routes.get(path);
+    if (!route || request.method !== "POST") return refuse(404, "The console has no such page or call.");
+    if (!isSameOrigin(request)) return refuse(403, "Pages of other sites may not call the console.");
+    // A form cannot send this type, and a script of another site has to ask first, which is refused above.
+    if (request.headers["content-type"] !== GRPC_WEB) return refuse(415, `A call must have the type ${GRPC_WEB}.`);
+    const length = request.headers["content-length"];
+    if (length === undefined) return refuse(411, "A call must have a Content-Length.");
+    if (Number(length) > REQUEST_BYTES_MAX) return refuse(413, `A call may have at most ${REQUEST_BYTES_MAX} bytes.`);
+    const { method, handler } = route;
+    const call = new WebCall(method, await buffer(request), request, response);
+    if (response.destroyed) return;
+    const answer = streamsAnswers(method) ? undefined : call.answer;
+    this.calls.run(method, handler && this.introducing(handler, response), call, answer);
+  }
+
+  /** Tells an admitted caller its own identity and the volume's name, which the console shows. */
+  private introducing(handler: AnyHandler, response: http.ServerResponse): AnyHandler {
+    return (input, context) => {
+      response.setHeader("safefile-identity", encodeURIComponent(context.caller.identity.toWellFormed()));
+      response.setHeader("safefile-volume", this.settings.volumeName);
+      return handler(input, context);
+    };
+  }
+
+  /** An old connection is renewed, so that no browser stays on a certificate whose authority was removed. */
+  private isOld(socket: Socket): boolean {
+    const firstUseMs = this.firstUseMs.get(socket) ?? performance.now();
+    this.firstUseMs.set(socket, firstUseMs);
+    return performance.now() - firstUseMs > this.settings.connectionAgeMsMax;
+  }
+}
