@@ -4,11 +4,12 @@ import { recording } from "./audit/changes.js";
 import type { Trail } from "./audit/trail.js";
 import type { Config } from "./config/config.js";
 import type { Engine } from "./engine.js";
+import { AccessDeniedError } from "./errors/index.js";
 import { leaseTrees } from "./leases/tree-lease.js";
-import type { Intent, Lease } from "./model/operation-request.js";
-import type { FilePath } from "./model/path.js";
+import { Outcomes } from "./query/outcomes.js";
 import { Timeline } from "./query/timeline.js";
-import type { RestoreJob } from "./restore/job.js";
+import type { Archives } from "./restore/archives.js";
+import { JobStore } from "./restore/job-store.js";
 import { ManagedPaths } from "./restore/managed-paths.js";
 import { Restores } from "./restore/restores.js";
 
@@ -17,34 +18,31 @@ interface Around {
   readonly policies: Policies | undefined;
   readonly aborting: AbortSignal;
   readonly log: Logger;
+  readonly archives?: Archives;
 }
 
 /** Joins restore jobs to the engine, the policies and the audit trail. */
-export function buildRestores(engine: Engine, config: Config, { trail, aborting }: Around): Restores {
-  const { incarnation, journals, index, leases, files, listing, revisions } = engine;
-  const { lockWaitMs } = config;
+export function buildRestores(engine: Engine, config: Config, around: Around): Restores {
+  const { trail, policies, aborting, log, archives } = around;
+  const { volume, journals, heads, index, leases, revisions } = engine;
   const ofRestore = () => ({ method: "RecoveryService/StartRestore", paths: [] });
-  const restore = trail ? recording(trail, engine.submit, ofRestore) : engine.submit;
-  const change = async (intent: Intent, { request, traceId }: RestoreJob, requestId: string, standing?: Lease) => {
-    const { identity, priority, labels } = request;
-    const wanted = { intents: [intent], requestId, identity, priority, labels, traceId, standing };
-    return (await restore({ ...wanted, validateOnly: false, lockWaitMs, signal: aborting })).receipt;
-  };
-  const claim = (tree: FilePath | "", { request: { priority }, traceId }: RestoreJob) =>
-    leaseTrees(leases, [tree], { waitMs: lockWaitMs, priority, traceId, signal: aborting });
-  const managed = new ManagedPaths(index, engine.tails, revisions);
-  const timeline = new Timeline(revisions, engine.volume);
-  return new Restores(
-    incarnation,
-    journals,
-    managed,
-    files,
-    listing,
-    revisions,
-    timeline,
-    change,
-    claim,
-    config,
-    engine.contents,
-  );
+  return new Restores({
+    ...engine,
+    jobs: new JobStore(volume),
+    managed: new ManagedPaths(index, engine.tails, revisions),
+    timeline: new Timeline(revisions, volume),
+    outcomes: new Outcomes(index, journals, heads, revisions),
+    limits: config,
+    aborting,
+    archives,
+    submit: trail ? recording(trail, engine.submit, ofRestore) : engine.submit,
+    claim: ({ request: { priority }, traceId }, tree, signal) =>
+      leaseTrees(leases, [tree], { waitMs: config.lockWaitMs, priority, traceId, signal }),
+    demand: ({ request: { identity, labels }, groups }, action, path) => {
+      if (!policies) return;
+      const { isAllowed, rules } = policies.decide({ identity, groups }, action, path, labels);
+      if (!isAllowed) throw new AccessDeniedError({ identity, action, path, isTree: false, rules });
+    },
+    warn: (what, restore, error) => log.warn({ restore, err: error }, what),
+  });
 }

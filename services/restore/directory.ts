@@ -1,6 +1,7 @@
 import { changeOf } from "../model/record.js";
 import type { Point, Then } from "../query/timeline.js";
 import type { Source } from "./selected.js";
+import { storedRights } from "./step.js";
 
 /** The kernel dates changes by a clock that lags by up to one tick: 10 ms where the kernel ticks most slowly. */
 const TICK_MS = 10;
@@ -24,5 +25,6 @@ export function directoryThen({ revision, next }: Then, { timeMs }: Point, isNee
     revision: made?.revision ?? 0,
     timeMs: made && revision ? revision.timeMs : Math.min(changedMs, timeMs),
   };
-  return { type: "directory", path, ...from, mode, sizeBytes: 0, sha256: undefined };
+  const rights = storedRights(removed?.directoryRights ?? made?.directoryRights);
+  return { type: "directory", path, ...from, mode, sizeBytes: 0, sha256: undefined, ...(rights && { rights }) };
 }

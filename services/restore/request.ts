@@ -1,6 +1,19 @@
 import type { FilePath } from "../model/path.js";
 
-/** What to restore, to which point, and how. */
+export type Overwrite = "always" | "never" | "if-changed" | "if-newer";
+
+/** The changes that an undo takes back. */
+export type Cause =
+  | { readonly by: "restore"; readonly id: string; readonly identity: string }
+  | { readonly by: "operation"; readonly id: string }
+  | {
+      readonly by: "labels";
+      readonly labels: Readonly<Record<string, string>>;
+      readonly sinceMs: number | undefined;
+      readonly isLastOnly: boolean;
+    };
+
+/** What to restore, to which point, and how. It is stored as JSON. */
 export interface RestoreRequest {
   readonly path: FilePath | "";
   readonly tree: boolean;
@@ -8,9 +21,17 @@ export interface RestoreRequest {
   readonly asOfMs: number;
   /** The paths that this operation changed get exactly what it left. */
   readonly asOfOperation?: string;
+  /** Makes the job an undo, which has no use for `asOfMs`. */
+  readonly undo?: Cause;
+  /** The dry run whose plan the job carries out. The other fields are copies from that one. */
+  readonly planId?: string;
+  /** Makes the job an import into `path`. `name` is the file below `.safefile/` that holds the archive. */
+  readonly archive?: { readonly name: string; readonly sha256: string; readonly keepOwners: boolean };
+  /** The job takes no lease on its tree. */
+  readonly allowWriters?: boolean;
   readonly include: readonly string[];
   readonly exclude: readonly string[];
-  readonly keepExisting: boolean;
+  readonly overwrite: Overwrite;
   readonly deleteExtra: boolean;
   /** Restored files also get back the modification time of their revision. */
   readonly keepTimes?: boolean;

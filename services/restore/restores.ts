@@ -1,192 +1,228 @@
+import { hash } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
+import { isDeepStrictEqual } from "node:util";
+import { monotonicFactory } from "ulid";
 import {
   ArgumentInvalidError,
   CallerLimitError,
-  IndexUnavailableError,
+  DrainingError,
   OverloadedError,
-  PathNotFoundError,
   RequestIdReusedError,
   RestoreError,
 } from "../errors/index.js";
-import type { Journals } from "../journal/journals.js";
-import type { TreeLease } from "../leases/tree-lease.js";
-import { isOperationId } from "../model/operation.js";
-import type { Intent, Lease } from "../model/operation-request.js";
-import type { FilePath } from "../model/path.js";
-import type { Receipt } from "../model/receipt.js";
+import { ownedId } from "../model/owned-id.js";
 import type { OperationRecord } from "../model/record.js";
 import { shareOf } from "../model/tally.js";
-import type { Contents } from "../pipeline/contents.js";
-import { isDamage } from "../protocol/heads.js";
-import type { Incarnation } from "../protocol/incarnation.js";
-import type { Files } from "../query/files.js";
-import type { Listing } from "../query/listing.js";
-import type { Revisions } from "../query/revisions.js";
-import type { Point, Timeline } from "../query/timeline.js";
-import { EVENTS_MAX, RestoreJob } from "./job.js";
+import { incarnationName } from "../protocol/names.js";
+import { checkPath, recordOf } from "./admission.js";
+import { type Entry, firstStatus, hasEnded, type Job, type JobView, type Order } from "./job.js";
+import { ignoreDamagedJob } from "./job-store.js";
 import type { ManagedPaths } from "./managed-paths.js";
+import type { Means } from "./means.js";
+import { SupersededError } from "./recorder.js";
 import type { RestoreRequest } from "./request.js";
-import { Selection } from "./selection.js";
+import { Runner } from "./runner.js";
+import type { RestoreItem } from "./step.js";
 
-export interface RestoreLimits {
-  readonly restoresMax: number;
-  readonly restoreParallel: number;
-}
+/** How often a watch looks for entries of another replica. */
+const POLL_MS = 200;
+const EXPIRE_MS = 3_600_000;
 
-/** How many ended jobs are kept, so that callers can still watch their events. */
-const ENDED_MAX = 64;
+/** Whether the caller may see the jobs of `identity`. */
+export type MayFollow = (identity: string) => boolean;
 
-/** Starts restore jobs and keeps those of this replica. They live in memory and end with the replica. */
+/** Starts jobs, takes over those of ended replicas, and answers for all jobs of the volume. */
 export class Restores {
-  private readonly jobs = new Map<string, RestoreJob>();
-  private readonly stop = new AbortController();
+  readonly managed: ManagedPaths;
+  private readonly runners = new Map<string, Runner>();
+  private readonly draining = new AbortController();
+  private readonly nextId = monotonicFactory();
+  private expiredMs = Number.NEGATIVE_INFINITY;
 
-  constructor(
-    private readonly incarnation: Incarnation,
-    private readonly journals: Journals,
-    readonly managed: ManagedPaths,
-    private readonly files: Files,
-    private readonly listing: Listing,
-    private readonly revisions: Revisions,
-    private readonly timeline: Timeline,
-    private readonly change: (
-      intent: Intent,
-      job: RestoreJob,
-      requestId: string,
-      standing: Lease | undefined,
-    ) => Promise<Receipt>,
-    /** Takes a lease on a tree while it is restored. */
-    private readonly claim: (tree: FilePath | "", job: RestoreJob) => Promise<TreeLease>,
-    private readonly limits: RestoreLimits,
-    private readonly contents: Contents | undefined,
-  ) {}
-
-  /** The time right after `operation` committed. Throws INVALID_ARGUMENT when no journal holds that operation. */
-  async timeOf(operation: string): Promise<number> {
-    const record = await this.recordOf(operation);
-    if (record) return await this.timeline.timeOf(record, Date.now());
-    throw new ArgumentInvalidError({ field: "as_of_operation", problem: "names an operation that no journal holds" });
-  }
-
-  private async recordOf(operation: string): Promise<OperationRecord | undefined> {
-    return isOperationId(operation) ? await this.journals.find(operation) : undefined;
-  }
-
-  /** Refuses a request that selects nothing: its path is unknown, or is a directory and `tree` is not set. */
-  async check(request: RestoreRequest): Promise<void> {
-    const { path, tree } = request;
-    if (path === "") return;
-    const live = await this.files.peekAnyway(path);
-    if (tree && live) return;
-    const then = await this.timeline.at(path, await this.pointOf(request)).catch(ignoreDamage);
-    if (!then || then.revision?.content) return;
-    const kinds = [then.revision?.kind, then.next?.kind];
-    const wasDirectory = kinds.some((kind) => kind?.endsWith("_DIRECTORY"));
-    if (tree && (kinds.some((kind) => kind !== undefined) || (await this.hasBelow(path)))) return;
-    if (!tree && (live?.type === "directory" || wasDirectory || (!live && (await this.hasBelow(path)))))
-      throw new ArgumentInvalidError({ field: "tree", problem: `is needed, because ${path} is a directory` });
-    if (!live && !then.revision && !then.next) throw new PathNotFoundError({ path });
-  }
-
-  /** Whether any path below `path` has revisions. True without an index, for which the restore itself then fails. */
-  private async hasBelow(path: FilePath): Promise<boolean> {
-    try {
-      for await (const each of this.managed.within(path)) if (each !== path) return true;
-      return false;
-    } catch (error) {
-      if (error instanceof IndexUnavailableError) return true;
-      throw error;
-    }
-  }
-
-  private async pointOf({ asOfMs, asOfOperation = "" }: RestoreRequest, askedMs = Date.now()): Promise<Point> {
-    return { timeMs: asOfMs, askedMs, operation: await this.recordOf(asOfOperation) };
-  }
-
-  /** Starts a job, or returns the one that an earlier call with the same request_id started. */
-  start(request: RestoreRequest, requestId: string, traceId: string): RestoreJob {
-    // A job that failed before its first file, as during a rebuild of the index, does not count: it is started again.
-    const earlier = [...this.jobs.values()].find(
-      (job) =>
-        requestId !== "" &&
-        job.requestId === requestId &&
-        job.request.identity === request.identity &&
-        !job.hasDoneNothing,
-    );
-    if (earlier && JSON.stringify(earlier.request) === JSON.stringify(request)) return earlier;
-    if (earlier) throw new RequestIdReusedError({ requestId, operationId: earlier.id, field: "request_id" });
-    const running = [...this.jobs.values()].filter((job) => job.isRunning);
-    const limit = shareOf(this.limits.restoresMax);
-    if (request.identity && running.filter((job) => job.request.identity === request.identity).length >= limit)
-      throw new CallerLimitError({ what: "restores under way", limit, setting: "restoresMax" });
-    if (running.length >= this.limits.restoresMax)
-      throw new OverloadedError({ what: "restores under way", limit: this.limits.restoresMax });
-    const id = this.incarnation.nextOperation();
-    const job: RestoreJob = new RestoreJob(
-      id,
-      request,
-      requestId || id,
-      traceId,
-      {
-        files: this.files,
-        listing: this.listing,
-        revisions: this.revisions,
-        contents: this.contents,
-        change: (intent, each, standing) => this.change(intent, job, each, standing),
-      },
-      (tree) => this.claim(tree, job),
-      this.limits.restoreParallel,
-    );
-    this.forgetOldest();
-    this.jobs.set(id, job);
-    const { managed, files, listing, revisions, timeline } = this;
-    const point = () => this.pointOf(request, job.createTimeMs);
-    const selection = new Selection(managed, files, listing, revisions, request, timeline, point);
-    job.run(selection, this.stop.signal).catch(() => undefined); // `run` reports failures by `job.error`
-    return job;
-  }
-
-  /**
-   * Finds a job of this replica. Throws RECOVERY_RESTORE when there is none of this id, or when the caller may not follow
-   * what `identity` has started.
-   */
-  find(id: string, mayFollow: (identity: string) => boolean): RestoreJob {
-    const job = this.jobs.get(id);
-    if (job && mayFollow(job.request.identity)) return job;
-    const problem = isOperationId(id)
-      ? `This replica does not know restore ${id}: another replica runs it, or ran it and ended. Files that it has restored stay restored; ask the other replica, or start the restore again, which skips them.`
-      : `There is no restore ${id}. Nothing was changed; use the id that StartRestore returned.`;
-    throw new RestoreError({ problem, restoreId: id }, "NOT_FOUND");
+  constructor(private readonly means: Means) {
+    this.managed = means.managed;
   }
 
   /** How many jobs run in this replica. */
   get active(): number {
-    return [...this.jobs.values()].filter((job) => job.isRunning).length;
+    return this.running.length;
   }
 
-  /** The upkeep of jobs, which the replica repeats. */
-  async look(): Promise<void> {
-    this.forgetOldest();
+  private get running(): Job[] {
+    return [...this.runners.values()].flatMap(({ job, recorder }) =>
+      recorder.progress.state === "RUNNING" ? job : [],
+    );
   }
 
-  /** Stops all jobs; the files under way are finished first. */
-  close(): void {
-    this.stop.abort();
+  /** The time right after `operation` committed. Throws INVALID_ARGUMENT when no journal holds that operation. */
+  async timeOf(operation: string): Promise<number> {
+    const record = await this.recordOf(operation);
+    if (record) return await this.means.timeline.timeOf(record, Date.now());
+    throw new ArgumentInvalidError({ field: "as_of_operation", problem: "names an operation that no journal holds" });
   }
 
-  /** Drops the oldest ended jobs until the events of the others together fit the limit for one job (I14). */
-  private forgetOldest(): void {
-    const ended = [...this.jobs.values()].filter((job) => !job.isRunning);
-    let events = ended.reduce((sum, job) => sum + job.eventsKept, 0);
-    for (const job of ended) {
-      if (this.jobs.size < ENDED_MAX && events <= EVENTS_MAX) return;
-      this.jobs.delete(job.id);
-      events -= job.eventsKept;
+  recordOf(operation: string): Promise<OperationRecord | undefined> {
+    return recordOf(this.means, operation);
+  }
+
+  check(request: RestoreRequest): Promise<void> {
+    return checkPath(this.means, request);
+  }
+
+  /** Starts a job, or returns the one that a call with the same request id started at any replica. */
+  async start(order: Order): Promise<JobView> {
+    const { jobs, incarnation } = this.means;
+    const { key, earlier } = await this.earlier(order);
+    if (earlier) return await this.repeated(order, earlier);
+    // Other replicas take over the jobs of an incarnation that is not on the volume.
+    await incarnation.enter();
+    this.checkRoom(order.request.identity);
+    const job: Job = { ...order, id: this.nextId(), createTimeMs: Date.now(), creator: incarnation.id, key };
+    const view = { job, status: firstStatus(job) };
+    const runner = this.runnerOf(view, false);
+    try {
+      await jobs.create(job).catch(async (error: unknown) => {
+        await jobs.remove(job.id);
+        throw error;
+      });
+      const first = await jobs.claimKey(job);
+      if (first.id === job.id) {
+        void this.run(runner);
+        return view;
+      }
+      this.runners.delete(job.id);
+      return await this.repeated(order, first);
+    } catch (error) {
+      this.runners.delete(job.id);
+      throw error;
     }
   }
-}
 
-/** A damaged record does not refuse the request: the job reports it for the path in question. */
-function ignoreDamage(error: unknown): undefined {
-  if (!isDamage(error)) throw error;
-  return undefined;
+  /** A job that failed before it had a plan, as during a rebuild of the index, does not count: the next key follows from it. */
+  private async earlier({ request, requestId }: Order): Promise<{ key?: string; earlier?: Job | undefined }> {
+    if (requestId === "") return {};
+    for (let key = hash("sha256", ownedId(request.identity, requestId)); ; key = hash("sha256", `/${key}`)) {
+      const earlier = await this.means.jobs.byKey(key);
+      const status = earlier && (await this.means.jobs.status(earlier));
+      if (!status?.error || status.plan) return { key, earlier };
+    }
+  }
+
+  private async repeated({ asked, request, requestId }: Order, job: Job): Promise<JobView> {
+    const essence = ({ archive }: RestoreRequest) => [archive?.sha256, archive?.keepOwners];
+    if (!isDeepStrictEqual([JSON.parse(JSON.stringify(asked)), essence(request)], [job.asked, essence(job.request)]))
+      throw new RequestIdReusedError({ requestId, operationId: job.id, field: "request_id" });
+    return { job, status: await this.means.jobs.status(job) };
+  }
+
+  private checkRoom(identity: string): void {
+    const { restoresMax } = this.means.limits;
+    const limit = shareOf(restoresMax);
+    if (identity && this.running.filter(({ request }) => request.identity === identity).length >= limit)
+      throw new CallerLimitError({ what: "restores under way", limit, setting: "restoresMax" });
+    if (this.active >= restoresMax) throw new OverloadedError({ what: "restores under way", limit: restoresMax });
+  }
+
+  private runnerOf(view: JobView, isResumed: boolean): Runner {
+    // Jobs leave most operations of a replica to its callers.
+    const share = () => Math.ceil(this.means.limits.operationsMax / 4 / this.runners.size);
+    const runner = new Runner(this.means, view, isResumed, this.draining.signal, share);
+    this.runners.set(view.job.id, runner);
+    return runner;
+  }
+
+  private async run(runner: Runner): Promise<void> {
+    const { job } = runner;
+    try {
+      await runner.run();
+      await this.retire(job);
+    } catch (error) {
+      const isExpected = error instanceof SupersededError || this.draining.signal.aborted;
+      if (!isExpected) this.means.warn("a restore was interrupted; it is taken up again", job.id, error);
+    } finally {
+      this.runners.delete(job.id);
+    }
+  }
+
+  private async retire({ id, request }: Job): Promise<void> {
+    if (request.archive) await this.means.archives?.remove(request);
+    await this.means.jobs.retire(id);
+  }
+
+  /** Takes up the jobs that no replica runs, oldest first, and removes those that have expired. */
+  async look(): Promise<void> {
+    const { jobs, warn } = this.means;
+    for (const id of (await jobs.ids("active")).reverse())
+      if (!this.runners.has(id))
+        await this.takeUp(id).catch((error: unknown) => warn("a restore cannot be taken up", id, error));
+    if (performance.now() < this.expiredMs + EXPIRE_MS) return;
+    this.expiredMs = performance.now();
+    await jobs.expire(Date.now(), this.draining.signal);
+  }
+
+  private async takeUp(id: string): Promise<void> {
+    const { jobs, volume, incarnation, limits } = this.means;
+    const job = await jobs.find(id).catch(ignoreDamagedJob);
+    if (!job) return;
+    const status = await jobs.status(job);
+    if (hasEnded(status)) return await this.retire(job);
+    // This name goes last when an incarnation is ended. By then its operations are resolved, and it can begin no other.
+    if (status.runner !== incarnation.id && (await volume.isThere(volume.control(incarnationName(status.runner)))))
+      return;
+    await incarnation.enter();
+    if (status.entry === 0 && (await jobs.claimKey(job)).id !== id) return;
+    if (this.active < limits.restoresMax && !this.draining.signal.aborted)
+      void this.run(this.runnerOf({ job, status }, true));
+  }
+
+  /** Throws RECOVERY_RESTORE when there is no such job, or the caller may not see it. */
+  async find(id: string, mayFollow: MayFollow): Promise<JobView> {
+    const job = await this.means.jobs.find(id);
+    if (job && mayFollow(job.request.identity)) return { job, status: await this.means.jobs.status(job) };
+    const problem = `There is no restore ${id}. Nothing was changed; use the id that StartRestore returned. Restores are kept for 30 days.`;
+    throw new RestoreError({ problem, restoreId: id }, "NOT_FOUND");
+  }
+
+  /** The jobs before the id `before` ("" for all), newest first. */
+  async *list(before: string, isActiveOnly: boolean, mayFollow: MayFollow): AsyncGenerator<JobView> {
+    const { jobs, warn } = this.means;
+    for (const id of await jobs.ids(isActiveOnly ? "active" : "jobs")) {
+      if (before !== "" && id >= before) continue;
+      const job = await jobs.find(id).catch((error: unknown) => {
+        warn("a restore cannot be listed", id, error);
+        return ignoreDamagedJob(error);
+      });
+      if (!job || !mayFollow(job.request.identity)) continue;
+      const status = await jobs.status(job);
+      if (!isActiveOnly || !hasEnded(status)) yield { job, status };
+    }
+  }
+
+  failures({ job, status }: JobView): Promise<RestoreItem[]> {
+    return this.means.jobs.failures(job, status);
+  }
+
+  async cancel(job: Job): Promise<void> {
+    await this.means.jobs.cancel(job);
+    this.runners.get(job.id)?.cancel();
+  }
+
+  /** Yields the entries from number `from` on, then new ones, until the job has ended or `signal` is aborted. */
+  async *watch(job: Job, from: number, signal: AbortSignal): AsyncGenerator<Entry> {
+    const { jobs } = this.means;
+    for (let number = from; !signal.aborted; ) {
+      const next = this.runners.get(job.id)?.recorder.next.promise;
+      for (const length = await jobs.length(job); number <= length; number++) {
+        const entry = await jobs.entry(job, number);
+        yield entry;
+        if (hasEnded(entry.status)) return;
+      }
+      await Promise.race([sleep(POLL_MS), ...(next ? [next] : [])]);
+    }
+  }
+
+  /** Lets the changes under way finish. Another replica takes the jobs over once this one has ended. */
+  close(): void {
+    this.draining.abort(new DrainingError());
+  }
 }

@@ -1,9 +1,17 @@
 import type { RevisionInfo } from "../model/file-info.js";
 import type { FilePath } from "../model/path.js";
+import type { StoredRights } from "./step.js";
 
 /** The revision to restore, without its record and content: those of all files would not fit into memory (I14). */
 export type Source = Pick<RevisionInfo, "path" | "revision" | "timeMs" | "sizeBytes" | "mode" | "sha256"> & {
   readonly type: "file" | "directory";
+  readonly mtimeNs?: bigint | undefined;
+  /** The operation whose record holds the revision of a file. */
+  readonly operation?: RevisionInfo["operation"];
+  /** Those of a directory, where a record has them. */
+  readonly rights?: StoredRights;
+  /** The place in the archive of an import. */
+  readonly at?: number;
 };
 
 /** One file or directory of a restore, and what it should become. */

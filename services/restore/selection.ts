@@ -1,4 +1,4 @@
-import { Globs } from "../content/globs.js";
+import { ArgumentInvalidError } from "../errors/index.js";
 import type { FileInfo } from "../model/file-info.js";
 import { type FilePath, problemOfPath } from "../model/path.js";
 import { isDamage, outsideSinceMs } from "../protocol/heads.js";
@@ -6,37 +6,52 @@ import type { Files } from "../query/files.js";
 import type { Listing } from "../query/listing.js";
 import type { Revisions } from "../query/revisions.js";
 import { type Point, type Then, Timeline } from "../query/timeline.js";
+import { inBatches } from "./batches.js";
 import { directoryThen } from "./directory.js";
 import type { ManagedPaths } from "./managed-paths.js";
 import type { RestoreRequest } from "./request.js";
 import type { Selected, Source } from "./selected.js";
+import { TreeGlobs } from "./tree-globs.js";
 
 function sourceOf(then: Then, point: Point): Source | undefined {
   const { revision } = then;
   if (!revision?.content) return directoryThen(then, point, false);
-  const { path, revision: number, timeMs, sizeBytes, mode, sha256 } = revision;
+  const { path, revision: number, timeMs, sizeBytes, mode, sha256, mtimeNs, operation } = revision;
   // The digest is copied: a view into the record's buffer would keep the whole record in memory.
-  return { type: "file", path, revision: number, timeMs, sizeBytes, mode, sha256: sha256 && new Uint8Array(sha256) };
+  return {
+    type: "file",
+    path,
+    revision: number,
+    timeMs,
+    sizeBytes,
+    mode,
+    mtimeNs,
+    operation,
+    sha256: sha256 && new Uint8Array(sha256),
+  };
 }
 
 /** Finds the files that a restore has to change, and what each held at the point. */
 export class Selection {
-  private readonly globs: Globs;
+  private readonly globs: TreeGlobs;
   private point!: Point;
+  /** The paths that have revisions. */
+  private readonly known = new Set<FilePath>();
 
   constructor(
     private readonly managed: ManagedPaths,
     private readonly files: Files,
     private readonly listing: Listing,
     private readonly revisions: Revisions,
-    private readonly request: RestoreRequest,
+    private readonly request: Omit<RestoreRequest, "overwrite">,
     private readonly timeline = new Timeline(revisions),
     private readonly pointOf = async (): Promise<Point> => ({ timeMs: request.asOfMs, askedMs: Date.now() }),
   ) {
-    this.globs = new Globs(request.include, request.exclude);
+    this.globs = new TreeGlobs(request.include, request.exclude);
   }
 
-  async *run(): AsyncGenerator<Selected> {
+  /** `onPath` is called for each path that is looked at, and may throw to end the search. */
+  async *run(onPath?: () => void): AsyncGenerator<Selected> {
     const { request } = this;
     this.point = await this.pointOf();
     if (!request.tree) {
@@ -44,25 +59,26 @@ export class Selection {
       if (selected) yield selected;
       return;
     }
-    for await (const path of this.managed.within(request.path)) {
+    yield* inBatches(this.managed.within(request.path), async (path) => {
+      onPath?.();
+      this.known.add(path);
       const target = this.targetOf(path);
-      const selected = target && (await this.select(path, target));
-      if (selected) yield selected;
-    }
+      return target && (await this.select(path, target));
+    });
     if (request.deleteExtra) yield* this.unmanaged();
   }
 
-  /** The permission bits of `path` at the point, when a restored file lay in it; undefined when not known. */
-  async modeOf(path: FilePath): Promise<number | undefined> {
+  /** The directory `path` at the point, when a restored file lay in it; undefined when not known. */
+  async directoryAt(path: FilePath): Promise<Source | undefined> {
     const then = await this.timeline.at(path, this.point).catch(ignoreDamage);
-    return then && directoryThen(then, this.point, true)?.mode;
+    return then && directoryThen(then, this.point, true);
   }
 
   private async single(path: FilePath, target: FilePath): Promise<Selected | undefined> {
     const then = await this.timeline.at(path, this.point);
     const selected = this.brought(target, then);
     if (selected || then.revision || then.next) return selected;
-    // The service never changed this file. `Restoring` compares its times with the point.
+    // The service never changed this file. `Comparison` compares its times with the point.
     const isThere = target === path && (await this.files.peek(path))?.type === "file";
     return isThere ? { target, source: undefined, isLeft: true } : undefined;
   }
@@ -72,6 +88,12 @@ export class Selection {
     try {
       const then = await this.timeline.at(path, this.point);
       const selected = this.brought(target, then);
+      const what = selected && target !== path && problemOfPath(target);
+      if (what)
+        return {
+          ...selected,
+          problem: new ArgumentInvalidError({ field: "target_path", problem: `leads to a path that ${what}` }),
+        };
       if (selected || !this.request.deleteExtra) return selected;
       const live = await this.files.peek(path);
       // After a recorded delete, another program may have made the file before the point.
@@ -105,23 +127,22 @@ export class Selection {
   private async *unmanaged(): AsyncGenerator<Selected> {
     const { path: tree, asOfMs } = this.request;
     if (tree !== "" && (await this.files.peek(tree))?.type !== "directory") return;
-    for await (const path of this.listing.walk(tree, true, "")) {
-      if (!this.targetOf(path)) continue;
+    yield* inBatches(this.listing.walk(tree, true, ""), async (path) => {
+      if (this.known.has(path) || !this.targetOf(path)) return undefined;
       const live = await this.files.peek(path).catch(ignoreDamage);
-      if (live?.type !== "file" || sinceMs(live) <= asOfMs) continue;
-      if (!(await this.revisions.head(path))) yield { target: path, source: undefined, isLeft: true };
-    }
+      if (live?.type !== "file" || sinceMs(live) <= asOfMs) return undefined;
+      return (await this.revisions.head(path)) ? undefined : { target: path, source: undefined, isLeft: true };
+    });
   }
 
-  /** Where `path` is restored to; undefined when the globs leave it out, or the new path would be invalid. */
+  /** Where `path` is restored to; undefined when the globs leave it out. */
   private targetOf(path: FilePath): FilePath | undefined {
     const { path: tree, include, target = tree } = this.request;
     // The path of the tree may have been a file at the point. It has no relative name for the globs.
     if (path === tree) return include.length === 0 && target !== "" ? target : undefined;
     const relative = tree === "" ? path : path.slice(tree.length + 1);
     if (!this.globs.select(relative)) return undefined;
-    const moved = target === "" ? relative : `${target}/${relative}`;
-    return problemOfPath(moved) === undefined ? (moved as FilePath) : undefined;
+    return (target === "" ? relative : `${target}/${relative}`) as FilePath;
   }
 }
 

@@ -1,21 +1,30 @@
+import type { FilePath } from "../model/path.js";
 import type { Selected } from "./selected.js";
+import type { Step } from "./step.js";
+
+/** Files up to this size take little memory, so many of them are restored at once. */
+export const SMALL_BYTES_MAX = 64 * 1024;
+/** More than the names of the longest path. */
+const DEPTHS = 10_000;
 
 /**
- * Puts the files of a restore into waves, which are restored one after the other. Deletions come first, since a file
- * may stand where a directory must be, or the reverse. Directories come next, parents first, so that each is made with
- * its own mode.
+ * The wave of a step. Waves are carried out one after the other, the steps of one wave side by side. Deletions come
+ * before the rest, since a file may stand where a directory must be, or the reverse. Directories are removed from the
+ * leaves up, and made from the root down, so that each gets its own mode.
  */
-export function wavesOf(selected: readonly Selected[]): Selected[][] {
-  const isToGo = ({ source, problem, isLeft }: Selected) => source === undefined && problem === undefined && !isLeft;
-  const directories = Map.groupBy(
-    selected.filter(({ source }) => source?.type === "directory"),
-    ({ target }) => target.split("/").length,
-  );
-  const byDepth = [...directories.keys()]
-    .sort((left, right) => left - right)
-    .map((depth) => directories.get(depth) ?? []);
-  const others = selected.filter((each) => !isToGo(each) && each.source?.type !== "directory");
-  return [selected.filter(isToGo), ...byDepth, others];
+export function waveOf({ path, change, sizeBytes }: Step): number {
+  switch (change?.kind) {
+    case undefined:
+      return 0;
+    case "DELETE":
+      return 1;
+    case "REMOVE_DIRECTORY":
+      return DEPTHS - path.split("/").length;
+    case "MAKE_DIRECTORY":
+      return DEPTHS + path.split("/").length;
+    case "RESTORE":
+      return 2 * DEPTHS + Number(sizeBytes > SMALL_BYTES_MAX);
+  }
 }
 
 /**
@@ -38,8 +47,10 @@ export function withoutCovered(selected: readonly Selected[]): Selected[] {
   return left.filter(({ target }) => !directoriesOver(target).some((directory) => files.has(directory)));
 }
 
-function directoriesOver(path: string): string[] {
-  const found: string[] = [];
-  for (let at = path.lastIndexOf("/"); at > 0; at = path.lastIndexOf("/", at - 1)) found.push(path.slice(0, at));
+/** The nearest one comes first, and the root is left out. */
+export function directoriesOver(path: FilePath): FilePath[] {
+  const found: FilePath[] = [];
+  for (let at = path.lastIndexOf("/"); at > 0; at = path.lastIndexOf("/", at - 1))
+    found.push(path.slice(0, at) as FilePath);
   return found;
 }

@@ -10,9 +10,25 @@ export interface Counts {
   readonly filesDone: number;
   readonly bytesTotal: number;
   readonly bytesDone: number;
+  /** Given while the totals are not known. */
+  readonly filesExamined?: number;
+  readonly filesPerSecond?: number;
+  readonly bytesPerSecond?: number;
+  readonly remainingMs?: number;
 }
 
-const BAR = "{label} [{bar}] {percentage}% | {files} files | {bytes} | {duration_formatted}";
+/** Rate and estimate, each behind a separator; empty when neither is known. */
+export function paceText({ filesExamined, filesPerSecond, bytesPerSecond = 0, remainingMs }: Counts): string {
+  if (filesExamined !== undefined) return ` | planning, ${filesExamined} examined`;
+  const rate = filesPerSecond
+    ? ` | ${Math.ceil(filesPerSecond)} files/s, ${sizeText(Math.round(bytesPerSecond))}/s`
+    : "";
+  if (remainingMs === undefined) return rate;
+  const seconds = Math.ceil(remainingMs / 1_000);
+  return `${rate} | ${seconds < 120 ? `${seconds}s` : `${Math.round(seconds / 60)}m`} left`;
+}
+
+const BAR = "{label} [{bar}] {percentage}% | {files}{bytes} | {duration_formatted}{pace}";
 /** More frequent updates would only cost time. */
 const UPDATES_PER_SECOND_MAX = 4;
 
@@ -67,7 +83,8 @@ export class Progress {
     const { filesTotal, filesDone, bytesTotal, bytesDone } = this.#counts;
     return {
       label: this.label,
-      files: `${filesDone}/${filesTotal}`,
+      pace: paceText(this.#counts),
+      files: filesTotal > 0 ? `${filesDone}/${filesTotal} files | ` : "",
       bytes: `${sizeText(bytesDone)} of ${sizeText(bytesTotal)}`,
     };
   }

@@ -1,19 +1,38 @@
-import { RestoreAction, type RestoreItem, type RestoreProgress, RestoreState, SafefileError } from "@safefile/client";
+import { randomUUID } from "node:crypto";
+import {
+  OverwritePolicy,
+  RecoveryService,
+  RestoreAction,
+  type RestoreItem,
+  type RestoreProgress,
+  RestoreState,
+  SafefileError,
+  type StartRestoreResponse,
+} from "@safefile/client";
 import { type CommandContext, count, volumePath } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
-import { Progress } from "./progress.js";
+import { shownName } from "./names.js";
+import { checkComplete, followJob } from "./restore-watch.js";
 import { itemDocument, nameOf, progressDocument, sizeText } from "./shown.js";
+
+export const POLICIES = {
+  always: OverwritePolicy.ALWAYS,
+  never: OverwritePolicy.NEVER,
+  "if-changed": OverwritePolicy.IF_CHANGED,
+  "if-newer": OverwritePolicy.IF_NEWER,
+};
 
 export interface RestoreFlags {
   readonly asOf?: Date;
   readonly asOfOperation?: string;
   readonly tree?: boolean;
   readonly to?: string;
-  readonly include?: readonly string[];
-  readonly exclude?: readonly string[];
+  readonly include?: string[];
+  readonly exclude?: string[];
   readonly deleteExtra?: boolean;
   readonly keepTimes?: boolean;
-  readonly overwrite: "always" | "never";
+  readonly overwrite: keyof typeof POLICIES;
+  readonly allowWriters?: boolean;
   readonly dryRun?: boolean;
   readonly requestId?: string;
   readonly watch: boolean;
@@ -30,28 +49,55 @@ const VERBS: Readonly<Partial<Record<RestoreAction, readonly [done: string, plan
 
 /** `restore PATH` */
 export async function restore(context: CommandContext, typed: string, flags: RestoreFlags): Promise<void> {
-  const { client, output, signal } = context;
-  const options = {
-    asOf: pointOf(flags),
-    tree: flags.tree ?? false,
-    overwrite: flags.overwrite,
-    include: flags.include ?? [],
-    exclude: flags.exclude ?? [],
-    deleteExtra: flags.deleteExtra ?? false,
-    keepTimes: flags.keepTimes ?? false,
-    dryRun: flags.dryRun ?? false,
-    ...(flags.to === undefined ? {} : { targetPath: volumePath(flags.to) }),
-    ...(flags.requestId === undefined ? {} : { requestId: flags.requestId }),
-    signal,
+  const { client, volume, signal } = context;
+  const { tree, include, exclude, deleteExtra, keepTimes, allowWriters, dryRun, requestId = randomUUID() } = flags;
+  const request = {
+    volume,
+    path: volumePath(typed),
+    point: pointOf(flags),
+    overwritePolicy: POLICIES[flags.overwrite],
+    targetPath: flags.to === undefined ? "" : volumePath(flags.to),
+    tree,
+    include,
+    exclude,
+    deleteExtra,
+    keepTimes,
+    allowWriters,
+    dryRun,
+    requestId,
   };
-  const { restoreId, restore: started } = await client
-    .startRestore(volumePath(typed), options)
+  const started = await client
+    .call(RecoveryService.method.startRestore, request, { signal })
     .catch((error: unknown) => {
       const isDirectory = error instanceof SafefileError && error.metadata.field === "tree";
       throw isDirectory
         ? new CliError(`${typed} is a directory: --tree restores all that is in it.`, EXIT.usage)
         : error;
     });
+  await showStarted(context, started, flags);
+}
+
+/** `apply-plan PLAN_ID` */
+export async function applyPlan(
+  context: CommandContext,
+  planId: string,
+  flags: Pick<RestoreFlags, "requestId" | "watch">,
+): Promise<void> {
+  const { client, volume, signal } = context;
+  const request = {
+    volume,
+    point: { case: "planId" as const, value: planId },
+    requestId: flags.requestId ?? randomUUID(),
+  };
+  await showStarted(context, await client.call(RecoveryService.method.startRestore, request, { signal }), flags);
+}
+
+async function showStarted(
+  context: CommandContext,
+  { restoreId, restore: started }: StartRestoreResponse,
+  flags: Pick<RestoreFlags, "dryRun" | "watch">,
+): Promise<void> {
+  const { output } = context;
   if (!flags.watch) {
     const state = nameOf(RestoreState, started?.progress?.state ?? RestoreState.PENDING);
     await output.result(
@@ -62,66 +108,62 @@ export async function restore(context: CommandContext, typed: string, flags: Res
   }
   await output.item({ event: "started", restoreId });
   output.note(`restore ${restoreId}${flags.dryRun ? " (dry run: nothing is changed)" : ""}`);
-  await watchRestore(context, restoreId, { dryRun: flags.dryRun ?? false });
+  await watchRestore(context, restoreId, { dryRun: flags.dryRun ?? false, isPlan: flags.dryRun ?? false });
 }
 
 /** `watch-restore RESTORE_ID`. `restore` does the same unless --no-watch is given. */
 export async function watchRestore(
   context: CommandContext,
   restoreId: string,
-  { dryRun = false, cursor = "" }: { readonly dryRun?: boolean; readonly cursor?: string },
+  flags: { readonly dryRun?: boolean; readonly isPlan?: boolean; readonly cursor?: string },
 ): Promise<void> {
-  const { client, output, signal } = context;
-  const bar = new Progress(output, "restore", context.progress);
-  let last: RestoreProgress | undefined;
+  const { output } = context;
+  const { dryRun = await isDryRun(context, restoreId), isPlan, cursor = "" } = flags;
   const failures: string[] = [];
   const notes: string[] = [];
-  try {
-    for await (const { event, cursor: seen } of client.watchRestore(restoreId, { cursor, signal })) {
-      if (event.case === "progress") {
-        last = event.value;
-        await bar.update(countsOf(event.value));
-      } else if (event.case === "item") {
-        await output.item(
-          { event: "item", cursor: seen, ...itemDocument(event.value) },
-          dryRun || event.value.action === RestoreAction.LEFT ? itemLine(event.value, dryRun) : undefined,
-        );
-        if (event.value.note !== "") notes.push(`safefile: ${event.value.path}: ${event.value.note}`);
-        if (event.value.action === RestoreAction.FAILED) failures.push(failureLine(event.value));
-      }
-    }
-  } catch (error) {
-    if (!signal.aborted) throw error;
-    throw new CliError(`The restore goes on without you; watch it again with \`safefile watch-restore ${restoreId}\`.`);
-  } finally {
-    bar.stop();
-  }
+  const last = await followJob(context, restoreId, { label: "restore", cursor }, async (item, seen) => {
+    const line = dryRun || item.action === RestoreAction.LEFT ? itemLine(item, dryRun) : undefined;
+    await output.item({ event: "item", cursor: seen, ...itemDocument(item) }, line);
+    if (item.note !== "") notes.push(`safefile: ${item.path}: ${shownName(item.note)}`);
+    if (item.action === RestoreAction.FAILED) failures.push(failureLine(item));
+  });
   for (const line of [...notes, ...failures]) output.note(line);
-  if (last === undefined)
-    throw new CliError(`The server reported nothing about restore ${restoreId}; its state is not known.`);
   await output.item({ event: "end", restoreId, ...progressDocument(last) }, summary(last, dryRun));
-  if (last.state !== RestoreState.SUCCEEDED) throw new CliError(endSentence(last), EXIT.failed);
+  const hasChanges = last.filesRestored + last.filesDeleted > 0n;
+  if (hasChanges && !dryRun) output.note(`\`safefile undo --restore ${restoreId}\` takes this back`);
+  await checkComplete(context, restoreId, last);
+  if (hasChanges && isPlan) output.note(`\`safefile apply-plan ${restoreId}\` does exactly this`);
+  if (last.state !== RestoreState.SUCCEEDED) {
+    const advice = "Remove the causes named above, then run it again to do what is left.";
+    throw new CliError(
+      `${count(Number(last.filesFailed), "file")} could not be restored and did not change. ${advice}`,
+      EXIT.failed,
+    );
+  }
   if (last.filesTotal === 0n) throw new CliError(NOTHING, EXIT.notFound);
   if (last.filesLeft > 0n) throw new CliError(leftSentence(Number(last.filesLeft)), EXIT.partial);
+}
+
+/** False when the replica does not tell: an older one cannot, and the watch reports any other failure. */
+async function isDryRun({ client, signal }: CommandContext, restoreId: string): Promise<boolean> {
+  const found = await client.call(RecoveryService.method.getRestore, { restoreId }, { signal }).catch(() => undefined);
+  return found?.restore?.request?.dryRun ?? false;
 }
 
 const NOTHING =
   "Nothing was selected, so nothing was changed: Safefile knows of no file there that existed at that point. " +
   "`safefile log` shows since when a file has revisions; --include takes names relative to the path.";
 
-function pointOf({ asOf, asOfOperation }: RestoreFlags): Date | { readonly operation: string } {
-  if (asOf !== undefined && asOfOperation === undefined) return asOf;
-  if (asOfOperation !== undefined && asOf === undefined) return { operation: asOfOperation };
+function pointOf({ asOf, asOfOperation }: RestoreFlags) {
+  if (asOf !== undefined && asOfOperation === undefined) return { case: "asOfTime" as const, value: wireTime(asOf) };
+  if (asOfOperation !== undefined && asOf === undefined)
+    return { case: "asOfOperation" as const, value: asOfOperation };
   throw new CliError("Give the point to go back to with either --as-of or --as-of-operation.", EXIT.usage);
 }
 
-function countsOf(progress: RestoreProgress) {
-  return {
-    filesTotal: Number(progress.filesTotal),
-    filesDone: Number(progress.filesDone),
-    bytesTotal: Number(progress.bytesTotal),
-    bytesDone: Number(progress.bytesDone),
-  };
+export function wireTime(time: Date) {
+  const seconds = Math.floor(time.getTime() / 1_000);
+  return { seconds: BigInt(seconds), nanos: (time.getTime() - seconds * 1_000) * 1e6 };
 }
 
 function itemLine(item: RestoreItem, dryRun: boolean): string {
@@ -134,12 +176,12 @@ function itemLine(item: RestoreItem, dryRun: boolean): string {
   return `${dryRun ? planned : done} ${item.path}${source}`;
 }
 
-function failureLine(item: RestoreItem): string {
+export function failureLine(item: RestoreItem): string {
   const error = item.error === undefined ? undefined : SafefileError.fromStatus(item.error);
   return `safefile: ${item.path}: ${error?.message ?? "failed"}${error?.reason === undefined ? "" : ` [${error.reason}]`}`;
 }
 
-function summary(progress: RestoreProgress, dryRun: boolean): string {
+export function summary(progress: RestoreProgress, dryRun: boolean): string {
   const would = dryRun ? "would be " : "";
   const parts = [
     `${count(Number(progress.filesRestored), "file")} ${would}restored`,
@@ -154,14 +196,3 @@ function summary(progress: RestoreProgress, dryRun: boolean): string {
 /** The last line of a restore that left files alone. */
 const leftSentence = (files: number): string =>
   `${files} ${files === 1 ? "file was" : "files were"} left alone, named above with the reason. All others are as they were at that point.`;
-
-function endSentence(progress: RestoreProgress): string {
-  switch (progress.state) {
-    case RestoreState.PARTIALLY_FAILED:
-      return `${count(Number(progress.filesFailed), "file")} could not be restored and are as they were; run it again to do what is left.`;
-    case RestoreState.CANCELLED:
-      return "The restore was cancelled; files it had not reached are as they were.";
-    default:
-      return "The restore could not go on; files it had not reached are as they were.";
-  }
-}

@@ -1,5 +1,5 @@
-import { create } from "@bufbuild/protobuf";
-import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import { create, fromJson, type JsonValue } from "@bufbuild/protobuf";
+import { durationFromMs, timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { FileType } from "../../gen/safefile/v1/common_pb.js";
 import type * as v1 from "../../gen/safefile/v1/recovery_service_pb.js";
 import {
@@ -8,29 +8,39 @@ import {
   RestoreProgressSchema,
   RestoreSchema,
   RestoreState,
-  type StartRestoreRequest,
+  StartRestoreRequestSchema,
 } from "../../gen/safefile/v1/recovery_service_pb.js";
-import type { RestoreJob, RestoreProgress } from "../../restore/job.js";
-import type { RestoreItem } from "../../restore/restoring.js";
+import type { Job, JobView, RestoreProgress } from "../../restore/job.js";
+import type { MayFollow, Restores } from "../../restore/restores.js";
+import { errorOf, type RestoreItem } from "../../restore/step.js";
+import type { CallContext } from "../grpc/call.js";
 import type { Rights } from "../grpc/rights.js";
-import { toSafeOperationError, toStatus } from "../grpc/status.js";
+import { toStatus } from "../grpc/status.js";
+
+/** A job is known to the caller that started it, and to the administrators that policies name. */
+export const followedBy =
+  ({ caller, rights }: Pick<CallContext, "caller" | "rights">): MayFollow =>
+  (identity) =>
+    identity === caller.identity || (rights.isLimited && rights.mayAdminister());
+
+export const askedOf = ({ asked }: Job): v1.StartRestoreRequest =>
+  fromJson(StartRestoreRequestSchema, asked as JsonValue, { ignoreUnknownFields: true });
 
 /** What the caller may not read is left out, also in `toProgress`. */
-export function toRestore(
-  job: RestoreJob,
-  request: StartRestoreRequest,
-  { volume, incarnation, rights }: { volume: string; incarnation: string; rights: Rights },
-) {
+export async function toRestore(view: JobView, restores: Restores, rights: Rights): Promise<v1.Restore> {
+  const { job, status } = view;
   return create(RestoreSchema, {
     restoreId: job.id,
-    request: { ...request, volume, requestId: job.requestId },
-    progress: toProgress(job.progress, rights),
-    failures: job.failures.filter(({ path }) => rights.mayRead(path)).map(toItem),
+    request: { ...askedOf(job), requestId: job.requestId || job.id },
+    progress: toProgress(status.progress, rights),
+    failures: (await restores.failures(view)).filter(({ path }) => rights.mayRead(path)).map(toItem),
     createTime: timestampFromMs(job.createTimeMs),
-    ...(job.endTimeMs === undefined ? {} : { endTime: timestampFromMs(job.endTimeMs) }),
-    ...(job.error ? { error: toStatus(toSafeOperationError(job.error)) } : {}),
-    incarnation,
+    ...(status.endTimeMs !== undefined && { endTime: timestampFromMs(status.endTimeMs) }),
+    ...(status.error && { error: toStatus(errorOf(status.error)) }),
+    incarnation: status.runner,
     traceId: job.traceId,
+    identity: job.request.identity,
+    takeovers: status.takeovers,
   });
 }
 
@@ -48,6 +58,10 @@ export const toProgress = (progress: RestoreProgress, rights: Rights): v1.Restor
     bytesDone: BigInt(progress.bytesDone),
     currentPath: rights.mayRead(progress.currentPath) ? progress.currentPath : "",
     counting: progress.counting,
+    filesExamined: BigInt(progress.filesExamined),
+    filesPerSecond: progress.filesPerSecond,
+    bytesPerSecond: progress.bytesPerSecond,
+    ...(progress.remainingMs !== undefined && { remainingDuration: durationFromMs(progress.remainingMs) }),
   });
 
 export const toItem = (item: RestoreItem): v1.RestoreItem =>
@@ -59,5 +73,5 @@ export const toItem = (item: RestoreItem): v1.RestoreItem =>
     sizeBytes: BigInt(item.sizeBytes),
     type: item.type === "directory" ? FileType.DIRECTORY : FileType.FILE,
     note: item.note ?? "",
-    ...(item.error ? { error: toStatus(toSafeOperationError(item.error)) } : {}),
+    ...(item.error ? { error: toStatus(errorOf(item.error)) } : {}),
   });

@@ -1,3 +1,6 @@
+import { cancelRestore } from "./cancel-restore.js";
+import { getRestore } from "./get-restore.js";
+import { listRestores } from "./list-restores.js";
 import type { RecoveryParts } from "./parts.js";
 import { startRestore } from "./start-restore.js";
 import { watchRestore } from "./watch-restore.js";
@@ -5,5 +8,8 @@ import { watchRestore } from "./watch-restore.js";
 /** The handlers of the RPCs about restore jobs. */
 export const restoreHandlers = (on: RecoveryParts) => ({
   startRestore: startRestore(on),
+  getRestore: getRestore(on),
+  listRestores: listRestores(on),
+  cancelRestore: cancelRestore(on),
   watchRestore: watchRestore(on),
 });

@@ -1,86 +1,172 @@
-import { create } from "@bufbuild/protobuf";
-import { timestampMs } from "@bufbuild/protobuf/wkt";
+import { create, isFieldSet, toJson } from "@bufbuild/protobuf";
+import { type Timestamp, timestampMs } from "@bufbuild/protobuf/wkt";
 import {
   OverwritePolicy,
   type StartRestoreRequest,
+  StartRestoreRequestSchema,
   StartRestoreResponseSchema,
+  type UndoSelector,
 } from "../../gen/safefile/v1/recovery_service_pb.js";
-import type { RestoreRequest } from "../../restore/request.js";
+import { hasEnded } from "../../restore/job.js";
+import type { Cause, Overwrite, RestoreRequest } from "../../restore/request.js";
 import type { Restores } from "../../restore/restores.js";
+import { RestoreStateError } from "../../restore/state-error.js";
+import type { CallContext } from "../grpc/call.js";
 import { canonicalDirectory, canonicalPath } from "../grpc/canonical-path.js";
 import { checkLabels, checkPriority, checkRequestId, checkVolume, refuse } from "../grpc/fields.js";
-import { toRestore } from "./messages.js";
+import { askedOf, followedBy, toRestore } from "./messages.js";
 import type { RecoveryHandler, RecoveryParts } from "./parts.js";
 
+/** The year 1, where timestamps begin. */
+const SECONDS_MIN = -62_135_596_800n;
 const GLOBS_MAX = 100;
 const GLOB_LENGTH_MAX = 1024;
 /** The clocks of callers and replicas differ a little. A time further ahead than this is a mistake. */
 const FUTURE_MS_MAX = 60_000;
 
+const POLICIES: Readonly<Record<OverwritePolicy, Overwrite>> = {
+  [OverwritePolicy.UNSPECIFIED]: "always",
+  [OverwritePolicy.ALWAYS]: "always",
+  [OverwritePolicy.NEVER]: "never",
+  [OverwritePolicy.IF_CHANGED]: "if-changed",
+  [OverwritePolicy.IF_NEWER]: "if-newer",
+};
+
+export const readOverwrite = (policy: OverwritePolicy, field = "overwrite_policy"): Overwrite =>
+  POLICIES[policy] ?? refuse(field, "is a value that this server does not know");
+
 export const startRestore =
-  ({ mutations, restores, incarnation }: RecoveryParts): RecoveryHandler<"startRestore"> =>
-  async (request, context) => {
-    checkVolume(request.volume, mutations.volumeName);
-    const requestId = checkRequestId(request.requestId, "request_id");
-    const restore = { ...(await readRestore(request, restores)), identity: context.caller.identity };
+  ({ mutations, restores }: RecoveryParts): RecoveryHandler<"startRestore"> =>
+  async (sent, context) => {
+    const { caller, traceId, rights } = context;
+    checkVolume(sent.volume, mutations.volumeName);
+    const requestId = checkRequestId(sent.requestId, "request_id");
+    const { shown, read } =
+      sent.point.case === "planId"
+        ? await readPlan(sent, sent.point.value, restores, context)
+        : { shown: sent, read: await readRestore(sent, restores, context) };
+    const request = { ...read, identity: caller.identity };
     mutations.enter();
-    await restores.check(restore);
+    if (!request.undo && !request.planId) await restores.check(request);
     // If the volume hung, the caller has got an error meanwhile, and the job must not start.
     context.signal.throwIfAborted();
-    const job = restores.start(restore, requestId, context.traceId);
+    const asked = toJson(StartRestoreRequestSchema, { ...shown, volume: mutations.volumeName });
+    const view = await restores.start({ request, asked, requestId, traceId, groups: caller.groups });
+    const { job } = view;
     return create(StartRestoreResponseSchema, {
       restoreId: job.id,
-      requestId: job.requestId,
+      requestId: job.requestId || job.id,
       traceId: job.traceId,
-      restore: toRestore(job, request, {
-        volume: mutations.volumeName,
-        incarnation: incarnation.id,
-        rights: context.rights,
-      }),
+      restore: await toRestore(view, restores, rights),
     });
   };
+
+async function readPlan(sent: StartRestoreRequest, planId: string, restores: Restores, context: CallContext) {
+  // Clients send ALWAYS as their default.
+  const allowed = [
+    "volume",
+    "request_id",
+    "plan_id",
+    sent.overwritePolicy === OverwritePolicy.ALWAYS && "overwrite_policy",
+  ];
+  const extra = StartRestoreRequestSchema.fields.find(
+    (field) => !allowed.includes(field.name) && isFieldSet(sent, field),
+  );
+  if (extra) refuse(extra.name, "is not allowed with plan_id: the plan has its own options");
+  const { job, status } = await restores.find(planId, followedBy(context));
+  if (!job.request.dryRun) throw new RestoreStateError(planId, "is no dry run", "give the id of one");
+  if (job.request.archive)
+    throw new RestoreStateError(planId, "is the dry run of an import, whose archive is not kept", "import it again");
+  if (!["SUCCEEDED", "PARTIALLY_FAILED"].includes(status.progress.state))
+    throw new RestoreStateError(planId, "has not listed a whole plan", "wait for its end, or make a new dry run");
+  const planned = askedOf(job);
+  context.rights.admit(planned);
+  return { shown: { ...planned, dryRun: false, point: sent.point }, read: { ...job.request, dryRun: false, planId } };
+}
+
+async function readCause(undo: UndoSelector, restores: Restores, context: CallContext): Promise<Cause> {
+  const { restoreId, operationId, labels, sinceTime, lastOnly } = undo;
+  const hasLabels = Object.keys(labels).length > 0;
+  if ([restoreId, operationId, hasLabels].filter(Boolean).length !== 1)
+    refuse("undo", "needs exactly one of restore_id, operation_id and labels");
+  if (hasLabels) {
+    const sinceMs = sinceTime && readTime(sinceTime, "undo.since_time");
+    return { by: "labels", labels: checkLabels(labels, "undo.labels"), sinceMs, isLastOnly: lastOnly };
+  }
+  if (sinceTime || lastOnly) refuse(sinceTime ? "undo.since_time" : "undo.last_only", "is allowed only with labels");
+  if (operationId) {
+    const record = await restores.recordOf(operationId);
+    if (!record?.changes.some(({ path }) => context.rights.mayRead(path)))
+      refuse("undo.operation_id", "names no operation that is kept");
+    return { by: "operation", id: operationId };
+  }
+  const { job, status } = await restores.find(restoreId, followedBy(context));
+  if (job.request.dryRun)
+    throw new RestoreStateError(restoreId, "is a dry run", "give the id of the job that carried it out");
+  if (!hasEnded(status)) throw new RestoreStateError(restoreId, "is still running", "cancel it or wait for its end");
+  return { by: "restore", id: restoreId, identity: job.request.identity };
+}
+
+async function readUndo(
+  request: StartRestoreRequest,
+  selector: UndoSelector,
+  restores: Restores,
+  context: CallContext,
+) {
+  if (request.targetPath !== "") refuse("target_path", "is not allowed with undo");
+  if (request.deleteExtra) refuse("delete_extra", "is not allowed with undo");
+  if (readOverwrite(request.overwritePolicy) !== "always") refuse("overwrite_policy", "is not allowed with undo");
+  const undo = await readCause(selector, restores, context);
+  return { undo, asOfMs: 0, keepTimes: request.keepTimes || undo.by === "restore" };
+}
 
 async function readRestore(
   request: StartRestoreRequest,
   restores: Restores,
+  context: CallContext,
 ): Promise<Omit<RestoreRequest, "identity">> {
   const { tree } = request;
   const path = tree ? canonicalDirectory(request.path) : canonicalPath(request.path);
   const target = request.targetPath === "" ? undefined : canonicalPath(request.targetPath, "target_path");
   if (target && isNested(path, target)) refuse("target_path", "must not lie below path, nor above it");
-  const keepExisting = request.overwritePolicy === OverwritePolicy.NEVER;
-  if (!(request.overwritePolicy in OverwritePolicy))
-    refuse("overwrite_policy", "is a value that this server does not know");
+  const overwrite = readOverwrite(request.overwritePolicy);
   if (!tree && request.include.length > 0) refuse("include", "is allowed only with tree");
   if (!tree && request.exclude.length > 0) refuse("exclude", "is allowed only with tree");
-  if (request.deleteExtra && (!tree || target || keepExisting))
+  if (request.deleteExtra && (!tree || target || overwrite === "never"))
     refuse("delete_extra", "is allowed only with tree, and not with target_path or NEVER");
   return {
     path,
     tree,
-    asOfMs: await readPoint(request, restores),
-    ...(request.point.case === "asOfOperation" && { asOfOperation: request.point.value }),
     include: checkGlobs(request.include, "include"),
     exclude: checkGlobs(request.exclude, "exclude"),
-    keepExisting,
+    overwrite,
+    allowWriters: request.allowWriters,
     deleteExtra: request.deleteExtra,
     keepTimes: request.keepTimes,
     target,
     dryRun: request.dryRun,
     priority: checkPriority(request.priority, "priority"),
     labels: checkLabels(request.labels, "labels"),
+    ...(await readPoint(request, restores, context)),
   };
 }
 
-async function readPoint({ point }: StartRestoreRequest, restores: Restores): Promise<number> {
-  if (point.case === "asOfOperation") return restores.timeOf(point.value);
-  if (point.case !== "asOfTime") refuse("point", "is needed: as_of_time or as_of_operation");
-  const asOfMs = timestampMs(point.value);
-  if (asOfMs > Date.now() + FUTURE_MS_MAX) refuse("as_of_time", "lies in the future");
-  return asOfMs;
+async function readPoint(request: StartRestoreRequest, restores: Restores, context: CallContext) {
+  const { point } = request;
+  if (point.case === "undo") return await readUndo(request, point.value, restores, context);
+  if (point.case === "asOfOperation") return { asOfMs: await restores.timeOf(point.value), asOfOperation: point.value };
+  if (point.case !== "asOfTime") refuse("point", "is needed: as_of_time, as_of_operation, undo or plan_id");
+  return { asOfMs: readTime(point.value, "as_of_time") };
 }
 
-function checkGlobs(globs: readonly string[], field: string): readonly string[] {
+export function readTime(time: Timestamp, field: string): number {
+  const timeMs = timestampMs(time);
+  if (timeMs > Date.now() + FUTURE_MS_MAX) refuse(field, "lies in the future");
+  if (time.seconds < SECONDS_MIN || time.nanos < 0 || time.nanos >= 1e9) refuse(field, "is no valid timestamp");
+  return timeMs;
+}
+
+export function checkGlobs(globs: readonly string[], field: string): readonly string[] {
   if (globs.length > GLOBS_MAX) refuse(field, `must have at most ${GLOBS_MAX} globs`);
   if (globs.some((glob) => glob === "" || glob.length > GLOB_LENGTH_MAX))
     refuse(field, `must have globs of 1 to ${GLOB_LENGTH_MAX} characters`);

@@ -1,28 +1,37 @@
 import { create } from "@bufbuild/protobuf";
 import { RestoreError } from "../../errors/index.js";
-import { WatchRestoreResponseSchema } from "../../gen/safefile/v1/recovery_service_pb.js";
+import { type WatchRestoreResponse, WatchRestoreResponseSchema } from "../../gen/safefile/v1/recovery_service_pb.js";
+import { type Entry, hasEnded } from "../../restore/job.js";
 import { refuse } from "../grpc/fields.js";
-import { toItem, toProgress } from "./messages.js";
+import type { Rights } from "../grpc/rights.js";
+import { followedBy, toItem, toProgress } from "./messages.js";
 import type { RecoveryHandler, RecoveryParts } from "./parts.js";
+
+/** A cursor is the number of an entry of the job's log times this, plus the place in it. The progress has the last place. */
+const PLACES = 10_000;
 
 export const watchRestore = ({ restores }: RecoveryParts): RecoveryHandler<"watchRestore"> =>
   async function* ({ restoreId, cursor }, context) {
     if (!/^[0-9]{0,15}$/.test(cursor)) refuse("cursor", "must come from an earlier event");
-    const { caller, rights } = context;
-    const mayFollow = (identity: string): boolean =>
-      identity === caller.identity || (rights.isLimited && rights.mayAdminister());
-    const job = restores.find(restoreId, mayFollow);
-    for await (const each of job.watch(Number(cursor), context.signal)) {
-      const { event } = each;
-      if ("item" in event && !rights.mayRead(event.item.path)) continue;
-      yield create(WatchRestoreResponseSchema, {
-        cursor: String(each.cursor),
-        event:
-          "progress" in event
-            ? { case: "progress", value: toProgress(event.progress, rights) }
-            : { case: "item", value: toItem(event.item) },
-      });
-    }
+    const { rights } = context;
+    const { job, status } = await restores.find(restoreId, followedBy(context));
+    const after = Number(cursor);
+    const from = Math.floor(after / PLACES);
+    if (hasEnded(status) && from > status.entry && !status.error)
+      refuse("cursor", "must come from an event of this restore");
+    for await (const entry of restores.watch(job, Math.min(from, status.entry), context.signal))
+      yield* eventsOf(entry, rights).filter((event) => Number(event.cursor) > after);
     if (context.signal.aborted)
       throw new RestoreError({ problem: "The watch was ended; the restore goes on.", restoreId }, "UNAVAILABLE");
   };
+
+function eventsOf({ status, items }: Entry, rights: Rights): WatchRestoreResponse[] {
+  const at = (place: number, event: WatchRestoreResponse["event"]) =>
+    create(WatchRestoreResponseSchema, { cursor: String(status.entry * PLACES + place), event });
+  return [
+    ...items.flatMap((item, place) =>
+      rights.mayRead(item.path) ? at(place, { case: "item", value: toItem(item) }) : [],
+    ),
+    at(PLACES - 1, { case: "progress", value: toProgress(status.progress, rights) }),
+  ];
+}

@@ -1,6 +1,7 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import type { Invocation } from "../invocation.js";
-import { restore, watchRestore } from "../restore.js";
+import { applyPlan, POLICIES, restore, watchRestore } from "../restore.js";
+import { cancelRestore, restores } from "../restore-jobs.js";
 import { undo } from "../undo/undo.js";
 import { parseWhen } from "../when.js";
 import { pair, repeated } from "./options.js";
@@ -24,9 +25,10 @@ export function addRestores(program: Command, { connected, around }: Invocation)
     .option("-t, --keep-times", "give files the modification times that they had then")
     .addOption(
       new Option("--overwrite <policy>", "what to do with files that exist")
-        .choices(["always", "never"])
+        .choices(Object.keys(POLICIES))
         .default("always"),
     )
+    .option("--allow-writers", "do not lock the tree; files that others change meanwhile are left alone")
     .option("--dry-run", "only print what would be done")
     .option("--request-id <id>", "the id of an earlier call, to repeat it safely")
     .option("--watch", "show progress until the restore ends (default)", true)
@@ -38,16 +40,34 @@ export function addRestores(program: Command, { connected, around }: Invocation)
     .option("--cursor <cursor>", "continue after this event")
     .action(connected(watchRestore));
   program
+    .command("apply-plan <restore-id>")
+    .description("do what a dry run of restore or undo listed; files that have changed since are left alone")
+    .option("--request-id <id>", "the id of an earlier call, to repeat it safely")
+    .option("--no-watch", "start the job and return")
+    .action(connected(applyPlan));
+  program
+    .command("restores [restore-id]")
+    .description("list the restore jobs of the last 30 days, or show one with its failures")
+    .option("--active", "only jobs that have not ended")
+    .action(connected(restores));
+  program
+    .command("cancel-restore <restore-id>")
+    .description("stop a restore job; restored files stay restored")
+    .action(connected(cancelRestore));
+  program
     .command("undo [path]")
-    .description("take back all changes with a label, in the volume or below a path; later changes of others stay")
-    .requiredOption(
-      "--label <key=value>",
-      "the label, such as agent=importer-7; if repeated, a change needs all",
-      distinctPair,
+    .description(
+      "take back a restore, a transaction or all changes with a label, in the volume or below a path; later changes of others stay",
     )
+    .option("--restore <id>", "the restore, undo or import, from `safefile restores`")
+    .option("--operation <id>", "the transaction or other operation, from `safefile log`")
+    .option("--label <key=value>", "the label, such as agent=importer-7; if repeated, a change needs all", distinctPair)
     .option("--since <time>", "only changes since 2026-05-04T13:00:00Z, or of the last 10m, 2h, 1d", (text) =>
       parseWhen(text, around.now()),
     )
+    .option("--include <glob>", "take back only changes of files that match; may be repeated", repeated)
+    .option("--exclude <glob>", "leave out files that match; may be repeated", repeated)
+    .option("-t, --keep-times", "give files their earlier modification times, as --restore always does")
     .option("--dry-run", "only print what would be done")
     .action(connected(undo));
 }

@@ -1,11 +1,10 @@
 /** The tools that change files. None of them replaces text that the agent has not seen. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { isReason } from "@safefile/client";
+import { isReason, RestoreAction } from "@safefile/client";
 import { z } from "zod";
 import { filePath } from "../command-context.js";
 import { CliError } from "../failure.js";
-import { planOf } from "../undo/plan.js";
-import { Reversal } from "../undo/reversal.js";
+import { undoLast } from "../undo/undo.js";
 import { editsOf } from "./replacements.js";
 import { readText, TEXT_BYTES_MAX, tooLarge } from "./text-file.js";
 import { bareEtag, PATH, quotedEtag, TEXT, tool } from "./tool.js";
@@ -71,15 +70,11 @@ export const undo = tool({
     "It fails if somebody else has changed the file since.",
   input: z.strictObject({ path: PATH }),
   async run(context, { path: typed }) {
-    const { labels } = context;
-    const { path, step, obstacle } = await planOf(context, filePath(typed), { labels }, 1);
-    if (step === undefined) {
-      const why = obstacle ? `${obstacle}. Use diff and patch to remove only your part` : "it has no change of yours";
-      throw new CliError(`${path} stays as it is: ${why}.`);
-    }
-    const reversal = new Reversal(context, labels);
-    await reversal.clear(path, step);
-    await reversal.bring(path, step);
-    return step.to === "nothing" ? { path, deleted: true } : { path, restoredRevision: Number(step.toRevision) };
+    const path = filePath(typed);
+    const item = await undoLast(context, path, context.labels);
+    if (item?.action === RestoreAction.DELETED) return { path, deleted: true };
+    if (item?.action === RestoreAction.RESTORED) return { path, restoredRevision: Number(item.sourceRevision) };
+    const why = item?.note ? `${item.note}. Use diff and patch to remove only your part` : "it has no change of yours";
+    throw new CliError(`${path} stays as it is: ${why}.`);
   },
 });

@@ -1,47 +1,61 @@
+import { FileType, RestoreAction, type RestoreItem } from "@safefile/client";
 import { count } from "../command-context.js";
 import { CliError, EXIT } from "../failure.js";
 import { shownName } from "../names.js";
 import type { Output } from "../output.js";
-import type { Step } from "./plan.js";
 
 /** Prints what becomes of each path of an undo, and counts it. */
 export class Report {
   readonly #counts = { restored: 0, deleted: 0, left: 0, failed: 0 };
+  /** What is not taken back is printed last, where people see it. */
+  readonly #open: { path: string; action: "left" | "failed"; reason: string }[] = [];
 
   constructor(
     private readonly output: Output,
     private readonly isDryRun: boolean,
   ) {}
 
-  done(path: string, { from, to, toRevision }: Step): Promise<void> {
-    const [action, verb, type] =
-      to === "nothing" ? (["deleted", "delete", from] as const) : (["restored", "restore", to] as const);
+  async item(item: RestoreItem): Promise<void> {
+    const { path, action, note, error } = item;
+    if (action === RestoreAction.RESTORED) await this.#done(item, "restored", "restore");
+    else if (action === RestoreAction.LEFT) this.#open.push({ path, action: "left", reason: note });
+    else if (action === RestoreAction.FAILED) this.#open.push({ path, action: "failed", reason: error?.message ?? "" });
+    else if (action === RestoreAction.DELETED) await this.#done(item, "deleted", "delete");
+  }
+
+  #done(item: RestoreItem, action: "restored" | "deleted", verb: string): Promise<void> {
+    const { path } = item;
+    const type = item.type === FileType.DIRECTORY ? "directory" : "file";
     this.#counts[action]++;
-    const sourceRevision = to === "file" ? Number(toRevision) : 0;
+    const sourceRevision = Number(item.sourceRevision);
     const name = `${shownName(path)}${type === "directory" ? "/" : ""}`;
     return this.output.item(
       { event: "item", path, action, type, sourceRevision },
-      `${this.isDryRun ? `would ${verb}` : action} ${name}${to === "file" ? ` to revision ${toRevision}` : ""}`,
+      `${this.isDryRun ? `would ${verb}` : action} ${name}${sourceRevision > 0 ? ` to revision ${sourceRevision}` : ""}`,
     );
-  }
-
-  notDone(path: string, action: "left" | "failed", reason: string): Promise<void> {
-    this.#counts[action]++;
-    return this.output.item({ event: "item", path, action, reason }, `${action} ${shownName(path)}: ${reason}`);
   }
 
   /** Prints the sums. Throws unless every selected change is taken back. */
   async end(undoId: string): Promise<void> {
+    for (const { path, action, reason } of this.#open) {
+      this.#counts[action]++;
+      await this.output.item(
+        { event: "item", path, action, reason },
+        `${action} ${shownName(path)}: ${shownName(reason)}`,
+      );
+    }
     const { restored, deleted, left, failed } = this.#counts;
     if (restored + deleted + left + failed === 0) {
       throw new CliError("Nothing to take back: no such change was made, or each is undone already.", EXIT.notFound);
     }
     const hasChanged = !this.isDryRun && restored + deleted > 0;
-    const then = hasChanged ? `\`safefile undo --label undo=${undoId}\` takes this back` : "nothing was changed";
+    const then = hasChanged ? `\`safefile undo --restore ${undoId}\` takes this back` : "nothing was changed";
     await this.output.item(
-      { event: "end", undoId: hasChanged ? undoId : null, dryRun: this.isDryRun, ...this.#counts },
+      { event: "end", undoId: hasChanged ? undoId : null, restoreId: undoId, dryRun: this.isDryRun, ...this.#counts },
       `${this.isDryRun ? "dry run: " : ""}${restored} restored, ${deleted} deleted, ${left} left, ${failed} failed; ${then}`,
     );
+    if (this.isDryRun && restored + deleted > 0)
+      this.output.note(`\`safefile apply-plan ${undoId}\` does exactly this`);
     if (failed > 0)
       throw new CliError(`${count(failed, "path")} failed. Remove the cause, then run the command again.`);
     if (left === 0) return;

@@ -1,92 +1,91 @@
 import { randomUUID } from "node:crypto";
-import { RecoveryService, SafefileError } from "@safefile/client";
+import { RecoveryService, type RestoreItem, SafefileError } from "@safefile/client";
 import { type CommandContext, volumePath } from "../command-context.js";
-import { CliError, EXIT, failureOf } from "../failure.js";
-import { eachParallel } from "../pool.js";
+import { CliError, EXIT } from "../failure.js";
+import { wireTime } from "../restore.js";
+import { checkComplete, followJob } from "../restore-watch.js";
 import { serverVersion } from "../version.js";
-import { isRecent, isSelected, type Selector } from "./history.js";
-import { type Plan, planOf, type Step } from "./plan.js";
 import { Report } from "./report.js";
-import { Obstacle, Reversal } from "./reversal.js";
+
+type Labels = Readonly<Record<string, string>>;
 
 export interface UndoFlags {
-  readonly label: Selector["labels"];
+  readonly label?: Labels;
+  readonly restore?: string;
+  readonly operation?: string;
   readonly since?: Date;
+  readonly include?: string[];
+  readonly exclude?: string[];
+  readonly keepTimes?: boolean;
   readonly dryRun?: boolean;
 }
 
-const PARALLEL = 16;
-const PAGE_SIZE = 1_000;
+const TOO_OLD = "This replica is too old for undo. Nothing was changed; upgrade it, or use `safefile rollback`.";
 
 /** `undo [PATH]` */
 export async function undo(context: CommandContext, typed: string | undefined, flags: UndoFlags): Promise<void> {
-  const { label: labels, since, dryRun = false } = flags;
-  // Such a replica ignores `tree`, and its answer would look like a tree without changes.
-  if ((await serverVersion(context)) === undefined) {
-    throw new CliError(
-      "This replica is too old for undo. Nothing was changed; upgrade it, or use `safefile rollback`.",
-    );
-  }
-  const undoId = randomUUID();
+  const { client, volume, signal } = context;
+  const {
+    label: labels,
+    restore: restoreId,
+    operation: operationId,
+    since,
+    include,
+    exclude,
+    keepTimes,
+    dryRun = false,
+  } = flags;
+  if ([labels, restoreId, operationId].filter(Boolean).length !== 1)
+    throw new CliError("Say what to take back with one of --label, --restore and --operation.", EXIT.usage);
+  if (since && !labels) throw new CliError("--since goes only with --label.", EXIT.usage);
+  if ((await serverVersion(context)) === undefined) throw new CliError(TOO_OLD);
+  const point = {
+    case: "undo" as const,
+    value: { labels, restoreId, operationId, sinceTime: since && wireTime(since) },
+  };
+  const request = {
+    volume,
+    path: volumePath(typed ?? ""),
+    tree: true,
+    point,
+    include,
+    exclude,
+    keepTimes,
+    dryRun,
+    requestId: randomUUID(),
+  };
+  const { restoreId: undoId } = await client
+    .call(RecoveryService.method.startRestore, request, { signal })
+    .catch(asTooOld);
   const report = new Report(context.output, dryRun);
-  const plans = await plansOf(context, volumePath(typed ?? ""), { labels, since }, report);
-  try {
-    await carryOut(plans, new Reversal(context, { undo: undoId }, dryRun), report);
-  } catch (cause) {
-    if (dryRun) throw cause;
-    const { message } = failureOf(cause, context.address);
-    const advice = `Run the command again for the rest. Its changes so far have the label undo=${undoId}.`;
-    throw new CliError(`The undo ended early. ${advice} The last call said: ${message}`, EXIT.failed, { cause });
-  }
-  for (const { path, step, obstacle } of plans) {
-    if (obstacle !== undefined) await report.notDone(path, "left", step ? `older changes stay: ${obstacle}` : obstacle);
-  }
+  await checkComplete(
+    context,
+    undoId,
+    await followJob(context, undoId, { label: "undo" }, (item) => report.item(item)),
+  );
   await report.end(undoId);
 }
 
-/** The plans for all paths of a tree that have selected changes. A directory comes before its entries. */
-async function plansOf(context: CommandContext, tree: string, selector: Selector, report: Report): Promise<Plan[]> {
+/** Takes back the newest change of one path that has `labels`. Undefined when there is none. */
+export async function undoLast(
+  context: CommandContext,
+  path: string,
+  labels: Labels,
+): Promise<RestoreItem | undefined> {
   const { client, volume, signal } = context;
-  const plans: Plan[] = [];
-  let pageToken = "";
-  do {
-    const request = { volume, path: tree, tree: true, pageSize: PAGE_SIZE, pageToken };
-    const page = await client.call(RecoveryService.method.listRevisions, request, { signal });
-    const heads = page.revisions.filter((head) => (head.revision > 1n ? isRecent : isSelected)(head, selector));
-    await eachParallel(heads, PARALLEL, async ({ path }) => {
-      const plan = await planOf(context, path, selector).catch((error) => reportProblem(path, error, report));
-      if (plan && (plan.step || plan.obstacle)) plans.push(plan);
-    });
-    pageToken = page.nextPageToken;
-  } while (pageToken !== "");
-  return plans.sort((left, right) => (left.path < right.path ? -1 : 1));
+  const point = { case: "undo" as const, value: { labels, lastOnly: true } };
+  const request = { volume, path, point, labels, requestId: randomUUID() };
+  const { restoreId } = await client.call(RecoveryService.method.startRestore, request, { signal }).catch(asTooOld);
+  let found: RestoreItem | undefined;
+  const last = await followJob({ ...context, progress: false }, restoreId, { label: "undo" }, async (item) => {
+    found = item;
+  });
+  await checkComplete(context, restoreId, last);
+  if (found?.error) throw SafefileError.fromStatus(found.error);
+  return found;
 }
 
-/** Removes from the leaves up, then brings back from the root down. */
-async function carryOut(plans: readonly Plan[], reversal: Reversal, report: Report): Promise<void> {
-  const open = new Map(plans.flatMap(({ path, step }) => (step ? [[path, step] as const] : [])));
-  const where = (side: "from" | "to", holding: Step["from"]) => [...open].filter(([, step]) => step[side] === holding);
-  const half =
-    (name: "clear" | "bring") =>
-    async ([path, step]: [string, Step]) => {
-      try {
-        await reversal[name](path, step);
-        if (name === "bring" || step.to === "nothing") await report.done(path, step);
-      } catch (error) {
-        open.delete(path);
-        await reportProblem(path, error, report);
-      }
-    };
-  await eachParallel(where("from", "file"), PARALLEL, half("clear"));
-  await eachParallel(where("from", "directory").reverse(), 1, half("clear"));
-  await eachParallel(where("to", "directory"), 1, half("bring"));
-  await eachParallel(where("to", "file"), PARALLEL, half("bring"));
-}
-
-/** Reports a problem of one path. Throws any other, since the next paths would meet it, too. */
-function reportProblem(path: string, error: unknown, report: Report): Promise<void> {
-  if (error instanceof Obstacle) return report.notDone(path, "left", error.message);
-  const isAnswer = error instanceof SafefileError && error.reason !== undefined && error.outcome !== "UNKNOWN";
-  if (!isAnswer || error.status === "UNAVAILABLE" || error.status === "UNAUTHENTICATED") throw error;
-  return report.notDone(path, "failed", error.message);
+/** A replica that does not know undo finds no point in the request. */
+function asTooOld(error: unknown): never {
+  throw error instanceof SafefileError && error.metadata.field === "point" ? new CliError(TOO_OLD) : error;
 }

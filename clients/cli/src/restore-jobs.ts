@@ -1,0 +1,80 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { RecoveryService, type Restore, RestoreState } from "@safefile/client";
+import type { CommandContext } from "./command-context.js";
+import { shownName } from "./names.js";
+import { paceText } from "./progress.js";
+import { failureLine, summary } from "./restore.js";
+import { countsOf } from "./restore-watch.js";
+import { itemDocument, nameOf, progressDocument, timeText } from "./shown.js";
+
+const { getRestore, listRestores, cancelRestore: cancel } = RecoveryService.method;
+const KINDS = { asOfTime: "restore", asOfOperation: "restore", undo: "undo", planId: "apply-plan" };
+const POLL_MS = 200;
+
+/** `restores [RESTORE_ID]` */
+export async function restores(
+  context: CommandContext,
+  restoreId: string | undefined,
+  { active = false }: { readonly active?: boolean },
+): Promise<void> {
+  const { client, output, volume, signal } = context;
+  if (restoreId !== undefined)
+    return await show(context, (await client.call(getRestore, { restoreId }, { signal })).restore);
+  let pageToken = "";
+  do {
+    const page = await client.call(listRestores, { volume, activeOnly: active, pageToken }, { signal });
+    for (const each of page.restores) await output.item(documentOf(each), lineOf(each));
+    pageToken = page.nextPageToken;
+  } while (pageToken !== "");
+}
+
+/** `cancel-restore RESTORE_ID`. It returns when the job has ended, so that an undo can follow. */
+export async function cancelRestore(context: CommandContext, restoreId: string): Promise<void> {
+  const { client, signal } = context;
+  let { restore } = await client.call(cancel, { restoreId }, { signal });
+  while (restore?.progress?.state === RestoreState.RUNNING) {
+    await sleep(POLL_MS);
+    ({ restore } = await client.call(getRestore, { restoreId }, { signal }));
+  }
+  await show(context, restore);
+}
+
+async function show({ output }: CommandContext, restore: Restore | undefined): Promise<void> {
+  if (!restore?.progress) return;
+  const { progress, request, error, failures } = restore;
+  const sums = `${summary(progress, request?.dryRun ?? false)}${paceText(countsOf(progress))}`;
+  await output.result(
+    documentOf(restore),
+    lineOf(restore),
+    sums,
+    ...(error ? [error.message] : []),
+    ...failures.map(failureLine),
+  );
+}
+
+const kindOf = ({ request }: Restore): string => (request?.point.case ? KINDS[request.point.case] : "import");
+
+function documentOf(restore: Restore) {
+  const { restoreId, request, progress, identity, incarnation, takeovers } = restore;
+  return {
+    restoreId,
+    kind: kindOf(restore),
+    path: request?.path,
+    dryRun: request?.dryRun,
+    ...(progress && { ...progressDocument(progress), ...countsOf(progress) }),
+    createTime: timeText(restore.createTime),
+    endTime: timeText(restore.endTime),
+    identity,
+    incarnation,
+    takeovers,
+    error: restore.error?.message ?? null,
+    failures: restore.failures.map(itemDocument),
+  };
+}
+
+function lineOf(restore: Restore): string {
+  const { restoreId, request, progress, createTime } = restore;
+  const state = nameOf(RestoreState, progress?.state ?? 0).padEnd(16);
+  const files = `${progress?.filesDone}/${progress?.filesTotal}`.padStart(13);
+  return `${restoreId}  ${timeText(createTime)}  ${state}${files}  ${kindOf(restore)}${request?.dryRun ? " (dry run)" : ""} ${shownName(request?.path || ".")}`;
+}

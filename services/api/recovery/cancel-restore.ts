@@ -1,0 +1,16 @@
+import { create } from "@bufbuild/protobuf";
+import { CancelRestoreResponseSchema } from "../../gen/safefile/v1/recovery_service_pb.js";
+import { hasEnded } from "../../restore/job.js";
+import { RestoreStateError } from "../../restore/state-error.js";
+import { followedBy, toRestore } from "./messages.js";
+import type { RecoveryHandler, RecoveryParts } from "./parts.js";
+
+export const cancelRestore =
+  ({ restores }: RecoveryParts): RecoveryHandler<"cancelRestore"> =>
+  async ({ restoreId }, context) => {
+    const view = await restores.find(restoreId, followedBy(context));
+    if (hasEnded(view.status))
+      throw new RestoreStateError(restoreId, "has ended already", "undo it to take its changes back");
+    await restores.cancel(view.job);
+    return create(CancelRestoreResponseSchema, { restore: await toRestore(view, restores, context.rights) });
+  };

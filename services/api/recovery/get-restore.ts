@@ -1,0 +1,11 @@
+import { create } from "@bufbuild/protobuf";
+import { GetRestoreResponseSchema } from "../../gen/safefile/v1/recovery_service_pb.js";
+import { followedBy, toRestore } from "./messages.js";
+import type { RecoveryHandler, RecoveryParts } from "./parts.js";
+
+export const getRestore =
+  ({ restores }: RecoveryParts): RecoveryHandler<"getRestore"> =>
+  async ({ restoreId }, context) => {
+    const view = await restores.find(restoreId, followedBy(context));
+    return create(GetRestoreResponseSchema, { restore: await toRestore(view, restores, context.rights) });
+  };

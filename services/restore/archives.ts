@@ -1,0 +1,24 @@
+import type { Intent } from "../model/operation-request.js";
+import type { FilePath } from "../model/path.js";
+import type { RestoreRequest } from "./request.js";
+
+export interface ArchiveEntry {
+  readonly target: FilePath;
+  readonly type: "file" | "directory";
+  readonly sizeBytes: number;
+  readonly mode: number;
+  readonly mtimeNs: bigint;
+  readonly sha256?: Uint8Array | undefined;
+  /** Its place in the archive. */
+  readonly at: number;
+}
+
+/** The received archives that imports read. */
+export interface Archives {
+  /** Yields each target once. */
+  select(request: RestoreRequest): AsyncIterable<ArchiveEntry>;
+  /** The change that makes one entry. It is good for one attempt. */
+  intent(request: RestoreRequest, target: FilePath, at: number): Promise<Intent>;
+  /** Called at least once after the job has ended. */
+  remove(request: RestoreRequest): Promise<void>;
+}

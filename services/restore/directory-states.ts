@@ -1,0 +1,70 @@
+import { hash } from "node:crypto";
+import { eachOf } from "../model/each.js";
+import { type FilePath, parentOf } from "../model/path.js";
+import { NotPlainError, unless } from "../volume/volume.js";
+import { BATCH, inBatches } from "./batches.js";
+import type { Means } from "./means.js";
+import type { Step } from "./step.js";
+
+/** What no revision tells about a directory: parents are made without one, and each change of an entry sets its time. */
+export interface DirectoryState {
+  readonly path: FilePath;
+  /** In decimal; undefined when there was no directory. */
+  readonly mtimeNs?: string;
+  /** A digest of the names in it. The time is set again only with the same names. Undefined for any names. */
+  readonly names?: string;
+}
+
+/** Errors that mean that a directory is gone, or belongs to another user. Its time is then left alone. */
+const OUT_OF_REACH = ["ENOENT", "ENOTDIR", "EACCES", "EPERM"];
+
+/** The present states of the directories whose entries `steps` change. Without `withTimes`, only of the missing ones. */
+export async function statesBefore(
+  means: Means,
+  steps: readonly Step[],
+  withTimes: boolean,
+): Promise<DirectoryState[]> {
+  const states: DirectoryState[] = [];
+  const seen = new Set([""]);
+  let paths = new Set<string>(steps.flatMap(directoriesOf));
+  while (paths.size > 0) {
+    const fresh = [...paths].filter((path) => !seen.has(path)) as FilePath[];
+    paths = new Set();
+    for await (const state of inBatches(fresh, (path) => stateAt(means, path, withTimes))) {
+      states.push(state);
+      seen.add(state.path);
+      if (state.mtimeNs === undefined) paths.add(parentOf(state.path));
+    }
+  }
+  return states;
+}
+
+/** The directories whose time a step changes. */
+export const directoriesOf = ({ path, type, change }: Step): string[] =>
+  change ? [parentOf(path), ...(type === "directory" ? [path] : [])] : [];
+
+async function stateAt(means: Means, path: FilePath, withTimes: boolean): Promise<DirectoryState | undefined> {
+  const live = await means.files.peekAnyway(path);
+  if (live?.type !== "directory") return { path };
+  const names = withTimes && (await namesIn(means, path));
+  return names ? { path, mtimeNs: String(live.mtimeNs), names } : undefined;
+}
+
+async function namesIn({ volume }: Means, path: FilePath): Promise<string | undefined> {
+  const entries = await unless(OUT_OF_REACH, volume.listLive(path)).catch(ignoreNotPlain);
+  const names = entries?.map(({ name }) => name).sort();
+  return names && hash("sha256", names.join("/"), "base64url");
+}
+
+/** Gives directories the times of `states`. */
+export function dateDirectories(means: Means, states: readonly DirectoryState[]): Promise<void> {
+  return eachOf(states, BATCH, async ({ path, mtimeNs, names }) => {
+    if (mtimeNs === undefined || (names !== undefined && names !== (await namesIn(means, path)))) return;
+    await unless(OUT_OF_REACH, means.volume.dateDirectory(path, BigInt(mtimeNs))).catch(ignoreNotPlain);
+  });
+}
+
+function ignoreNotPlain(error: unknown): undefined {
+  if (!(error instanceof NotPlainError)) throw error;
+  return undefined;
+}

@@ -1,0 +1,57 @@
+import { BackupVersionError } from "../errors/index.js";
+import type { RevisionInfo } from "../model/file-info.js";
+import type { OperationId } from "../model/operation.js";
+import type { Intent } from "../model/operation-request.js";
+import type { FilePath } from "../model/path.js";
+import { revisionsOf } from "../query/revisions.js";
+import type { Job } from "./job.js";
+import type { Means } from "./means.js";
+import { type Change, rightsOf, type Step } from "./step.js";
+
+const precondition = { etag: undefined, ifRevision: undefined };
+
+/** Turns the steps of one job into intents, and says whether its caller may ask for them. */
+export class Intents {
+  constructor(
+    private readonly means: Means,
+    private readonly job: Job,
+  ) {}
+
+  /** Throws PERMISSION_DENIED. A parent directory needs only the right to the path that it is made for. */
+  permit({ path, change, serves = path }: Step): void {
+    const { means, job } = this;
+    const { target, archive, undo } = job.request;
+    if (!change) return;
+    if (change.from) means.demand(job, "read", change.from);
+    const isWrite = target !== undefined || archive || (undo && change.kind === "MAKE_DIRECTORY");
+    if (change.kind === "DELETE" || change.kind === "REMOVE_DIRECTORY") means.demand(job, "delete", path);
+    else means.demand(job, isWrite ? "write" : "restore", serves);
+  }
+
+  /** The intent of a step, without a precondition. */
+  async of({ path, sourceRevision: revision }: Step, change: Change): Promise<Intent> {
+    const { request } = this.job;
+    const { archives } = this.means;
+    const { kind, mode, from = path } = change;
+    if (archives && change.at !== undefined) return await archives.intent(request, path, change.at);
+    if (kind !== "RESTORE")
+      return { path, kind, mode, rights: rightsOf(change.rights), source: undefined, precondition };
+    const { content, mtimeNs } = await this.revision(from, revision, change.operation);
+    if (!content) throw new BackupVersionError({ path: from, revision });
+    const source = {
+      from: "revision" as const,
+      path: from,
+      revision,
+      sizeBytes: content.sizeBytes,
+      find: async () => content,
+    };
+    return { path, kind, source, mode: content.mode, mtimeNs: request.keepTimes ? mtimeNs : undefined, precondition };
+  }
+
+  /** Reads a revision from the record of `operation`, which spares the baton and the index. The search reports failures. */
+  async revision(path: FilePath, revision: number, operation: OperationId | undefined): Promise<RevisionInfo> {
+    const made = operation && (await this.means.heads.headAt(path, operation).catch(() => undefined));
+    const found = made && revisionsOf(path, made).find((each) => each.revision === revision);
+    return found?.content ? found : await this.means.revisions.find(path, revision);
+  }
+}

@@ -1,0 +1,101 @@
+import { hash, randomUUID } from "node:crypto";
+import { SafeOperationError } from "../errors/index.js";
+import { removeTree } from "../protocol/names.js";
+import { type Name, unless, type Volume, went } from "../volume/volume.js";
+
+const TOP = "restores";
+const DIGEST_LETTERS = 64;
+
+export class JobDamagedError extends SafeOperationError {
+  constructor(name: string) {
+    super(
+      "RECOVERY_RESTORE",
+      "DATA_LOSS",
+      `The file ${TOP}/${name} of a restore is damaged or missing. Restored files stay restored; start a new restore for the rest.`,
+    );
+  }
+}
+
+/** The files below `.safefile/restores/`. Each holds JSON behind its SHA-256, is whole before it has its name, and never changes. */
+export class JobFiles {
+  private hasDirectories = false;
+
+  constructor(private readonly volume: Volume) {}
+
+  private at(name: string): Name {
+    return this.volume.control(`${TOP}/${name}`);
+  }
+
+  /** Makes the directories that all jobs share. */
+  async prepare(): Promise<void> {
+    if (this.hasDirectories) return;
+    const { volume } = this;
+    await went(volume.makeDirectory(volume.control(TOP)), ["EEXIST"]);
+    for (const name of ["jobs", "active", "requests"]) await this.makeDirectory(name);
+    for (const name of [TOP, "."]) await volume.syncDirectory(volume.control(name));
+    this.hasDirectories = true;
+  }
+
+  /** Makes a file durably. False when the name is taken: of several replicas, only one gets it. */
+  async write(directory: string, leaf: string, value: unknown): Promise<boolean> {
+    const json = JSON.stringify(value);
+    const draft = `${directory}/draft.${randomUUID()}`;
+    try {
+      await this.volume.createWith(this.at(draft), `${hash("sha256", json)}\n${json}`, true);
+      return await this.link(draft, directory, leaf);
+    } finally {
+      // A draft that stays is removed with its job.
+      await this.volume.unlink(this.at(draft)).catch(() => undefined);
+    }
+  }
+
+  /** Gives a file a second name, durably. False when that is taken. */
+  async link(source: string, directory: string, leaf: string): Promise<boolean> {
+    const isLinked = await went(this.volume.link(this.at(source), this.at(`${directory}/${leaf}`)), ["EEXIST"]);
+    await this.sync(directory);
+    return isLinked;
+  }
+
+  /** Undefined when there is no such file. Throws JobDamagedError. */
+  async find<Value>(name: string): Promise<Value | undefined> {
+    await using handle = await unless(["ENOENT"], this.volume.openRead(this.at(name)));
+    if (!handle) return undefined;
+    const bytes = Buffer.alloc((await handle.stat()).sizeBytes);
+    await handle.read(bytes, 0);
+    const json = bytes.subarray(DIGEST_LETTERS + 1);
+    if (bytes.toString("latin1", 0, DIGEST_LETTERS) !== hash("sha256", json)) throw new JobDamagedError(name);
+    return JSON.parse(json.toString()) as Value;
+  }
+
+  /** Reads a file that must be there. `has` looks behind the cache of a network volume. */
+  async read<Value>(name: string): Promise<Value> {
+    const value = (await this.find<Value>(name)) ?? ((await this.has(name)) ? await this.find<Value>(name) : undefined);
+    if (value === undefined) throw new JobDamagedError(name);
+    return value;
+  }
+
+  has(name: string): Promise<boolean> {
+    return this.volume.isThere(this.at(name));
+  }
+
+  async list(directory: string): Promise<string[]> {
+    return (await this.volume.list(this.at(directory))) ?? [];
+  }
+
+  /** Makes an empty file. Its name needs `sync`. */
+  async mark(name: string): Promise<void> {
+    await went(this.volume.createWith(this.at(name), "", false), ["EEXIST"]);
+  }
+
+  async makeDirectory(name: string): Promise<void> {
+    await went(this.volume.makeDirectory(this.at(name)), ["EEXIST"]);
+  }
+
+  sync(directory: string): Promise<void> {
+    return this.volume.syncDirectory(this.at(directory));
+  }
+
+  remove(name: string): Promise<void> {
+    return removeTree(this.volume, `${TOP}/${name}`);
+  }
+}

@@ -1,0 +1,122 @@
+import { AlreadyExistsError, PathNotPlainError } from "../errors/index.js";
+import type { FilePath } from "../model/path.js";
+import { isLeftOut } from "../query/listing.js";
+import type { Intents } from "./intents.js";
+import type { Means } from "./means.js";
+import { blank, type Change, failed, isFileState, left, type Step } from "./step.js";
+import { directoriesOver, waveOf } from "./waves.js";
+
+export const NOT_EMPTY = "it holds entries that stay";
+
+/** What a kind of job may do to make room. */
+export interface LayoutRules {
+  /** Whether a file may replace a directory, and the reverse. */
+  readonly mayReplace: boolean;
+  /** The revision that an undo names for a path that it only clears; see `Change.undoTo`. */
+  clearedAt?(path: FilePath): Promise<number>;
+  /** Whether an empty directory stays, although the job would remove the one around it. */
+  mustStay?(directory: FilePath): Promise<boolean>;
+  /** Mode and rights for a missing parent. Without them, it is made together with its first entry. */
+  parentOf?(directory: FilePath): Promise<Pick<Change, "mode" | "rights"> | undefined>;
+}
+
+/**
+ * Fits the steps for single paths into one tree. It adds the steps that clear the way and make parents, and finds those
+ * that cannot work, so that a dry run reports them as the job does.
+ */
+export class Layout {
+  /** The type that a path has after the steps so far; "" for nothing. */
+  private readonly types = new Map<FilePath, string>();
+  private readonly steps: Step[] = [];
+
+  constructor(
+    private readonly means: Means,
+    private readonly intents: Intents,
+    private readonly rules: LayoutRules,
+  ) {}
+
+  /** Returns all steps, in the order of their waves. */
+  async arrange(wanted: readonly Step[]): Promise<Step[]> {
+    for (const step of wanted.toSorted(byWave)) {
+      const steps = await this.fit(step).catch((error: unknown) => [failed(step, error)]);
+      for (const each of steps) {
+        this.steps.push(each);
+        if (each.change) this.types.set(each.path, each.action === "DELETED" ? "" : each.type);
+      }
+    }
+    return this.steps.sort(byWave);
+  }
+
+  private async fit(step: Step): Promise<Step[]> {
+    const { path, change, seen } = step;
+    this.intents.permit(step);
+    if (!change || change.kind === "DELETE") return [step];
+    if (change.kind === "REMOVE_DIRECTORY") {
+      const inner = await this.emptying(path, path);
+      return inner ? [...inner, step] : [left(step, NOT_EMPTY)];
+    }
+    if (seen === "") return [...(await this.parents(path)), step];
+    return step.type === "file" && isFileState(seen) ? [step] : await this.replacing(step);
+  }
+
+  /** The steps for a path that holds an entry of another type. */
+  private async replacing(step: Step): Promise<Step[]> {
+    const { path, seen = "" } = step;
+    const { mayReplace } = this.rules;
+    if (isFileState(seen)) {
+      if (!mayReplace) throw new AlreadyExistsError({ path });
+      return [await this.clearing(path, seen, path), { ...step, seen: "" }];
+    }
+    if (seen !== "directory" || !mayReplace) throw new PathNotPlainError({ path, what: seen });
+    const inner = await this.emptying(path, path);
+    if (inner) return [...inner, await this.clearing(path, seen, path), { ...step, seen: "" }];
+    if (step.change?.undoTo !== undefined) return [left(step, NOT_EMPTY)];
+    throw new PathNotPlainError({ path, what: "directory with entries that stay" });
+  }
+
+  /** The steps that remove the empty directories below one; undefined when anything else stays there. */
+  private async emptying(directory: FilePath, serves: FilePath): Promise<Step[] | undefined> {
+    const steps: Step[] = [];
+    for await (const entry of this.means.listing.entriesBelow(directory, true, new Uint8Array())) {
+      if (isLeftOut(entry)) return undefined;
+      const type = await this.typeOf(entry.path);
+      if (type === "") continue;
+      if (type !== "directory" || (await this.rules.mustStay?.(entry.path))) return undefined;
+      steps.push(await this.clearing(entry.path, type, serves));
+    }
+    return steps;
+  }
+
+  private async clearing(path: FilePath, seen: string, serves: FilePath): Promise<Step> {
+    const [type, kind] =
+      seen === "directory" ? (["directory", "REMOVE_DIRECTORY"] as const) : (["file", "DELETE"] as const);
+    const change = { kind, undoTo: await this.rules.clearedAt?.(path) };
+    const step: Step = { ...blank, path, type, action: "DELETED", seen, change, serves };
+    this.intents.permit(step);
+    return step;
+  }
+
+  private async parents(serves: FilePath): Promise<Step[]> {
+    const steps: Step[] = [];
+    for (const path of directoriesOver(serves).reverse()) {
+      const type = this.types.get(path) ?? (await this.typeOf(path));
+      if (type === "directory") continue;
+      if (type !== "")
+        throw new PathNotPlainError({ path: serves, what: type === "symlink" ? type : "not-a-directory" });
+      const { mode, rights } = (await this.rules.parentOf?.(path)) ?? {};
+      const change = { kind: "MAKE_DIRECTORY" as const, mode, rights };
+      if (mode !== undefined)
+        steps.push({ ...blank, path, type: "directory", action: "RESTORED", seen: "", change, serves });
+      this.types.set(path, "directory");
+    }
+    return steps;
+  }
+
+  private async typeOf(path: FilePath): Promise<string> {
+    const type = this.types.get(path) ?? (await this.means.files.peekAnyway(path))?.type ?? "";
+    this.types.set(path, type);
+    return type;
+  }
+}
+
+const byWave = (one: Step, other: Step): number => waveOf(one) - waveOf(other);

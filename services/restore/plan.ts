@@ -1,0 +1,100 @@
+import type { FilePath } from "../model/path.js";
+import { pointOf } from "./admission.js";
+import { collected, inBatches } from "./batches.js";
+import { Comparison } from "./comparison.js";
+import { type DirectoryState, statesBefore } from "./directory-states.js";
+import { Intents } from "./intents.js";
+import type { Job } from "./job.js";
+import { Layout, type LayoutRules } from "./layout.js";
+import type { Means } from "./means.js";
+import type { Selected } from "./selected.js";
+import { Selection } from "./selection.js";
+import type { Step } from "./step.js";
+import { Undo } from "./undo.js";
+import { withoutCovered } from "./waves.js";
+
+/** All that a job will do. A dry run reports it, and any other job carries it out. */
+export interface RestorePlan {
+  /** In the order of their waves. */
+  readonly steps: readonly Step[];
+  /** The directories as the job found them, for its undo. */
+  readonly before: readonly DirectoryState[];
+  /** The times that directories get at the end. */
+  readonly after: readonly DirectoryState[];
+}
+
+type Draft = Omit<RestorePlan, "before">;
+
+/** Makes the plan of one job. Changes nothing. */
+export class Planner {
+  /** How many paths it has looked at. */
+  examined = 0;
+  private readonly intents: Intents;
+
+  constructor(
+    private readonly means: Means,
+    private readonly job: Job,
+    private readonly stop: AbortSignal,
+  ) {
+    this.intents = new Intents(means, job);
+  }
+
+  async run(): Promise<RestorePlan> {
+    const { dryRun, tree } = this.job.request;
+    const { steps, after } = await this.draft();
+    return { steps, after, before: dryRun ? [] : await statesBefore(this.means, steps, tree) };
+  }
+
+  private draft(): Promise<Draft> {
+    const { planId, undo, archive } = this.job.request;
+    if (planId) return this.means.jobs.readPlan(planId);
+    if (undo) return new Undo(this.means, this.job, undo).plan(this.onPath);
+    return archive ? this.ofArchive() : this.ofPoint();
+  }
+
+  private readonly onPath = (): void => {
+    this.stop.throwIfAborted();
+    this.examined += 1;
+  };
+
+  private async ofPoint(): Promise<Draft> {
+    const { managed, files, listing, revisions, timeline } = this.means;
+    const { request, createTimeMs } = this.job;
+    const point = () => pointOf(this.means, request, createTimeMs);
+    const selection = new Selection(managed, files, listing, revisions, request, timeline, point);
+    const selected = withoutCovered(await collected(selection.run(this.onPath)));
+    const { path, target } = request;
+    const parentOf = async (directory: FilePath) => {
+      if (target === undefined) return await selection.directoryAt(directory);
+      // The directories above the target stand for none of the source.
+      return directory.length < target.length
+        ? undefined
+        : await selection.directoryAt(`${path}${directory.slice(target.length)}` as FilePath);
+    };
+    return { steps: await this.stepsOf(selected, { mayReplace: request.deleteExtra, parentOf }), after: [] };
+  }
+
+  private async ofArchive(): Promise<Draft> {
+    const { archives } = this.means;
+    const { request } = this.job;
+    if (!archives) throw new Error("an import was started without a reader of archives");
+    const selected: Selected[] = [];
+    for await (const { target, sha256, ...entry } of archives.select(request)) {
+      this.onPath();
+      selected.push({ target, source: { ...entry, sha256, path: target, revision: 0, timeMs: 0 } });
+    }
+    const steps = await this.stepsOf(selected, { mayReplace: false });
+    const made = new Set(steps.flatMap(({ path, change }) => (change?.kind === "MAKE_DIRECTORY" ? path : [])));
+    const dated = selected.filter(({ target }) => request.keepTimes && made.has(target));
+    return { steps, after: dated.map(({ target, source }) => ({ path: target, mtimeNs: String(source?.mtimeNs) })) };
+  }
+
+  private async stepsOf(selected: readonly Selected[], rules: LayoutRules): Promise<Step[]> {
+    const comparison = new Comparison(this.means, this.job, this.intents);
+    const steps = inBatches(selected, async (each) => {
+      this.stop.throwIfAborted();
+      return await comparison.stepOf(each);
+    });
+    return await new Layout(this.means, this.intents, rules).arrange(await collected(steps));
+  }
+}

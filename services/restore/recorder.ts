@@ -1,0 +1,95 @@
+import { FAILURES_MAX, type Job, type RestoreProgress, type Status } from "./job.js";
+import type { JobStore } from "./job-store.js";
+import { itemOf, type RestoreItem, type Step } from "./step.js";
+
+/** A runner waits for the log when it is this many steps ahead. That bounds what its successor has to find out. */
+export const UNLOGGED_MAX = 1_000;
+/** For the estimate, the change of a file takes as long as writing this much. */
+const FILE_BYTES = 128 * 1024;
+
+const COUNTS = {
+  RESTORED: "filesRestored",
+  UNCHANGED: "filesSkipped",
+  KEPT: "filesSkipped",
+  DELETED: "filesDeleted",
+  FAILED: "filesFailed",
+  LEFT: "filesLeft",
+} as const;
+
+/** Another runner has written the next entry, so this one has lost the job. */
+export class SupersededError extends Error {}
+
+/** Writes the log of a job for one runner. Watchers see only what is in the log, so their counts never fall. */
+export class Recorder {
+  /** The progress with all steps so far, logged or not. */
+  readonly progress: RestoreProgress;
+  /** Resolves with the next entry. */
+  next = Promise.withResolvers<void>();
+  private done: number[] = [];
+  private items: RestoreItem[] = [];
+  private unlogged = 0;
+  /** Entries are written one after the other, and none after one has failed. */
+  private writing: Promise<void> = Promise.resolve();
+  private pace = { startMs: 0, files: 0, bytes: 0, work: 0 };
+
+  constructor(
+    private readonly jobs: JobStore,
+    private readonly job: Job,
+    public status: Status,
+  ) {
+    this.progress = { ...status.progress };
+  }
+
+  /** Begins to measure the rate, with the steps that are still open. */
+  begin(open: readonly Step[]): void {
+    const work = open.reduce((sum, { change, sizeBytes }) => sum + (change ? FILE_BYTES + sizeBytes : 0), 0);
+    this.pace = { startMs: performance.now(), files: 0, bytes: 0, work };
+  }
+
+  async add(place: number, step: Step, result: Step): Promise<void> {
+    const { progress, pace } = this;
+    this.done.push(place);
+    if (step.change) {
+      pace.files += 1;
+      pace.bytes += step.sizeBytes;
+    }
+    if (!step.serves) {
+      this.items.push(itemOf(result));
+      progress.filesDone += 1;
+      progress[COUNTS[result.action]] += 1;
+      progress.bytesDone += step.sizeBytes;
+    }
+    this.unlogged += 1;
+    if (this.unlogged >= UNLOGGED_MAX) await this.flush();
+  }
+
+  /** Logs what is new, together with a change of the status. Throws SupersededError. */
+  flush(change?: Partial<Status>, ofProgress?: Partial<RestoreProgress>): Promise<void> {
+    this.writing = this.writing.then(() => this.write(change, ofProgress));
+    return this.writing;
+  }
+
+  private async write(change?: Partial<Status>, ofProgress?: Partial<RestoreProgress>): Promise<void> {
+    const { done, items, status: before } = this;
+    if (!change && done.length === 0 && this.progress.filesExamined === before.progress.filesExamined) return;
+    [this.done, this.items] = [[], []];
+    const progress = { ...Object.assign(this.progress, this.rates(), ofProgress) };
+    const entry = before.entry + 1;
+    const hasFailures = before.progress.filesFailed < Math.min(progress.filesFailed, FAILURES_MAX);
+    const failedIn = hasFailures ? [...before.failedIn, entry] : before.failedIn;
+    const status = { ...before, ...(done.length > 0 && { fruitless: 0 }), ...change, entry, progress, failedIn };
+    if (!(await this.jobs.append(this.job, { status, done, items }))) throw new SupersededError();
+    this.status = status;
+    this.unlogged -= done.length;
+    this.next.resolve();
+    this.next = Promise.withResolvers<void>();
+  }
+
+  private rates(): Partial<RestoreProgress> {
+    const { startMs, files, bytes, work } = this.pace;
+    if (work === 0 || files === 0) return { filesPerSecond: 0, bytesPerSecond: 0, remainingMs: undefined };
+    const tookMs = performance.now() - startMs;
+    const remainingMs = Math.round(tookMs * (work / (files * FILE_BYTES + bytes) - 1));
+    return { filesPerSecond: (1000 * files) / tookMs, bytesPerSecond: (1000 * bytes) / tookMs, remainingMs };
+  }
+}

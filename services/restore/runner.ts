@@ -1,0 +1,224 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { RestoreError } from "../errors/index.js";
+import type { TreeLease } from "../leases/tree-lease.js";
+import { eachOf } from "../model/each.js";
+import { BATCH } from "./batches.js";
+import { dateDirectories } from "./directory-states.js";
+import type { Job, JobView, RestoreState } from "./job.js";
+import { JobDamagedError } from "./job-files.js";
+import type { Means } from "./means.js";
+import { Planner, type RestorePlan } from "./plan.js";
+import { Recorder, UNLOGGED_MAX } from "./recorder.js";
+import { doneBy, mayPassAfterMs, Restoring, requestIdOf } from "./restoring.js";
+import { type Step, storedError } from "./step.js";
+import { SMALL_BYTES_MAX, waveOf } from "./waves.js";
+
+/** The time between two entries. It grows by a millisecond with each, so that a long job does not make too many files. */
+const TICK_MS = 200;
+const TICK_MS_MAX = 2_000;
+/** How many small files count as one for `restoreParallel`. */
+const SMALL_FILES = 32;
+const PARALLEL_MAX = 512;
+/** A job that ends its replica, as by using up its memory, must not end one after the other for ever. */
+const FRUITLESS_MAX = 8;
+
+/**
+ * Runs one job in this replica, from its start or from where its log ends:
+ *
+ *     take over   an entry names this incarnation; only one replica can write it
+ *     plan        the plan is stored, and an entry names it; or it is read, and what the last runner did is logged
+ *     carry out   wave by wave; entries log the steps that are done
+ *     end         an entry has the final state
+ *
+ * A run that ends earlier leaves the job to `Restores.look`, in this replica or another one.
+ */
+export class Runner {
+  readonly job: Job;
+  readonly recorder: Recorder;
+  private readonly cancelled = new AbortController();
+  /** Aborted when no further step may begin. */
+  private readonly stop: AbortSignal;
+  private readonly broken = new AbortController();
+  private readonly planner: Planner;
+  private plan: RestorePlan | undefined;
+  /** The steps that are not done, by their place in the plan and in its order. */
+  private open = new Map<number, Step>();
+
+  constructor(
+    private readonly means: Means,
+    { job, status }: JobView,
+    private readonly isResumed: boolean,
+    private readonly draining: AbortSignal,
+    /** How many operations the job may have under way now. */
+    private readonly share: () => number,
+  ) {
+    this.job = job;
+    this.recorder = new Recorder(means.jobs, job, status);
+    this.stop = AbortSignal.any([draining, this.cancelled.signal, this.broken.signal]);
+    this.planner = new Planner(means, job, this.stop);
+  }
+
+  cancel(): void {
+    this.cancelled.abort(new RestoreError({ problem: "The restore was cancelled." }, "UNAVAILABLE"));
+  }
+
+  /** Resolves when the job has ended, and rejects when it has to be taken up again. */
+  async run(): Promise<void> {
+    const { recorder } = this;
+    if (this.isResumed) await this.takeOver();
+    const over = new AbortController();
+    const ticking = this.tick(over.signal);
+    let state: RestoreState;
+    let failure: unknown;
+    try {
+      await this.work();
+      state = recorder.progress.filesFailed > 0 ? "PARTIALLY_FAILED" : "SUCCEEDED";
+    } catch (error) {
+      failure = error;
+      state = await this.stateAfter(error);
+    } finally {
+      over.abort();
+      await ticking;
+    }
+    const error = state === "FAILED" ? storedError(failure) : undefined;
+    await recorder.flush(
+      { endTimeMs: Date.now(), error },
+      { state, counting: false, currentPath: "", remainingMs: undefined },
+    );
+    if (error) this.means.warn("a restore failed", this.job.id, failure);
+  }
+
+  private async takeOver(): Promise<void> {
+    const { runner, takeovers, fruitless } = this.recorder.status;
+    const { id } = this.means.incarnation;
+    if (runner !== id) await this.recorder.flush({ runner: id, takeovers: takeovers + 1, fruitless: fruitless + 1 });
+    if (await this.means.jobs.isCancelled(this.job)) this.cancel();
+  }
+
+  /** The state in which `error` ends the job. Throws it when the job can go on later. */
+  private async stateAfter(error: unknown): Promise<RestoreState> {
+    const { plan, fruitless } = this.recorder.status;
+    if (error instanceof JobDamagedError || fruitless > FRUITLESS_MAX) return "FAILED";
+    if (this.cancelled.signal.aborted && (this.plan || !plan)) {
+      await this.reconcile();
+      await this.fillCleared();
+      return "CANCELLED";
+    }
+    // The caller of a job that has just begun hears of an obstacle at once. A job that was under way outlasts it.
+    const mayPass = plan !== undefined || (this.isResumed && mayPassAfterMs(error) !== undefined);
+    if (!mayPass && !this.stop.aborted) return "FAILED";
+    await this.recorder.flush();
+    throw error;
+  }
+
+  private async tick(over: AbortSignal): Promise<void> {
+    const { recorder } = this;
+    try {
+      for (;;) {
+        await sleep(Math.min(TICK_MS + recorder.status.entry, TICK_MS_MAX), undefined, { signal: over });
+        if (await this.means.jobs.isCancelled(this.job)) this.cancel();
+        recorder.progress.filesExamined = this.examined;
+        await recorder.flush();
+      }
+    } catch (error) {
+      if (!over.aborted) this.broken.abort(error);
+    }
+  }
+
+  private get examined(): number {
+    return Math.max(this.recorder.progress.filesExamined, this.planner.examined);
+  }
+
+  private async work(): Promise<void> {
+    const { means, job, recorder } = this;
+    if (recorder.status.fruitless > FRUITLESS_MAX) {
+      const problem = `${FRUITLESS_MAX} replicas in a row ended before they got further with this restore. Restored files stay restored; see their logs, and restore smaller trees.`;
+      throw new RestoreError({ problem, restoreId: job.id }, "UNAVAILABLE");
+    }
+    if (recorder.status.plan) await this.readPlan();
+    this.stop.throwIfAborted();
+    using lease = await this.claim();
+    const { after } = this.plan ?? (await this.makePlan());
+    if (job.request.dryRun) {
+      for (const [place, step] of this.open) await this.note(place, step, step);
+      return;
+    }
+    await this.carryOut(new Restoring(means, job, lease, this.isResumed));
+    await dateDirectories(means, after);
+  }
+
+  /** With a lease on the tree, other changes in it come before the whole restore or after it. */
+  private async claim(): Promise<TreeLease | undefined> {
+    const { tree, dryRun, undo, allowWriters, path, target = path } = this.job.request;
+    return tree && !dryRun && !undo && !allowWriters ? await this.means.claim(this.job, target, this.stop) : undefined;
+  }
+
+  private async makePlan(): Promise<RestorePlan> {
+    const plan = await this.planner.run();
+    const items = plan.steps.filter(({ serves }) => !serves);
+    const bytesTotal = items.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+    const totals = { counting: false, filesTotal: items.length, bytesTotal, filesExamined: this.examined };
+    await this.recorder.flush({ plan: await this.means.jobs.writePlan(this.job, plan) }, totals);
+    this.open = new Map(plan.steps.entries());
+    this.plan = plan;
+    return plan;
+  }
+
+  private async readPlan(): Promise<void> {
+    const { jobs } = this.means;
+    const plan = await jobs.readPlan(this.job.id);
+    this.open = new Map(plan.steps.entries());
+    for (let entry = this.recorder.status.entry; entry > 0; entry--)
+      for (const place of (await jobs.entry(this.job, entry)).done) this.open.delete(place);
+    this.plan = plan;
+    await this.reconcile();
+  }
+
+  /** Logs the steps that committed without reaching the log. Steps begin in order, so they are among the first open ones. */
+  private async reconcile(): Promise<void> {
+    const { identity } = this.job.request;
+    await eachOf([...this.open].slice(0, UNLOGGED_MAX + PARALLEL_MAX), BATCH, async ([place, step]) => {
+      const request = { identity, requestId: requestIdOf(this.job, place) };
+      // A step with a damaged record stays open, and fails by itself.
+      const record = step.change && (await this.means.outcomes.find(request, step.path).catch(unlessPassing));
+      if (record) await this.note(place, step, doneBy(step, record));
+    });
+  }
+
+  private async carryOut(restoring: Restoring): Promise<void> {
+    const { restoreParallel } = this.means.limits;
+    // A drain lets the changes under way finish.
+    const signal = AbortSignal.any([this.means.aborting, this.cancelled.signal]);
+    this.recorder.begin([...this.open.values()]);
+    for (const wave of Map.groupBy(this.open, ([, step]) => waveOf(step)).values()) {
+      const isSmall = wave.every(([, { change, sizeBytes }]) => !change || sizeBytes <= SMALL_BYTES_MAX);
+      const parallel = Math.min(restoreParallel * (isSmall ? SMALL_FILES : 1), this.share(), PARALLEL_MAX);
+      await eachOf(wave, parallel, async ([place, step]) => {
+        this.stop.throwIfAborted();
+        this.recorder.progress.currentPath = step.path;
+        await this.note(place, step, await restoring.carryOut(step, place, signal));
+      });
+    }
+  }
+
+  /** A cancelled job still fills the paths that it has cleared for an entry of another type (I16). */
+  private async fillCleared(): Promise<void> {
+    const steps = this.job.request.dryRun ? [] : (this.plan?.steps ?? []);
+    const cleared = new Set(
+      steps.flatMap(({ path, serves }, place) => (serves === path && !this.open.has(place) ? path : [])),
+    );
+    const restoring = new Restoring(this.means, this.job, undefined, true);
+    for (const [place, step] of this.open)
+      if (cleared.has(step.path)) await this.note(place, step, await restoring.carryOut(step, place, this.draining));
+  }
+
+  private note(place: number, step: Step, result: Step): Promise<void> {
+    this.open.delete(place);
+    return this.recorder.add(place, step, result);
+  }
+}
+
+function unlessPassing(error: unknown): undefined {
+  if (mayPassAfterMs(error) !== undefined) throw error;
+  return undefined;
+}

@@ -1,0 +1,78 @@
+/** What a plan consists of. All of it is stored as JSON. */
+import { SafeOperationError } from "../errors/index.js";
+import type { DirectoryRights } from "../model/acl.js";
+import type { FileInfo } from "../model/file-info.js";
+import type { OperationId } from "../model/operation.js";
+import type { FilePath } from "../model/path.js";
+import { toClientError } from "../protocol/client-error.js";
+
+/** What became of one file or directory, or will. */
+export interface RestoreItem {
+  readonly path: FilePath;
+  readonly type: "file" | "directory";
+  readonly action: "RESTORED" | "UNCHANGED" | "KEPT" | "DELETED" | "FAILED" | "LEFT";
+  readonly revision: number;
+  readonly sourceRevision: number;
+  readonly sizeBytes: number;
+  readonly error?: StoredError | undefined;
+  readonly note?: string | undefined;
+}
+
+/** An item, with the one operation that brings it about. */
+export interface Step extends RestoreItem {
+  /** What the plan expects at the path, as `stateOf` names it. Undefined when that does not matter. */
+  readonly seen?: string | undefined;
+  /** Undefined when the path stays as it is. */
+  readonly change?: Change | undefined;
+  /** The path for which this step clears the way or makes a parent. Such a step is no item of its own. */
+  readonly serves?: FilePath;
+}
+
+export interface Change {
+  readonly kind: "DELETE" | "REMOVE_DIRECTORY" | "MAKE_DIRECTORY" | "RESTORE";
+  readonly mode?: number | undefined;
+  readonly rights?: StoredRights | undefined;
+  /** The path of the source revision, when that is another one. */
+  readonly from?: FilePath | undefined;
+  /** The operation whose record holds the source revision. */
+  readonly operation?: OperationId | undefined;
+  /** The place of the source in the archive of an import. */
+  readonly at?: number | undefined;
+  /** In an undo, the revision whose state the path has afterwards; 0 for none. */
+  readonly undoTo?: number | undefined;
+}
+
+/** The etag of a file, the type of anything else, and "" for nothing. */
+export const stateOf = (live: FileInfo | undefined): string => (live ? live.etag || live.type : "");
+export const isFileState = (state: string | undefined): state is string => state?.startsWith('"') === true;
+
+export const blank = { revision: 0, sourceRevision: 0, sizeBytes: 0 };
+export const itemOf = ({ seen: _seen, change: _change, serves: _serves, ...item }: Step): RestoreItem => item;
+export const left = (step: Step, note: string): Step => ({ ...itemOf(step), action: "LEFT", note });
+export const failed = (step: Step, error: unknown): Step => ({
+  ...itemOf(step),
+  action: "FAILED",
+  revision: 0,
+  error: storedError(error),
+});
+
+export type StoredError = Pick<SafeOperationError, "reason" | "status" | "message" | "facts">;
+
+export function storedError(error: unknown): StoredError {
+  const { reason, status, message, facts, metadata } = toClientError(error) as SafeOperationError;
+  return { reason, status, message, facts: { ...facts, metadata, cause: undefined } };
+}
+
+export const errorOf = ({ reason, status, message, facts }: StoredError): SafeOperationError =>
+  new SafeOperationError(reason, status, message, facts);
+
+/** The ACLs are in base64. */
+export type StoredRights = Pick<DirectoryRights, "owner" | "setgid"> & Record<"acl" | "defaultAcl", string>;
+
+const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64");
+
+export const storedRights = (rights: DirectoryRights | undefined): StoredRights | undefined =>
+  rights && { ...rights, acl: base64(rights.acl), defaultAcl: base64(rights.defaultAcl) };
+
+export const rightsOf = (stored: StoredRights | undefined): DirectoryRights | undefined =>
+  stored && { ...stored, acl: Buffer.from(stored.acl, "base64"), defaultAcl: Buffer.from(stored.defaultAcl, "base64") };

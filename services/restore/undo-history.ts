@@ -1,0 +1,133 @@
+import type { RevisionInfo } from "../model/file-info.js";
+import type { FilePath } from "../model/path.js";
+import { changeOf } from "../model/record.js";
+import type { Revisions } from "../query/revisions.js";
+import { requestPrefixOf } from "./job.js";
+import type { Cause } from "./request.js";
+import { type StoredRights, storedRights } from "./step.js";
+
+/** The label of a revision that an undo made: the number of the revision whose state it brings back, or 0 for none. */
+export const UNDO_TO = "undo-to";
+
+/** What an undo needs of a revision. Whole records would not fit into memory (I14). */
+export interface Past extends Pick<RevisionInfo, "revision" | "sizeBytes"> {
+  readonly kind: RevisionInfo["kind"] | "REMOVED";
+  readonly operation?: RevisionInfo["operation"];
+  readonly holds: "file" | "directory" | "";
+  readonly isSelected: boolean;
+  readonly author: string;
+  /** Undefined unless an undo made it. */
+  readonly undoTo?: number | undefined;
+  /** Those of a directory. */
+  readonly mode?: number | undefined;
+  readonly rights?: StoredRights | undefined;
+}
+
+/** Stands for revisions that retention has removed. Any caller may have made them, so an undo never goes past them. */
+const removed = (revision: number): Past => ({
+  revision,
+  kind: "REMOVED",
+  sizeBytes: 0,
+  holds: "",
+  isSelected: false,
+  author: "an unknown caller",
+});
+
+const isExternal = ({ kind }: RevisionInfo): boolean => kind.startsWith("EXTERNAL");
+const isTooOld = ({ timeMs }: RevisionInfo, cause: Cause): boolean =>
+  cause.by === "labels" && timeMs < (cause.sinceMs ?? 0);
+
+function isCaused(info: RevisionInfo, cause: Cause): boolean {
+  const { operation, requestId, identity, labels } = info.record;
+  // A change from outside shares the record of the operation that found it.
+  if (isExternal(info) || isTooOld(info, cause)) return false;
+  if (cause.by === "operation") return operation === cause.id;
+  if (cause.by === "restore") return identity === cause.identity && requestId.startsWith(requestPrefixOf(cause.id));
+  return Object.entries(cause.labels).every(([key, value]) => labels[key] === value);
+}
+
+function undoToOf(info: RevisionInfo): number | undefined {
+  const label = info.record.labels[UNDO_TO] ?? "";
+  if (isExternal(info) || !/^\d+$/.test(label)) return undefined;
+  const target = Number(label);
+  // Any caller can set labels. New content must not pass for an undo, or the next undo would replace it.
+  const isUndo = !info.sha256 || (target > 0 && changeOf(info.record, info.path)?.sourceRevision === target);
+  return isUndo && target < info.revision ? target : undefined;
+}
+
+function pastOf(info: RevisionInfo, cause: Cause): Past {
+  const { revision, kind, operation, sizeBytes, record } = info;
+  const directory = kind.endsWith("_DIRECTORY") ? changeOf(record, info.path) : undefined;
+  const caller = record.labels.agent ? `agent=${record.labels.agent}` : record.identity || "another caller";
+  return {
+    revision,
+    kind,
+    operation,
+    sizeBytes,
+    holds: kind === "MAKE_DIRECTORY" ? "directory" : info.sha256 ? "file" : "",
+    isSelected: isCaused(info, cause),
+    author: isExternal(info) ? "another program" : caller,
+    undoTo: undoToOf(info),
+    mode: directory?.directoryMode || undefined,
+    rights: storedRights(directory?.directoryRights),
+  };
+}
+
+async function* back(revisions: Revisions, path: FilePath): AsyncGenerator<RevisionInfo> {
+  const head = await revisions.head(path);
+  if (head) for await (const some of revisions.newest(path, 0, head.change.revision)) yield* some;
+}
+
+/** The revisions of one path, back to the one before the oldest that a cause can have made. */
+export class UndoHistory {
+  private constructor(private readonly revisions: ReadonlyMap<number, Past>) {}
+
+  static async read(revisions: Revisions, path: FilePath, cause: Cause): Promise<UndoHistory> {
+    const found = new Map<number, Past>();
+    let expected = 0;
+    let hasSelected = false;
+    for await (const info of back(revisions, path)) {
+      const past = pastOf(info, cause);
+      if (past.revision < expected) found.set(expected, removed(expected));
+      found.set(past.revision, past);
+      expected = past.revision - 1;
+      // The changes of one job or operation lie next to each other.
+      if (cause.by === "labels" ? isTooOld(info, cause) : hasSelected && !past.isSelected)
+        return new UndoHistory(found);
+      hasSelected ||= past.isSelected;
+    }
+    if (expected > 0) found.set(expected, removed(expected));
+    return new UndoHistory(found);
+  }
+
+  get head(): Past | undefined {
+    return this.revisions.values().next().value;
+  }
+
+  before({ revision }: Past): Past | undefined {
+    return this.revisions.get(revision - 1);
+  }
+
+  /**
+   * The changes that still count, newest first. An undo and what it took back cancel out. So an undo can be repeated,
+   * and after the undo of one agent, the work of the agent before it can be taken back.
+   */
+  *inEffect(): Generator<Past> {
+    let newest = Number.POSITIVE_INFINITY;
+    for (const past of this.revisions.values()) {
+      if (past.revision > newest) continue;
+      const target = this.undoneTo(past);
+      if (target === undefined) yield past;
+      else newest = target;
+    }
+  }
+
+  /** The revision to which an undo went back. Undefined for a change that counts by itself. */
+  private undoneTo(past: Past): number | undefined {
+    const { undoTo, isSelected } = past;
+    if (undoTo === undefined || !isSelected) return undoTo;
+    // A selected undo of changes that are not selected is itself to be taken back.
+    const undone = this.revisions.get(undoTo + 1);
+    return undone !== past && undone?.isSelected ? undoTo : undefined;
+  }
+}
