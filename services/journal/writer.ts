@@ -58,6 +58,7 @@ export class JournalWriter {
   private flushing: Promise<void> | undefined;
   private failure: unknown;
   private closing = false;
+  private sealed = 0;
   private sequence = 0;
   private durableSequence = 0;
   private segment = 0;
@@ -127,6 +128,11 @@ export class JournalWriter {
     });
   }
 
+  /** Makes the next ordinary record begin a new segment, so that compaction can remove this one. */
+  seal(): void {
+    this.sealed = this.segment;
+  }
+
   /** Waits for the flush under way, writes the end frame and closes the file. A failed close ends the process (I10). */
   async close(): Promise<void> {
     const end = this.handle && this.append(FrameType.end, new Uint8Array(), "reserve");
@@ -171,7 +177,10 @@ export class JournalWriter {
     const sizeBytes = sizeOf(group);
     if (sizeBytes === 0) return;
     const wantedBytes = sizeBytes + this.limits.reserveBytes;
-    if (this.offset > 0 && this.offset + sizeBytes > this.limits.segmentBytesMax) await this.beginSegment(wantedBytes);
+    const isSealed = this.sealed === this.segment || this.offset + sizeBytes > this.limits.segmentBytesMax;
+    // Tried once: on a full volume, later records may still fit into this segment.
+    this.sealed = 0;
+    if (this.offset > 0 && isSealed) await this.beginSegment(wantedBytes);
     await this.grow(wantedBytes);
   }
 

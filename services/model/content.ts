@@ -1,3 +1,5 @@
+import type { FilePath } from "./path.js";
+
 /** What a file holds at one revision: its bytes, or where they are stored, and its attributes. */
 export interface Content {
   readonly sha256: Uint8Array;
@@ -9,8 +11,10 @@ export interface Content {
   readonly xattrs: Readonly<Record<string, Uint8Array>>;
   /** The access ACL in the kernel's form (`acl.ts`); undefined in records of versions that did not store it. */
   readonly acl?: Uint8Array | undefined;
-  /** The bytes themselves, or the name of the object in the store that holds them. */
-  readonly body: { readonly inline: Uint8Array } | { readonly object: string };
+  /** The bytes themselves, or the name of the object that holds them. With `packed`, a pack has them instead. */
+  readonly body:
+    | { readonly inline: Uint8Array }
+    | { readonly object: string; readonly packed?: { readonly path: FilePath; readonly revision: number } };
 }
 
 export const sameBytes = (left: Uint8Array, right: Uint8Array): boolean =>

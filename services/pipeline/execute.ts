@@ -95,7 +95,12 @@ export class Execute {
       source.from === "bytes" ? this.limits.inlineBytesMax : inlineBytesOf(this.limits, bases.length);
     const look = locked.attempt.looks[part];
     const draft = new Drafted(handle, look && takesDraft(look) ? locked.drafts[part] : undefined, look?.filled);
-    const written = await this.write(draft, source, base, bases, inlineBytesMax);
+    let written = await this.write(draft, source, base, bases, inlineBytesMax);
+    if (written.body && "object" in written.body) {
+      const object = await this.store.share(plan.operation.id, String(part), written.body);
+      if (object) locked.attempt.objects.push(object);
+      written = { ...written, body: object ? { object } : undefined };
+    }
     const { sha256, sizeBytes, attributes, held } = written;
     // An append keeps the mode of an existing file. The requested one is for a file that the append creates.
     const modeWanted = source.from === "append" && base.content ? undefined : intent.mode;
@@ -190,8 +195,7 @@ export class Execute {
     const held = small?.length === 1 ? small[0] : small && Buffer.concat(small);
     const inline = held && { inline: held };
     // A repeated content that is in another record is used again only if it also fits into this one.
-    const isKept = known && (inline !== undefined || "object" in known.content.body);
-    const body = isKept ? known.content.body : inline;
+    const body = inline ?? (known && "object" in known.content.body ? known.content.body : undefined);
     return { sha256: known?.content.sha256 ?? digest.digest(), sizeBytes, body, attributes, held };
   }
 

@@ -30,11 +30,30 @@ export class Store {
   /** Copies the file `source` into the store, durably, and returns the new object's name. */
   async put(operation: OperationId, suffix: string, source: Name): Promise<string> {
     const object = `${operation}.${suffix}`;
+    await this.makeShard(object);
+    await this.volume.copyDurably(source, this.objectName(object));
+    return object;
+  }
+
+  /**
+   * Gives the object of `body` a second, durable name that belongs to `operation`: compaction removes an object with
+   * the record of the operation in its name (H10). Undefined when the content has to be copied instead.
+   */
+  async share(operation: OperationId, suffix: string, body: Content["body"]): Promise<string | undefined> {
+    if ("inline" in body || body.packed) return undefined;
+    const object = `${operation}.${suffix}`;
+    const shard = await this.makeShard(object);
+    const linked = this.volume.link(this.objectName(body.object), this.objectName(object));
+    if (!(await went(linked, ["ENOENT", "ESTALE", "EMLINK", "EPERM"]))) return undefined;
+    await this.volume.syncDirectory(shard);
+    return object;
+  }
+
+  private async makeShard(object: string): Promise<Name> {
     const shard = this.volume.control(`objects/${shardOf(object)}`);
     if (await went(this.volume.makeDirectory(shard), ["EEXIST"]))
       await this.volume.syncDirectory(this.volume.control("objects"));
-    await this.volume.copyDurably(source, this.objectName(object));
-    return object;
+    return shard;
   }
 
   /** Opens an object for reading. Throws ENOENT when it is gone. */
