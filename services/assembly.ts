@@ -27,6 +27,7 @@ import { Index } from "./index/index.js";
 import { Leases } from "./leases/leases.js";
 import { Monitoring } from "./monitoring.js";
 import { Notices } from "./notices.js";
+import { readPackKeys } from "./pack-keys.js";
 import { openFormat } from "./protocol/format.js";
 import { isAlone } from "./protocol/incarnation.js";
 import { Outcomes } from "./query/outcomes.js";
@@ -115,6 +116,7 @@ export async function assemble(config: Config, log: Logger, life: Life): Promise
   const redisLogin = await openRedisLogin(config, files);
   const contentRules = await ContentRules.open(config, files);
   const endpoint = await Endpoint.open(config, files);
+  const packs = { keys: await readPackKeys(config) };
   const connect = connectAs(() => redisLogin.value);
   const failStop = (reason: string): void => {
     if (!parts) {
@@ -157,7 +159,7 @@ export async function assemble(config: Config, log: Logger, life: Life): Promise
   );
   const watched = notices.observer(isMeasured ? observer : unobserved);
   const engine = await buildEngine(
-    { volume, host: thisHost(volume.bootId), index, leases, lockRecords, observer: watched, contentRules },
+    { volume, host: thisHost(volume.bootId), index, leases, lockRecords, observer: watched, contentRules, packs },
     config,
     {
       leave: failStop,

@@ -6,6 +6,9 @@ import { Fence } from "./client-locks/fence.js";
 import { LockRecords } from "./client-locks/records.js";
 import type { Config } from "./config/config.js";
 import type { ContentRules } from "./content/content-rules.js";
+import { Archive } from "./history/archive.js";
+import { History } from "./history/history.js";
+import { Manifests } from "./history/manifests.js";
 import type { Index } from "./index/index.js";
 import { Announcer } from "./indexing/announcer.js";
 import { Rebuild, type Rebuilt } from "./indexing/rebuild.js";
@@ -18,6 +21,7 @@ import type { Leases } from "./leases/leases.js";
 import type { IncarnationId } from "./model/operation.js";
 import { DIRECTORY_MODE, type Intent, isCreateOnly, type Operation } from "./model/operation-request.js";
 import type { FilePath } from "./model/path.js";
+import { Packs } from "./packs/packs.js";
 import { Backup } from "./pipeline/backup.js";
 import { Commit } from "./pipeline/commit.js";
 import { Contents } from "./pipeline/contents.js";
@@ -61,6 +65,8 @@ export interface Outside {
   readonly lockRecords?: LockRecords;
   readonly observer: Observer;
   readonly contentRules?: ContentRules | undefined;
+  /** The keys of packs, and where they are compressed. */
+  readonly packs?: ConstructorParameters<typeof Packs>[1];
 }
 
 /** Receives what the engine has to report outside of any call. */
@@ -99,13 +105,16 @@ export async function buildEngine(outside: Outside, config: Config, told: Told) 
     },
     (error) => told.leave(`the journal cannot be made durable: ${String((error as Error).cause ?? error)}`),
   );
-  const journals = new Journals(volume, incarnation.id, writer, config);
+  const manifests = new Manifests(volume, () => incarnation.nextOperation());
+  const archive = new Archive(manifests, new Packs(volume, outside.packs ?? {}));
+  await archive.refresh();
+  const journals = new Journals(volume, incarnation.id, writer, config, archive);
   const batons = new Batons(volume, config.headsCachedMax, volume.kind === "network" ? config.batonKeepMs : 0);
   const resolver = new Resolver(volume, journals);
   const heads = new Heads(volume, journals, config.headsCachedMax);
-  const store = new Store(volume);
+  const store = new Store(volume, archive);
   const openOperations = new OpenOperations(writer);
-  const checkpoints = new Checkpoints(volume, incarnation.id, config.recordBytesMax);
+  const checkpoints = new Checkpoints(volume, incarnation.id, config.recordBytesMax, archive);
   const checkpointer = new Checkpointer(journals, openOperations, checkpoints, writer, config, (error) =>
     told.warn("a checkpoint failed; it is tried again", error),
   );
@@ -165,7 +174,9 @@ export async function buildEngine(outside: Outside, config: Config, told: Told) 
     config.operationsMax,
   );
 
-  const rebuild = new Rebuild(index, journals, checkpoints, batons, resolver, config.recoverParallel);
+  const rebuild = new Rebuild(index, journals, checkpoints, batons, resolver, heads, config.recoverParallel);
+  // The caller reads the record next, and meets a failure then.
+  index.hasExpired = async (operation) => (await journals.receiptOf(operation).catch(() => undefined)) === "expired";
   index.onMissing = () => {
     rebuild
       .runIfMissing()
@@ -199,8 +210,23 @@ export async function buildEngine(outside: Outside, config: Config, told: Told) 
     config.recoverParallel,
   );
   const uploads = new Uploads(volume, incarnation, config);
+  const history = new History({
+    volume,
+    incarnation,
+    archive,
+    journals,
+    checkpoints,
+    batons,
+    heads,
+    store,
+    limits: config,
+    checkpoint: () => checkpointer.run(),
+    forget: (path, removed) => index.forget(path, removed),
+    warn: told.warn,
+  });
   return {
     volume,
+    history,
     index,
     leases,
     clientLocks,

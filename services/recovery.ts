@@ -2,9 +2,13 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { Checkpointer } from "./checkpoint/checkpointer.js";
 import { Checkpoints } from "./checkpoint/checkpoints.js";
 import type { Config } from "./config/config.js";
+import { Archive } from "./history/archive.js";
+import { Manifests } from "./history/manifests.js";
 import { Journals } from "./journal/journals.js";
 import { OpenOperations } from "./journal/open-operations.js";
 import { JournalWriter } from "./journal/writer.js";
+import { readPackKeys } from "./pack-keys.js";
+import { Packs } from "./packs/packs.js";
 import { Batons } from "./protocol/baton.js";
 import { openFormat } from "./protocol/format.js";
 import { Heads } from "./protocol/heads.js";
@@ -58,13 +62,16 @@ async function replay(volume: Volume, config: Config, fail: (reason: unknown) =>
     },
     fail,
   );
-  const journals = new Journals(volume, incarnation.id, writer, config);
+  const manifests = new Manifests(volume, () => incarnation.nextOperation());
+  const archive = new Archive(manifests, new Packs(volume, { keys: await readPackKeys(config) }));
+  await archive.refresh();
+  const journals = new Journals(volume, incarnation.id, writer, config, archive);
   const batons = new Batons(volume, config.headsCachedMax);
   const heads = new Heads(volume, journals, config.headsCachedMax);
-  const checkpoints = new Checkpoints(volume, incarnation.id, config.recordBytesMax);
+  const checkpoints = new Checkpoints(volume, incarnation.id, config.recordBytesMax, archive);
   const checkpointer = new Checkpointer(journals, new OpenOperations(writer), checkpoints, writer, config, fail);
   const closing = new Closing(volume, batons);
-  const store = new Store(volume);
+  const store = new Store(volume, archive);
   const parallel = config.recoverParallel;
   const replay = new Replay(volume, journals, checkpoints, batons, heads, store, incarnation, closing, parallel);
   const replayed = await replay.runIfNeeded();

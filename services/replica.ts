@@ -163,6 +163,7 @@ export class Replica implements Life {
     await tendAudit(this.parts.audit, this.config, this.log, this.draining.signal, this.repeat.bind(this));
     engine.checkpointer.start();
     this.takesChanges = true;
+    this.loops.push(engine.history.run(this.draining.signal));
     this.repeat("the check of Redis' settings", this.closing.signal, () => this.parts.redis.look());
     this.repeat("recovery", this.draining.signal, () => this.lookAfterOthers());
     this.repeat("repair of the index", this.draining.signal, () => this.lookAfterIndex());

@@ -1,5 +1,5 @@
 import type { Journals } from "../journal/journals.js";
-import { isOperationId } from "../model/operation.js";
+import { isOperationId, type OperationId } from "../model/operation.js";
 import { type FilePath, pathHash } from "../model/path.js";
 import type { ChangeKind, OperationRecord, PathChange } from "../model/record.js";
 import type { Batons } from "../protocol/baton.js";
@@ -66,14 +66,20 @@ export class Completion {
   private async complete(chain: Chain): Promise<number> {
     const { journals } = this.history;
     const { anchor, coverage, recorded } = await this.endOf(chain);
-    const missing = new Map<string, Missing>();
+    const missing = new Map<OperationId, Missing>();
     const meet = (record: OperationRecord | undefined): void => {
       if (record && !recorded.has(record.operation)) missing.set(record.operation, missingOf(record));
     };
     for await (const scanned of journals.scanSince(incarnationOfChain(chain.name), coverage.record))
-      if (scanned.type === "operation" && scanned.sequence > coverage.record) meet(scanned.record);
+      if (scanned.type !== "abort" && scanned.sequence > coverage.record) meet(scanned.record);
     for (const doubt of coverage.doubts.filter(isOperationId)) meet(await journals.find(doubt));
     const changes: Missing[] = [];
+    // Only committed operations are packed. Retention may have taken them out of the history of their path.
+    for (const [operation, each] of missing) {
+      if (!(await journals.packed.find(operation))) continue;
+      changes.push(each);
+      missing.delete(operation);
+    }
     for (const [path, some] of Map.groupBy(missing.values(), (each) => each.path))
       changes.push(...(await this.committedOf(path, some)));
     changes.sort((left, right) => left.timeMs - right.timeMs);
@@ -110,7 +116,7 @@ export class Completion {
         const found = wanted.get(head.record.operation);
         if (found) committed.push(found);
         wanted.delete(head.record.operation);
-        head = head.change.baseRevision < revisionMin ? undefined : await heads.headAt(path, head.change.baseOperation);
+        head = head.change.baseRevision < revisionMin ? undefined : await heads.before(head.change);
       }
     } catch (error) {
       if (!isDamage(error)) throw error;

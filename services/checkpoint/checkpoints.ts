@@ -1,4 +1,5 @@
 import { decodeFrame, encodeHeader, FrameType } from "../journal/frame.js";
+import type { Packed } from "../journal/packed.js";
 import { type Mark, segmentName } from "../journal/position.js";
 import { type Checkpoint, decodeCheckpoint, encodeCheckpoint } from "../journal/record.js";
 import { type IncarnationId, incarnationBytes, type OperationId, partsOf } from "../model/operation.js";
@@ -7,7 +8,8 @@ import { type Name, unless, type Volume, went } from "../volume/volume.js";
 
 /**
  * Reads and writes the files that say up to where a journal is resolved (storage.proto, Checkpoint). A missing or
- * damaged one, or one of another incarnation, counts as none: reading that journal from its start is always right.
+ * damaged one, or one of another incarnation, counts as none: reading that journal from its start, or from
+ * the mark up to which it is packed, is always right.
  */
 export class Checkpoints {
   private drafts = 0;
@@ -16,10 +18,19 @@ export class Checkpoints {
     private readonly volume: Volume,
     private readonly own: IncarnationId,
     private readonly recordBytesMax: number,
+    private readonly packed: Packed,
   ) {}
 
   /** The checkpoint of `incarnation`; undefined if there is none, or none to be trusted. */
   async read(incarnation: IncarnationId): Promise<Checkpoint | undefined> {
+    if (this.packed.markOf(incarnation)?.isFinal) return this.packed.markOf(incarnation);
+    const written = await this.readFile(incarnation);
+    await this.packed.refresh();
+    const mark = this.packed.markOf(incarnation);
+    return mark && (!written || mark.isFinal || mark.at.sequence > written.at.sequence) ? mark : written;
+  }
+
+  private async readFile(incarnation: IncarnationId): Promise<Checkpoint | undefined> {
     const handle = await unless(["ENOENT"], this.volume.openRead(this.volume.control(checkpointName(incarnation))));
     if (!handle) return undefined;
     await using open = handle;
@@ -44,7 +55,8 @@ export class Checkpoints {
   }
 
   /** Whether the journal reaches that place. If it was cut off, its reader has to meet the damage, not skip it (I9). */
-  private async isReached(incarnation: IncarnationId, { segment, offset }: Mark): Promise<boolean> {
+  private async isReached(incarnation: IncarnationId, { sequence, segment, offset }: Mark): Promise<boolean> {
+    if (sequence === 0) return true;
     const stats = await this.volume.stat(this.volume.control(segmentName(incarnation, segment)));
     return stats !== undefined && stats.sizeBytes >= offset;
   }

@@ -9,6 +9,7 @@ import { accessProblems, accessSettings } from "./access.js";
 import { contentSettings } from "./content.js";
 import { number } from "./fields.js";
 import { ConfigError, readConfigFile, type Written } from "./file.js";
+import { historySettings } from "./history.js";
 import { monitoringSettings } from "./monitoring.js";
 import { redisProblems, redisSettings } from "./redis.js";
 import { problemOf, unknownName } from "./value.js";
@@ -129,6 +130,7 @@ export const schema = z.strictObject({
   ),
 
   ...contentSettings,
+  ...historySettings,
 
   leaseMs: number(
     10_000,

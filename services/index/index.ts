@@ -75,6 +75,8 @@ export class Index {
   private connections = 0;
   /** Called when a change finds the index missing, so that a replica rebuilds it. */
   onMissing: () => void = () => undefined;
+  /** Whether the volume has dropped the receipt of an operation. Redis may name its request id for longer than the term. */
+  hasExpired: (operation: OperationId) => Promise<boolean> = async () => false;
 
   constructor(
     url: string,
@@ -141,6 +143,7 @@ export class Index {
    */
   async lookUp(request: string, paths: readonly FilePath[]): Promise<Known> {
     const known = await this.lookUps.ask(request, paths);
+    if (known?.earlier && (await this.hasExpired(known.earlier))) return { ...known, earlier: undefined };
     if (known) return known;
     this.onMissing();
     throw new IndexUnavailableError();
@@ -285,6 +288,14 @@ export class Index {
     throw new IndexUnavailableError();
   }
 
+  /** Takes out revisions that retention removes. */
+  async forget(path: FilePath, revisions: readonly number[]): Promise<void> {
+    for (let at = 0; at < revisions.length; at += DELETE_BATCH) {
+      const fields = revisions.slice(at, at + DELETE_BATCH).map(String);
+      await this.ask(() => this.redis.hdel(this.key(`f:${pathHash(path)}`), ...fields));
+    }
+  }
+
   /** Claims the rebuild for `ms`. Returns false when another replica has it. */
   async claimRebuild(claim: string, ms: number): Promise<boolean> {
     return (await this.carryOut(CLAIM_REBUILD, claim, ms)) === 1;
@@ -345,7 +356,7 @@ export class Index {
 /** Formats a change for the script ANNOUNCE. */
 function announced(record: OperationRecord, change: PathChange): (string | number | Buffer)[] {
   const { operation } = record;
-  const { path, revision, external } = change;
-  const first = external ? revision - 1 : revision;
+  const { path, revision, baseRevision } = change;
+  const first = baseRevision + 1;
   return [pathHash(path), path, first, revision, operation, packOperation(operation)];
 }

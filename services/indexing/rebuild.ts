@@ -8,7 +8,7 @@ import { type IncarnationId, NO_OPERATION } from "../model/operation.js";
 import { type FilePath, pathHash } from "../model/path.js";
 import { changeOf, type OperationRecord, onlyPath } from "../model/record.js";
 import { type Batons, isFinished } from "../protocol/baton.js";
-import { MissingRecordError } from "../protocol/heads.js";
+import type { Heads } from "../protocol/heads.js";
 import type { Resolver } from "../protocol/resolver.js";
 
 export interface Rebuilt {
@@ -20,7 +20,8 @@ export interface Rebuilt {
 
 /** What has been read from the journals. */
 interface Found {
-  readonly paths: Set<FilePath>;
+  /** For each path, the lowest revision of its records. */
+  readonly paths: Map<FilePath, number>;
   /** Up to where each journal was read. */
   readonly read: Map<IncarnationId, Mark>;
   records: number;
@@ -33,7 +34,7 @@ const CLAIM_RETRY_MS = 100;
 
 /**
  * Rebuilds the index from the volume (I8): for each path, the operation that its baton names, and the chain of those
- * before it in the journals.
+ * before it in the journals; then what the packs have kept. It reads no packed content.
  */
 export class Rebuild {
   private underWay: Promise<Rebuilt | undefined> | undefined;
@@ -44,6 +45,7 @@ export class Rebuild {
     private readonly checkpoints: Checkpoints,
     private readonly batons: Batons,
     private readonly resolver: Resolver,
+    private readonly heads: Heads,
     /** How many paths are indexed at once. */
     private readonly parallel: number,
   ) {}
@@ -110,9 +112,10 @@ export class Rebuild {
    * index, which stays in use, and adds what replicas of version 0.1 did not write.
    */
   private async rebuild(claim: string, isCompleted: boolean): Promise<Rebuilt | undefined> {
-    const found: Found = { paths: new Set(), read: new Map(), records: 0 };
-    // Reads all journals first: if one is damaged, this fails while the old index still stands.
+    const found: Found = { paths: new Map(), read: new Map(), records: 0 };
+    // Reads all journals and packs first: if one is damaged, this fails while the old index still stands.
     await this.readOn(found);
+    if (await this.index.isReady()) for await (const _ of this.journals.packed.records());
     // The old index must go before the journals are read on. Replicas announce what they commit after this, and
     // everything that was committed before is in the journals.
     if (!isCompleted && !(await this.index.clear(claim))) return undefined;
@@ -120,10 +123,12 @@ export class Rebuild {
     const ended = await this.checkpoints.ends(await this.journals.incarnations());
     await this.readOn(found);
     let revisions = 0;
-    await eachOf(found.paths, this.parallel, async (path) => {
-      const indexed = await this.indexPath(path);
+    await eachOf(found.paths, this.parallel, async ([path, lowest]) => {
+      const indexed = await this.indexPath(path, lowest);
       revisions += indexed;
     });
+    // Last, so that it includes what was packed while the journals were read.
+    revisions += await this.indexPacked(found);
     for (const [incarnation, sequence] of ended) await this.index.account(incarnation, sequence, connection);
     return { paths: found.paths.size, revisions, journals: found.read.size, records: found.records };
   }
@@ -135,17 +140,35 @@ export class Rebuild {
       for await (const scanned of this.journals.scan(incarnation, { at, isFinal: false, foreignAborts: [] })) {
         at = scanned.next;
         found.records += 1;
-        if (scanned.type === "operation") for (const { path } of scanned.record.changes) found.paths.add(path);
+        for (const { path, revision } of scanned.type === "operation" ? scanned.record.changes : [])
+          found.paths.set(path, Math.min(revision, found.paths.get(path) ?? revision));
       }
       found.read.set(incarnation, at);
     }
   }
 
+  /** Returns how many revisions it has added to those of the chains. */
+  private async indexPacked(found: Found): Promise<number> {
+    let revisions = 0;
+    const batch: OperationRecord[] = [];
+    for await (const record of this.journals.packed.records()) {
+      for (const { path, revision, baseRevision } of record.changes) {
+        const lowest = found.paths.get(path) ?? Number.POSITIVE_INFINITY;
+        found.paths.set(path, lowest);
+        found.records += 1;
+        if (revision < lowest) revisions += revision - baseRevision;
+      }
+      if (batch.push(record) === BATCH) await this.index.reapply(batch.splice(0));
+    }
+    if (batch.length > 0) await this.index.reapply(batch);
+    return revisions;
+  }
+
   /** Indexes the chain of `path`, newest first. Batches of older revisions do not move the head back. */
-  private async indexPath(path: FilePath): Promise<number> {
+  private async indexPath(path: FilePath, lowest: number): Promise<number> {
     let revisions = 0;
     let batch: OperationRecord[] = [];
-    for await (const record of this.chain(path)) {
+    for await (const record of this.chain(path, lowest)) {
       batch.push(record);
       revisions += changeOf(record, path)?.external ? 2 : 1;
       if (batch.length < BATCH) continue;
@@ -156,8 +179,8 @@ export class Rebuild {
     return revisions;
   }
 
-  /** The committed operations of `path`, newest first. */
-  private async *chain(path: FilePath): AsyncGenerator<OperationRecord> {
+  /** The committed operations of `path`, newest first. Below revision `lowest`, it ends at a packed one. */
+  private async *chain(path: FilePath, lowest: number): AsyncGenerator<OperationRecord> {
     const baton = await this.batons.look(pathHash(path));
     let operation = baton?.last ?? NO_OPERATION;
     // The owner of an unfinished baton has committed if its staged name is gone and it was not stopped.
@@ -166,12 +189,11 @@ export class Rebuild {
       // The operation may only have checked this path.
       if (!record || changeOf(record, path)) operation = baton.owner;
     }
-    while (operation !== NO_OPERATION) {
-      const record = await this.journals.find(operation);
-      const change = record && changeOf(record, path);
-      if (!record || !change) throw new MissingRecordError(operation);
-      yield record;
-      operation = change.baseOperation;
+    for (let at = await this.heads.headAt(path, operation); at; at = await this.heads.before(at.change)) {
+      yield at.record;
+      const { baseRevision, baseOperation } = at.change;
+      if (baseOperation === NO_OPERATION || (baseRevision < lowest && this.journals.packed.mayHave(baseOperation)))
+        return;
     }
   }
 }

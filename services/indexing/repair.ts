@@ -1,7 +1,6 @@
 import type { Index } from "../index/index.js";
 import type { Journals } from "../journal/journals.js";
 import type { IncarnationId } from "../model/operation.js";
-import type { FilePath } from "../model/path.js";
 import type { Tails } from "./tails.js";
 
 /** The part of the announcer that a repair uses. */
@@ -34,26 +33,11 @@ export class Repair {
     if (builtIn === undefined) return 0;
     let records = 0;
     if (builtIn !== run) {
-      records += await this.reindex(from);
+      records += await this.tails.indexRecords(this.journals.scanSince(this.own, from), from);
       records += await this.tails.indexAll();
     }
     // If Redis has restarted meanwhile, it may have lost these records again. Then the next look repeats this.
     await this.teller.remembered(async () => (await this.index.run()) === run);
-    return records;
-  }
-
-  /**
-   * Indexes the paths that this replica's journal has changed since `from`. For each path it goes from the baton back
-   * to what is indexed, since changes of other replicas may lie between, which those have not indexed again yet.
-   */
-  private async reindex(from: number): Promise<number> {
-    const paths = new Set<FilePath>();
-    for await (const scanned of this.journals.scanSince(this.own, from)) {
-      if (scanned.type !== "operation" || scanned.sequence <= from) continue;
-      for (const { path } of scanned.record.changes) paths.add(path);
-    }
-    let records = 0;
-    for (const path of paths) records += await this.tails.indexPath(path);
     return records;
   }
 }

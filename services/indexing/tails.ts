@@ -1,12 +1,18 @@
 import type { Checkpoints } from "../checkpoint/checkpoints.js";
 import type { Index } from "../index/index.js";
 import type { Journals, Scanned } from "../journal/journals.js";
+import type { PackedReceipt } from "../journal/packed.js";
 import { eachOf } from "../model/each.js";
 import type { IncarnationId } from "../model/operation.js";
 import { type FilePath, pathHash } from "../model/path.js";
 import { type OperationRecord, withoutBytes } from "../model/record.js";
 import type { Batons } from "../protocol/baton.js";
-import type { Heads } from "../protocol/heads.js";
+import { bridged, type Heads } from "../protocol/heads.js";
+
+type Tail = AsyncIterable<Scanned | PackedReceipt>;
+
+/** Request ids sent to Redis at once. */
+const REQUESTS_MAX = 256;
 
 /**
  * Indexes what ended incarnations have committed and Redis does not know, because it was not told or has lost it. Reads
@@ -35,14 +41,34 @@ export class Tails {
     const { connection } = this.index;
     const watermark = await this.index.watermark(incarnation);
     if (watermark >= end) return 0;
-    const paths = await pathsOf(this.journals.scanSince(incarnation, watermark), watermark);
+    const count = await this.indexRecords(this.journals.scanSince(incarnation, watermark), watermark);
+    await this.index.account(incarnation, end, connection);
+    return count;
+  }
+
+  /**
+   * Indexes the paths that the records of `tail` after `sequence` have changed. For each path it goes from the baton back
+   * to what is indexed, since changes of other replicas may lie between. Returns the number of operations.
+   */
+  async indexRecords(tail: Tail, sequence: number): Promise<number> {
+    const paths = await pathsOf(this.withRequests(tail), sequence);
     let count = 0;
     await eachOf(paths, this.parallel, async (path) => {
       const indexed = await this.indexPath(path);
       count += indexed;
     });
-    await this.index.account(incarnation, end, connection);
     return count;
+  }
+
+  /** Indexes the request ids of packed receipts on the way: no path leads to one whose revisions are removed (I5). */
+  private async *withRequests(tail: Tail): Tail {
+    const requests: OperationRecord[] = [];
+    for await (const each of tail) {
+      if (each.type === "packed" && each.record.requestId) requests.push({ ...each.record, changes: [] });
+      if (requests.length === REQUESTS_MAX) await this.index.reapply(requests.splice(0));
+      yield each;
+    }
+    if (requests.length > 0) await this.index.reapply(requests);
   }
 
   /**
@@ -88,17 +114,19 @@ export class Tails {
     while (head && head.change.revision > indexed) {
       chain.push(withoutBytes({ ...head.record, changes: [head.change] }));
       if (head.change.baseRevision <= indexed) break; // without looking for a record that may lie far back
-      head = await this.heads.headAt(path, head.change.baseOperation);
+      const before = await this.heads.before(head.change);
+      chain[chain.length - 1] = bridged(head, before);
+      head = before;
     }
     return chain.reverse();
   }
 }
 
 /** The paths that operations in `tail` after `sequence` have changed. */
-async function pathsOf(tail: AsyncIterable<Scanned>, sequence: number): Promise<Set<FilePath>> {
+async function pathsOf(tail: Tail, sequence: number): Promise<Set<FilePath>> {
   const paths = new Set<FilePath>();
   for await (const scanned of tail) {
-    if (scanned.type !== "operation" || scanned.sequence <= sequence) continue;
+    if (scanned.type === "abort" || scanned.sequence <= sequence) continue;
     for (const { path } of scanned.record.changes) paths.add(path);
   }
   return paths;

@@ -25,6 +25,8 @@ export class Followed {
     private readonly volume: Volume,
     private readonly incarnation: IncarnationId,
     private readonly recordBytesMax: number,
+    /** The segments before this one are packed. */
+    readonly lowest = 1,
   ) {}
 
   /** Remembers where another reader has found the record of operation `sequence`. */
@@ -44,7 +46,7 @@ export class Followed {
   private async look(sequence: number): Promise<Place | undefined> {
     if (this.table.get(sequence)) return this.table.get(sequence);
     await this.readOn();
-    while (!this.table.get(sequence) && this.first > 1) {
+    while (!this.table.get(sequence) && this.first > this.lowest) {
       // `salvaging`, because one damaged record must not hide the sound ones of its segment.
       await this.fill(this.readerOf(this.first - 1, "salvaging", true));
       this.first -= 1;
@@ -56,7 +58,7 @@ export class Followed {
   private async readOn(): Promise<void> {
     if (!this.reader) {
       const names = (await this.volume.list(this.volume.control(journalDirectory(this.incarnation)))) ?? [];
-      this.followedFrom = Math.max(1, ...names.flatMap((name) => segmentOf(name) ?? []));
+      this.followedFrom = Math.max(this.lowest, ...names.flatMap((name) => segmentOf(name) ?? []));
       this.first = this.followedFrom;
       this.reader = this.readerOf(this.first, "following", false);
     }

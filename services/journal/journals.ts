@@ -1,10 +1,12 @@
 import assert from "node:assert/strict";
 import { LRUCache } from "lru-cache";
 import { type IncarnationId, type OperationId, partsOf } from "../model/operation.js";
+import type { FilePath } from "../model/path.js";
 import type { OperationRecord } from "../model/record.js";
 import type { Volume } from "../volume/volume.js";
 import { Followed } from "./followed.js";
 import { FRAME_HEADER_BYTES, FrameType } from "./frame.js";
+import { NOTHING_PACKED, type Packed, type PackedReceipt } from "./packed.js";
 import { incarnationName, JOURNAL_START, journalDirectory, type Mark, segmentOf } from "./position.js";
 import { JournalCorruptError, JournalReader, type Reading, readFrameAt, type Span } from "./reader.js";
 import { type Checkpoint, decodeAbort, decodeOperation, encodeAbort, encodeOperation } from "./record.js";
@@ -21,19 +23,26 @@ export interface JournalsLimits {
 
 /**
  * All journals of the volume as one: it appends to this replica's journal, and finds the record of any operation in any
- * journal. Every record comes from the volume or from this process; hints from elsewhere, as from Redis, are not used.
+ * journal or pack. Every record comes from the volume or from this process; hints from elsewhere, as from Redis, are not
+ * used.
+ *
+ * Compaction moves a journal's mark, then removes the segments before it, which read as empty from then on. So a miss,
+ * a failure or the end of a journal counts only if the mark is still the same afterwards (H6).
  */
 export class Journals {
   private readonly own = new Table();
   private readonly followed = new Map<IncarnationId, Followed>();
   private readonly aborts = new Set<OperationId>();
-  private readonly cache: LRUCache<OperationId, OperationRecord>;
+  private readonly cache: LRUCache<string, OperationRecord>;
+  /** The sequence of the record that `seal` wrote last. */
+  private sealed = 0;
 
   constructor(
     private readonly volume: Volume,
     readonly incarnation: IncarnationId,
     private readonly writer: JournalWriter,
     private readonly limits: JournalsLimits,
+    readonly packed: Packed = NOTHING_PACKED,
   ) {
     this.cache = new LRUCache({
       maxSize: limits.recordsCachedBytesMax,
@@ -69,6 +78,17 @@ export class Journals {
       throw Object.assign(new Error("ENOSPC: this incarnation is not on the volume yet"), { code: "ENOSPC" });
   }
 
+  /** Begins a new segment if this one holds anything. Its first record aborts `unused`, which no operation has as its id. */
+  async seal(unused: OperationId): Promise<void> {
+    await this.packed.refresh();
+    this.own.forgetBefore(this.firstSegmentOf(this.incarnation));
+    for (const other of this.followed.keys()) if (this.packed.markOf(other)?.isFinal) this.followed.delete(other);
+    if (this.writer.end.sequence === this.sealed) return;
+    this.writer.seal();
+    const { sequence, offset } = await this.writer.append(FrameType.abort, encodeAbort(unused, "begins a segment"));
+    if (offset === 0) this.sealed = sequence;
+  }
+
   /** The operations of other incarnations that this replica's journal aborts. */
   get foreignAborts(): readonly OperationId[] {
     return [...this.aborts];
@@ -79,14 +99,39 @@ export class Journals {
     for (const operation of this.aborts) if (isOver(operation)) this.aborts.delete(operation);
   }
 
-  /** The record of `operation`; undefined when no journal holds one. Throws JournalCorruptError. */
-  async find(operation: OperationId): Promise<OperationRecord | undefined> {
-    const cached = this.cache.get(operation);
+  /**
+   * The record of `operation`; undefined when no journal or pack holds one. Of a packed record it is the part that
+   * `Packed.find` describes. Throws JournalCorruptError or HistoryDamagedError.
+   */
+  async find(operation: OperationId, path?: FilePath, revision?: number): Promise<OperationRecord | undefined> {
+    const cached = this.cache.get(operation) ?? (path && this.cache.get(`${operation} ${path}`));
     if (cached) return cached;
+    const { incarnation } = partsOf(operation);
+    for (;;) {
+      const mark = this.packed.markOf(incarnation);
+      const packed = this.packed.mayHave(operation) && (await this.packed.find(operation, path, revision));
+      if (packed && path) this.cache.set(`${operation} ${path}`, packed);
+      if (packed) return packed;
+      try {
+        const record = mark?.isFinal ? undefined : await this.findInJournal(operation);
+        if (record || !(await this.hasMoved(incarnation, mark))) return record;
+      } catch (error) {
+        if (!(await this.hasMoved(incarnation, mark))) throw error;
+      }
+    }
+  }
+
+  /** The whole record of a committed operation, to answer a repeated request. "expired": packs keep it no longer. */
+  async receiptOf(operation: OperationId): Promise<OperationRecord | "expired" | undefined> {
+    const record = await this.find(operation);
+    return !record?.requestId && this.packed.mayHave(operation) ? "expired" : record;
+  }
+
+  private async findInJournal(operation: OperationId): Promise<OperationRecord | undefined> {
     const { incarnation, sequence } = partsOf(operation);
     const isOwn = incarnation === this.incarnation;
     const place = isOwn ? this.own.get(sequence) : await this.follow(incarnation).find(sequence);
-    if (!place) return undefined;
+    if (!place || place.segment < this.firstSegmentOf(incarnation)) return undefined;
     const at = { incarnation, ...place };
     const frame = await readFrameAt(this.volume, at, this.limits.recordBytesMax);
     // A copy: a decoded record points into its payload, and in the cache it would keep the whole buffer that was read.
@@ -97,17 +142,19 @@ export class Journals {
     return record;
   }
 
-  /** The incarnations that have a journal on the volume, oldest first. */
+  /** The incarnations that have a journal on the volume or in packs, oldest first. */
   async incarnations(): Promise<IncarnationId[]> {
     const names = await this.volume.list(this.volume.control("journal"));
     // This replica's journal is in it. A volume that lost its journals must not pass for a new one (I9).
     assert(names, "the directory of the journals is gone");
-    return names.sort() as IncarnationId[];
+    await this.packed.refresh();
+    return [...new Set([...names, ...this.packed.incarnations()])].sort() as IncarnationId[];
   }
 
   /**
-   * Every record of one journal in the order written, after the checkpoint `from` if given. Throws JournalCorruptError.
-   * After a final checkpoint it reads only a little: hardly anything follows there, and no acknowledged change does.
+   * Every record of one journal that is not packed, in the order written, after the checkpoint `from` if given. Throws
+   * JournalCorruptError. After a final checkpoint it reads only a little: hardly anything follows there, and no
+   * acknowledged change does.
    */
   scan(incarnation: IncarnationId, from?: Checkpoint): AsyncGenerator<Scanned> {
     const span = { from: from?.at ?? JOURNAL_START, ...(from?.isFinal ? { windowBytes: FINAL_WINDOW_BYTES } : {}) };
@@ -116,14 +163,16 @@ export class Journals {
 
   /**
    * As `scan`, for every record after `sequence`. It begins with the segment that holds that record, so it yields
-   * earlier records, too.
+   * earlier records, too. Then come the receipts of those that are packed, which may repeat some.
    */
-  async *scanSince(incarnation: IncarnationId, sequence: number): AsyncGenerator<Scanned> {
+  async *scanSince(incarnation: IncarnationId, sequence: number): AsyncGenerator<Scanned | PackedReceipt> {
     const names = (await this.volume.list(this.volume.control(journalDirectory(incarnation)))) ?? [];
     let segment = Math.max(1, ...names.flatMap((name) => segmentOf(name) ?? []));
-    while (segment > 1 && !(await this.beginsBy(incarnation, segment, sequence))) segment -= 1;
+    while (segment > this.firstSegmentOf(incarnation) && !(await this.beginsBy(incarnation, segment, sequence)))
+      segment -= 1;
     const from = segment === 1 ? JOURNAL_START : { sequence: undefined, segment, offset: 0 };
     yield* this.read(incarnation, "strict", { from });
+    yield* this.packed.since(incarnation, sequence);
   }
 
   /**
@@ -132,14 +181,45 @@ export class Journals {
    */
   private async beginsBy(incarnation: IncarnationId, segment: number, sequence: number): Promise<boolean> {
     const at = { incarnation, segment, offset: 0 };
-    const first = await readFrameAt(this.volume, at, this.limits.recordBytesMax).catch((error: unknown) => {
+    const first = await readFrameAt(this.volume, at, this.limits.recordBytesMax).catch(async (error: unknown) => {
       if (error instanceof JournalCorruptError) return undefined;
+      await this.packed.refresh();
+      if (segment < this.firstSegmentOf(incarnation)) return undefined;
       throw error;
     });
     return first !== undefined && first.sequence <= sequence;
   }
 
+  /** The segments before this one may be gone. */
+  private firstSegmentOf(incarnation: IncarnationId): number {
+    const mark = this.packed.markOf(incarnation);
+    return mark?.isFinal ? Number.POSITIVE_INFINITY : (mark?.at.segment ?? 1);
+  }
+
+  private async hasMoved(incarnation: IncarnationId, mark: Checkpoint | undefined): Promise<boolean> {
+    await this.packed.refresh();
+    const now = this.packed.markOf(incarnation);
+    return now?.at.sequence !== mark?.at.sequence || now?.isFinal !== mark?.isFinal;
+  }
+
   private async *read(incarnation: IncarnationId, reading: Reading, span: Span): AsyncGenerator<Scanned> {
+    for (let from = span.from ?? JOURNAL_START; ; ) {
+      const mark = this.packed.markOf(incarnation);
+      if (mark?.isFinal) return;
+      if (mark && (mark.at.segment - from.segment || mark.at.offset - from.offset) > 0) from = mark.at;
+      try {
+        for await (const scanned of this.readSegments(incarnation, reading, { ...span, from })) {
+          from = scanned.next;
+          yield scanned;
+        }
+        if (!(await this.hasMoved(incarnation, mark))) return;
+      } catch (error) {
+        if (!(await this.hasMoved(incarnation, mark))) throw error;
+      }
+    }
+  }
+
+  private async *readSegments(incarnation: IncarnationId, reading: Reading, span: Span): AsyncGenerator<Scanned> {
     const reader = new JournalReader(this.volume, incarnation, this.limits.recordBytesMax, reading, span);
     for await (const frames of reader.readOn()) {
       for (const { type, sequence, payload, at } of frames) {
@@ -158,8 +238,10 @@ export class Journals {
 
   private follow(incarnation: IncarnationId): Followed {
     let followed = this.followed.get(incarnation);
-    if (!followed) {
-      followed = new Followed(this.volume, incarnation, this.limits.recordBytesMax);
+    const lowest = this.packed.markOf(incarnation)?.at.segment ?? 1;
+    // A reader whose segment is gone would never find the next one.
+    if (followed?.lowest !== lowest) {
+      followed = new Followed(this.volume, incarnation, this.limits.recordBytesMax, lowest);
       this.followed.set(incarnation, followed);
     }
     return followed;

@@ -5,7 +5,7 @@ export type Place = Omit<Position, "incarnation">;
 
 const PAGE_ENTRIES = 4096;
 
-/** Where the records of one incarnation are, by the sequence of their operations: 8 bytes each, kept for ever. */
+/** Where the records of one incarnation are, by the sequence of their operations: 8 bytes each. */
 export class Table {
   /** Segment and offset in turn; segment 0 for no record. In pages, because many operations never get a record. */
   private readonly pages = new Map<number, Uint32Array>();
@@ -20,6 +20,12 @@ export class Table {
     const entry = 2 * (sequence % PAGE_ENTRIES);
     page[entry] = segment;
     page[entry + 1] = offset;
+  }
+
+  /** Frees the pages that name only segments before `segment`. */
+  forgetBefore(segment: number): void {
+    for (const [number, page] of this.pages)
+      if (page.every((value, at) => at % 2 === 1 || value < segment)) this.pages.delete(number);
   }
 
   get(sequence: number): Place | undefined {

@@ -10,7 +10,7 @@ import type { FilePath } from "../model/path.js";
 import { type ExternalChange, leavesNothing, type OperationRecord, onlyPath, withoutBytes } from "../model/record.js";
 import { volumeError } from "../protocol/client-error.js";
 import { EarlierOutcome } from "../protocol/earlier-outcome.js";
-import { etagOf, type Head, type Heads, outsideEtagOf, outsideSinceMs } from "../protocol/heads.js";
+import { bridged, etagOf, type Head, type Heads, outsideEtagOf, outsideSinceMs } from "../protocol/heads.js";
 import type { Store } from "../store/store.js";
 import { type LiveName, NotPlainError, type Stat, unless, type Volume } from "../volume/volume.js";
 import type { Base, PathBase } from "./base.js";
@@ -117,11 +117,16 @@ export class Backup {
     const indexed = known.heads.get(path) ?? NO_OPERATION;
     const chain: OperationRecord[] = [];
     for (let at = head; at && at.record.operation !== indexed; ) {
-      if (isSameRequest(at.record, locked.plan.operation)) throw new EarlierOutcome(at.record);
+      if (isSameRequest(at.record, locked.plan.operation)) {
+        const earlier = await this.journals.receiptOf(at.record.operation);
+        if (earlier !== "expired") throw new EarlierOutcome(earlier ?? at.record);
+      }
       if (chain.push(withoutBytes(at.record)) > this.limits.notIndexedMax) throw new IndexUnavailableError();
       // The record of an operation that is indexed is not needed here, and may be damaged.
       if (at.change.baseOperation === indexed) break;
-      at = await this.heads.headAt(path, at.change.baseOperation);
+      const before = await this.heads.before(at.change);
+      chain[chain.length - 1] = bridged(at, before);
+      at = before;
     }
     return chain;
   }

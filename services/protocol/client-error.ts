@@ -7,15 +7,13 @@ import {
   SafeOperationError,
   VolumeUnavailableError,
 } from "../errors/index.js";
-import { JournalCorruptError } from "../journal/reader.js";
 import { codeOf, DurabilityError, NotPlainError, XattrRefusedError } from "../volume/volume.js";
 import { EarlierOutcome } from "./earlier-outcome.js";
-import { MissingRecordError } from "./heads.js";
+import { isDamage } from "./heads.js";
 
 /** Maps a failure of the volume or of the journal to the error for clients; undefined for any other failure. */
 export function volumeError(failure: unknown): SafeOperationError | undefined {
-  if (failure instanceof JournalCorruptError || failure instanceof MissingRecordError)
-    return new JournalDamagedError({ where: failure.message }, failure);
+  if (isDamage(failure)) return new JournalDamagedError({ where: (failure as Error).message }, failure);
   if (failure instanceof DurabilityError)
     return new VolumeUnavailableError(failure, "A flush to the volume failed, so this replica stops.");
   const code = codeOf(failure);

@@ -1,5 +1,6 @@
 import { ulid } from "ulid";
 import { z } from "zod";
+import type { OperationId } from "../model/operation.js";
 import { type Volume, went } from "../volume/volume.js";
 import { TOP_DIRECTORIES } from "./names.js";
 import type { Layout } from "./staging.js";
@@ -12,9 +13,12 @@ const Format = z.strictObject({
 });
 export type Format = z.infer<typeof Format>;
 
-const VERSION = 1;
+export const VERSION = 2;
+/** The volume was made with format 1, so it begins without a retention policy. */
+export const UPGRADED = "upgraded";
 /** Allows the layout `spread`. A version that does not know it would take a staged operation for a committed one. */
 const SPREAD_STAGING = "spread-staging";
+const FEATURES = [SPREAD_STAGING, UPGRADED];
 
 export class FormatError extends Error {}
 
@@ -35,6 +39,18 @@ export async function openFormat(volume: Volume): Promise<Format> {
   return check((await volume.readSmall(name)) ?? "");
 }
 
+/** Replaces format 1 by format 2, durably. All replicas that do so write the same. */
+export async function upgradeFormat(volume: Volume, operation: OperationId): Promise<void> {
+  const { volumeId, version, features } = await openFormat(volume);
+  if (version === 1) {
+    const format: Format = { volumeId, version: 2, features: [...features, UPGRADED] };
+    const draft = volume.control(`fenced/${operation}.format`);
+    await volume.createWith(draft, `${JSON.stringify(format)}\n`, true);
+    await volume.rename(draft, volume.control("format"));
+  }
+  await volume.syncDirectory(volume.control("."));
+}
+
 /** How a new incarnation lays out its staged names on this volume. */
 export async function layoutOf(volume: Volume): Promise<Layout> {
   return volume.kind === "network" && (await openFormat(volume)).features.includes(SPREAD_STAGING) ? "spread" : "flat";
@@ -50,9 +66,9 @@ function check(text: string): Format {
       { cause: error },
     );
   }
-  if (format.version > VERSION || format.features.some((feature) => feature !== SPREAD_STAGING))
+  if (format.version > VERSION || format.features.some((feature) => !FEATURES.includes(feature)))
     throw new FormatError(
-      `the volume has format ${format.version} with features [${format.features}], and this version of Safefile knows format ${VERSION} with [${SPREAD_STAGING}]; start a newer version`,
+      `the volume has format ${format.version} with features [${format.features}], and this version of Safefile knows format ${VERSION} with [${FEATURES}]; start a newer version`,
     );
   return format;
 }

@@ -1,11 +1,12 @@
 import { LRUCache } from "lru-cache";
 import type { Journals } from "../journal/journals.js";
+import { type Gap, gapAt, HistoryDamagedError } from "../journal/packed.js";
 import { JournalCorruptError } from "../journal/reader.js";
 import { type Content, sameAcl, sameBytes, sameXattrs } from "../model/content.js";
 import { allOf } from "../model/each.js";
 import { NO_OPERATION, type OperationId } from "../model/operation.js";
 import type { FilePath } from "../model/path.js";
-import { changeOf, leavesNothing, type OperationRecord, type PathChange } from "../model/record.js";
+import { changeOf, leavesNothing, type OperationRecord, type PathChange, withoutBytes } from "../model/record.js";
 import { digestOf } from "../store/store.js";
 import { type Name, NotPlainError, type Stat, unless, type Volume } from "../volume/volume.js";
 import { timeAfter } from "./clock.js";
@@ -47,12 +48,42 @@ export class Heads {
   }
 
   /** The change of `path` by `operation`; undefined for NO_OPERATION. Throws when its record is missing (I9). */
-  async headAt(path: FilePath, operation: OperationId): Promise<Head | undefined> {
+  async headAt(path: FilePath, operation: OperationId, revision?: number): Promise<Head | undefined> {
     if (operation === NO_OPERATION) return undefined;
-    const record = await this.journals.find(operation);
+    const record = await this.journals.find(operation, path, revision);
     const change = record && changeOf(record, path);
     if (!record || !change) throw new MissingRecordError(operation);
     return { record, change };
+  }
+
+  /** The change before `change`; if retention has removed its record, the newest one before that gap. */
+  async before(change: Pick<PathChange, "path" | "baseOperation" | "baseRevision">): Promise<Head | undefined> {
+    const { path, baseOperation, baseRevision } = change;
+    try {
+      return await this.headAt(path, baseOperation, baseRevision);
+    } catch (error) {
+      if (!(error instanceof MissingRecordError)) throw error;
+      // The gap may grow between the two looks.
+      for (let revision = baseRevision; revision > 0; ) {
+        const gap = gapAt(await this.gapsOf(path), revision);
+        if (!gap) throw error;
+        revision = gap.first - 1;
+        const found = revision > 0 && (await this.packedAt(path, revision));
+        if (found) return found;
+      }
+      return undefined;
+    }
+  }
+
+  /** The change that made `revision`, if a pack has it. */
+  async packedAt(path: FilePath, revision: number): Promise<Head | undefined> {
+    const record = await this.journals.packed.at(path, revision);
+    return record && { record, change: record.changes[0] as PathChange };
+  }
+
+  /** The revisions of `path` that retention has removed, oldest first. Their records may still be found for a while. */
+  gapsOf(path: FilePath): Promise<readonly Gap[]> {
+    return this.journals.packed.gapsOf(path);
   }
 
   /** Whether a look that found `stats`, or nothing, found what was there before `head`, as a cache may show it. */
@@ -117,6 +148,10 @@ export class Heads {
   }
 }
 
+/** The record of `head` for the index, which takes `before` as its base and so passes over removed revisions. */
+export const bridged = ({ record, change }: Head, before: Head | undefined): OperationRecord =>
+  withoutBytes({ ...record, changes: [{ ...change, baseRevision: before?.change.revision ?? 0 }] });
+
 const isOf = (seen: Seen, operation: OperationId, { inode, ctimeNs, mtimeNs }: Stat): boolean =>
   seen.operation === operation && seen.inode === inode && seen.ctimeNs === ctimeNs && seen.mtimeNs === mtimeNs;
 
@@ -134,7 +169,7 @@ export class MissingRecordError extends Error {
 
 /** Whether the error means that a record is damaged or missing, so that the revision it made is unknown. */
 export const isDamage = (error: unknown): boolean =>
-  error instanceof JournalCorruptError || error instanceof MissingRecordError;
+  error instanceof JournalCorruptError || error instanceof MissingRecordError || error instanceof HistoryDamagedError;
 
 function ignoreNotPlain(error: unknown): undefined {
   if (!(error instanceof NotPlainError)) throw error;

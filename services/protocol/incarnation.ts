@@ -2,9 +2,10 @@ import { ulid } from "ulid";
 import { z } from "zod";
 import { isRefusal, meaningOf } from "../errors/index.js";
 import { type IncarnationId, type OperationId, operationId, repairId } from "../model/operation.js";
-import type { Host, ProcessIdentity } from "../volume/process.js";
+import type { Host } from "../volume/process.js";
 import { codeOf, type Volume, went } from "../volume/volume.js";
 import { toClientError } from "./client-error.js";
+import { VERSION } from "./format.js";
 import { closedName, incarnationName, namesIn, probeName, stagingOf } from "./names.js";
 import { innerDirectories, type Layout } from "./staging.js";
 
@@ -14,6 +15,8 @@ const Identity = z.object({
   pidNamespace: z.string(),
   pid: z.number(),
   startTicks: z.string(),
+  /** The newest format that the process knows; missing for 1. */
+  format: z.number().optional(),
 });
 
 /**
@@ -72,7 +75,7 @@ export class Incarnation {
     const name = this.volume.control(incarnationName(this.id));
     if (!this.isIdentified) {
       try {
-        await this.volume.createWith(name, JSON.stringify(this.host.identity), true);
+        await this.volume.createWith(name, JSON.stringify({ ...this.host.identity, format: VERSION }), true);
       } catch (error) {
         await this.volume.unlink(name).catch(() => undefined);
         throw error;
@@ -148,7 +151,10 @@ export async function isAlone(volume: Volume, own: string): Promise<boolean> {
 }
 
 /** The process that runs, or ran, as `incarnation`; undefined when its file is gone or cannot be read. */
-export async function identityOf(volume: Volume, incarnation: IncarnationId): Promise<ProcessIdentity | undefined> {
+export async function identityOf(
+  volume: Volume,
+  incarnation: IncarnationId,
+): Promise<z.infer<typeof Identity> | undefined> {
   const text =
     (await volume.readSmall(volume.control(incarnationName(incarnation)))) ??
     (await volume.readSmall(volume.control(closedName(incarnation))));
@@ -159,3 +165,7 @@ export async function identityOf(volume: Volume, incarnation: IncarnationId): Pr
     return undefined; // torn by a power cut: only its silence can show that it is dead
   }
 }
+
+/** Whether `incarnation` is certainly of a version that reads packs. */
+export const knowsPacks = async (volume: Volume, incarnation: IncarnationId): Promise<boolean> =>
+  ((await identityOf(volume, incarnation))?.format ?? 1) >= 2;

@@ -58,9 +58,6 @@ export const deleteLeaf = (index: number): string => `d${index}`;
 /** The name of a deleted file or directory inside its `deleteLeaf`, until it is unlinked. */
 export const DELETED = "x";
 
-/** Says that the volume was recovered for the start `bootId` of the host. */
-export const generationName = (number: number, bootId: string): string => `generations/${number}.${bootId}`;
-
 export const uploadName = (uploadId: string): string => `uploads/${uploadId}`;
 
 /** Removes a control name and everything below it. Another replica may be removing the same. */

@@ -50,7 +50,7 @@ export class Lineage {
   /** The changes that may have left the live file: the last finished one, and one published but not finished yet. */
   private async newest(baton: Baton, { path }: LiveName): Promise<Head[]> {
     const last = await this.heads.headAt(path, baton.last);
-    const record = isFinished(baton) ? undefined : await this.journals.find(baton.owner);
+    const record = isFinished(baton) ? undefined : await this.journals.find(baton.owner, path);
     const change = record && changeOf(record, path);
     return [...(last ? [last] : []), ...(record && change ? [{ record, change }] : [])];
   }
@@ -69,7 +69,7 @@ export class Lineage {
     for (let looked = 0; at && looked < CHANGES_MAX; looked++) {
       // A file of another program may equal an earlier revision in all attributes, inode and times included.
       if (at.change.external?.deleted === false) return undefined;
-      at = await this.heads.headAt(at.change.path, at.change.baseOperation);
+      at = await this.heads.before(at.change);
       if (at && isMadeBy(at, stats)) return at;
     }
     return undefined;

@@ -31,7 +31,7 @@ export class Outcomes {
       if (isSameRequest(at.record, request)) return at.record;
       // The record of an operation that is indexed is not needed here, and may be damaged.
       if (at.change.baseOperation === indexed) return undefined;
-      at = await this.heads.headAt(path, at.change.baseOperation);
+      at = await this.heads.before(at.change);
     }
     return undefined;
   }

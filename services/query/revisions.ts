@@ -1,19 +1,21 @@
 import { BackupVersionError, PathNotPlainError } from "../errors/index.js";
 import { entriesOf, type RevisionEntry } from "../index/entries.js";
 import type { Index } from "../index/index.js";
+import { type Gap, gapAt } from "../journal/packed.js";
 import type { Content } from "../model/content.js";
 import type { RevisionInfo } from "../model/file-info.js";
 import type { OperationId } from "../model/operation.js";
 import { type FilePath, pathHash } from "../model/path.js";
 import { changeOf, type OperationRecord, type PathChange } from "../model/record.js";
 import { type Batons, batonName, isFinished } from "../protocol/baton.js";
-import { type Head, type Heads, MissingRecordError } from "../protocol/heads.js";
+import { type Head, type Heads, isDamage, MissingRecordError } from "../protocol/heads.js";
 import type { Resolver } from "../protocol/resolver.js";
 import type { Files } from "./files.js";
+import { RevisionRemovedError } from "./removed.js";
 
 /** How many records of a page are read at the same time. */
 const READ_PARALLEL = 16;
-const AS_OF_PAGE_MAX = 256;
+const BACK_PAGE_MAX = 256;
 /** How often the baton of a busy path is read again when its owner has changed and has not committed yet. */
 const LOOKS_MAX = 16;
 
@@ -59,7 +61,12 @@ export class Revisions {
   async page(path: FilePath, before: number, count: number): Promise<{ revisions: RevisionInfo[]; more: boolean }> {
     const revisions: RevisionInfo[] = [];
     for await (const some of this.newest(path, before, count)) revisions.push(...some);
-    return { revisions, more: (revisions.at(-1)?.revision ?? 1) > 1 };
+    return { revisions, more: await this.hasOlder(path, revisions.at(-1)?.revision ?? 1) };
+  }
+
+  /** Whether a revision before `revision` is kept. */
+  async hasOlder(path: FilePath, revision: number): Promise<boolean> {
+    return revision > 1 && keptBelow(await this.heads.gapsOf(path), revision, 1).length > 0;
   }
 
   /**
@@ -74,24 +81,51 @@ export class Revisions {
       if (type !== "file") throw new PathNotPlainError({ path, what: type });
       return;
     }
-    const newest = before > 0 ? Math.min(before - 1, head.change.revision) : head.change.revision;
-    const known = await this.index.revisions(path, newest, count).catch(() => new Map<number, OperationId>());
-    const wanted = Array.from({ length: Math.min(count, newest) }, (_, back) => newest - back);
+    yield* this.below(head, Math.min(before > 0 ? before : Number.POSITIVE_INFINITY, head.change.revision + 1), count);
+  }
+
+  /** All kept revisions from `head` on, newest first. It reads little at first, since most callers need only a few. */
+  async *back(path: FilePath, head: Head | undefined): AsyncGenerator<RevisionInfo> {
+    if (!head) return;
+    yield* revisionsOf(path, head).reverse();
     let from = head;
+    for (let before = head.change.baseRevision + 1, count = 1; before > 1; count = Math.min(BACK_PAGE_MAX, 4 * count)) {
+      const page = this.below(from, before, count);
+      before = 0;
+      for await (const some of page)
+        for (const each of some) {
+          yield each;
+          before = each.revision;
+          from = headOf(each);
+        }
+    }
+  }
+
+  /** Up to `count` kept revisions below `before`, none of which is newer than `head`. */
+  private async *below(head: Head, before: number, count: number): AsyncGenerator<RevisionInfo[]> {
+    const { path } = head.change;
+    const wanted = keptBelow(await this.heads.gapsOf(path), before, count);
+    const [newest = 0] = wanted;
+    const known =
+      wanted.length > 1 ? await this.index.revisions(path, newest, count).catch(() => undefined) : undefined;
+    let from = head;
+    let missed = 0;
     for (let at = 0; at < wanted.length; at += READ_PARALLEL) {
       const some = wanted.slice(at, at + READ_PARALLEL);
-      const found = await Promise.all(some.map((revision) => this.full(path, revision, from, known.get(revision))));
+      const reads = some.map((revision) => this.full(path, revision, from, known?.get(revision)).catch(ignoreRemoved));
+      const found = (await Promise.all(reads)).flat();
+      missed += some.length - found.length;
       yield found;
       // The next revisions are older, so a walk along the chain can begin here instead of at the head.
       const last = found.at(-1);
-      const change = last && changeOf(last.record, path);
-      if (change) from = { record: last.record, change };
+      if (last) from = headOf(last);
     }
+    if (missed > 0) yield* this.below(from, wanted.at(-1) ?? 0, missed);
   }
 
   /** Reads one revision from its record. `hint` is the operation that the index names for it, which may be wrong. */
   private async full(path: FilePath, revision: number, head: Head, hint?: OperationId): Promise<RevisionInfo> {
-    const hinted = hint && (await this.heads.headAt(path, hint).catch(ignoreMissing));
+    const hinted = hint && (await this.heads.headAt(path, hint, revision).catch(ignoreMissing));
     const entry = hinted && entryOf(hinted, revision);
     const found = hinted && entry ? { entry, ...hinted } : await this.fromChain(path, revision, head);
     return infoOf(path, found);
@@ -102,41 +136,55 @@ export class Revisions {
     const head = await this.head(path);
     const wanted = revision === 0 ? (head?.change.revision ?? 0) : revision;
     if (!head || wanted < 1 || wanted > head.change.revision) throw new BackupVersionError({ path, revision });
-    const { entry, record, change } = await this.fromChain(path, wanted, head);
-    return infoOf(path, { entry, record, change });
+    const newest = entryOf(head, wanted);
+    if (newest) return infoOf(path, { entry: newest, ...head });
+    await this.refuseRemoved(path, wanted);
+    return await this.full(path, wanted, head);
   }
 
-  /** The newest revision committed at or before `timeMs`; undefined when there was none yet. */
-  async asOf(path: FilePath, timeMs: number): Promise<RevisionInfo | undefined> {
-    // Begins with small pages: the revision is mostly one of the newest, and each costs reading a record.
-    for (let before = 0, count = 4; ; count = Math.min(AS_OF_PAGE_MAX, 4 * count)) {
-      const { revisions, more } = await this.page(path, before, count);
-      const found = revisions.find((each) => each.timeMs <= timeMs);
-      if (found || !more) return found;
-      before = revisions.at(-1)?.revision ?? 1;
-    }
+  private async refuseRemoved(path: FilePath, revision: number): Promise<void> {
+    const gap = gapAt(await this.heads.gapsOf(path), revision);
+    if (gap) throw new RevisionRemovedError(path, gap, revision);
+  }
+
+  /** The removed revisions right before `revision`; undefined when the one before it is kept. */
+  async gapBefore(path: FilePath, revision: number): Promise<Gap | undefined> {
+    return gapAt(await this.heads.gapsOf(path), revision - 1);
   }
 
   /** Finds the record that made `revision`: by the index if its answer fits the record, otherwise along the chain. */
   private async fromChain(path: FilePath, revision: number, head: Head): Promise<Found> {
     const newest = entryOf(head, revision);
     if (newest) return { entry: newest, ...head };
+    if (head.change.baseRevision === revision) {
+      const base = await this.heads.headAt(path, head.change.baseOperation, revision).catch(ignoreMissing);
+      const entry = base && entryOf(base, revision);
+      if (entry) return { entry, ...base };
+    }
     const near = await this.index.revisions(path, revision + 1, 2).catch(() => new Map<number, OperationId>());
     for (const operation of [near.get(revision), near.get(revision + 1)]) {
-      const hinted = operation && (await this.heads.headAt(path, operation).catch(ignoreMissing));
+      const hinted = operation && (await this.heads.headAt(path, operation, revision).catch(ignoreMissing));
       const entry = hinted && entryOf(hinted, revision);
       if (entry) return { entry, ...hinted };
     }
-    for (let at: Head | undefined = head; at; at = await this.heads.headAt(path, at.change.baseOperation)) {
+    const from = (await this.heads.packedAt(path, revision).catch(ignoreDamage)) ?? head;
+    for (
+      let at: Head | undefined = from;
+      at && at.change.revision >= revision;
+      at = await this.heads.before(at.change)
+    ) {
       const entry = entryOf(at, revision);
       if (entry) return { entry, ...at };
     }
+    await this.refuseRemoved(path, revision);
     throw new BackupVersionError({ path, revision });
   }
 }
 
 const entryOf = ({ record, change }: Head, revision: number): RevisionEntry | undefined =>
   entriesOf(record, change).find((entry) => entry.revision === revision);
+
+const headOf = ({ path, record }: RevisionInfo): Head => ({ record, change: changeOf(record, path) as PathChange });
 
 interface Found {
   readonly entry: RevisionEntry;
@@ -171,4 +219,27 @@ function contentOf(change: PathChange, revision: number): Content | undefined {
 function ignoreMissing(error: unknown): undefined {
   if (!(error instanceof MissingRecordError)) throw error;
   return undefined;
+}
+
+/** A damaged pack need not be the one that is asked for. If it is, the walk along the chain meets it again. */
+function ignoreDamage(error: unknown): undefined {
+  if (!isDamage(error)) throw error;
+  return undefined;
+}
+
+/** Retention has removed the revision since the look at the gaps. */
+function ignoreRemoved(error: unknown): [] {
+  if (!(error instanceof RevisionRemovedError)) throw error;
+  return [];
+}
+
+/** Up to `count` revisions below `before` that lie in no gap, newest first. */
+function keptBelow(gaps: readonly Gap[], before: number, count: number): number[] {
+  const kept: number[] = [];
+  for (let revision = before - 1; revision > 0 && kept.length < count; revision--) {
+    const gap = gapAt(gaps, revision);
+    if (gap) revision = gap.first;
+    else kept.push(revision);
+  }
+  return kept;
 }

@@ -6,9 +6,8 @@ import { changeOf, type OperationRecord } from "../model/record.js";
 import { DIFFERENCE_MS_MAX } from "../protocol/clock.js";
 import type { Head } from "../protocol/heads.js";
 import type { Volume } from "../volume/volume.js";
+import { RevisionRemovedError } from "./removed.js";
 import type { Revisions } from "./revisions.js";
-
-const PAGE_MAX = 256;
 
 /** A point in the past to which a restore goes back. */
 export interface Point {
@@ -21,6 +20,8 @@ export interface Point {
 
 /** What a path held at a point. */
 export interface Then {
+  /** The newest change of the path at present. */
+  readonly head?: Head | undefined;
   /** The newest revision at that point; undefined when the path had none yet. */
   readonly revision: RevisionInfo | undefined;
   /** The revision after that one. */
@@ -30,7 +31,7 @@ export interface Then {
 }
 
 /** No revision is older than Safefile. An earlier date comes from a host whose clock was reset while it was off. */
-const FIRST_MS = Date.UTC(2025, 0, 1);
+export const FIRST_MS = Date.UTC(2025, 0, 1);
 
 /**
  * Finds what paths held at a point in time. Numbers give the order of revisions. Their dates come from the clocks of
@@ -39,47 +40,45 @@ const FIRST_MS = Date.UTC(2025, 0, 1);
  */
 export class Timeline {
   constructor(
-    private readonly revisions: Pick<Revisions, "head" | "page">,
+    private readonly revisions: Pick<Revisions, "head" | "back" | "gapBefore">,
     /** The times of its files help to date revisions whose own date is impossible. */
     private readonly volume?: Pick<Volume, "control" | "list" | "peek" | "stat">,
   ) {}
 
+  /** Throws RevisionRemovedError if retention has removed the revision of that point: an older one would be wrong. */
   async at(path: FilePath, point: Point): Promise<Then> {
     const head = await this.revisions.head(path);
     const named = point.operation && changeOf(point.operation, path)?.revision;
     let next: RevisionInfo | undefined;
     let undated: RevisionInfo | undefined;
-    for await (const revision of this.newestFirst(path, head)) {
+    const refuseRemoved = async (older: number): Promise<void> => {
+      const gap = next && next.revision > older + 1 && (await this.revisions.gapBefore(path, next.revision));
+      if (gap && (named === undefined ? gap.fromMs <= point.timeMs : gap.first <= named))
+        throw new RevisionRemovedError(path, gap);
+    };
+    for await (const revision of this.revisions.back(path, head)) {
+      await refuseRemoved(revision.revision);
       const datedMs = isPossible(revision, point.askedMs) ? revision.timeMs : await this.publishedMs(revision, head);
       // Without a possible date, only a bound is known: the last write to the journal that holds the revision.
       const madeMs = datedMs ?? Math.min(point.askedMs, await this.journaledMs(revision));
       const isMade = named === undefined ? madeMs <= point.timeMs : revision.revision <= named;
-      if (isMade) return { revision, next, undated };
+      if (isMade) return { head, revision, next, undated };
       if (datedMs === undefined && named === undefined) undated ??= revision;
       next = revision;
     }
-    return { revision: undefined, next, undated };
+    await refuseRemoved(0);
+    return { head, revision: undefined, next, undated };
   }
 
   /** The time right after `record` committed. A later revision with an earlier date shows that its clock was ahead. */
   async timeOf(record: OperationRecord, nowMs: number): Promise<number> {
     let timeMs = record.timeMs > nowMs + DIFFERENCE_MS_MAX ? nowMs : record.timeMs;
     for (const { path, revision: made } of record.changes)
-      for await (const revision of this.newestFirst(path, await this.revisions.head(path))) {
+      for await (const revision of this.revisions.back(path, await this.revisions.head(path))) {
         if (revision.revision <= made) break;
         if (isPossible(revision, nowMs)) timeMs = Math.min(timeMs, revision.timeMs);
       }
     return timeMs;
-  }
-
-  private async *newestFirst(path: FilePath, head: Head | undefined): AsyncGenerator<RevisionInfo> {
-    // Begins with small pages: the revision is mostly one of the newest, and each costs reading a record.
-    for (let before = 0, count = 4, more = head !== undefined; more; count = Math.min(PAGE_MAX, 4 * count)) {
-      const page = await this.revisions.page(path, before, count);
-      yield* page.revisions;
-      before = page.revisions.at(-1)?.revision ?? 1;
-      more = page.more;
-    }
   }
 
   /** When the revision was published, if it is the live file: the file's change time, which programs cannot set. */

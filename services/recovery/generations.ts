@@ -1,7 +1,7 @@
 import type { IncarnationId } from "../model/operation.js";
 import { identityOf } from "../protocol/incarnation.js";
-import { generationName, namesIn } from "../protocol/names.js";
-import { type Volume, went } from "../volume/volume.js";
+import { namesIn, removeTree } from "../protocol/names.js";
+import { unless, type Volume, went } from "../volume/volume.js";
 
 /**
  * Whether a volume needs a replay in this start of its host:
@@ -12,6 +12,9 @@ import { type Volume, went } from "../volume/volume.js";
  *     BEHIND    yes: there may have been a power cut since it was last recovered
  */
 export type BootState = "CURRENT" | "NEW" | "KEPT" | "BEHIND";
+
+/** Takes the place of `generations/` on a volume that was upgraded from format 1. */
+const MOVED = "starts";
 
 /** Records the starts of hosts for which a volume was recovered, as `generations/<number>.<boot id>`. */
 export class Generations {
@@ -26,19 +29,46 @@ export class Generations {
 
   /** Records durably that the volume is recovered for this start. */
   async record(): Promise<void> {
-    const { newest, isCurrent } = await this.read();
-    if (!isCurrent) {
-      const name = this.volume.control(generationName(newest + 1, this.volume.bootId));
-      await went(this.volume.createWith(name, "", true), ["EEXIST"]);
-    }
-    // Also if another replica made the name and may have died before its sync: a cut could go unnoticed without it.
-    await this.volume.syncDirectory(this.volume.control("generations"));
+    // The directory may have been moved in between.
+    if (!(await went(this.recordOnce(), ["ENOENT", "ESTALE"]))) await this.recordOnce();
   }
 
-  private async read(): Promise<{ newest: number; isCurrent: boolean }> {
-    const generations = (await namesIn(this.volume, "generations")).map(parse);
+  private async recordOnce(): Promise<void> {
+    const { directory, newest, isCurrent } = await this.read();
+    if (!isCurrent) await this.make(`${directory}/${newest + 1}.${this.volume.bootId}`);
+    // Also if another replica made the name and may have died before its sync: a cut could go unnoticed without it.
+    await this.volume.syncDirectory(this.volume.control(directory));
+  }
+
+  /**
+   * Takes `generations/` away, without which no version that knows only format 1 starts. A rename would not do: a
+   * network client that has the directory cached would go on using it.
+   */
+  async move(): Promise<void> {
+    const { volume } = this;
+    await went(volume.makeDirectory(volume.control(MOVED)), ["EEXIST"]);
+    for (const name of (await volume.list(volume.control("generations"))) ?? []) await this.make(`${MOVED}/${name}`);
+    for (const directory of [MOVED, "."]) await volume.syncDirectory(volume.control(directory));
+    await removeTree(volume, "generations");
+    // Throws if a name has come meanwhile.
+    await went(volume.removeDirectory(volume.control("generations")), ["ENOENT"]);
+    await volume.syncDirectory(volume.control("."));
+  }
+
+  private async make(name: string): Promise<void> {
+    await went(this.volume.createWith(this.volume.control(name), "", true), ["EEXIST"]);
+  }
+
+  private async read(): Promise<{ directory: string; newest: number; isCurrent: boolean }> {
+    const { volume } = this;
+    // In the order in which names move, so that none is missed.
+    const first = await unless(["ESTALE"], volume.list(volume.control("generations")));
+    const moved = await volume.list(volume.control(MOVED));
+    const names = moved ? [...(first ?? []), ...moved] : (first ?? (await namesIn(volume, "generations")));
+    const generations = names.map(parse);
     const newest = generations.reduce((most, each) => Math.max(most, each.number), 0);
     return {
+      directory: moved ? MOVED : "generations",
       newest,
       isCurrent: generations.some(({ number, bootId }) => number === newest && bootId === this.volume.bootId),
     };

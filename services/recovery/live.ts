@@ -1,9 +1,8 @@
-import { JournalCorruptError } from "../journal/reader.js";
 import { sameAcl, sameBytes, sameXattrs } from "../model/content.js";
 import { NO_OPERATION, type OperationId } from "../model/operation.js";
 import { type FilePath, pathHash } from "../model/path.js";
 import { type Left, leavesNothing } from "../model/record.js";
-import { type Heads, MissingRecordError, sameRights } from "../protocol/heads.js";
+import { type Heads, isDamage, sameRights } from "../protocol/heads.js";
 import { digestOf } from "../store/store.js";
 import { type LiveName, type Name, NotPlainError, type Stat, unless, type Volume, went } from "../volume/volume.js";
 import type { PathHistory } from "./history.js";
@@ -92,7 +91,7 @@ export class Live {
 
 /** A damaged old record must not keep a path from its repair. A file that cannot be compared with it is kept. */
 function ignoreDamaged(error: unknown): undefined {
-  if (!(error instanceof JournalCorruptError || error instanceof MissingRecordError)) throw error;
+  if (!isDamage(error)) throw error;
   return undefined;
 }
 

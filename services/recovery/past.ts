@@ -12,7 +12,7 @@ import { MissingRecordError } from "../protocol/heads.js";
 import { type History, historyOf, type Recorded, type Witness } from "./history.js";
 import { type Wave, waveOf } from "./waves.js";
 
-/** How much of the journals is read: all of it, or what came after their checkpoints. */
+/** How much of the journals is read: all that is not packed, or what came after their checkpoints. */
 export type Extent = "all" | "unresolved";
 
 /** How far a journal was read, and the operations of other incarnations that it, or its checkpoint, aborts. */
@@ -23,12 +23,13 @@ interface Reading {
 }
 
 /** What is kept of a change: not its content, because journals hold more contents than fit into memory (I14). */
-type Change = Recorded["changes"][number] & { readonly wave: Wave };
+type Change = Recorded["changes"][number] & { readonly wave: Wave; readonly baseRevision: number };
 
-const essenceOf = ({ path, epoch, baseOperation, kind, content }: PathChange): Change => ({
+const essenceOf = ({ path, epoch, baseOperation, baseRevision, kind, content }: PathChange): Change => ({
   path,
   epoch,
   baseOperation,
+  baseRevision,
   wave: waveOf({ kind, content }),
 });
 
@@ -75,14 +76,25 @@ export class Past {
     extent: Extent,
     parallel: number,
   ): Promise<Past> {
-    const past = new Past(journals, batons);
-    for (const incarnation of await journals.incarnations())
-      await past.readJournal(incarnation, extent === "all" ? undefined : await checkpoints.read(incarnation));
-    await eachOf(past.steps, parallel, ([path, read]) => past.readBaton(path, read));
+    // A replica that has finished its replay may compact meanwhile, and the reading would then have holes.
+    for (;;) {
+      const generation = await journals.packed.refresh();
+      const past = new Past(journals, batons);
+      const [read] = await Promise.allSettled([past.readAll(checkpoints, extent, parallel)]);
+      if ((await journals.packed.refresh()) !== generation) continue;
+      if (read.status === "rejected") throw read.reason;
+      return past;
+    }
+  }
+
+  private async readAll(checkpoints: Checkpoints, extent: Extent, parallel: number): Promise<void> {
+    const { journals } = this;
+    for (const each of await journals.incarnations())
+      await this.readJournal(each, extent === "all" ? journals.packed.markOf(each) : await checkpoints.read(each));
+    await eachOf(this.steps, parallel, ([path, read]) => this.readBaton(path, read));
     // Read again after the batons: another replica that replays aborts what it leaves out before it moves the first
     // baton. So the aborts that explain any baton seen above are there by now.
-    for (const incarnation of await journals.incarnations()) await past.readAborts(incarnation);
-    return past;
+    for (const incarnation of await journals.incarnations()) await this.readAborts(incarnation);
   }
 
   /** Throws HistoryError when the journals contradict each other. */
@@ -164,23 +176,25 @@ export class Past {
    */
   private async readBaton(path: FilePath, read: Map<OperationId, Change>): Promise<void> {
     const lowest = Math.min(...[...read.values()].map(({ epoch }) => epoch));
-    const later = [...read.values()].filter(({ epoch }) => epoch > lowest).map(({ baseOperation }) => baseOperation);
-    for (const operation of later) await this.readBack(path, operation, lowest);
+    // Every committed revision up to the last removed one is packed. A record from there did not commit (H11).
+    const removed = (await this.journals.packed.gapsOf(path, "known")).at(-1)?.last ?? -1;
+    const later = [...read.values()].filter(({ epoch, baseRevision }) => epoch > lowest && baseRevision > removed);
+    for (const { baseOperation } of later) await this.readBack(path, baseOperation, lowest, removed);
     const hash = pathHash(path);
     // Most likely the baton is where the owner of the newest record left it.
     const { epoch, operation } = this.newest.get(path) as Newest;
     const baton = await this.batons.see(hash, { hash, epoch, owner: operation, last: operation });
     if (!baton) return;
-    if (baton.epoch >= lowest) await this.readBack(path, baton.last, lowest);
+    if (baton.epoch >= lowest) await this.readBack(path, baton.last, lowest, removed);
     const witness = witnessOf(baton);
     if (witness) this.witnesses.set(path, witness);
   }
 
-  /** Adds `operation` and what it is built on, down to epoch `lowest`, until it meets one that is known. */
-  private async readBack(path: FilePath, operation: OperationId, lowest: number): Promise<void> {
+  /** Adds `operation` and what it is built on, down to epoch `lowest`, until it meets one that is known or removed. */
+  private async readBack(path: FilePath, operation: OperationId, lowest: number, removed: number): Promise<void> {
     const steps = this.stepsOf(path);
     for (let at = operation; at !== NO_OPERATION && !steps.has(at); ) {
-      const record = await this.journals.find(at);
+      const record = await this.journals.find(at, path);
       const change = record && changeOf(record, path);
       if (!change) throw new MissingRecordError(at);
       if (change.epoch < lowest) return;
@@ -189,7 +203,7 @@ export class Past {
       const known = this.records.get(at)?.changes ?? [];
       this.records.set(at, { operation: at, changes: [...known, step], isResolved: true });
       steps.set(at, step);
-      at = change.baseOperation;
+      at = change.baseRevision > removed ? change.baseOperation : NO_OPERATION;
     }
   }
 }

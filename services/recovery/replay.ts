@@ -2,8 +2,8 @@ import type { Checkpoints } from "../checkpoint/checkpoints.js";
 import { type Meaning, meaningOf } from "../errors/index.js";
 import type { Journals } from "../journal/journals.js";
 import { eachOf } from "../model/each.js";
-import type { IncarnationId, OperationId } from "../model/operation.js";
-import type { FilePath } from "../model/path.js";
+import { type IncarnationId, NO_OPERATION, type OperationId } from "../model/operation.js";
+import { type FilePath, pathHash } from "../model/path.js";
 import type { Left } from "../model/record.js";
 import type { Batons } from "../protocol/baton.js";
 import type { Heads } from "../protocol/heads.js";
@@ -207,7 +207,14 @@ export class Replay {
     this.wholeHistory ??= (
       await Past.read(this.journals, this.checkpoints, this.batons, "all", this.parallel)
     ).history();
-    return this.wholeHistory.paths.get(path);
+    return this.wholeHistory.paths.get(path) ?? (await this.packedHistoryOf(path));
+  }
+
+  /** Records are packed only when their baton leads to them. So without any other record, the baton names the head. */
+  private async packedHistoryOf(path: FilePath): Promise<PathHistory | undefined> {
+    const baton = await this.batons.look(pathHash(path));
+    const isPacked = baton && baton.last !== NO_OPERATION && this.journals.packed.mayHave(baton.last);
+    return isPacked ? { chain: [], head: baton.last, epoch: baton.epoch } : undefined;
   }
 
   /** What `operation` left at `path`, mostly without reading its record again; undefined for NO_OPERATION. */

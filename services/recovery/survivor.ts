@@ -177,11 +177,12 @@ export class Survivor {
     // Records before the checkpoint are resolved, but may still have to be indexed.
     const from = last && last.at.sequence <= indexed ? last : undefined;
     const foreignAborts = new Set(last?.foreignAborts);
-    let at = from?.at ?? JOURNAL_START;
+    let at = last?.at ?? JOURNAL_START;
     const journaled = new Set<OperationId>();
     const paths = new Map<FilePath, "indexed" | "open">();
     for await (const scanned of this.journals.scan(incarnation, from)) {
-      at = scanned.next;
+      // Never back: a final checkpoint before a damaged record would let compaction remove that unnoticed.
+      if (scanned.sequence > at.sequence) at = scanned.next;
       if (scanned.type === "abort") {
         journaled.delete(scanned.operation);
         if (partsOf(scanned.operation).incarnation !== incarnation) foreignAborts.add(scanned.operation);
@@ -199,6 +200,7 @@ export class Survivor {
       await this.passOn(path, incarnation);
       if (state === "open") await this.tails.indexPath(path);
     }
+    await this.tails.indexRecords(this.journals.packed.since(incarnation, indexed), indexed);
     if (at.sequence > indexed) await this.index.account(incarnation, at.sequence, connection);
     return { at, isFinal: true, foreignAborts: await this.checkpoints.stillNeeded([...foreignAborts]) };
   }

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { type Content, sameBytes } from "../model/content.js";
-import type { OperationId } from "../model/operation.js";
-import { type Handle, type Name, unless, type Volume, went } from "../volume/volume.js";
+import { isOperationId, type OperationId } from "../model/operation.js";
+import { codeOf, type Handle, type Name, type Volume, went } from "../volume/volume.js";
 
 const CHUNK_BYTES = 256 * 1024;
 
@@ -13,18 +13,30 @@ export class ContentCorruptError extends Error {
   }
 }
 
+/** The contents that compaction has moved into packs, also those whose body still names an object. */
+export interface PackedContents {
+  holds(content: Content): Promise<boolean>;
+  /** Throws ContentCorruptError, or BACKUP_VERSION if retention has removed the revision meanwhile. */
+  read(content: Content, from: number, to: number): AsyncIterable<Uint8Array>;
+}
+
 /**
  * Keeps the contents of revisions. Small ones are in their journal record. Larger ones are objects: files below
  * `objects/`, never linked to a live file, so that a program that writes into a live file cannot change them.
+ * Compaction moves both into packs.
  */
 export class Store {
-  constructor(private readonly volume: Volume) {}
+  constructor(
+    private readonly volume: Volume,
+    private readonly packed: PackedContents,
+  ) {}
 
   /** Whether a revision with this content can be restored, as far as the name and size of its object tell (I4). */
   async holds(content: Content): Promise<boolean> {
     if ("inline" in content.body) return true;
-    const stats = await this.volume.stat(this.objectName(content.body.object));
-    return stats?.type === "file" && stats.sizeBytes === content.sizeBytes;
+    const stats = content.body.packed ? undefined : await this.volume.stat(this.objectName(content.body.object));
+    if (!stats) return await this.packed.holds(content);
+    return stats.type === "file" && stats.sizeBytes === content.sizeBytes;
   }
 
   /** Copies the file `source` into the store, durably, and returns the new object's name. */
@@ -79,12 +91,11 @@ export class Store {
       if (end > offset) yield bytes.subarray(offset, end);
       return;
     }
-    const { object } = content.body;
-    const handle = await unless(["ENOENT"], this.open(object));
-    if (!handle) throw new ContentCorruptError(`object ${object} is missing`);
-    await using open = handle;
-    if ((await open.stat()).sizeBytes !== content.sizeBytes) throw new ContentCorruptError(`object ${object}`);
-    for await (const chunk of readHandle(open, offset, end)) {
+    const { object, packed } = content.body;
+    const from = Math.min(offset, end);
+    for await (const chunk of packed
+      ? this.packed.read(content, from, end)
+      : this.readObject(content, object, from, end)) {
       digest.update(chunk);
       yield chunk;
     }
@@ -92,9 +103,34 @@ export class Store {
     if (whole && !sameBytes(digest.digest(), content.sha256)) throw new ContentCorruptError(`object ${object}`);
   }
 
-  private objectName(object: string): Name {
-    return this.volume.control(`objects/${shardOf(object)}/${object}`);
+  /** Goes on in the pack when the object is gone, which on a network volume also happens to one that is open. */
+  private async *readObject(content: Content, object: string, from: number, to: number): AsyncGenerator<Uint8Array> {
+    let position = from;
+    try {
+      await using open = await this.open(object);
+      if ((await open.stat()).sizeBytes !== content.sizeBytes) throw new ContentCorruptError(`object ${object}`);
+      for await (const chunk of readHandle(open, from, to)) {
+        position += chunk.length;
+        yield chunk;
+      }
+    } catch (error) {
+      const code = codeOf(error);
+      if (code !== "ENOENT" && !(code === "ESTALE" && (await this.packed.holds(content)))) throw error;
+      yield* this.packed.read(content, position, to);
+    }
   }
+
+  private objectName(object: string): Name {
+    return this.volume.control(objectNameOf(object));
+  }
+}
+
+export const objectNameOf = (object: string): string => `objects/${shardOf(object)}/${object}`;
+
+/** The operation that made an object, and the index of its change in the record; undefined for other names. */
+export function ownerOf(object: string): { operation: OperationId; part: number } | undefined {
+  const [, operation = "", part] = /^(.+)\.([0-9]+)(?:x[0-9]+)?$/.exec(object) ?? [];
+  return isOperationId(operation) ? { operation, part: Number(part) } : undefined;
 }
 
 // The last two digits of the sequence spread the objects of one incarnation evenly.

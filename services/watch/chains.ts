@@ -1,4 +1,5 @@
 import { LRUCache } from "lru-cache";
+import { gapAt } from "../journal/packed.js";
 import type { OperationId } from "../model/operation.js";
 import { type FilePath, pathHash } from "../model/path.js";
 import { type Head, type Heads, MissingRecordError } from "../protocol/heads.js";
@@ -16,13 +17,14 @@ export class Chains {
 
   constructor(
     private readonly revisions: Pick<Revisions, "head">,
-    private readonly heads: Pick<Heads, "headAt">,
+    private readonly heads: Pick<Heads, "headAt" | "gapsOf">,
   ) {}
 
   /** The change that made `revision` of `path`; undefined when `operation` is not in the path's history. */
   async find(path: FilePath, operation: OperationId, revision: number): Promise<Head | undefined> {
-    const found = await this.heads.headAt(path, operation).catch((error: unknown) => {
-      if (!(error instanceof MissingRecordError)) throw error;
+    const found = await this.heads.headAt(path, operation, revision).catch(async (error: unknown) => {
+      // A revision that retention has removed did happen, so the watch must report that it misses one.
+      if (!(error instanceof MissingRecordError) || gapAt(await this.heads.gapsOf(path), revision)) throw error;
       return undefined;
     });
     if (found?.change.revision !== revision) return undefined;
@@ -59,7 +61,7 @@ export class Chains {
   }
 
   private before({ change }: Head): Promise<Head | undefined> {
-    return this.heads.headAt(change.path, change.baseOperation);
+    return this.heads.headAt(change.path, change.baseOperation, change.baseRevision);
   }
 }
 

@@ -1,10 +1,9 @@
 import { LRUCache } from "lru-cache";
 import { IndexUnavailableError } from "../errors/index.js";
 import { type ChangeHint, type ChangesReader, type Position, sameLog } from "../index/changes.js";
-import { JournalCorruptError } from "../journal/reader.js";
 import type { RevisionInfo } from "../model/file-info.js";
 import type { FilePath } from "../model/path.js";
-import { type Head, MissingRecordError } from "../protocol/heads.js";
+import { type Head, isDamage } from "../protocol/heads.js";
 import { revisionsOf } from "../query/revisions.js";
 import type { Chains } from "./chains.js";
 import type { Feed } from "./feed.js";
@@ -145,7 +144,7 @@ export class Watcher {
       if (!before) yield this.gap({ ...position, sequence: position.sequence - 1 });
       revisions = [...(before ?? []), head].flatMap((each: Head) => revisionsOf(path, each));
     } catch (error) {
-      if (!(error instanceof MissingRecordError || error instanceof JournalCorruptError)) throw error;
+      if (!isDamage(error)) throw error;
       // A damaged record becomes an incident elsewhere. This caller gets a gap, so that it lists the files itself.
       this.onError(error);
       yield this.gap(position);

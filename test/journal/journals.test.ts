@@ -5,6 +5,7 @@ import { type TestContext, test } from "node:test";
 import { ulid } from "ulid";
 import { FRAME_HEADER_BYTES, FrameType } from "../../services/journal/frame.js";
 import { Journals, type Scanned } from "../../services/journal/journals.js";
+import type { PackedReceipt } from "../../services/journal/packed.js";
 import { JournalCorruptError } from "../../services/journal/reader.js";
 import { type Appended, JournalWriter } from "../../services/journal/writer.js";
 import { type IncarnationId, operationId } from "../../services/model/operation.js";
@@ -61,9 +62,9 @@ async function start(t: TestContext) {
   return { root, reads, theirs, ours, fileOf };
 }
 
-async function all(scan: AsyncGenerator<Scanned>): Promise<Scanned[]> {
+async function all(scan: AsyncGenerator<Scanned | PackedReceipt>): Promise<Scanned[]> {
   const found: Scanned[] = [];
-  for await (const each of scan) found.push(each);
+  for await (const each of scan) found.push(each.type === "packed" ? assert.fail("nothing is packed") : each);
   return found;
 }
 

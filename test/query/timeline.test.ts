@@ -38,12 +38,11 @@ function timelineOf(
     const record = { operation: `${replica}.${at + 1}` };
     return { path: PATH, revision: at + 1, kind: "WRITE", timeMs, record } as RevisionInfo;
   });
-  const page = async (_: FilePath, before: number, count: number) => {
-    const older = revisions.slice(0, before > 0 ? before - 1 : undefined).reverse();
-    return { revisions: older.slice(0, count), more: older.length > count };
+  const back = async function* () {
+    yield* revisions.toReversed();
   };
   const head = async () => ({ change: { path: PATH, revision: revisions.length } }) as unknown as Head;
-  return new Timeline({ page, head }, volume);
+  return new Timeline({ back, head, gapBefore: async () => undefined }, volume);
 }
 
 const dated = (timeMs: number) => ({ timeMs });

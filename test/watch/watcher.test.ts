@@ -36,7 +36,7 @@ function history(newest: number, external?: number) {
     const record: Partial<OperationRecord> = { operation, timeMs: 0, labels: {}, changes: [change as PathChange] };
     return { record: record as OperationRecord, change: change as PathChange };
   };
-  return new Chains({ head: (path) => headAt(path, operationOf(newest)) }, { headAt });
+  return new Chains({ head: (path) => headAt(path, operationOf(newest)) }, { headAt, gapsOf: async () => [] });
 }
 
 const hint = (sequence: number, revision: number, path = PATH): ChangeHint => ({

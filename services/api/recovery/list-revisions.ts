@@ -34,7 +34,7 @@ export const listRevisions =
     const last = revisions.at(-1)?.revision ?? 1n;
     return create(ListRevisionsResponseSchema, {
       revisions,
-      nextPageToken: last > 1n ? toPageToken(String(last)) : "",
+      nextPageToken: (await history.hasOlder(path, Number(last))) ? toPageToken(String(last)) : "",
     });
   };
 

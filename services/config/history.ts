@@ -1,0 +1,29 @@
+/** The settings of compaction. Retention policies are kept on the volume, so that all replicas apply the same. */
+import { file, number } from "./fields.js";
+
+const MiB = 1024 * 1024;
+const HOUR_MS = 3_600_000;
+
+export const historySettings = {
+  compactMs: number(
+    300_000,
+    50,
+    24 * HOUR_MS,
+    "The pause between two runs of [compaction and retention](history.md). A replica begins a new journal segment as often.",
+  ),
+  compactBytesPerSecond: number(
+    64 * MiB,
+    0,
+    16 * 1024 * MiB,
+    "How fast compaction reads. Keep it well above the rate at which contents are written. 0 means no limit.",
+  ),
+  upgradeAfterMs: number(
+    24 * HOUR_MS,
+    0,
+    3650 * 24 * HOUR_MS,
+    "How long a replica runs without seeing an older version before it [upgrades a volume to format 2](backup-and-upgrade.md#format-2). Until then you can go back, and nothing is compacted.",
+  ),
+  packKeyFile: file(
+    "A file of keys that [encrypt packs](history.md#encryption): 64 hex digits on each line. The first key encrypts, and all decrypt. It is read at the start.",
+  ),
+};

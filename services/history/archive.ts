@@ -1,0 +1,259 @@
+import { LRUCache } from "lru-cache";
+import { BackupVersionError, VolumeUnavailableError } from "../errors/index.js";
+import { type Gap, gapAt, HistoryDamagedError, type Packed, type PackedReceipt } from "../journal/packed.js";
+import type { Checkpoint } from "../journal/record.js";
+import { type Content, sameBytes } from "../model/content.js";
+import type { IncarnationId, OperationId } from "../model/operation.js";
+import type { FilePath } from "../model/path.js";
+import type { OperationRecord, PathChange } from "../model/record.js";
+import { PackDamagedError, type PackedChange, PackMissingError, PackRefusedError, type Piece } from "../packs/pack.js";
+import type { Packs } from "../packs/packs.js";
+import { ContentCorruptError, ownerOf, type PackedContents } from "../store/store.js";
+import { codeOf } from "../volume/volume.js";
+import { type ListedPack, type Manifest, packsOf } from "./manifest.js";
+import type { Manifests } from "./manifests.js";
+import { fromReceipt } from "./receipt.js";
+
+const GAPS_CACHED_MAX = 100_000;
+
+export const isPackDamage = (error: unknown): error is Error =>
+  error instanceof PackDamagedError || error instanceof PackMissingError;
+
+/** Maps a failure of a pack that the manifest names to the error for the rest of the service. */
+export function fromPack(error: unknown): unknown {
+  if (isPackDamage(error)) return new HistoryDamagedError(error.message, { cause: error });
+  if (!(error instanceof PackRefusedError)) return error;
+  const advice = "give all replicas the same packKeyFile and version";
+  return new VolumeUnavailableError(error, `This replica cannot read the history: ${error.message}.`, {}, advice);
+}
+
+export const changeIn = ({ record }: { readonly record: OperationRecord }): PathChange =>
+  record.changes[0] as PathChange;
+
+export const externalOf = ({ external }: PathChange): Content | undefined =>
+  external?.deleted === false ? external.content : undefined;
+
+/**
+ * Reads records and contents from the packs that the manifest names. Compaction may replace a pack at any moment, so a
+ * failure counts only if the packs are still the same afterwards (H6).
+ */
+export class Archive implements Packed, PackedContents {
+  private readonly gaps = new LRUCache<string, readonly Gap[]>({
+    maxSize: GAPS_CACHED_MAX,
+    sizeCalculation: (gaps) => 4 + gaps.length,
+  });
+
+  constructor(
+    readonly manifests: Manifests,
+    readonly packs: Packs,
+  ) {}
+
+  private get known(): Manifest {
+    return this.manifests.known.manifest;
+  }
+
+  async refresh(): Promise<number> {
+    return (await this.manifests.current()).manifest.generation;
+  }
+
+  markOf(incarnation: IncarnationId): Checkpoint | undefined {
+    const journal = this.known.journals[incarnation];
+    return journal && { at: journal.at, isFinal: journal.isOver, foreignAborts: journal.foreignAborts };
+  }
+
+  incarnations(): IncarnationId[] {
+    return Object.keys(this.known.journals) as IncarnationId[];
+  }
+
+  mayHave(operation: OperationId): boolean {
+    return packsOf(this.known, operation).length > 0;
+  }
+
+  find(operation: OperationId, path?: FilePath, revision?: number): Promise<OperationRecord | undefined> {
+    return this.steadily(async (manifest) => {
+      if (!path) return await this.receipt(manifest, operation);
+      const wanted = revision ? { revision } : { operation };
+      const found = await firstOf(packsOf(manifest, operation), (pack) => this.packs.find(pack, path, wanted));
+      return found?.record.operation === operation ? recordOf(found) : undefined;
+    });
+  }
+
+  at(path: FilePath, revision: number): Promise<OperationRecord | undefined> {
+    return this.steadily(async ({ packs }) => {
+      const found = await firstOf(packs, (pack) => this.packs.find(pack, path, { revision }));
+      return found && recordOf(found);
+    });
+  }
+
+  /** A damaged pack hides its gaps. Their revisions then count as damaged, and the other packs stay in use. */
+  async gapsOf(path: FilePath, look?: "known"): Promise<readonly Gap[]> {
+    if (!look) await this.refresh();
+    for (;;) {
+      const { generation, packs } = this.known;
+      const withGaps = packs.filter(({ hasGaps }) => hasGaps);
+      const key = `${generation} ${path}`;
+      const cached = withGaps.length === 0 ? [] : this.gaps.get(key);
+      if (cached) return cached;
+      const found: Gap[] = [];
+      let isWhole = true;
+      for (const pack of withGaps) {
+        try {
+          for (const { first, last, firstTimeMs, isRemoved } of await this.packs.ranges(pack, path))
+            if (isRemoved) found.push({ first, last, fromMs: firstTimeMs });
+        } catch (error) {
+          if (!isPackDamage(error) && codeOf(error) !== "ESTALE") throw fromPack(error);
+          isWhole = false;
+        }
+      }
+      const gaps = joined(found, () => true);
+      if (isWhole) this.gaps.set(key, gaps);
+      if (isWhole || (await this.refresh()) === generation) return gaps;
+    }
+  }
+
+  since(incarnation: IncarnationId, sequence: number): AsyncGenerator<PackedReceipt> {
+    const { packs } = this;
+    return this.throughAll(async function* (pack) {
+      if ((pack.spans[incarnation]?.record ?? 0) <= sequence) return;
+      for await (const stored of packs.receipts(pack)) {
+        const receipt = fromReceipt(stored);
+        if (stored.operation.startsWith(incarnation) && receipt.sequence > sequence) yield receipt;
+      }
+    });
+  }
+
+  records(): AsyncGenerator<OperationRecord> {
+    const { packs } = this;
+    return this.throughAll(async function* (pack) {
+      for await (const { changes } of packs.paths(pack)) for (const { record } of changes) yield record;
+      // Without gaps, the changes have brought all request ids.
+      if (pack.requestMs === 0 || !pack.hasGaps) return;
+      for await (const receipt of packs.receipts(pack)) if (receipt.requestId) yield { ...receipt, changes: [] };
+    });
+  }
+
+  async holds(content: Content): Promise<boolean> {
+    await this.refresh();
+    return (await this.steadily((manifest) => this.piecesOf(manifest, content))) !== undefined;
+  }
+
+  async *read(content: Content, from: number, to: number): AsyncGenerator<Uint8Array> {
+    await this.refresh();
+    for (let position = from; ; ) {
+      const manifest = this.known;
+      try {
+        const pieces = await this.piecesOf(manifest, content);
+        if (!pieces) throw await this.whyMissing(content);
+        for await (const chunk of this.packs.read(content, pieces, position, to - position)) {
+          position += chunk.length;
+          yield chunk;
+        }
+        return;
+      } catch (error) {
+        if ((await this.refresh()) !== manifest.generation) continue;
+        throw isPackDamage(error) ? new ContentCorruptError(error.message) : fromPack(error);
+      }
+    }
+  }
+
+  private async whyMissing(content: Content): Promise<Error> {
+    const place = await this.placeOf(this.known, content);
+    if (place && gapAt(await this.gapsOf(place.path), place.revision))
+      return new BackupVersionError({ path: place.path, revision: place.revision });
+    const isObject = "object" in content.body && !content.body.packed;
+    return new ContentCorruptError(isObject ? `object ${content.body.object} is missing` : "lost before it was packed");
+  }
+
+  /** Which change a content belongs to. The name of an object says which change of which operation that is. */
+  private async placeOf(manifest: Manifest, { body }: Content) {
+    if ("inline" in body) return undefined;
+    const owner = ownerOf(body.object);
+    if (!owner) return undefined;
+    const change = body.packed ?? (await this.receipt(manifest, owner.operation))?.changes[owner.part];
+    return change && { operation: owner.operation, path: change.path, revision: change.revision };
+  }
+
+  private async piecesOf(manifest: Manifest, content: Content): Promise<readonly Piece[] | undefined> {
+    const place = await this.placeOf(manifest, content);
+    if (!place) return undefined;
+    const { operation, path, revision } = place;
+    const found = await firstOf(packsOf(manifest, operation), (pack) => this.packs.find(pack, path, { revision }));
+    if (!found) return undefined;
+    const change = changeIn(found);
+    for (const [own, body] of [
+      [change.content, found.body],
+      [externalOf(change), found.externalBody],
+    ] as const)
+      if (own && sameBytes(own.sha256, content.sha256) && typeof body !== "string") return body;
+    return undefined;
+  }
+
+  /** The receipt of `operation` in the packs of `manifest`. Throws the errors of packs. */
+  async receipt(manifest: Manifest, operation: OperationId): Promise<OperationRecord | undefined> {
+    const stored = await firstOf(packsOf(manifest, operation), (pack) => this.packs.receipt(pack, operation));
+    return stored && fromReceipt(stored).record;
+  }
+
+  /** Calls `read` again as long as it fails while the packs change. */
+  async steadily<T>(read: (manifest: Manifest) => Promise<T>): Promise<T> {
+    for (;;) {
+      const manifest = this.known;
+      try {
+        return await read(manifest);
+      } catch (error) {
+        if ((await this.refresh()) === manifest.generation) throw fromPack(error);
+      }
+    }
+  }
+
+  /** Reads each pack, also those that come meanwhile. What moves from one pack to another may be yielded twice. */
+  private async *throughAll<T>(read: (pack: ListedPack) => AsyncIterable<T>): AsyncGenerator<T> {
+    const done = new Set<string>();
+    for (await this.refresh(); ; ) {
+      const pack = this.known.packs.find(({ name }) => !done.has(name));
+      if (!pack) return;
+      done.add(pack.name);
+      try {
+        yield* read(pack);
+      } catch (error) {
+        await this.refresh();
+        if (this.known.packs.some(({ name }) => name === pack.name)) throw fromPack(error);
+      }
+    }
+  }
+}
+
+/** The first answer of any pack. A pack that fails matters only if no other has the answer. */
+async function firstOf<T>(packs: readonly ListedPack[], ask: (pack: ListedPack) => Promise<T | undefined>) {
+  const failures: unknown[] = [];
+  for (const pack of packs) {
+    const found = await ask(pack).catch((error: unknown) => void failures.push(error));
+    if (found) return found;
+  }
+  if (failures.length > 0) throw failures[0];
+  return undefined;
+}
+
+/** Sorts ranges of revisions, and joins neighbours that are alike. */
+export function joined<T extends { readonly first: number; readonly last: number }>(
+  ranges: readonly T[],
+  isAlike: (left: T, right: T) => boolean,
+): T[] {
+  const all: T[] = [];
+  for (const range of ranges.toSorted((left, right) => left.first - right.first)) {
+    const before = all.at(-1);
+    if (before && before.last + 1 === range.first && isAlike(before, range))
+      all[all.length - 1] = { ...before, last: range.last };
+    else all.push(range);
+  }
+  return all;
+}
+
+/** The record of a packed change, with bodies that the store can read. */
+function recordOf({ record }: PackedChange): OperationRecord {
+  const change = changeIn({ record });
+  const { path, revision, content, external } = change;
+  const body = { object: `${record.operation}.0`, packed: { path, revision } };
+  const found = external?.deleted === false ? { ...external, content: { ...external.content, body } } : external;
+  return { ...record, changes: [{ ...change, content: content && { ...content, body }, external: found }] };
+}

@@ -1,0 +1,187 @@
+import { RevisionCorruptError } from "../errors/index.js";
+import { FrameType } from "../journal/frame.js";
+import type { Scanned } from "../journal/journals.js";
+import { JOURNAL_START, type Mark } from "../journal/position.js";
+import { JournalCorruptError, readFrameAt } from "../journal/reader.js";
+import { eachOf } from "../model/each.js";
+import { type IncarnationId, isIncarnationId, partsOf } from "../model/operation.js";
+import type { Throttle } from "../packs/throttle.js";
+import { isDamage } from "../protocol/heads.js";
+import { namesIn } from "../protocol/names.js";
+import { objectNameOf } from "../store/store.js";
+import { unless } from "../volume/volume.js";
+import { changeIn } from "./archive.js";
+import type { Manifest, PackedJournal } from "./manifest.js";
+import { isClosed } from "./members.js";
+import { NewPack, OvertakenError, sizeOf, successorOf } from "./new-pack.js";
+import type { HistoryParts } from "./parts.js";
+import { Verdicts } from "./verdicts.js";
+
+/** What goes into one new pack at most. Its records are in memory meanwhile. */
+const CHANGES_MAX = 12_000;
+const RECORD_BYTES_MAX = 32 * 1024 * 1024;
+const CONTENT_BYTES_MAX = 512 * 1024 * 1024;
+/** Batons that are looked at at once. */
+const PARALLEL = 8;
+
+/** How far a journal is to be packed. */
+interface Target {
+  readonly incarnation: IncarnationId;
+  /** The sequence of its checkpoint (H9). */
+  readonly sequence: number;
+  readonly isLast: boolean;
+}
+
+type Recorded = Extract<Scanned, { type: "operation" }>;
+
+/** The next records of some journals. */
+interface Batch {
+  readonly committed: Recorded[];
+  readonly marks: Record<string, PackedJournal>;
+  changes: number;
+  recordBytes: number;
+  contentBytes: number;
+}
+
+const isFull = ({ changes, recordBytes, contentBytes }: Batch): boolean =>
+  changes >= CHANGES_MAX || recordBytes >= RECORD_BYTES_MAX || contentBytes >= CONTENT_BYTES_MAX;
+
+/**
+ * One run that moves resolved records and their objects into packs. It removes no revision. A journal is packed only up
+ * to a record that is damaged or undecided, so that whatever may still be needed stays where it is.
+ */
+export class Compaction {
+  private constructor(
+    private readonly parts: HistoryParts,
+    private readonly targets: Set<Target>,
+    private readonly verdicts: Verdicts,
+    private readonly throttle: Throttle,
+    private readonly nowMs: number,
+  ) {}
+
+  static async begin(parts: HistoryParts, throttle: Throttle, nowMs: number, signal?: AbortSignal) {
+    const { volume, checkpoints, archive, batons, heads } = parts;
+    const targets = new Set<Target>();
+    for (const incarnation of (await namesIn(volume, "journal")).filter(isIncarnationId).sort()) {
+      const isLast = await isClosed(volume, incarnation);
+      const checkpoint = await checkpoints.read(incarnation);
+      const mark = archive.markOf(incarnation);
+      // All operations of a closed incarnation are resolved, also if its final checkpoint is lost.
+      const isUnbounded = isLast && !checkpoint?.isFinal;
+      if (isUnbounded) await checkpoints.syncNames();
+      const sequence = isUnbounded ? Number.POSITIVE_INFINITY : (checkpoint?.at.sequence ?? 0);
+      if (isLast ? !mark?.isFinal : sequence > (mark?.at.sequence ?? 0)) targets.add({ incarnation, sequence, isLast });
+    }
+    return new Compaction(parts, targets, new Verdicts(batons, heads, signal), throttle, nowMs);
+  }
+
+  get isDone(): boolean {
+    return this.targets.size === 0;
+  }
+
+  /** Packs the next records. Throws OvertakenError. */
+  async step(manifest: Manifest): Promise<void> {
+    const batch: Batch = { committed: [], marks: {}, changes: 0, recordBytes: 0, contentBytes: 0 };
+    for (const target of this.targets) {
+      if (isFull(batch)) break;
+      const from = manifest.journals[target.incarnation] ?? { at: JOURNAL_START, isOver: false, foreignAborts: [] };
+      if (from.isOver || !(await this.take(target, from, batch))) this.targets.delete(target);
+    }
+    if (batch.committed.length > 0) await this.write(manifest, batch);
+    else if (Object.keys(batch.marks).length > 0)
+      await this.parts.archive.manifests.update((now) => marked(successorOf(now, manifest.generation), batch.marks));
+  }
+
+  /** Adds records of one journal to the batch. True if more of them can follow in the next one. */
+  private async take(target: Target, from: PackedJournal, batch: Batch): Promise<boolean> {
+    const { incarnation } = target;
+    const stop = (error: unknown): undefined => {
+      if (!isDamage(error)) throw error;
+      this.parts.warn(`the journal ${incarnation} is compacted only up to a damaged record`, error);
+    };
+    const read: Scanned[] = [];
+    const end = await this.read(target, from, batch, read).catch(stop);
+    const records = read.flatMap((each) => (each.type === "operation" ? each.record : []));
+    const known = new Map(records.map((record) => [record.operation, record]));
+    const paths = new Set(records.flatMap(({ changes }) => changes.map(({ path }) => path)));
+    await eachOf(paths, PARALLEL, (path) => this.verdicts.walkOf(path));
+    const foreignAborts = [...from.foreignAborts];
+    for (const scanned of read) {
+      if (scanned.type === "operation") {
+        const hasCommitted = await this.verdicts.hasCommitted(scanned.record, known).catch(stop);
+        if (hasCommitted === undefined) {
+          const why = new Error(`the batons do not tell whether ${scanned.record.operation} committed`);
+          this.parts.warn(`the rest of the journal ${incarnation} is compacted later`, why);
+          return false;
+        }
+        if (hasCommitted) batch.committed.push(scanned);
+      } else if (partsOf(scanned.operation).incarnation !== incarnation) foreignAborts.push(scanned.operation);
+      batch.marks[incarnation] = { at: scanned.next, isOver: false, foreignAborts };
+    }
+    if (end === "target" && target.isLast)
+      batch.marks[incarnation] = { ...(batch.marks[incarnation] ?? from), isOver: true };
+    return end === "full";
+  }
+
+  private async read({ incarnation, sequence }: Target, from: PackedJournal, batch: Batch, into: Scanned[]) {
+    let { at } = from;
+    if (at.sequence >= sequence) return "target";
+    for await (const scanned of this.parts.journals.scan(incarnation, { at, isFinal: false, foreignAborts: [] })) {
+      into.push(scanned);
+      const sizeBytes = scanned.next.offset - (scanned.next.segment === at.segment ? at.offset : 0);
+      at = scanned.next;
+      batch.recordBytes += sizeBytes;
+      batch.changes += scanned.type === "operation" ? scanned.record.changes.length : 1;
+      batch.contentBytes += scanned.type === "operation" ? sizeOf(scanned.record) : 0;
+      await this.throttle.spend(sizeBytes);
+      if (at.sequence >= sequence) return "target";
+      if (isFull(batch)) return "full";
+    }
+    // The scan has passed over what another replica packed meanwhile.
+    const mark = this.parts.archive.markOf(incarnation);
+    if (mark && (mark.isFinal || mark.at.sequence !== from.at.sequence)) throw new OvertakenError();
+    if (!Number.isFinite(sequence) && (await this.endsInOrder(incarnation, at))) return "target";
+    throw new JournalCorruptError({ incarnation, ...at }, "the journal ends before its last record");
+  }
+
+  /** Whether the frame that ends a journal lies at `at`. Without a checkpoint, nothing else proves that none is lost. */
+  private async endsInOrder(incarnation: IncarnationId, at: Mark): Promise<boolean> {
+    const frame = await unless(["ENOENT"], readFrameAt(this.parts.volume, { incarnation, ...at }, 0));
+    return frame?.type === FrameType.end;
+  }
+
+  private async write(manifest: Manifest, { committed, marks }: Batch): Promise<void> {
+    const { store, warn } = this.parts;
+    await using pack = await NewPack.begin(this.parts, manifest, 3, this.throttle, this.nowMs);
+    const damaged: string[] = [];
+    const changes = committed.flatMap(({ record }) =>
+      record.changes.map((change) => ({ record: { ...record, changes: [change] } })),
+    );
+    const paths = Map.groupBy(changes, (each) => changeIn(each).path);
+    for (const path of [...paths.keys()].sort())
+      await pack.addPath(path, paths.get(path) ?? [], [], async (content, of, which) => {
+        const added = await pack.addContent(content, () => store.read(content));
+        if (!(added instanceof Error)) return added;
+        if ("object" in content.body) damaged.push(objectNameOf(content.body.object));
+        const revision = changeIn(of).revision - (which === "body" ? 0 : 1);
+        warn("a content cannot be packed", new RevisionCorruptError({ path, revision, where: added.message }, added));
+        return "lost";
+      });
+    for (const each of committed) {
+      const { incarnation, sequence } = partsOf(each.record.operation);
+      pack.addReceipt(each);
+      pack.addSpan(incarnation, { first: sequence, last: sequence, record: each.sequence });
+    }
+    await pack.publish((now) => ({ ...marked(now, marks), keptForRepair: [...now.keptForRepair, ...damaged] }));
+  }
+}
+
+/** The manifest with new marks. An abort is needed only as long as the record that it names can be read. */
+function marked(manifest: Manifest, marks: Batch["marks"]): Manifest {
+  const journals = { ...manifest.journals, ...marks };
+  for (const [incarnation, journal] of Object.entries(journals)) {
+    const foreignAborts = journal.foreignAborts.filter((each) => !journals[partsOf(each).incarnation]?.isOver);
+    journals[incarnation] = { ...journal, foreignAborts };
+  }
+  return { ...manifest, journals, sharing: manifest.sharing.filter((each) => !journals[each]?.isOver) };
+}

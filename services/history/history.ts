@@ -1,0 +1,234 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { LimitExceededError } from "../errors/index.js";
+import { gapAt } from "../journal/packed.js";
+import type { FilePath } from "../model/path.js";
+import type { Packs } from "../packs/packs.js";
+import { openFormat } from "../protocol/format.js";
+import { incarnationName } from "../protocol/names.js";
+import { RevisionRemovedError } from "../query/removed.js";
+import { unless } from "../volume/volume.js";
+import { Maintenance, NO_PLAN } from "./maintenance.js";
+import type { Manifests } from "./manifests.js";
+import { beatMs, isOldest, olderMember } from "./members.js";
+import type { HistoryParts } from "./parts.js";
+import type { Policy } from "./policy.js";
+import { type Expired, revisionsIn } from "./retention.js";
+import type { CopyOf } from "./rewrite.js";
+import { firstPolicies, isFromFormat1, upgrade } from "./upgrade.js";
+import { type Usage, usageOf } from "./usage.js";
+
+/** Each change of the manifest writes all of these. */
+const POLICIES_MAX = 1000;
+const PINS_MAX = 10_000;
+/** A plan reads all packed records. The pause after one is this many times as long as it took. */
+const PLAN_PAUSE_FACTOR = 20;
+
+export interface RetentionRequest {
+  /** The file or tree; "" is the whole volume. */
+  readonly path: FilePath | "";
+  readonly dryRun: boolean;
+  /** For a dry run: policies to try in the place of the volume's. */
+  readonly policies?: readonly Policy[] | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+export interface Retained {
+  readonly revisionsSeen: number;
+  readonly revisionsRemoved: number;
+  /** The sizes of the removed revisions, added up. */
+  readonly bytesRemoved: number;
+  /** By how much the packs have shrunk; 0 in a dry run. */
+  readonly bytesFreed: number;
+  /** Runs of consecutive revisions, by path and oldest first. */
+  readonly removed: readonly Pick<Expired, "path" | "first" | "last" | "sizeBytes">[];
+}
+
+/** Keeps the history small: compaction and retention, and the policies, pins and holds that steer them. */
+export class History {
+  readonly manifests: Manifests;
+  readonly packs: Packs;
+  private working: Promise<unknown> = Promise.resolve();
+  private readonly damaged = new Set<string>();
+  /** By the monotonic clock: when an older version was last seen, or this replica began; when a plan is due. */
+  private olderMs = performance.now();
+  private planMs = 0;
+
+  constructor(private readonly parts: HistoryParts) {
+    ({ manifests: this.manifests, packs: this.packs } = parts.archive);
+  }
+
+  async policies(): Promise<readonly Policy[]> {
+    const { name, manifest } = await this.manifests.current();
+    return name ? manifest.policies : await firstPolicies(this.parts.volume);
+  }
+
+  /** Replaces the policies in one step. `change` may be called more than once. */
+  async setPolicies(change: (now: readonly Policy[]) => readonly Policy[]): Promise<readonly Policy[]> {
+    await upgrade(this.parts);
+    let policies: readonly Policy[] = [];
+    await this.manifests.update((manifest) => {
+      policies = change(manifest.policies);
+      if (policies.length > POLICIES_MAX)
+        throw new LimitExceededError({ field: "policy", limit: `${POLICIES_MAX} policies on one volume` });
+      return { ...manifest, policies };
+    });
+    return policies;
+  }
+
+  async pinsOf(path: FilePath): Promise<ReadonlySet<number>> {
+    const { pins } = (await this.manifests.current()).manifest;
+    return new Set(pins.filter((pin) => pin.path === path).map(({ revision }) => revision));
+  }
+
+  /** Pins or unpins a revision that the path has had, durably (H4). False if it was so already. */
+  async pin(path: FilePath, revision: number, isPinned: boolean): Promise<boolean> {
+    if (!isPinned && !(await this.manifests.current()).name) return false;
+    await upgrade(this.parts);
+    return await this.manifests.update(async (manifest) => {
+      const others = manifest.pins.filter((pin) => pin.path !== path || pin.revision !== revision);
+      if (isPinned === others.length < manifest.pins.length) return undefined;
+      if (!isPinned) return { ...manifest, pins: others };
+      const gap = gapAt(await this.parts.archive.gapsOf(path), revision);
+      if (gap) throw new RevisionRemovedError(path, gap, revision);
+      if (others.length >= PINS_MAX)
+        throw new LimitExceededError({ field: "pinned", limit: `${PINS_MAX} pinned revisions on one volume` });
+      return { ...manifest, pins: [...others, { path, revision }] };
+    });
+  }
+
+  /** Keeps all that a file or tree has held since `timeMs`, until `release`, or until this incarnation is long over. */
+  async hold(id: string, path: FilePath | "", timeMs: number): Promise<void> {
+    // Such a volume has no policy, and a restore must not upgrade it.
+    if (!(await this.manifests.current()).name && (await isFromFormat1(this.parts.volume))) return;
+    await upgrade(this.parts);
+    const hold = { id, path, timeMs, incarnation: this.parts.incarnation.id, takenMs: Date.now() };
+    await this.manifests.update((now) => ({ ...now, holds: [...now.holds.filter((each) => each.id !== id), hold] }));
+  }
+
+  async release(id: string): Promise<void> {
+    if ((await this.manifests.current()).manifest.holds.some((each) => each.id === id))
+      await this.manifests.update((now) => ({ ...now, holds: now.holds.filter((each) => each.id !== id) }));
+  }
+
+  usage(): Promise<Usage> {
+    return usageOf(this.parts);
+  }
+
+  /** Packs all that is resolved, and merges packs. Removes no revision. */
+  compact({ mergeAll = false, signal }: { mergeAll?: boolean; signal?: AbortSignal } = {}): Promise<void> {
+    return this.maintain(signal, async (run) => {
+      await this.seal();
+      await run.compact();
+      await run.persistently(() => run.shrink(NO_PLAN, mergeAll));
+    });
+  }
+
+  /** Packs all that is resolved, then removes what the policies do not keep, or only says what that is. */
+  async applyRetention({ path, dryRun, policies, signal }: RetentionRequest): Promise<Retained> {
+    // Nothing would go, and a look must not upgrade the volume.
+    if (dryRun && !policies && (await openFormat(this.parts.volume)).version === 1) return retained(0, [], 0);
+    return await this.maintain(signal, async (run) => {
+      await this.seal();
+      await run.compact();
+      return await run.persistently(async () => {
+        const plan = await run.plan(path, dryRun ? policies : undefined);
+        const seen = plan.revisionsSeen + revisionsIn(run.removed);
+        if (!dryRun) await run.shrink(plan, true);
+        return retained(seen, dryRun ? plan.expired : run.removed, run.bytesFreed);
+      });
+    });
+  }
+
+  /** Writes a pack anew, with copies in the place of damaged contents. Throws PackDamagedError for damaged records. */
+  repack(name: string, copyOf: CopyOf, signal?: AbortSignal): Promise<{ repaired: number; lost: number }> {
+    return this.maintain(signal, (run) =>
+      run.persistently(
+        () => run.repack(name, copyOf),
+        (error) => error,
+      ),
+    );
+  }
+
+  /** Tends the history every `compactMs` until `signal` is aborted. Never rejects. */
+  async run(signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      try {
+        await sleep(this.parts.limits.compactMs, undefined, { signal, ref: false });
+        await this.tend(signal);
+      } catch (error) {
+        if (!signal.aborted) this.parts.warn("compaction failed; it is tried again", error);
+      }
+    }
+  }
+
+  /** One run in the background. Every replica seals its segment, and the oldest does the rest. */
+  async tend(signal?: AbortSignal): Promise<void> {
+    const { volume, incarnation, limits } = this.parts;
+    if (!(await this.manifests.current()).name && !(await this.isUpgradeDue())) return;
+    await this.seal();
+    if (!(await isOldest(volume, incarnation.id, limits.incarnationDeadMs))) return;
+    await this.maintain(signal, async (run) => {
+      // Retention is tried after a failure, too: on a volume that is nearly full it may make the room.
+      const [compacted] = await Promise.allSettled([run.compact()]);
+      await run.persistently(async () => {
+        const startMs = performance.now();
+        const isDue = startMs >= this.planMs && (await this.policies()).some(({ keepAll }) => !keepAll);
+        const plan = isDue ? await run.plan("") : NO_PLAN;
+        if (isDue) this.planMs = startMs + PLAN_PAUSE_FACTOR * (performance.now() - startMs);
+        await run.shrink(plan, false);
+      });
+      if (compacted.status === "rejected") throw compacted.reason;
+    });
+  }
+
+  private async isUpgradeDue(): Promise<boolean> {
+    const { volume, limits } = this.parts;
+    if (await olderMember(volume)) {
+      this.olderMs = performance.now();
+      return false;
+    }
+    return (await openFormat(volume)).version > 1 || performance.now() - this.olderMs >= limits.upgradeAfterMs;
+  }
+
+  /** Lets compaction reach all that this replica has finished, and remove the segment that holds it. */
+  private async seal(): Promise<void> {
+    const { batons, journals, incarnation, checkpoint } = this.parts;
+    await batons.kept.passAllOn();
+    await unless(["ENOSPC", "EDQUOT"], journals.seal(incarnation.nextOperation()));
+    await checkpoint();
+  }
+
+  /** Runs `work` after the maintenance that is under way in this replica. */
+  private maintain<T>(signal: AbortSignal | undefined, work: (run: Maintenance) => Promise<T>): Promise<T> {
+    const done = this.working.then(async () => {
+      signal?.throwIfAborted();
+      await upgrade(this.parts);
+      return await work(new Maintenance(this.parts, await this.nowMs(), this.damaged, signal));
+    });
+    this.working = done.catch(() => undefined);
+    return done;
+  }
+
+  /** The earlier of this host's time and the volume's: one clock that is ahead makes no revision look old. */
+  private async nowMs(): Promise<number> {
+    const { volume, incarnation } = this.parts;
+    await volume.touch(volume.control(incarnationName(incarnation.id)));
+    return Math.min(Date.now(), await beatMs(volume, incarnation.id));
+  }
+}
+
+function retained(revisionsSeen: number, expired: readonly Expired[], bytesFreed: number): Retained {
+  const removed: { path: FilePath; first: number; last: number; sizeBytes: number }[] = [];
+  const sorted = expired.toSorted(
+    (left, right) => Number(left.path > right.path) - Number(left.path < right.path) || left.first - right.first,
+  );
+  for (const { path, first, last, sizeBytes } of sorted) {
+    const run = removed.at(-1);
+    if (run?.path === path && run.last + 1 === first)
+      Object.assign(run, { last, sizeBytes: run.sizeBytes + sizeBytes });
+    else removed.push({ path, first, last, sizeBytes });
+  }
+  const bytesRemoved = removed.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+  const revisionsRemoved = revisionsIn(removed);
+  return { revisionsSeen, revisionsRemoved, bytesRemoved, bytesFreed: Math.max(0, bytesFreed), removed };
+}

@@ -1,0 +1,142 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { OverloadedError } from "../errors/index.js";
+import { PackDamagedError, PackMissingError } from "../packs/pack.js";
+import { Throttle } from "../packs/throttle.js";
+import { DurabilityError } from "../volume/volume.js";
+import { fromPack } from "./archive.js";
+import { Compaction } from "./compaction.js";
+import type { ListedPack, Manifest } from "./manifest.js";
+import { mergesOf } from "./merges.js";
+import { hasExpired, OvertakenError } from "./new-pack.js";
+import type { HistoryParts } from "./parts.js";
+import type { Policy } from "./policy.js";
+import { type Expired, planRetention, type RetentionPlan } from "./retention.js";
+import { type CopyOf, rewrite } from "./rewrite.js";
+import { Sweep } from "./sweep.js";
+
+const ATTEMPTS_MAX = 20;
+const RETRY_MS = 25;
+/** In the background, a pack is written anew when this share of it has expired, or after a day for less. */
+const EXPIRED_SHARE = 1 / 3;
+const DAY_MS = 24 * 3_600_000;
+
+export const NO_PLAN: RetentionPlan = { policies: [], revisionsSeen: 0, expired: [] };
+
+/** The steps of one run over the history. Each may break off anywhere, and run beside those of another replica. */
+export class Maintenance {
+  readonly removed: Expired[] = [];
+  bytesFreed = 0;
+  private readonly throttle: Throttle;
+  private readonly sweep: Sweep;
+
+  constructor(
+    private readonly parts: HistoryParts,
+    private readonly nowMs: number,
+    /** Packs that this replica has found damaged. The background does not try them again. */
+    private readonly damaged: Set<string>,
+    private readonly signal: AbortSignal | undefined,
+  ) {
+    this.throttle = new Throttle(parts.limits.compactBytesPerSecond, signal);
+    this.sweep = new Sweep(parts);
+  }
+
+  /** Moves all that is resolved into packs, and removes the sources. */
+  compact(): Promise<void> {
+    return this.persistently(async () => {
+      let manifest = await this.sweep.run(this.nowMs);
+      const compaction = await Compaction.begin(this.parts, this.throttle, this.nowMs, this.signal);
+      while (!compaction.isDone) {
+        await this.under(manifest, compaction.step(manifest));
+        manifest = await this.sweep.run(this.nowMs);
+      }
+    });
+  }
+
+  async plan(tree: string, policies?: readonly Policy[]): Promise<RetentionPlan> {
+    const { nowMs, throttle } = this;
+    const manifest = await this.manifest();
+    return await planRetention(this.parts, { ...manifest, ...(policies && { policies }) }, { tree, nowMs, throttle });
+  }
+
+  /** Merges packs and leaves out what has expired: all of it if `isEager`, or else where it is worth the copying. */
+  async shrink({ expired, policies }: RetentionPlan, isEager: boolean): Promise<void> {
+    const { packs } = await this.manifest();
+    const byPack = Map.groupBy(expired, ({ pack }) => pack);
+    if (packs.filter(({ name }) => byPack.has(name)).length < byPack.size) throw new OvertakenError();
+    const isSound = ({ name }: ListedPack): boolean => !this.damaged.has(name);
+    const groups = mergesOf(packs.filter(isSound), isEager);
+    const merged = new Set(groups.flat());
+    for (const pack of packs.filter((each) => !merged.has(each))) {
+      const own = byPack.get(pack.name) ?? [];
+      if ((isEager && own.length > 0) || (isSound(pack) && this.isDue(pack, own))) groups.push([pack]);
+    }
+    const { nowMs, throttle } = this;
+    const failures: unknown[] = [];
+    for (const sources of groups) {
+      const going = sources.flatMap(({ name }) => byPack.get(name) ?? []);
+      const manifest = await this.manifest();
+      try {
+        const rewriting = rewrite(this.parts, manifest, { sources, expired: going, policies, throttle, nowMs });
+        this.bytesFreed += (await this.under(manifest, rewriting)).bytesFreed;
+        for (const change of going) this.removed.push(change);
+      } catch (error) {
+        if (!(error instanceof PackDamagedError || error instanceof PackMissingError)) throw error;
+        this.damaged.add(error.pack);
+        failures.push(error);
+      }
+      await this.removeSources();
+    }
+    if (failures.length > 0) throw failures[0];
+  }
+
+  async repack(name: string, copyOf: CopyOf): Promise<{ repaired: number; lost: number }> {
+    const { nowMs, throttle } = this;
+    const manifest = await this.manifest();
+    const sources = manifest.packs.filter((pack) => pack.name === name);
+    if (sources.length === 0) return { repaired: 0, lost: 0 };
+    const rewriting = rewrite(this.parts, manifest, { ...NO_PLAN, sources, copyOf, throttle, nowMs });
+    const { repaired, lost } = await this.under(manifest, rewriting);
+    await this.removeSources();
+    return { repaired, lost };
+  }
+
+  /** Begins `work` again when another writer was first. */
+  async persistently<T>(work: () => Promise<T>, mapped: (error: unknown) => unknown = fromPack): Promise<T> {
+    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+      this.signal?.throwIfAborted();
+      if (attempt > 1) await sleep(attempt * RETRY_MS);
+      try {
+        return await work();
+      } catch (error) {
+        if (!(error instanceof OvertakenError)) throw mapped(error);
+      }
+    }
+    throw new OverloadedError({ what: "attempts to change the history beside other replicas", limit: ATTEMPTS_MAX });
+  }
+
+  private isDue(pack: ListedPack, expired: readonly Expired[]): boolean {
+    if (pack.requestMs > 0 && hasExpired(pack.requestMs, this.nowMs, this.parts)) return true;
+    if (expired.length === 0) return false;
+    const sizeBytes = expired.reduce((sum, each) => sum + each.sizeBytes, 0);
+    const share = Math.max(expired.length / pack.changes, sizeBytes / Math.max(1, pack.logicalBytes));
+    return share >= EXPIRED_SHARE || pack.writtenMs + DAY_MS < this.nowMs;
+  }
+
+  /** A failure means nothing once the generation has passed: a sweep may have removed the sources, or the new pack. */
+  private async under<T>({ generation }: Manifest, work: Promise<T>): Promise<T> {
+    try {
+      return await work;
+    } catch (error) {
+      if (error instanceof DurabilityError) throw error;
+      throw (await this.manifest()).generation === generation ? error : new OvertakenError();
+    }
+  }
+
+  private async removeSources(): Promise<void> {
+    await this.sweep.removePacks((await this.parts.archive.manifests.durable()).manifest);
+  }
+
+  private async manifest(): Promise<Manifest> {
+    return (await this.parts.archive.manifests.current()).manifest;
+  }
+}

@@ -1,0 +1,91 @@
+import { hash } from "node:crypto";
+import { z } from "zod";
+import { isOperationId, type OperationId, partsOf } from "../model/operation.js";
+import { Policy } from "./policy.js";
+
+const whole = z.number().int().nonnegative();
+
+/** What went into a pack from one journal: the sequences of the operations' ids, and that of the last record. */
+const Span = z.object({ first: whole, last: whole, record: whole });
+export type Span = z.infer<typeof Span>;
+
+const ListedPack = z.object({
+  name: z.string().regex(/^[0-9A-Z.]+$/),
+  sizeBytes: whole,
+  sha256: z.string().transform((hex): Uint8Array => Buffer.from(hex, "hex")),
+  writtenMs: whole,
+  changes: whole,
+  /** The sizes of its revisions, added up. */
+  logicalBytes: whole,
+  receipts: whole,
+  /** The time of its newest receipt that still answers a request id; 0 for none. */
+  requestMs: z.number(),
+  hasGaps: z.boolean(),
+  /** By incarnation. */
+  spans: z.record(z.string(), Span),
+});
+export type ListedPack = z.infer<typeof ListedPack>;
+
+const PackedJournal = z.object({
+  /** The mark: every record up to here is packed, or did not commit. */
+  at: z.object({ sequence: whole, segment: whole, offset: whole }),
+  /** The incarnation is closed, and the mark is at the end of its journal. */
+  isOver: z.boolean(),
+  foreignAborts: z.array(z.custom<OperationId>((id) => typeof id === "string" && isOperationId(id))),
+});
+export type PackedJournal = z.infer<typeof PackedJournal>;
+
+/** Strict, because a replica that dropped an unknown field would write the next manifest without it. */
+const Manifest = z.strictObject({
+  /** Grows whenever packs or marks change. A pack can only follow the generation with which its name begins. */
+  generation: whole,
+  packs: z.array(ListedPack),
+  /** By incarnation. */
+  journals: z.record(z.string(), PackedJournal),
+  /** Journals of format 1 that are not packed yet. Their records may name the objects of other operations. */
+  sharing: z.array(z.string()),
+  /** Damaged files that nothing removes, by their names below `.safefile/`. */
+  keptForRepair: z.array(z.string()),
+  policies: z.array(Policy).readonly(),
+  pins: z.array(z.object({ path: z.string(), revision: whole })),
+  holds: z.array(
+    z.object({ id: z.string(), path: z.string(), timeMs: z.number(), incarnation: z.string(), takenMs: whole }),
+  ),
+});
+/** Says which packs count, how far each journal is packed, and what retention has to keep. */
+export type Manifest = Readonly<z.infer<typeof Manifest>>;
+
+export const EMPTY: Manifest = {
+  generation: 0,
+  packs: [],
+  journals: {},
+  sharing: [],
+  keptForRepair: [],
+  policies: [],
+  pins: [],
+  holds: [],
+};
+
+/** A line with the SHA-256 of the rest, then JSON. It holds its own name, so that a swapped file shows. */
+export function encodeManifest(name: string, manifest: Manifest): Buffer {
+  const packs = manifest.packs.map((pack) => ({ ...pack, sha256: Buffer.from(pack.sha256).toString("hex") }));
+  const fields = { ...manifest, packs };
+  // A manifest that does not read would close the whole history.
+  Manifest.parse(fields);
+  const json = `${JSON.stringify({ name, ...fields })}\n`;
+  return Buffer.from(`${hash("sha256", json)}\n${json}`);
+}
+
+/** Undefined for bytes that are not the manifest of that name. */
+export function decodeManifest(name: string, bytes: Buffer): Manifest | undefined {
+  const json = bytes.subarray(65);
+  if (bytes.toString("latin1", 0, 65) !== `${hash("sha256", json)}\n`) return undefined;
+  const { name: own, ...fields } = JSON.parse(json.toString());
+  return own === name ? Manifest.parse(fields) : undefined;
+}
+
+/** The packs that may hold something of `operation`. */
+export function packsOf({ packs }: Manifest, operation: OperationId): ListedPack[] {
+  const { incarnation, sequence } = partsOf(operation);
+  return packs.filter(({ spans: { [incarnation]: span } }) => span && span.first <= sequence && sequence <= span.last);
+}

@@ -1,0 +1,177 @@
+import { HistoryDamagedError } from "../journal/packed.js";
+import type { OperationId } from "../model/operation.js";
+import { removeTree } from "../protocol/names.js";
+import { unless, type Volume, went } from "../volume/volume.js";
+import { decodeManifest, EMPTY, encodeManifest, type Manifest } from "./manifest.js";
+
+export const HISTORY = "history";
+export const MANIFESTS = `${HISTORY}/manifests`;
+const BATON = "baton.";
+/** A listing beside a rename may miss the baton, and a manifest may be removed between the listing and the read. */
+const LOOKS_MAX = 20;
+const ATTEMPTS_MAX = 100;
+
+/** A manifest, and its name: `<epoch>.<operation>`, or "" on a volume that has none yet. */
+export interface Current {
+  readonly name: string;
+  readonly manifest: Manifest;
+}
+
+/** The number with which the name of a manifest or a pack begins. */
+export const numberOf = (name: string): number => Number.parseInt(name, 10);
+
+const copiesOf = (name: string, directory = MANIFESTS): string[] => [
+  `${directory}/${name}`,
+  `${directory}/${name}.copy`,
+];
+
+/**
+ * Reads and replaces the manifest. `history/baton.<name>` names the one that counts. A writer makes a new manifest
+ * durable, then renames the baton from the name that it saw. Each name is used once, so a late writer fails (H1).
+ */
+export class Manifests {
+  private seen: Current = { name: "", manifest: EMPTY };
+  private updating: Promise<unknown> = Promise.resolve();
+
+  constructor(
+    private readonly volume: Volume,
+    private readonly nextOperation: () => OperationId,
+  ) {}
+
+  /** The manifest of the last look, which may be out of date. */
+  get known(): Current {
+    return this.seen;
+  }
+
+  /** The manifest that counts. While that stays the same, this costs one call to the volume. */
+  async current(): Promise<Current> {
+    const { volume, seen } = this;
+    const isSame = seen.name
+      ? await volume.isThere(this.baton(seen.name))
+      : !(await volume.isThere(volume.control(HISTORY)));
+    if (isSame) return seen;
+    let name: string | undefined;
+    for (let look = 0; look < LOOKS_MAX; look++) {
+      [name] = ((await volume.list(volume.control(HISTORY))) ?? [])
+        .flatMap((each) => (each.startsWith(BATON) ? each.slice(BATON.length) : []))
+        .sort((left, right) => numberOf(right) - numberOf(left));
+      if (name === undefined) continue;
+      for (const copy of copiesOf(name)) {
+        const manifest = await this.read(name, copy);
+        if (manifest) return this.see({ name, manifest });
+      }
+    }
+    throw new HistoryDamagedError(
+      name ? `${MANIFESTS}/${name} and its copy are damaged or missing` : `${HISTORY}/ has no baton`,
+    );
+  }
+
+  /** As `current`, and no power cut brings back an earlier one. Another replica may not have synced its rename (H8). */
+  async durable(): Promise<Current> {
+    const current = await this.current();
+    if (current.name) await this.sync(HISTORY, ".");
+    return current;
+  }
+
+  /** Makes the first manifest, unless there is one. The whole directory appears by one rename, which succeeds once. */
+  async create(manifest: Manifest): Promise<void> {
+    const { volume } = this;
+    const operation = this.nextOperation();
+    // If this replica dies here, the end of its incarnation removes the draft.
+    const draft = `fenced/${operation}.history`;
+    const name = `1.${operation}`;
+    try {
+      for (const each of [draft, `${draft}/manifests`, `${draft}/packs`])
+        await volume.makeDirectory(volume.control(each));
+      await this.write(name, manifest, `${draft}/manifests`);
+      await volume.createWith(volume.control(`${draft}/${BATON}${name}`), "", true);
+      await this.sync(draft);
+      await went(volume.rename(volume.control(draft), volume.control(HISTORY)), ["ENOTEMPTY", "EEXIST"]);
+      await this.sync(".", "fenced");
+    } finally {
+      await removeTree(volume, draft);
+    }
+  }
+
+  /**
+   * Replaces the manifest by what `change` makes of it, durably; false if that returns undefined. `change` is called
+   * again when another writer was first, or when the reply to the rename was lost.
+   */
+  update(change: (manifest: Manifest) => Promise<Manifest | undefined> | Manifest | undefined): Promise<boolean> {
+    const updated = this.updating.then(async () => {
+      for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+        const seen = await this.current();
+        const next = await change(seen.manifest);
+        if (next && !(await this.replace(seen.name, next))) continue;
+        await this.sync(HISTORY, ".");
+        if (next) await this.remove(seen.name);
+        return next !== undefined;
+      }
+      throw new Error(`the baton of the history moved away ${ATTEMPTS_MAX} times`);
+    });
+    this.updating = updated.catch(() => undefined);
+    return updated;
+  }
+
+  /** Returns the copies of the manifest that were damaged or missing. With `renews`, a new one replaces them. */
+  async check(renews = true): Promise<string[]> {
+    const { name } = await this.current();
+    const bad: string[] = [];
+    for (const copy of name ? copiesOf(name) : []) if (!(await this.read(name, copy))) bad.push(copy);
+    if (bad.length === 0 || (await this.current()).name !== name) return [];
+    if (renews) await this.update((same) => same);
+    return bad;
+  }
+
+  private async replace(seen: string, manifest: Manifest): Promise<boolean> {
+    const name = `${numberOf(seen) + 1}.${this.nextOperation()}`;
+    try {
+      await this.write(name, manifest, MANIFESTS);
+    } catch (error) {
+      await this.remove(name);
+      throw error;
+    }
+    // After ENOENT the files stay: the rename may have been carried out, and only its reply lost.
+    if (!(await went(this.volume.rename(this.baton(seen), this.baton(name)), ["ENOENT"]))) return false;
+    this.see({ name, manifest });
+    return true;
+  }
+
+  private see(current: Current): Current {
+    if (!this.seen.name || numberOf(current.name) > numberOf(this.seen.name)) this.seen = current;
+    return this.seen;
+  }
+
+  private baton(name: string) {
+    return this.volume.control(`${HISTORY}/${BATON}${name}`);
+  }
+
+  private async read(name: string, copy: string): Promise<Manifest | undefined> {
+    const read = async (): Promise<Manifest | undefined> => {
+      await using handle = await this.volume.openRead(this.volume.control(copy));
+      const bytes = Buffer.alloc((await handle.stat()).sizeBytes);
+      await handle.read(bytes, 0);
+      return decodeManifest(name, bytes);
+    };
+    return await unless(["ENOENT", "ESTALE"], read());
+  }
+
+  private async write(name: string, manifest: Manifest, directory: string): Promise<void> {
+    const bytes = encodeManifest(name, manifest);
+    for (const copy of copiesOf(name, directory)) {
+      await using handle = await this.volume.create(this.volume.control(copy));
+      await handle.write(bytes, 0);
+      await handle.sync();
+    }
+    await this.sync(directory);
+  }
+
+  /** What stays after a failure is removed by the next sweep. */
+  private async remove(name: string): Promise<void> {
+    for (const copy of copiesOf(name)) await this.volume.unlink(this.volume.control(copy)).catch(() => undefined);
+  }
+
+  private async sync(...directories: string[]): Promise<void> {
+    for (const directory of directories) await this.volume.syncDirectory(this.volume.control(directory));
+  }
+}

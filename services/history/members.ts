@@ -1,0 +1,33 @@
+/** What the history has to know of the replicas that share the volume. */
+import { type IncarnationId, isIncarnationId } from "../model/operation.js";
+import { knowsPacks } from "../protocol/incarnation.js";
+import { closedName, incarnationName, namesIn } from "../protocol/names.js";
+import type { Volume } from "../volume/volume.js";
+
+const membersOf = async (volume: Volume): Promise<IncarnationId[]> =>
+  (await namesIn(volume, "incarnations")).filter(isIncarnationId).sort();
+
+/** Whether all operations of an incarnation are resolved, and no survivor has anything left to do for it. */
+export const isClosed = async (volume: Volume, incarnation: IncarnationId): Promise<boolean> =>
+  (await volume.stat(volume.control(closedName(incarnation)))) !== undefined &&
+  !(await volume.isThere(volume.control(incarnationName(incarnation))));
+
+/** An incarnation that is not closed and may be of a version that knows only format 1. */
+export async function olderMember(volume: Volume): Promise<IncarnationId | undefined> {
+  for (const member of await membersOf(volume)) if (!(await knowsPacks(volume, member))) return member;
+  return undefined;
+}
+
+/** Whether `own` is the oldest incarnation with a recent heartbeat. That spares double work and decides nothing. */
+export async function isOldest(volume: Volume, own: IncarnationId, silentMs: number): Promise<boolean> {
+  const ownMs = await beatMs(volume, own);
+  for (const member of await membersOf(volume))
+    if (member < own && (await beatMs(volume, member)) > ownMs - silentMs) return false;
+  return true;
+}
+
+/** The time of an incarnation's last heartbeat, by the volume's clock; 0 for none. */
+export async function beatMs(volume: Volume, incarnation: IncarnationId): Promise<number> {
+  const stats = await volume.stat(volume.control(incarnationName(incarnation)));
+  return Number((stats?.ctimeNs ?? 0n) / 1_000_000n);
+}

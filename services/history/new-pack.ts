@@ -1,0 +1,152 @@
+import { entriesOf } from "../index/entries.js";
+import type { PackedReceipt } from "../journal/packed.js";
+import type { Content } from "../model/content.js";
+import type { FilePath } from "../model/path.js";
+import type { OperationRecord } from "../model/record.js";
+import { ContentMismatchError, type CoveredRange, PACKS_DIRECTORY } from "../packs/pack.js";
+import type { Throttle } from "../packs/throttle.js";
+import { type AddedContent, PackWriter } from "../packs/writer.js";
+import { openFormat } from "../protocol/format.js";
+import { ContentCorruptError } from "../store/store.js";
+import { went } from "../volume/volume.js";
+import { changeIn, externalOf, isPackDamage, joined } from "./archive.js";
+import type { ListedPack, Manifest, Span } from "./manifest.js";
+import type { HistoryParts } from "./parts.js";
+import { outlineOf, toReceipt } from "./receipt.js";
+
+/** Another writer has changed packs, marks or what has to stay. The work begins again from the new manifest. */
+export class OvertakenError extends Error {
+  constructor() {
+    super("another call or replica has changed the history meanwhile");
+  }
+}
+
+export type Bytes = () => AsyncIterable<Uint8Array>;
+
+/** The revisions that the only change of `record` made. */
+export function rangeOf(record: OperationRecord): CoveredRange {
+  const change = changeIn({ record });
+  const [oldest] = entriesOf(record, change);
+  const { baseRevision, revision, baseOperation } = change;
+  return { first: baseRevision + 1, last: revision, firstTimeMs: oldest?.timeMs ?? 0, baseOperation };
+}
+
+export function sizeOf(record: OperationRecord): number {
+  let sizeBytes = 0;
+  for (const change of record.changes)
+    sizeBytes += (change.content?.sizeBytes ?? 0) + (externalOf(change)?.sizeBytes ?? 0);
+  return sizeBytes;
+}
+
+/** Whether a request id of that time need not be answered any more. Twice the term leaves room for wrong clocks. */
+export const hasExpired = (timeMs: number, nowMs: number, { limits }: HistoryParts): boolean =>
+  timeMs + 2 * limits.requestIdKeepMs < nowMs;
+
+/** A pack that is being written, and the manifest that makes it count. */
+export class NewPack implements AsyncDisposable {
+  private readonly facts = { changes: 0, logicalBytes: 0, receipts: 0, requestMs: 0, hasGaps: false };
+  private readonly spans: Record<string, Span> = {};
+  private readonly operations = new Set<string>();
+
+  private constructor(
+    private readonly parts: HistoryParts,
+    private readonly writer: PackWriter,
+    private readonly generation: number,
+    private readonly nowMs: number,
+  ) {}
+
+  static async begin(parts: HistoryParts, { generation }: Manifest, level: 3 | 9, throttle: Throttle, nowMs: number) {
+    const { volumeId } = await openFormat(parts.volume);
+    const operation = parts.incarnation.nextOperation();
+    const options = { name: `${generation}.${operation}`, volumeId, operation, level, throttle };
+    return new NewPack(parts, await PackWriter.create(parts.archive.packs, options), generation, nowMs);
+  }
+
+  /** Returns the error if these bytes are damaged. Throws any other failure: that is no proof of a loss. */
+  async addContent(content: Content, bytes: Bytes): Promise<AddedContent | Error> {
+    try {
+      return await this.writer.addContent(content, bytes);
+    } catch (error) {
+      if (error instanceof ContentCorruptError || error instanceof ContentMismatchError || isPackDamage(error))
+        return error;
+      throw error;
+    }
+  }
+
+  /** Adds the changes of one path that stay, and the ranges of those that were removed. */
+  async addPath<Kept extends { readonly record: OperationRecord }>(
+    path: FilePath,
+    kept: readonly Kept[],
+    removed: readonly CoveredRange[],
+    add: (content: Content, of: Kept, which: "body" | "externalBody") => Promise<AddedContent | "lost">,
+  ): Promise<void> {
+    const changes = [];
+    for (const each of kept.toSorted((left, right) => changeIn(left).revision - changeIn(right).revision)) {
+      const { content } = changeIn(each);
+      const external = externalOf(changeIn(each));
+      const externalBody = external ? await add(external, each, "externalBody") : [];
+      const body = content ? await add(content, each, "body") : [];
+      changes.push({ record: each.record, untilMs: 0, body, externalBody });
+      this.operations.add(each.record.operation);
+      this.facts.logicalBytes += sizeOf(each.record);
+    }
+    const all = [
+      ...kept.map(({ record }) => rangeOf(record)),
+      ...removed.map((each) => ({ ...each, isRemoved: true })),
+    ];
+    const ranges = joined(all, (left, right) => left.isRemoved === right.isRemoved);
+    await this.writer.addPath({ path, ranges, changes });
+    this.facts.changes += kept.length;
+    this.facts.hasGaps ||= removed.length > 0;
+  }
+
+  /** Call this after all paths. A receipt stays whole while its request id is valid, also without its revisions (I5). */
+  addReceipt({ record, sequence }: Omit<PackedReceipt, "type">): void {
+    const isValid = record.requestId !== "" && !hasExpired(record.timeMs, this.nowMs, this.parts);
+    if (!isValid && !this.operations.has(record.operation)) return;
+    this.writer.addReceipt(toReceipt({ record: isValid ? record : outlineOf(record), sequence }));
+    this.facts.receipts += 1;
+    if (isValid) this.facts.requestMs = Math.max(this.facts.requestMs, record.timeMs);
+  }
+
+  addSpan(incarnation: string, span: Span): void {
+    const { first, last, record } = this.spans[incarnation] ?? span;
+    this.spans[incarnation] = {
+      first: Math.min(first, span.first),
+      last: Math.max(last, span.last),
+      record: Math.max(record, span.record),
+    };
+  }
+
+  /** Makes the pack durable, reads it back, and adds it to what `change` makes of the manifest. Throws OvertakenError. */
+  async publish(change: (manifest: Manifest) => Manifest): Promise<ListedPack> {
+    const { volume, archive } = this.parts;
+    const { ref } = await this.writer.finish();
+    const pack = { ...ref, ...this.facts, spans: this.spans, writtenMs: this.nowMs };
+    let isOffered = false;
+    try {
+      await archive.manifests.update((manifest) => {
+        // The rename was carried out, and its reply was lost.
+        if (manifest.packs.some(({ name }) => name === pack.name)) return undefined;
+        const next = change(successorOf(manifest, this.generation));
+        isOffered = true;
+        return { ...next, packs: [...next.packs, pack] };
+      });
+    } catch (error) {
+      // A pack that any manifest has named may be in use. Only a sweep can tell.
+      if (!isOffered) await went(volume.unlink(volume.control(`${PACKS_DIRECTORY}/${pack.name}`)), ["ENOENT"]);
+      throw error;
+    }
+    return pack;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.writer[Symbol.asyncDispose]();
+  }
+}
+
+/** The next generation of `manifest`, if that still has the packs and marks of `generation`. */
+export function successorOf(manifest: Manifest, generation: number): Manifest {
+  if (manifest.generation !== generation) throw new OvertakenError();
+  return { ...manifest, generation: generation + 1 };
+}

@@ -1,0 +1,95 @@
+import { z } from "zod";
+
+const count = z.number().int().nonnegative();
+
+/** Which revisions of the files at and below `path` stay. One rule is enough to keep a revision; 0 turns a rule off. */
+export const Policy = z.object({
+  /** "" is the whole volume. */
+  path: z.string(),
+  keepAll: z.boolean(),
+  last: count,
+  /** What each file held at the start of that many of the last hours, in UTC. Likewise below; weeks start on Monday. */
+  hourly: count,
+  daily: count,
+  weekly: count,
+  monthly: count,
+  yearly: count,
+  /** All that a file has held within this time. */
+  withinMs: count,
+  /** Limits what the other rules keep of one file: the oldest revisions go first. Alone, it keeps all that fit. */
+  bytesMax: count,
+});
+export type Policy = Readonly<z.infer<typeof Policy>>;
+
+const HOUR_MS = 3_600_000;
+const DAY_MS = 24 * HOUR_MS;
+
+/** The policy that a new volume begins with. */
+export const DEFAULT_POLICY: Policy = {
+  path: "",
+  keepAll: false,
+  last: 0,
+  hourly: 7 * 24,
+  daily: 30,
+  weekly: 0,
+  monthly: 12,
+  yearly: 0,
+  withinMs: DAY_MS,
+  bytesMax: 0,
+};
+
+export const isWithin = (path: string, tree: string): boolean =>
+  tree === "" || path === tree || path.startsWith(`${tree}/`);
+
+/** The policy of the deepest tree that holds `path`; undefined for none, and then everything stays. */
+export const policyOf = (policies: readonly Policy[], path: string): Policy | undefined =>
+  policies.filter((each) => isWithin(path, each.path)).sort((left, right) => right.path.length - left.path.length)[0];
+
+/** Numbers the periods of each rule. */
+const PERIODS = Object.entries({
+  hourly: (ms: number) => Math.floor(ms / HOUR_MS),
+  daily: (ms: number) => Math.floor(ms / DAY_MS),
+  // 1970 began on a Thursday.
+  weekly: (ms: number) => Math.floor((ms + 3 * DAY_MS) / (7 * DAY_MS)),
+  monthly: (ms: number) => 12 * new Date(ms).getUTCFullYear() + new Date(ms).getUTCMonth(),
+  yearly: (ms: number) => new Date(ms).getUTCFullYear(),
+}) as ["hourly" | "daily" | "weekly" | "monthly" | "yearly", (ms: number) => number][];
+
+/** The revisions that one change made, and the time in which its path held them. */
+export interface Tenure {
+  readonly first: number;
+  readonly last: number;
+  readonly fromMs: number;
+  /** When the next revision was made, also if that one is removed. */
+  readonly untilMs: number;
+  readonly sizeBytes: number;
+}
+
+/** A baton names the newest change of its path, and an undo needs the one before it (H3). */
+const NEWEST_KEPT = 2;
+
+/** The changes of one path that `policy` does not keep. Both lists are newest first. */
+export function expiredOf<T extends Tenure>(policy: Policy, changes: readonly T[], nowMs: number): T[] {
+  if (policy.keepAll) return [];
+  const { last, withinMs, bytesMax } = policy;
+  const isSizeOnly = bytesMax > 0 && last + withinMs === 0 && PERIODS.every(([rule]) => policy[rule] === 0);
+  const newest = changes[0]?.last ?? 0;
+  let keptBytes = 0;
+  return changes.filter((change, at) => {
+    const isWanted =
+      isSizeOnly ||
+      change.last > newest - last ||
+      (withinMs > 0 && change.untilMs > nowMs - withinMs) ||
+      spansStart(policy, change, nowMs);
+    if (at >= NEWEST_KEPT && !isWanted) return true;
+    keptBytes += change.sizeBytes;
+    return at >= NEWEST_KEPT && bytesMax > 0 && keptBytes > bytesMax;
+  });
+}
+
+/** Whether the path held this change at the start of a period that the policy keeps. */
+const spansStart = (policy: Policy, { fromMs, untilMs }: Tenure, nowMs: number): boolean =>
+  PERIODS.some(([rule, periodOf]) => {
+    if (policy[rule] === 0) return false;
+    return periodOf(untilMs - 1) > Math.max(periodOf(fromMs - 1), periodOf(nowMs) - policy[rule]);
+  });

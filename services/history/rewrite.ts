@@ -1,0 +1,78 @@
+import type { Content } from "../model/content.js";
+import type { FilePath } from "../model/path.js";
+import { PACKS_DIRECTORY, type PackedChange, type PackedPath } from "../packs/pack.js";
+import type { Throttle } from "../packs/throttle.js";
+import { changeIn } from "./archive.js";
+import type { ListedPack, Manifest } from "./manifest.js";
+import { type Bytes, NewPack, OvertakenError, rangeOf } from "./new-pack.js";
+import type { HistoryParts } from "./parts.js";
+import type { Policy } from "./policy.js";
+import { fromReceipt } from "./receipt.js";
+import { type Expired, protectionOf } from "./retention.js";
+
+/** Finds another copy of a damaged content. Its bytes are checked when they are read. */
+export type CopyOf = (content: Content, path: FilePath) => Promise<Bytes | undefined>;
+
+export interface Rewrite {
+  readonly sources: readonly ListedPack[];
+  /** The changes of the sources to leave out, and the policies by which they have expired. */
+  readonly expired: readonly Expired[];
+  readonly policies: readonly Policy[];
+  /** Without it, a damaged content fails the rewrite. */
+  readonly copyOf?: CopyOf;
+  readonly throttle: Throttle;
+  readonly nowMs: number;
+}
+
+/** Replaces packs by one: that is how packs are merged, revisions removed and damage repaired. Throws OvertakenError. */
+export async function rewrite(parts: HistoryParts, manifest: Manifest, wanted: Rewrite) {
+  const { sources, expired, copyOf, throttle } = wanted;
+  const { packs } = parts.archive;
+  const names = new Set(sources.map(({ name }) => name));
+  if (manifest.packs.filter(({ name }) => names.has(name)).length < names.size) throw new OvertakenError();
+  const read: PackedPath[] = [];
+  for (const source of sources) for await (const path of packs.paths(source, { throttle })) read.push(path);
+  const paths = Map.groupBy(read, ({ path }) => path);
+  const going = Map.groupBy(expired, ({ path }) => path);
+  const found = { repaired: 0, lost: 0 };
+  let isNewlyLost = false;
+
+  await using pack = await NewPack.begin(parts, manifest, 9, throttle, wanted.nowMs);
+  const add = async (content: Content, of: PackedChange, which: "body" | "externalBody") => {
+    const body = of[which];
+    const own = typeof body === "string" ? undefined : await pack.addContent(content, () => packs.read(content, body));
+    if (own && !(own instanceof Error)) return own;
+    if (own && !copyOf) throw own;
+    const copy = await copyOf?.(content, changeIn(of).path);
+    const added = copy && (await pack.addContent(content, copy));
+    const isLost = !added || added instanceof Error;
+    found[isLost ? "lost" : "repaired"] += 1;
+    isNewlyLost ||= isLost && own !== undefined;
+    return isLost ? "lost" : added;
+  };
+  for (const path of [...paths.keys()].sort()) {
+    const held = paths.get(path) ?? [];
+    const revisions = new Set(going.get(path)?.flatMap(({ first, last }) => [first, last]));
+    const { kept = [], gone = [] } = Object.groupBy(
+      held.flatMap(({ changes }) => changes),
+      (each) => (revisions.has(changeIn(each).revision) ? "gone" : "kept"),
+    );
+    const gaps = held.flatMap(({ ranges }) => ranges.filter(({ isRemoved }) => isRemoved));
+    await pack.addPath(path, kept, [...gaps, ...gone.map(({ record }) => rangeOf(record))], add);
+    // Before the pack counts, so that a crash leaves nothing in Redis. Readers find a packed revision without it.
+    if (revisions.size > 0) await parts.forget(path, [...revisions]);
+  }
+  for (const source of sources) {
+    for await (const stored of packs.receipts(source, { throttle })) pack.addReceipt(fromReceipt(stored));
+    for (const [incarnation, span] of Object.entries(source.spans)) pack.addSpan(incarnation, span);
+  }
+  const written = await pack.publish((now) => {
+    // A pin, a hold or a policy that came since the plan has been answered, so it wins (H4).
+    const isSame = JSON.stringify(now.policies) === JSON.stringify(wanted.policies);
+    if (expired.length > 0 && (!isSame || expired.some(protectionOf(now)))) throw new OvertakenError();
+    const damaged = isNewlyLost ? [...names].map((name) => `${PACKS_DIRECTORY}/${name}`) : [];
+    const others = now.packs.filter(({ name }) => !names.has(name));
+    return { ...now, packs: others, keptForRepair: [...now.keptForRepair, ...damaged] };
+  });
+  return { ...found, bytesFreed: sources.reduce((sum, { sizeBytes }) => sum + sizeBytes, -written.sizeBytes) };
+}

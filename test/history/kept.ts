@@ -1,0 +1,60 @@
+/** What the tests of the history write, and how they read it back. */
+import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
+import type { Engine } from "../../services/engine.js";
+import { DEFAULT_POLICY, type Policy } from "../../services/history/policy.js";
+import type { Content } from "../../services/model/content.js";
+import type { FilePath } from "../../services/model/path.js";
+
+export const policy = (rules: Partial<Policy>): Policy => ({
+  ...{ ...DEFAULT_POLICY, hourly: 0, daily: 0, monthly: 0, withinMs: 0 },
+  ...rules,
+});
+
+/** Contents above this size are objects in these tests. */
+export const INLINE = { inlineBytesMax: 400 };
+
+/** The content of a revision. Every second one is an object. */
+export const textOf = (path: string, revision: number): string =>
+  `${path} ${revision} ${createHash("shake256", { outputLength: revision % 2 ? 300 : 20 })
+    .update(`${path} ${revision}`)
+    .digest("hex")}`;
+
+export async function read({ store }: Engine, content: Content | undefined): Promise<string> {
+  const chunks: Uint8Array[] = [];
+  for await (const chunk of store.read(content ?? assert.fail("no content"))) chunks.push(chunk);
+  return Buffer.concat(chunks).toString();
+}
+
+/** The listed revisions of a path, oldest first. Each must read back as `textOf` made it. */
+export async function keptOf(engine: Engine, path: string): Promise<number[]> {
+  const kept: number[] = [];
+  for (let more = true; more; ) {
+    const page = await engine.revisions.page(path as FilePath, kept[0] ?? 0, 3);
+    for (const { revision, content } of page.revisions) {
+      assert.equal(await read(engine, content), textOf(path, revision));
+      kept.unshift(revision);
+    }
+    more = page.more;
+  }
+  return kept;
+}
+
+export const upTo = (last: number, first = 1): number[] =>
+  Array.from({ length: last - first + 1 }, (_, at) => first + at);
+
+export const prune = ({ history }: Engine, dryRun = false) => history.applyRetention({ path: "", dryRun });
+
+/** Checks that the only replica of a volume has left no file that its manifest does not need (H7). */
+export async function assertTidy({ volume, history, incarnation }: Engine): Promise<void> {
+  const list = async (name: string) => ((await volume.list(volume.control(name))) ?? []).sort();
+  const { name, manifest } = await history.manifests.current();
+  assert.deepEqual(await list("history"), [`baton.${name}`, "manifests", "packs"]);
+  assert.deepEqual(await list("history/manifests"), [name, `${name}.copy`]);
+  assert.deepEqual(await list("history/packs"), manifest.packs.map((pack) => pack.name).sort());
+  assert.deepEqual(await list("journal"), [incarnation.id]);
+  assert.equal((await list(`journal/${incarnation.id}`)).length, 1);
+  for (const directory of ["checkpoints", "fenced"])
+    for (const each of await list(directory)) assert(each.startsWith(incarnation.id), `${directory}/${each} is left`);
+  for (const shard of await list("objects")) assert.deepEqual(await list(`objects/${shard}`), []);
+}
