@@ -128,7 +128,7 @@ func (a *attempt) sendSource(start int64) (end int64, err error) {
 	defer reader.Close()
 	// Bytes that the server holds are read only to complete the digest.
 	for at < start {
-		data, last, err := a.piece(reader, min(chunkBytes, start-at))
+		data, last, err := readPiece(reader, min(chunkBytes, start-at), a.path)
 		if err != nil {
 			return start, err
 		}
@@ -142,7 +142,7 @@ func (a *attempt) sendSource(start int64) (end int64, err error) {
 	end = start
 	for last := false; !last; {
 		var data []byte
-		if data, last, err = a.piece(reader, chunkBytes); err != nil {
+		if data, last, err = readPiece(reader, chunkBytes, a.path); err != nil {
 			return end, err
 		}
 		if len(data) == 0 {
@@ -162,9 +162,9 @@ func (a *attempt) sendSource(start int64) (end int64, err error) {
 	return end, nil
 }
 
-// piece reads size bytes, or fewer at the end of the source. Each piece has a buffer of its own, because gRPC may use a
-// message after SendMsg has returned.
-func (a *attempt) piece(reader io.Reader, size int64) (data []byte, last bool, err error) {
+// readPiece reads size bytes, or fewer at the end of the source. Each piece has a buffer of its own, because gRPC may
+// use a message after SendMsg has returned.
+func readPiece(reader io.Reader, size int64, path string) (data []byte, last bool, err error) {
 	data = make([]byte, size)
 	filled := 0
 	for empty := 0; filled < len(data); {
@@ -176,12 +176,12 @@ func (a *attempt) piece(reader io.Reader, size int64) (data []byte, last bool, e
 		case err == io.EOF:
 			return data[:filled], true, nil
 		case err != nil:
-			return nil, true, &sourceError{a.path, err}
+			return nil, true, &sourceError{path, err}
 		case n > 0:
 			empty = 0
 		default:
 			if empty++; empty == emptyReadsMax {
-				return nil, true, &sourceError{a.path, io.ErrNoProgress}
+				return nil, true, &sourceError{path, io.ErrNoProgress}
 			}
 		}
 	}

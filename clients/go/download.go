@@ -88,6 +88,9 @@ func (d *Download) File() *safefilev1.FileInfo { return d.header.GetFile() }
 // Revision is the stored revision. Nil when the live file is read.
 func (d *Download) Revision() *safefilev1.Revision { return d.header.GetRevision() }
 
+// Warnings say what an export has left out, and why.
+func (d *Download) Warnings() []string { return d.header.GetWarnings() }
+
 // Offset is the position of the first byte in the content.
 func (d *Download) Offset() int64 { return d.header.GetOffset() }
 

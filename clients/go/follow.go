@@ -11,7 +11,7 @@ import (
 
 // follow yields the messages of a stream until it ends or ctx ends. When the service is UNAVAILABLE, for example
 // because its replica drains, the stream resumes after the last message seen, on another replica if the address names
-// several. Each message resets the count of attempts.
+// several. Each message resets the count of attempts. Without positionOf, a stream that has begun is not repeated.
 func follow[M any](
 	ctx context.Context,
 	conn *conn,
@@ -21,7 +21,7 @@ func follow[M any](
 ) iter.Seq2[*M, error] {
 	return func(yield func(*M, error) bool) {
 		retry := conn.newRetry()
-		position := from
+		position, canResume := from, true
 		// Returns true when the stream has ended, or the caller wants no more messages.
 		attempt := func() (bool, error) {
 			ctx, cancel := context.WithCancel(ctx)
@@ -38,7 +38,9 @@ func follow[M any](
 				if err != nil {
 					return false, err
 				}
-				position = positionOf(message)
+				if canResume = positionOf != nil; canResume {
+					position = positionOf(message)
+				}
 				retry.reset()
 				if !yield(message, nil) {
 					return true, nil
@@ -48,6 +50,10 @@ func follow[M any](
 		for {
 			done, err := attempt()
 			if done {
+				return
+			}
+			if !canResume {
+				yield(nil, errorFrom(ctx, err))
 				return
 			}
 			if err := retry.after(ctx, errorFrom(ctx, err), ""); err != nil {

@@ -116,7 +116,8 @@ type TransactionOption interface {
 }
 
 // RestoreOption is taken by [Client.StartRestore]: [InVolume], [RequestID], [Priority], [Label], [Labels], [Tree],
-// [KeepExisting], [Include], [Exclude], [DeleteExtra], [ToPath], [DryRun].
+// [KeepExisting], [OverwritePolicy], [KeepTimes], [AllowWriters], [Include], [Exclude], [DeleteExtra], [ToPath],
+// [DryRun].
 type RestoreOption interface {
 	apply(*settings)
 	isRestore()

@@ -131,7 +131,22 @@ func Tree() ScopeOption {
 
 // KeepExisting restores only missing files. Without it existing files are replaced.
 func KeepExisting() ScopeOption {
-	return ScopeOption{option: func(s *settings) { s.restore.keepExisting = true }}
+	return OverwritePolicy(safefilev1.OverwritePolicy_OVERWRITE_POLICY_NEVER)
+}
+
+// OverwritePolicy says which existing files are replaced. Default: all.
+func OverwritePolicy(policy safefilev1.OverwritePolicy) ScopeOption {
+	return ScopeOption{option: func(s *settings) { s.restore.overwrite = policy }}
+}
+
+// KeepTimes gives the files the modification times that they had.
+func KeepTimes() ScopeOption {
+	return ScopeOption{option: func(s *settings) { s.restore.keepTimes = true }}
+}
+
+// AllowWriters lets other callers change the tree meanwhile. Files that they change are left alone and reported.
+func AllowWriters() ScopeOption {
+	return ScopeOption{option: func(s *settings) { s.restore.allowWriters = true }}
 }
 
 // Include restores only files that match one of these globs. Only with [Tree].

@@ -1,6 +1,7 @@
 package safefile
 
 import (
+	"cmp"
 	"context"
 	"iter"
 	"time"
@@ -63,13 +64,11 @@ func (c *Client) StartRestore(
 	s := settingsOf(c, options)
 	request := &safefilev1.StartRestoreRequest{
 		Volume: s.volume, Path: path, Tree: s.restore.tree,
-		OverwritePolicy: safefilev1.OverwritePolicy_OVERWRITE_POLICY_ALWAYS,
+		OverwritePolicy: cmp.Or(s.restore.overwrite, safefilev1.OverwritePolicy_OVERWRITE_POLICY_ALWAYS),
 		Include:         s.restore.include, Exclude: s.restore.exclude, DeleteExtra: s.restore.deleteExtra,
 		TargetPath: s.restore.targetPath, DryRun: s.restore.dryRun,
+		KeepTimes: s.restore.keepTimes, AllowWriters: s.restore.allowWriters,
 		RequestId: s.mutation().GetRequestId(), Priority: s.priority, Labels: s.labels,
-	}
-	if s.restore.keepExisting {
-		request.OverwritePolicy = safefilev1.OverwritePolicy_OVERWRITE_POLICY_NEVER
 	}
 	if point.apply != nil {
 		point.apply(request)
@@ -77,8 +76,7 @@ func (c *Client) StartRestore(
 	return c.recovery.StartRestore(ctx, request)
 }
 
-// WatchRestore yields the events of a restore until it ends, and resumes after a broken connection. A restore ends with
-// its replica: then the watch fails with RECOVERY_RESTORE.
+// WatchRestore yields the events of a restore until it ends. After a broken connection it resumes, at any replica.
 func (c *Client) WatchRestore(
 	ctx context.Context, restoreID string, options ...RestoreWatchOption,
 ) iter.Seq2[*safefilev1.WatchRestoreResponse, error] {
@@ -89,4 +87,48 @@ func (c *Client) WatchRestore(
 		return c.recovery.WatchRestore(ctx, &safefilev1.WatchRestoreRequest{RestoreId: restoreID, Cursor: cursor})
 	}
 	return follow(ctx, c.conn, s.resumeToken, start, (*safefilev1.WatchRestoreResponse).GetCursor)
+}
+
+// Undo starts a job that takes back a restore, an import, an operation, or all changes with some labels, at and below
+// the path; "" is the whole volume. Files that were changed afterwards are left alone and reported.
+func (c *Client) Undo(
+	ctx context.Context, path string, changes *safefilev1.UndoSelector, options ...RestoreOption,
+) (*safefilev1.StartRestoreResponse, error) {
+	return c.StartRestore(ctx, path, Point{func(request *safefilev1.StartRestoreRequest) {
+		request.Tree, request.Point = true, &safefilev1.StartRestoreRequest_Undo{Undo: changes}
+	}}, options...)
+}
+
+// StartPlan starts a job that does exactly what the dry run with this id has listed. Of the options, only [InVolume]
+// and [RequestID] may be given.
+func (c *Client) StartPlan(
+	ctx context.Context, planID string, options ...RestoreOption,
+) (*safefilev1.StartRestoreResponse, error) {
+	return c.StartRestore(ctx, "", Point{func(request *safefilev1.StartRestoreRequest) {
+		request.Point = &safefilev1.StartRestoreRequest_PlanId{PlanId: planID}
+	}}, options...)
+}
+
+// GetRestore returns the present state of a restore, undo or import.
+func (c *Client) GetRestore(ctx context.Context, restoreID string) (*safefilev1.Restore, error) {
+	answer, err := c.recovery.GetRestore(ctx, &safefilev1.GetRestoreRequest{RestoreId: restoreID})
+	return answer.GetRestore(), err
+}
+
+// Restores yields the caller's restores, newest first, over all pages. The request may be nil.
+func (c *Client) Restores(
+	ctx context.Context, request *safefilev1.ListRestoresRequest,
+) iter.Seq2[*safefilev1.Restore, error] {
+	return pages(func(token string) ([]*safefilev1.Restore, string, error) {
+		page := inVolume(c, request)
+		page.PageToken = token
+		answer, err := c.recovery.ListRestores(ctx, page)
+		return answer.GetRestores(), answer.GetNextPageToken(), err
+	})
+}
+
+// CancelRestore stops a restore once the files under way are done. Restored files stay restored.
+func (c *Client) CancelRestore(ctx context.Context, restoreID string) (*safefilev1.Restore, error) {
+	answer, err := c.recovery.CancelRestore(ctx, &safefilev1.CancelRestoreRequest{RestoreId: restoreID})
+	return answer.GetRestore(), err
 }

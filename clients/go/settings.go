@@ -60,7 +60,9 @@ type uploadSettings struct {
 
 type restoreSettings struct {
 	tree         bool
-	keepExisting bool
+	overwrite    safefilev1.OverwritePolicy
+	keepTimes    bool
+	allowWriters bool
 	include      []string
 	exclude      []string
 	deleteExtra  bool

@@ -7,7 +7,14 @@ import {
   WatchFilesResponseSchema,
 } from "../../services/gen/safefile/v1/file_ops_service_pb.js";
 import { LockEntrySchema, LockSchema } from "../../services/gen/safefile/v1/lock_service_pb.js";
-import { RestoreSchema, WatchRestoreResponseSchema } from "../../services/gen/safefile/v1/recovery_service_pb.js";
+import {
+  ApplyRetentionResponseSchema,
+  DiffRevisionsResponseSchema,
+  RestoreSchema,
+  RetentionPolicySchema,
+  VerifyStoreResponseSchema,
+  WatchRestoreResponseSchema,
+} from "../../services/gen/safefile/v1/recovery_service_pb.js";
 
 const SCHEMAS: Readonly<Record<string, DescMessage>> = {
   file: FileInfoSchema,
@@ -19,6 +26,8 @@ const SCHEMAS: Readonly<Record<string, DescMessage>> = {
   sourceRevision: RevisionSchema,
   items: TransactionItemSchema,
   restore: RestoreSchema,
+  restores: RestoreSchema,
+  policies: RetentionPolicySchema,
   lock: LockSchema,
   locks: LockEntrySchema,
   record: OperationRecordSchema,
@@ -26,6 +35,18 @@ const SCHEMAS: Readonly<Record<string, DescMessage>> = {
 const EVENTS: Readonly<Record<string, DescMessage>> = {
   watchRestore: WatchRestoreResponseSchema,
   watchNext: WatchFilesResponseSchema,
+  verifyStore: VerifyStoreResponseSchema,
+};
+/** Verbs whose whole value is a message. */
+const WHOLE: Readonly<Record<string, DescMessage>> = {
+  getRevision: RevisionSchema,
+  pin: RevisionSchema,
+  unpin: RevisionSchema,
+  diff: DiffRevisionsResponseSchema,
+  undelete: MutationResultSchema,
+  applyRetention: ApplyRetentionResponseSchema,
+  getRestore: RestoreSchema,
+  cancelRestore: RestoreSchema,
 };
 
 /**
@@ -33,6 +54,7 @@ const EVENTS: Readonly<Record<string, DescMessage>> = {
  * that is not such a message, which finds drivers that render a field wrongly.
  */
 export function normal(verb: string, value: Readonly<Record<string, unknown>>): Record<string, unknown> {
+  if (WHOLE[verb]) return same(WHOLE[verb], value) as Record<string, unknown>;
   return Object.fromEntries(
     Object.entries(value).map(([name, one]) => {
       const schema = name === "events" ? EVENTS[verb] : SCHEMAS[name];

@@ -246,7 +246,7 @@ class Run {
       if (name === "file") return path.join(GOLDEN, this.#golden || value);
       // A driver runs several cases at once, and an id is valid for the whole volume, so each run has its own ids.
       if (["requestId", "uploadId", "handle"].includes(name)) return `${this.#id}:${value}`;
-      if (!["path", "target", "targetPath"].includes(name) || /^\$|^\//.test(value)) return value;
+      if (!["path", "target", "targetPath", "removePaths"].includes(name) || /^\$|^\//.test(value)) return value;
       return value === "." ? this.directory : `${this.directory}/${value}`;
     }
     if (Array.isArray(value)) return value.map((one) => this.#placed(one, name));

@@ -13,11 +13,12 @@ from opentelemetry import context
 from opentelemetry.trace.propagation.tracecontext import TraceContextTextMapPropagator
 
 from driver.arguments import Arguments
-from driver.calls import CALLS, ITERATIONS, lock_wishes
+from driver.calls import lock_wishes
 from driver.contents import Received
 from driver.golden import golden
 from driver.opening import client_arguments
 from driver.values import answer, message, messages
+from driver.verbs import CALLS, ITERATIONS
 from safefile import Client, HeldLock, Watch
 from safefile.v1.file_ops_service_pb2 import WatchFilesResponse
 

@@ -22,6 +22,11 @@ class Arguments:
     def take(self, name: str, default: Any = None) -> Any:
         return self._given.pop(name, default)
 
+    def rest(self) -> dict[str, Any]:
+        """All arguments that were not used yet."""
+        rest, self._given = self._given, {}
+        return rest
+
     def needed(self, name: str) -> Any:
         if name not in self._given:
             raise ValueError(f"the argument {name} is missing")

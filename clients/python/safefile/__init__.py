@@ -17,13 +17,22 @@ from safefile.errors import (
 from safefile.follow import Watch
 from safefile.held_lock import HeldLock
 from safefile.locks import Locks
-from safefile.options import CallOptions, ChangeOptions, LockOptions, RestoreOptions, TransactionOptions
+from safefile.options import (
+    CallOptions,
+    ChangeOptions,
+    ExportOptions,
+    ImportOptions,
+    LockOptions,
+    RestoreOptions,
+    TransactionOptions,
+)
 from safefile.retry import RetryPolicy
 from safefile.source import UploadSource
 from safefile.transaction import Transaction
 from safefile.v1.common_pb2 import FileInfo, MutationResult, Revision
 from safefile.v1.file_ops_service_pb2 import FileEdit
 from safefile.v1.lock_service_pb2 import LockTarget
+from safefile.v1.recovery_service_pb2 import RetentionPolicy, UndoSelector
 
 __all__ = [
     "CallOptions",
@@ -32,10 +41,12 @@ __all__ = [
     "Client",
     "ConditionViolation",
     "Download",
+    "ExportOptions",
     "FieldViolation",
     "FileEdit",
     "FileInfo",
     "HeldLock",
+    "ImportOptions",
     "LockOptions",
     "LockTarget",
     "Locks",
@@ -44,11 +55,13 @@ __all__ = [
     "QuotaViolation",
     "Resource",
     "RestoreOptions",
+    "RetentionPolicy",
     "RetryPolicy",
     "Revision",
     "SafefileError",
     "Transaction",
     "TransactionOptions",
+    "UndoSelector",
     "UploadSource",
     "Watch",
 ]

@@ -15,11 +15,12 @@ from safefile import requests
 from safefile.access import Access, File, Token
 from safefile.cancellation import Cancellation
 from safefile.connection import Connection, Incoming
-from safefile.content import Data, Part
+from safefile.content import Data
 from safefile.download import Download
 from safefile.follow import Watch
+from safefile.history import History
 from safefile.locks import Locks
-from safefile.options import CallOptions, ChangeOptions, RestoreOptions, TransactionOptions, plan_of
+from safefile.options import CallOptions, ChangeOptions, TransactionOptions, plan_of
 from safefile.retry import RetryPolicy
 from safefile.settings import PAGE_SIZE, WHOLE_BYTES_MAX, Settings
 from safefile.source import Source, UploadSource
@@ -44,17 +45,15 @@ from safefile.v1.file_ops_service_pb2_grpc import FileOpsServiceStub
 from safefile.v1.recovery_service_pb2 import (
     ListRevisionsRequest,
     ReadRevisionRequest,
-    StartRestoreResponse,
     WatchRestoreRequest,
     WatchRestoreResponse,
 )
-from safefile.v1.recovery_service_pb2_grpc import RecoveryServiceStub
 
 A = TypeVar("A")
 Q = TypeVar("Q")
 
 
-class Client:
+class Client(History):
     """Safe file changes over gRPC. One client holds one connection and may be used by many threads at once.
 
     with safefile.Client("127.0.0.1:7420") as client:
@@ -91,10 +90,9 @@ class Client:
         `idle_timeout` is how long a stream of content may stand still. `volume` is that of all calls.
         """
         access = Access(credentials, ca, certificate, key, server_name, token)
-        self._settings = Settings(volume, timeout, idle_timeout, retry or RetryPolicy())
-        self._connection = Connection(address, access, self._settings)
+        settings = Settings(volume, timeout, idle_timeout, retry or RetryPolicy())
+        super().__init__(settings, Connection(address, access, settings))
         self._files = FileOpsServiceStub(self._connection.channel)
-        self._recovery = RecoveryServiceStub(self._connection.channel)
         self.locks = Locks(self._connection)
         """Client locks, which last over several calls."""
 
@@ -381,37 +379,16 @@ class Client:
         request = requests.rollback(self._volume(options), path, revision, options)
         return self._connection.change(self._recovery.RollbackFile, request, options).result
 
-    def start_restore(self, path: str, **options: Unpack[RestoreOptions]) -> StartRestoreResponse:
-        """Starts a restore of a file, or with `tree` of everything at and below the path. Returns its id at once.
-
-        Give the state to go back to: `as_of` is a time, `as_of_operation` the id of the operation right after which it
-        was.
-        """
-        request = requests.start_restore(self._volume(options), path, options)
-        plan = plan_of(self._settings, options, request.request_id)
-        return self._connection.unary(self._recovery.StartRestore, request, plan)
-
     def watch_restore(
         self, restore_id: str, *, cursor: str = "", cancel: Cancellation | None = None
     ) -> Watch[WatchRestoreResponse]:
-        """Yields the events of a restore until it ends, from `cursor` on, and resumes after a broken connection.
-
-        A restore ends with its replica: then the watch fails with RECOVERY_RESTORE.
-        """
+        """Yields the events of a restore until it ends, from `cursor` on. It resumes by itself, at any replica."""
 
         def start(position: str) -> Incoming[WatchRestoreResponse]:
             request = WatchRestoreRequest(restore_id=restore_id, cursor=position)
             return self._recovery.WatchRestore(request, metadata=trace_metadata())
 
         return Watch(self._connection, start, lambda event: event.cursor, cursor, cancel)
-
-    def _volume(self, options: CallOptions) -> str:
-        return options.get("volume", self._settings.volume)
-
-    def _open(self, path: str, start: Callable[[], Incoming[Part]], options: CallOptions) -> Download:
-        """Repeats the attempt until the header has come: before that the caller has received nothing."""
-        cancel = options.get("cancel")
-        return self._connection.repeated(lambda: Download(self._connection, start, path, cancel), cancel)
 
     def _whole(self, start: Callable[[], Download], bytes_max: int, options: CallOptions) -> tuple[bytes, Download]:
         def attempt() -> tuple[bytes, Download]:

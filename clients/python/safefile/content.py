@@ -11,10 +11,10 @@ import grpc
 from safefile.errors import Details, SafefileError
 from safefile.v1.common_pb2 import ContentHeader
 from safefile.v1.file_ops_service_pb2 import ReadFileResponse
-from safefile.v1.recovery_service_pb2 import ReadRevisionResponse
+from safefile.v1.recovery_service_pb2 import ExportTreeResponse, ReadRevisionResponse
 
 Data = bytes | bytearray | memoryview
-Part = ReadFileResponse | ReadRevisionResponse
+Part = ReadFileResponse | ReadRevisionResponse | ExportTreeResponse
 
 CHUNK_BYTES = 256 * 1024
 

@@ -27,14 +27,15 @@ class Watch(Iterator[A], Generic[A]):
         self,
         connection: Connection,
         start: Callable[[str], Incoming[A]],
-        position_of: Callable[[A], str],
+        position_of: Callable[[A], str | None],
         position: str,
         cancel: Cancellation | None,
     ) -> None:
-        """`start` opens the stream after a position; `position_of` returns the position of a message."""
+        """`start` opens the stream after a position; `position_of` returns that of a message, or None for none."""
         self._start = start
         self._position_of = position_of
         self._position = position
+        self._can_resume = True
         self._cancel = cancel
         self._retry = connection.retry()
         self._call: Incoming[A] | None = None
@@ -78,7 +79,8 @@ class Watch(Iterator[A], Generic[A]):
             message = next(self._call)
         except grpc.RpcError as error:
             raise SafefileError.from_call(error) from error
-        self._position = self._position_of(message)
+        position = self._position_of(message)
+        self._position, self._can_resume = position or "", position is not None
         self._retry.reset()
         return message
 
@@ -86,6 +88,8 @@ class Watch(Iterator[A], Generic[A]):
         self._call = None
         if not self._stop.cancelled:
             try:
+                if not self._can_resume:
+                    raise failure
                 pause = self._retry.pause_after(failure)
             except SafefileError:
                 self.close()

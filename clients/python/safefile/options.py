@@ -63,6 +63,9 @@ class Plan:
     """The request id of a change; its errors then have an outcome. None for a call that changes nothing."""
 
 
+Overwrite = Literal["always", "never", "if-changed", "if-newer"]
+
+
 class RestoreOptions(CallOptions, total=False):
     """Options of a restore. Either `as_of` or `as_of_operation` is required."""
 
@@ -72,14 +75,46 @@ class RestoreOptions(CallOptions, total=False):
     """Go back to the state right after the operation with this id."""
     tree: bool
     """Restore everything at and below the path."""
-    overwrite: Literal["always", "never"]
+    overwrite: Overwrite
     """What to do with files that exist. Default: "always", which replaces them."""
     include: Iterable[str]
     exclude: Iterable[str]
     delete_extra: bool
     """Delete files that did not exist then."""
+    keep_times: bool
+    """Give the files the modification times that they had."""
+    allow_writers: bool
+    """Let other callers change the tree meanwhile. Files that they change are left alone and reported."""
     target_path: str
     """Restore to this path and leave the original one alone."""
+    dry_run: bool
+    request_id: str | None
+    priority: int
+    labels: Mapping[str, str]
+
+
+class ExportOptions(CallOptions, total=False):
+    """Options of an export. Without `as_of` and `as_of_operation` it takes the files as they are."""
+
+    as_of: datetime.datetime | Timestamp | None
+    as_of_operation: str | None
+    include: Iterable[str]
+    exclude: Iterable[str]
+    allow_incomplete: bool
+    """Leave out what cannot be exported, such as symbolic links. The download's `warnings` list it."""
+
+
+class ImportOptions(CallOptions, total=False):
+    """Options of an import."""
+
+    overwrite: Overwrite
+    """What to do with files that exist. Default: "always", which replaces them."""
+    strip_components: int
+    """Remove this many leading names from each entry's path."""
+    keep_owners: bool
+    """Give entries the numeric owners that the archive names. Only for administrators."""
+    allow_incomplete: bool
+    """Leave out what cannot be imported, such as symbolic links. The answer's `warnings` list it."""
     dry_run: bool
     request_id: str | None
     priority: int

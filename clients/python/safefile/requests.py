@@ -12,6 +12,8 @@ from safefile.content import Data
 from safefile.errors import refused
 from safefile.options import (
     ChangeOptions,
+    ExportOptions,
+    ImportOptions,
     LockOptions,
     RestoreOptions,
     TransactionOptions,
@@ -44,8 +46,8 @@ from safefile.v1.lock_service_pb2 import (
     RenewLockRequest,
 )
 from safefile.v1.recovery_service_pb2 import (
-    OVERWRITE_POLICY_ALWAYS,
-    OVERWRITE_POLICY_NEVER,
+    ExportTreeRequest,
+    ImportHeader,
     RollbackFileRequest,
     StartRestoreRequest,
 )
@@ -189,16 +191,17 @@ def transaction(volume: str, steps: Transaction, options: TransactionOptions) ->
 
 def start_restore(volume: str, path: str, options: RestoreOptions) -> StartRestoreRequest:
     as_of = options.get("as_of")
-    keeps = options.get("overwrite") == "never"
     return StartRestoreRequest(
         volume=volume,
         path=path,
         tree=options.get("tree", False),
         as_of_time=None if as_of is None else timestamp_of(as_of),
         as_of_operation=options.get("as_of_operation"),
-        overwrite_policy=OVERWRITE_POLICY_NEVER if keeps else OVERWRITE_POLICY_ALWAYS,
-        include=options.get("include", ()),
-        exclude=options.get("exclude", ()),
+        overwrite_policy=_policy_of(options.get("overwrite")),
+        keep_times=options.get("keep_times", False),
+        allow_writers=options.get("allow_writers", False),
+        include=texts(options.get("include", ())),
+        exclude=texts(options.get("exclude", ())),
         delete_extra=options.get("delete_extra", False),
         target_path=options.get("target_path", ""),
         dry_run=options.get("dry_run", False),
@@ -206,6 +209,44 @@ def start_restore(volume: str, path: str, options: RestoreOptions) -> StartResto
         priority=options.get("priority", 0),
         labels=options.get("labels", {}),
     )
+
+
+def export_tree(volume: str, path: str, options: ExportOptions) -> ExportTreeRequest:
+    as_of = options.get("as_of")
+    return ExportTreeRequest(
+        volume=volume,
+        path=path,
+        as_of_time=None if as_of is None else timestamp_of(as_of),
+        as_of_operation=options.get("as_of_operation"),
+        include=texts(options.get("include", ())),
+        exclude=texts(options.get("exclude", ())),
+        allow_incomplete=options.get("allow_incomplete", False),
+    )
+
+
+def import_header(volume: str, path: str, options: ImportOptions) -> ImportHeader:
+    return ImportHeader(
+        volume=volume,
+        path=path,
+        overwrite_policy=_policy_of(options.get("overwrite")),
+        strip_components=options.get("strip_components", 0),
+        keep_owners=options.get("keep_owners", False),
+        allow_incomplete=options.get("allow_incomplete", False),
+        dry_run=options.get("dry_run", False),
+        request_id=options.get("request_id") or new_id(),
+        priority=options.get("priority", 0),
+        labels=options.get("labels", {}),
+    )
+
+
+def texts(given: Iterable[str]) -> Iterable[str]:
+    """One text counts as a list of one, not of its characters."""
+    return [given] if isinstance(given, str) else given
+
+
+def _policy_of(overwrite: str | None) -> str:
+    """The name in the enum. A message refuses an unknown one with a ValueError."""
+    return f"OVERWRITE_POLICY_{(overwrite or 'always').upper().replace('-', '_')}"
 
 
 def acquire(

@@ -10,13 +10,14 @@ from typing import TypeAlias
 
 import grpc
 
+from safefile.attempt import A, Attempt, Q, R
 from safefile.cancellation import Cancellation, ending
 from safefile.connection import wait
 from safefile.content import Chunker, Data
 from safefile.errors import SafefileError
 from safefile.source import Source
 from safefile.trace_context import trace_metadata
-from safefile.upload_state import UploadAttempt, UploadState
+from safefile.upload_state import UploadState
 from safefile.v1.common_pb2 import MutationResult
 from safefile.v1.file_ops_service_pb2 import UploadFileRequest, UploadFileResponse
 
@@ -45,7 +46,7 @@ def upload(
     while True:
         attempt = state.attempt()
         try:
-            return _send(method, source, attempt, cancel, idle_timeout, answer_timeout)
+            return send(method, source, attempt, cancel, idle_timeout, answer_timeout)
         except SafefileError as failure:
             pause = state.pause_after(failure, attempt)
             if pause > 0 and not wait(pause, cancel):
@@ -57,24 +58,25 @@ def upload(
             raise state.unsettled from error
 
 
-def _send(
-    method: Method,
+def send(
+    method: grpc.StreamUnaryMultiCallable[Q, A],
     source: Source,
-    attempt: UploadAttempt,
+    attempt: Attempt[Q, A, R],
     cancel: Cancellation | None,
     idle_timeout: float,
     answer_timeout: float,
-) -> MutationResult:
+) -> R:
+    """Sends the source on one stream, no faster than the service takes it."""
     if cancel is not None and cancel.cancelled:
         raise attempt.cancelled()
-    outbox = _Outbox(idle_timeout)
+    outbox: _Outbox[Q] = _Outbox(idle_timeout)
     call = method.future(outbox, metadata=trace_metadata())
     call.add_done_callback(lambda _: outbox.close())
     try:
         with ending(cancel, call.cancel):
             _put_all(outbox, source, attempt)
             # An answer before the last byte is final: the server has not been asked to commit.
-            attempt.ended = not outbox.is_closed
+            attempt.ended |= not outbox.is_closed
             outbox.end()
             return attempt.result_of(call.result(timeout=answer_timeout))
     except (_Expired, grpc.FutureTimeoutError) as error:
@@ -89,7 +91,7 @@ def _send(
         outbox.close()
 
 
-def _put_all(outbox: _Outbox, source: Source, attempt: UploadAttempt) -> None:
+def _put_all(outbox: _Outbox[Q], source: Source, attempt: Attempt[Q, A, R]) -> None:
     """Reads the source in the caller's thread. Returns early when the service has answered."""
     if not outbox.put(attempt.header()):
         return
@@ -107,7 +109,7 @@ def _put_all(outbox: _Outbox, source: Source, attempt: UploadAttempt) -> None:
         outbox.put(last)
 
 
-def _next_of(chunks: Iterator[bytes], outbox: _Outbox) -> bytes | None:
+def _next_of(chunks: Iterator[bytes], outbox: _Outbox[Q]) -> bytes | None:
     try:
         return next(chunks, None)
     except BaseException:
@@ -122,19 +124,19 @@ def _chunks(pieces: Iterator[Data]) -> Iterator[bytes]:
     yield from chunker.rest()
 
 
-class _Outbox(Iterator[UploadFileRequest]):
+class _Outbox(Iterator[Q]):
     """A short queue of messages between the caller's thread and that of the gRPC library."""
 
     def __init__(self, idle_timeout: float) -> None:
         self._idle_timeout = idle_timeout
         self._condition = threading.Condition()
-        self._messages: collections.deque[UploadFileRequest] = collections.deque()
+        self._messages: collections.deque[Q] = collections.deque()
         self._is_ended = False
         self._is_idle = False
         self.is_closed = False
         """Whether the call has ended."""
 
-    def put(self, message: UploadFileRequest) -> bool:
+    def put(self, message: Q) -> bool:
         """Adds a message. Returns when there is room for another one, or False when the call has ended."""
         with self._condition:
             self._messages.append(message)
@@ -160,7 +162,7 @@ class _Outbox(Iterator[UploadFileRequest]):
             self._messages.clear()
             self._condition.notify_all()
 
-    def __next__(self) -> UploadFileRequest:
+    def __next__(self) -> Q:
         with self._condition:
             while not self._messages:
                 if self._is_ended or self.is_closed:

@@ -8,8 +8,9 @@ from collections.abc import Callable
 
 import grpc
 
+from safefile.attempt import Attempt
 from safefile.content import SentContent, crc32c
-from safefile.errors import Details, Outcome, SafefileError, cancelled, failed_change
+from safefile.errors import SafefileError, cancelled
 from safefile.options import new_id
 from safefile.retry import Retry
 from safefile.v1.common_pb2 import ContentChunk, MutationResult
@@ -94,7 +95,7 @@ class UploadState:
         return self._retry.settle(cancelled(self.request_id, failure.outcome))
 
 
-class UploadAttempt:
+class UploadAttempt(Attempt[UploadFileRequest, UploadFileResponse, MutationResult]):
     """The messages of one stream."""
 
     def __init__(
@@ -109,7 +110,7 @@ class UploadAttempt:
         self._start = start
         self._content = content
         self._on_progress = on_progress
-        self._request_id = header.options.request_id
+        super().__init__(header.options.request_id)
         self._sent_chunk = False
         self._read_bytes = 0
         # The service may hold the whole content, so the source is not read yet.
@@ -118,8 +119,6 @@ class UploadAttempt:
         """Whether the source has been read."""
         self.sent_bytes = start
         """How far the source was handed to the connection, or was already held by the service."""
-        self.ended = False
-        """Whether the requests were ended, which asks the server to commit."""
 
     def header(self) -> UploadFileRequest:
         if not self.reads and self._content.hashed_bytes < self._start:
@@ -171,24 +170,6 @@ class UploadAttempt:
             )
             raise self.error(grpc.StatusCode.DATA_LOSS, message, "COMMITTED")
         return response.result
-
-    def failed(self, error: SafefileError) -> SafefileError:
-        return failed_change(error, self._request_id, self._unanswered)
-
-    def cancelled(self) -> SafefileError:
-        return cancelled(self._request_id, self._unanswered)
-
-    def expired(self) -> SafefileError:
-        message = "The server took too long for the upload."
-        return self.error(grpc.StatusCode.DEADLINE_EXCEEDED, message, self._unanswered)
-
-    def error(self, code: grpc.StatusCode, message: str, outcome: Outcome) -> SafefileError:
-        return SafefileError(code, message, Details(outcome=outcome, metadata={"request_id": self._request_id}))
-
-    @property
-    def _unanswered(self) -> Outcome:
-        # The end of the requests asks the server to commit. Until then a broken stream changes nothing.
-        return "UNKNOWN" if self.ended else "NOT_COMMITTED"
 
 
 def _offset_in(failure: SafefileError) -> int | None:

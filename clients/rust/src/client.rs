@@ -34,7 +34,7 @@ const WHOLE_BYTES_MAX: u64 = 64 * 1024 * 1024;
 /// share. Clones use the same connection.
 #[derive(Clone)]
 pub struct Client {
-    caller: Caller,
+    pub(crate) caller: Caller,
 }
 
 /// An entry of a directory.
@@ -346,7 +346,7 @@ impl Client {
         };
         let followed = Followed {
             request: Box::new(request),
-            position_of: |it: &v1::WatchFilesResponse| &it.resume_token,
+            position_of: |it: &v1::WatchFilesResponse| Some(&it.resume_token),
             from: resume_token,
         };
         let stub = |channel, request| async move { files(channel).watch_files(request).await };
@@ -408,7 +408,8 @@ impl Client {
         result(self.change(&change, &id, request, stub).await?.result, &id)
     }
 
-    /// Starts a restore of a file or a tree, and returns its id at once.
+    /// Starts a restore of a file or a tree, and returns its id at once. [`start_job`](Self::start_job) has more
+    /// options.
     pub async fn start_restore(
         &self,
         path: &str,
@@ -431,7 +432,7 @@ impl Client {
             delete_extra: options.delete_extra,
             target_path: options.target_path.unwrap_or_default(),
             dry_run: options.dry_run,
-            request_id: id.clone(),
+            request_id: id,
             priority: options.priority,
             labels: options.labels,
             point: Some(match as_of {
@@ -440,27 +441,24 @@ impl Client {
             }),
             ..Default::default()
         };
-        let context = CallContext { request_id: Some(&id), ..self.caller.reading(&options.call) };
-        let stub = |channel, request| async move { recovery(channel).start_restore(request).await };
-        self.caller.unary(context, request, stub).await
+        self.start_job(request, &options.call).await
     }
 
-    /// Yields the events of a restore until it ends, and resumes after a broken connection. A restore ends with its
-    /// replica: then the watch fails with `RECOVERY_RESTORE`.
+    /// Yields the events of a restore until it ends. After a broken connection it resumes, at any replica.
     pub fn watch_restore(&self, restore_id: &str, options: WatchRestoreOptions) -> BoxStream<v1::WatchRestoreResponse> {
         let WatchRestoreOptions { cancel, cursor } = options;
         let restore_id = restore_id.to_string();
         let request = move |cursor| v1::WatchRestoreRequest { restore_id: restore_id.clone(), cursor };
         let followed = Followed {
             request: Box::new(request),
-            position_of: |it: &v1::WatchRestoreResponse| &it.cursor,
+            position_of: |it: &v1::WatchRestoreResponse| Some(&it.cursor),
             from: cursor,
         };
         let stub = |channel, request| async move { recovery(channel).watch_restore(request).await };
         follow(&self.caller, cancel, followed, stub)
     }
 
-    async fn change<I, O, F, R>(&self, options: &ChangeOptions, id: &str, request: I, stub: F) -> Result<O>
+    pub(crate) async fn change<I, O, F, R>(&self, options: &ChangeOptions, id: &str, request: I, stub: F) -> Result<O>
     where
         I: Clone,
         F: Fn(Channel, Request<I>) -> R,
@@ -475,7 +473,7 @@ impl Client {
     }
 
     /// Repeats the call until the header has come: before that the caller has received nothing.
-    async fn open<I, F, R>(&self, path: &str, options: &ReadOptions, request: I, stub: F) -> Result<Download>
+    pub(crate) async fn open<I, F, R>(&self, path: &str, options: &ReadOptions, request: I, stub: F) -> Result<Download>
     where
         I: Clone,
         F: Fn(Channel, Request<I>) -> R,

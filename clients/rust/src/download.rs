@@ -92,6 +92,11 @@ impl Download {
         self.header.file.as_ref()
     }
 
+    /// What an export has left out, and why.
+    pub fn warnings(&self) -> &[String] {
+        &self.header.warnings
+    }
+
     /// The stored revision. None when the live file is read.
     pub fn revision(&self) -> Option<&v1::Revision> {
         self.header.revision.as_ref()

@@ -16,8 +16,8 @@ use crate::{BoxStream, trace_context};
 pub(crate) struct Followed<I, M> {
     /// The request for the messages after a position; "" leaves the beginning to the service.
     pub(crate) request: Box<dyn Fn(String) -> I + Send>,
-    /// The position of a message.
-    pub(crate) position_of: fn(&M) -> &String,
+    /// The position of a message. None when the stream cannot resume after it.
+    pub(crate) position_of: fn(&M) -> Option<&String>,
     /// The position to begin at.
     pub(crate) from: String,
 }
@@ -29,6 +29,7 @@ struct State<I, M, F> {
     retry: Retry,
     cancel: Option<CancellationToken>,
     stream: Option<Streaming<M>>,
+    can_resume: bool,
 }
 
 /// Yields the messages of a stream until it ends. When the service is UNAVAILABLE, for example because its replica
@@ -46,17 +47,29 @@ where
     F: Fn(Channel, Request<I>) -> R + Send + 'static,
     R: Future<Output = Result<Response<Streaming<M>>, Status>> + Send,
 {
-    let state = State { followed, start, channel: caller.channel.clone(), retry: caller.retry(), cancel, stream: None };
+    let state = State {
+        followed,
+        start,
+        channel: caller.channel.clone(),
+        retry: caller.retry(),
+        cancel,
+        stream: None,
+        can_resume: true,
+    };
     Box::pin(try_unfold(state, |mut state| async move {
         loop {
             let cancel = state.cancel.clone();
             match unless_cancelled(cancel.as_ref(), state.next()).await {
                 Some(Ok(Some(message))) => {
-                    state.followed.from.clone_from((state.followed.position_of)(&message));
+                    match (state.followed.position_of)(&message) {
+                        Some(position) => state.followed.from.clone_from(position),
+                        None => state.can_resume = false,
+                    }
                     state.retry.reset();
                     return Ok(Some((message, state)));
                 }
                 Some(Ok(None)) => return Ok(None),
+                Some(Err(status)) if !state.can_resume => return Err(read_failed(status)),
                 Some(Err(status)) => {
                     state.stream = None;
                     let resume = state.retry.next(read_failed(status), None)?;

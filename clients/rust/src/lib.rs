@@ -7,6 +7,7 @@
 //! [`CallOptions::cancel`] instead: the call then ends with an error that has it.
 
 mod access;
+mod archives;
 mod call;
 mod change;
 mod channel;
@@ -17,6 +18,7 @@ mod download;
 mod error;
 mod follow;
 mod held_lock;
+mod history;
 mod locks;
 mod options;
 mod pages;

@@ -36,3 +36,4 @@ macro_rules! from_response {
 
 from_response!(ReadFileResponse, read_file_response);
 from_response!(ReadRevisionResponse, read_revision_response);
+from_response!(ExportTreeResponse, export_tree_response);

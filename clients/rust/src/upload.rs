@@ -21,9 +21,9 @@ use crate::transport_error::failed;
 use crate::v1::upload_file_request::Part;
 use crate::{Result, connection, trace_context, v1};
 
-const CHUNK_BYTES: usize = 256 * 1024;
+pub(crate) const CHUNK_BYTES: usize = 256 * 1024;
 /// How many chunks may wait for the connection. With the flow-control window of HTTP/2 this bounds the memory.
-const CHUNKS_IN_FLIGHT_MAX: usize = 4;
+pub(crate) const CHUNKS_IN_FLIGHT_MAX: usize = 4;
 /// How often the service may name another offset without holding more bytes than before.
 const OFFSETS_WITHOUT_PROGRESS_MAX: u32 = 3;
 /// No content is longer. A first chunk at this offset makes the service say how much it holds.
@@ -339,7 +339,7 @@ impl Stream for Frames {
 }
 
 /// Resets the call when it is dropped, unless the requests have ended.
-struct ResetOnDrop(Option<CancellationHandle>);
+pub(crate) struct ResetOnDrop(pub(crate) Option<CancellationHandle>);
 
 impl Drop for ResetOnDrop {
     fn drop(&mut self) {

@@ -1,4 +1,5 @@
 import type { DescMethodServerStreaming, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
+import type { ClientReadableStream } from "@grpc/grpc-js";
 import { type Channel, cancelled, isServiceError } from "./channel.js";
 import { SafefileError } from "./safefile-error.js";
 
@@ -9,8 +10,8 @@ export interface Followed<Method extends DescMethodServerStreaming> {
   readonly from: string;
   /** The request for the messages after `position`. */
   request(position: string): MessageInitShape<Method["input"]>;
-  /** The position of a message. */
-  positionOf(message: MessageShape<Method["output"]>): string;
+  /** The position of a message. Undefined when the stream cannot resume after it. */
+  positionOf(message: MessageShape<Method["output"]>): string | undefined;
 }
 
 /**
@@ -24,10 +25,10 @@ export async function* follow<Method extends DescMethodServerStreaming>(
   signal: AbortSignal | undefined,
 ): AsyncGenerator<MessageShape<Method["output"]>> {
   const retry = channel.retry();
-  let position = from;
+  let position: string | undefined = from;
   for (;;) {
     if (signal?.aborted) throw cancelled(signal, undefined, undefined);
-    const call = channel.serverStream(method, request(position));
+    const call: ClientReadableStream<unknown> = channel.serverStream(method, request(position));
     const abort = () => call.cancel();
     call.on("error", () => undefined);
     signal?.addEventListener("abort", abort, { once: true });
@@ -40,7 +41,9 @@ export async function* follow<Method extends DescMethodServerStreaming>(
       return;
     } catch (error) {
       if (signal?.aborted) throw cancelled(signal, undefined, undefined);
-      await retry.after(isServiceError(error) ? SafefileError.fromCall(error) : error, signal);
+      const failure = isServiceError(error) ? SafefileError.fromCall(error) : error;
+      if (position === undefined) throw failure;
+      await retry.after(failure, signal);
     } finally {
       signal?.removeEventListener("abort", abort);
       call.cancel();

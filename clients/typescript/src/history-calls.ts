@@ -21,7 +21,16 @@ import type {
 } from "./history-options.js";
 import { type ImportOptions, type ImportSettings, importTree } from "./import-tree.js";
 import { pages } from "./pages.js";
-import { type RestoreOptions, restoreRequest, type WatchOptions, watchRestore } from "./restore.js";
+import {
+  type Point,
+  pointOf,
+  type RestoreOptions,
+  restoreRequest,
+  type UndoChanges,
+  type UndoOptions,
+  type WatchOptions,
+  watchRestore,
+} from "./restore.js";
 
 const { method } = v1.RecoveryService;
 /** Retention and a rebuild read the whole history before they answer. */
@@ -104,13 +113,13 @@ export abstract class HistoryCalls {
 
   /**
    * Compares the store with its digests, and yields progress, findings and at last the summary. After a broken
-   * connection the request is sent again, so a finding may come twice.
+   * connection it fails; call again with `resume`.
    */
   verifyStore(options: VerifyOptions = {}): AsyncGenerator<v1.VerifyStoreResponse> {
     const { path, dryRun, resume, bytesPerSecond = 0, signal } = options;
     const { channel, volume } = this.calling(options);
     const request = () => ({ volume, path, dryRun, resume, bytesPerSecond: BigInt(bytesPerSecond) });
-    return follow(channel, { method: method.verifyStore, from: "", request, positionOf: () => "" }, signal);
+    return follow(channel, { method: method.verifyStore, from: "", request, positionOf: () => undefined }, signal);
   }
 
   /** Makes the content of an earlier revision the live file, as a new revision. */
@@ -125,13 +134,31 @@ export abstract class HistoryCalls {
 
   /** Starts a restore of a file or a tree. Returns its id at once; `watchRestore` follows it. */
   startRestore(path: string, options: RestoreOptions): Promise<v1.StartRestoreResponse> {
+    return this.#start(path, pointOf(options.asOf), options);
+  }
+
+  /**
+   * Starts a job that takes back a restore, an import, an operation, or all changes with some labels, at and below the
+   * path; "" is the whole volume. Files that were changed afterwards are left alone and reported.
+   */
+  undo(path: string, changes: UndoChanges, options: UndoOptions = {}): Promise<v1.StartRestoreResponse> {
+    const sinceTime = "since" in changes && changes.since ? timestampFromDate(changes.since) : undefined;
+    return this.#start(path, { case: "undo", value: { ...changes, sinceTime } }, { ...options, tree: true });
+  }
+
+  /** Starts a job that does exactly what the dry run with this id has listed. */
+  startPlan(
+    planId: string,
+    options: CallOptions & Pick<RestoreOptions, "requestId"> = {},
+  ): Promise<v1.StartRestoreResponse> {
+    return this.#start("", { case: "planId", value: planId }, options);
+  }
+
+  #start(path: string, point: Point, options: Omit<RestoreOptions, "asOf">): Promise<v1.StartRestoreResponse> {
     const { channel, volume, answerMsMax: deadlineMs } = this.calling(options);
-    const request = restoreRequest(path, volume, options);
-    return channel.unary(method.startRestore, request, {
-      deadlineMs,
-      signal: options.signal,
-      requestId: request.requestId,
-    });
+    const request = restoreRequest(path, volume, point, options);
+    const context = { deadlineMs, signal: options.signal, requestId: request.requestId };
+    return channel.unary(method.startRestore, request, context);
   }
 
   /** Yields the events of a restore until it ends. After a broken connection it resumes, at any replica. */
@@ -167,10 +194,7 @@ export abstract class HistoryCalls {
   exportTree(path: string, options: ExportOptions = {}): Promise<Download> {
     const { asOf, include = [], exclude = [], allowIncomplete } = options;
     const { channel, volume, open } = this.calling(options);
-    const point =
-      asOf instanceof Date
-        ? { case: "asOfTime" as const, value: timestampFromDate(asOf) }
-        : asOf && { case: "asOfOperation" as const, value: asOf.operation };
+    const point = asOf && pointOf(asOf);
     const request = { volume, path, point, include: [...include], exclude: [...exclude], allowIncomplete };
     return open(path || ".", () => channel.serverStream(method.exportTree, request));
   }

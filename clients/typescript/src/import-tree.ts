@@ -7,11 +7,10 @@ import { chunksOf, type UploadSource } from "./chunks.js";
 import {
   type ImportTreeRequestSchema,
   type ImportTreeResponse,
-  OverwritePolicy,
   RecoveryService,
 } from "./gen/safefile/v1/recovery_service_pb.js";
 import { IdleTimer } from "./idle-timer.js";
-import type { RestoreOptions } from "./restore.js";
+import { policyOf, type RestoreOptions } from "./restore.js";
 import { SafefileError } from "./safefile-error.js";
 
 export interface ImportOptions
@@ -49,7 +48,7 @@ export async function importTree(
 ): Promise<ImportTreeResponse> {
   const { signal, overwrite, requestId = randomUUID(), stripComponents, keepOwners, allowIncomplete } = options;
   const { channel, volume, chunkBytes, idleMsMax, answerMsMax } = settings;
-  const overwritePolicy = overwrite === "never" ? OverwritePolicy.NEVER : OverwritePolicy.ALWAYS;
+  const overwritePolicy = policyOf(overwrite);
   const job = {
     overwritePolicy,
     dryRun: options.dryRun,

@@ -1,5 +1,5 @@
 import { randomUUID } from "node:crypto";
-import { create } from "@bufbuild/protobuf";
+import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { timestampFromDate } from "@bufbuild/protobuf/wkt";
 import type { CallOptions } from "./call-options.js";
 import type { Channel } from "./channel.js";
@@ -12,13 +12,22 @@ import {
   type WatchRestoreResponse,
 } from "./gen/safefile/v1/recovery_service_pb.js";
 
+const POLICIES = {
+  always: OverwritePolicy.ALWAYS,
+  never: OverwritePolicy.NEVER,
+  "if-changed": OverwritePolicy.IF_CHANGED,
+  "if-newer": OverwritePolicy.IF_NEWER,
+} as const;
+
 export interface RestoreOptions extends CallOptions {
   /** Restore everything at and below the path. */
   readonly tree?: boolean;
   /** The state to go back to: as of a time, or right after the operation with this id. */
   readonly asOf: Date | { readonly operation: string };
   /** What to do with files that exist. Default: "always", which replaces them. */
-  readonly overwrite?: "always" | "never";
+  readonly overwrite?: keyof typeof POLICIES;
+  /** Let other callers change the tree meanwhile. Files that they change are left alone and reported. */
+  readonly allowWriters?: boolean;
   readonly include?: readonly string[];
   readonly exclude?: readonly string[];
   /** Delete files that did not exist at that time. A file that may have existed is left alone and reported. */
@@ -38,17 +47,41 @@ export interface WatchOptions extends Pick<CallOptions, "signal"> {
   readonly cursor?: string;
 }
 
-export function restoreRequest(path: string, volume: string, options: RestoreOptions): StartRestoreRequest {
-  const { asOf } = options;
+/** The changes to take back. With `lastOnly`, only the newest such change of each path. */
+export type UndoChanges =
+  | { readonly restoreId: string }
+  | { readonly operationId: string }
+  | { readonly labels: Readonly<Record<string, string>>; readonly since?: Date; readonly lastOnly?: boolean };
+
+export type UndoOptions = CallOptions &
+  Pick<RestoreOptions, "include" | "exclude" | "keepTimes" | "dryRun" | "requestId" | "priority" | "labels">;
+
+export type Point = MessageInitShape<typeof StartRestoreRequestSchema>["point"];
+
+export const pointOf = (asOf: RestoreOptions["asOf"]) =>
+  asOf instanceof Date
+    ? { case: "asOfTime" as const, value: timestampFromDate(asOf) }
+    : { case: "asOfOperation" as const, value: asOf.operation };
+
+/** A misspelled policy must not become "always". */
+export function policyOf(overwrite: keyof typeof POLICIES = "always"): OverwritePolicy {
+  if (Object.hasOwn(POLICIES, overwrite)) return POLICIES[overwrite];
+  throw new RangeError(`overwrite must be one of ${Object.keys(POLICIES).join(", ")}`);
+}
+
+export function restoreRequest(
+  path: string,
+  volume: string,
+  point: Point,
+  options: Omit<RestoreOptions, "asOf">,
+): StartRestoreRequest {
   return create(StartRestoreRequestSchema, {
     volume,
     path,
     tree: options.tree ?? false,
-    point:
-      asOf instanceof Date
-        ? { case: "asOfTime", value: timestampFromDate(asOf) }
-        : { case: "asOfOperation", value: asOf.operation },
-    overwritePolicy: options.overwrite === "never" ? OverwritePolicy.NEVER : OverwritePolicy.ALWAYS,
+    point,
+    overwritePolicy: policyOf(options.overwrite),
+    allowWriters: options.allowWriters ?? false,
     include: [...(options.include ?? [])],
     exclude: [...(options.exclude ?? [])],
     deleteExtra: options.deleteExtra ?? false,

@@ -4,6 +4,7 @@ import { context, propagation } from "@opentelemetry/api";
 import { type CallOptions, SafefileClient } from "@safefile/client";
 import { type Args, CALLS } from "./calls.js";
 import { golden } from "./golden.js";
+import { HISTORY_CALLS } from "./history-calls.js";
 import { LOCK_CALLS } from "./lock-calls.js";
 import { Party } from "./party.js";
 
@@ -21,7 +22,7 @@ export class Parties {
       party.end();
       return {};
     }
-    const call = CALLS[verb] ?? LOCK_CALLS[verb];
+    const call = CALLS[verb] ?? LOCK_CALLS[verb] ?? HISTORY_CALLS[verb];
     if (call === undefined) throw new Error(`${verb} is no verb`);
     const { traceparent, cancelAfterMs, deadlineMs, ...rest } = args as {
       traceparent?: string;

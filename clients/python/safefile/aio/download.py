@@ -70,6 +70,11 @@ class Download(AsyncIterator[bytes]):
         return self._content.header.revision
 
     @property
+    def warnings(self) -> list[str]:
+        """What an export has left out, and why."""
+        return list(self._content.header.warnings)
+
+    @property
     def offset(self) -> int:
         """The position of the first byte in the content."""
         return self._content.header.offset

@@ -30,14 +30,15 @@ class Watch(AsyncIterator[A], Generic[A]):
         self,
         connection: Connection,
         start: Callable[[str], Incoming[A]],
-        position_of: Callable[[A], str],
+        position_of: Callable[[A], str | None],
         position: str,
         cancel: Cancellation | None,
     ) -> None:
-        """`start` opens the stream after a position; `position_of` returns the position of a message."""
+        """`start` opens the stream after a position; `position_of` returns that of a message, or None for none."""
         self._start = start
         self._position_of = position_of
         self._position = position
+        self._can_resume = True
         self._cancel = cancel
         self._retry = connection.retry()
         self._call: Incoming[A] | None = None
@@ -98,7 +99,8 @@ class Watch(AsyncIterator[A], Generic[A]):
             raise SafefileError.from_call(error) from error
         if message is grpc.aio.EOF:
             raise StopAsyncIteration
-        self._position = self._position_of(message)
+        position = self._position_of(message)
+        self._position, self._can_resume = position or "", position is not None
         self._retry.reset()
         return message
 
@@ -106,6 +108,8 @@ class Watch(AsyncIterator[A], Generic[A]):
         self._call = None
         if not self._stop.cancelled:
             try:
+                if not self._can_resume:
+                    raise failure
                 pause = self._retry.pause_after(failure)
             except SafefileError:
                 await self.aclose()

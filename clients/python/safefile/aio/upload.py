@@ -5,17 +5,18 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections.abc import AsyncGenerator, AsyncIterator, Coroutine
-from typing import Any
+from typing import Any, Generic
 
 import grpc
 import grpc.aio
 
 from safefile.aio.connection import ending_in_loop, is_own, metadata, wait
 from safefile.aio.source import AsyncSource
+from safefile.attempt import A, Attempt, Q, R
 from safefile.cancellation import Cancellation
 from safefile.content import Chunker, Data
 from safefile.errors import SafefileError
-from safefile.upload_state import UploadAttempt, UploadState
+from safefile.upload_state import UploadState
 from safefile.v1.common_pb2 import MutationResult
 from safefile.v1.file_ops_service_pb2 import UploadFileRequest, UploadFileResponse
 
@@ -36,7 +37,7 @@ async def upload(
     while True:
         attempt = state.attempt()
         try:
-            return await _send(method, source, attempt, cancel, idle_timeout, answer_timeout)
+            return await send(method, source, attempt, cancel, idle_timeout, answer_timeout)
         except SafefileError as failure:
             pause = state.pause_after(failure, attempt)
             if pause > 0 and not await wait(pause, cancel):
@@ -48,14 +49,15 @@ async def upload(
             raise state.unsettled from error
 
 
-async def _send(
-    method: grpc.aio.StreamUnaryMultiCallable[UploadFileRequest, UploadFileResponse],
+async def send(
+    method: grpc.aio.StreamUnaryMultiCallable[Q, A],
     source: AsyncSource,
-    attempt: UploadAttempt,
+    attempt: Attempt[Q, A, R],
     cancel: Cancellation | None,
     idle_timeout: float,
     answer_timeout: float,
-) -> MutationResult:
+) -> R:
+    """Sends the source on one stream, no faster than the service takes it."""
     if cancel is not None and cancel.cancelled:
         raise attempt.cancelled()
     call = method(metadata=metadata())
@@ -79,7 +81,7 @@ async def _send(
         call.cancel()
 
 
-async def _write_all(stream: _Stream, source: AsyncSource, attempt: UploadAttempt) -> bool:
+async def _write_all(stream: _Stream[Q, A], source: AsyncSource, attempt: Attempt[Q, A, R]) -> bool:
     """Sends the header and the source. Returns False when the call has ended meanwhile."""
     if not await stream.write(attempt.header()):
         return False
@@ -110,7 +112,7 @@ class _Expired(Exception):  # noqa: N818 - it never leaves this module
     """The service took no message, or gave no answer, for too long."""
 
 
-class _Stream:
+class _Stream(Generic[Q, A]):
     """A call that sends messages.
 
     When a message cannot be sent, the gRPC library replaces the status of the call by an INTERNAL of its own, before or
@@ -118,15 +120,13 @@ class _Stream:
     So this class looks at both, and reports that of the server.
     """
 
-    def __init__(
-        self, call: grpc.aio.StreamUnaryCall[UploadFileRequest, UploadFileResponse], idle_timeout: float
-    ) -> None:
+    def __init__(self, call: grpc.aio.StreamUnaryCall[Q, A], idle_timeout: float) -> None:
         self._call = call
         self._idle_timeout = idle_timeout
         self._status: grpc.aio.AioRpcError | None = None
         call.add_done_callback(self._note)
 
-    async def write(self, message: UploadFileRequest) -> bool:
+    async def write(self, message: Q) -> bool:
         """Sends a message. Returns when the connection has taken it, or False when the call has ended; `answer` says
         why.
         """
@@ -150,7 +150,7 @@ class _Stream:
         except TimeoutError as error:
             raise _Expired from error
 
-    async def answer(self, seconds: float) -> UploadFileResponse:
+    async def answer(self, seconds: float) -> A:
         try:
             async with asyncio.timeout(seconds):
                 return await self._call

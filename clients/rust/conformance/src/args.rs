@@ -24,6 +24,11 @@ impl Args {
         }
     }
 
+    /// All arguments that were not used yet.
+    pub fn rest(self) -> Value {
+        Value::Object(self.0)
+    }
+
     pub fn any(&mut self, name: &str) -> Option<Value> {
         self.0.remove(name).filter(|value| !value.is_null())
     }

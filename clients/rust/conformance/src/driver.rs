@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use crate::args::Args;
 use crate::failure::Failure;
 use crate::watches::Watch;
-use crate::{files, golden, locks, recovery, upload, watches};
+use crate::{files, golden, history, locks, recovery, upload, watches};
 
 /// What outlives a single command, by name: clients, watches and locks.
 #[derive(Default)]
@@ -112,7 +112,7 @@ impl Driver {
             "listLocks" => locks::list(client, args).await,
             "breakLock" => locks::break_lock(client, args).await,
             "hold" => locks::hold(client, args, &self.held).await,
-            _ => Err(Failure::other(format!("unknown verb {verb:?}"))),
+            _ => history::run(client, verb, args).await,
         }
     }
 }

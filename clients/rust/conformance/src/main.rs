@@ -6,6 +6,7 @@ mod driver;
 mod failure;
 mod files;
 mod golden;
+mod history;
 mod locks;
 mod message;
 mod options;

@@ -31,3 +31,10 @@ pub fn optional(name: &str, it: Option<&impl Message>) -> Result<Value, Failure>
 pub fn result(it: &safefile::v1::MutationResult) -> Result<Value, Failure> {
     message("safefile.v1.MutationResult", it)
 }
+
+/// Reads a message from protobuf's canonical JSON. `name` is relative to safefile.v1.
+pub fn parsed<M: Message + Default>(name: &str, json: Value) -> Result<M, Failure> {
+    let name = format!("safefile.v1.{name}");
+    let descriptor = POOL.get_message_by_name(&name).ok_or_else(|| Failure::other(format!("no message {name}")))?;
+    DynamicMessage::deserialize(descriptor, json).map_err(Failure::other)?.transcode_to().map_err(Failure::other)
+}

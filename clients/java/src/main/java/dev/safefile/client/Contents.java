@@ -70,8 +70,7 @@ final class Contents {
         return download(path, RecoveryServiceGrpc.getReadRevisionMethod(), request, ContentPart::of);
     }
 
-    private <Q, A> Download download(
-            String path, MethodDescriptor<Q, A> method, Q request, Function<A, ContentPart> partOf) {
+    <Q, A> Download download(String path, MethodDescriptor<Q, A> method, Q request, Function<A, ContentPart> partOf) {
         if (Failures.isCancelled()) throw Failures.cancelledBefore(null);
         MessageCall<Q, A> call = connection.messages(method, CallOptions.DEFAULT, Download.PREFETCHED);
         call.send(request);

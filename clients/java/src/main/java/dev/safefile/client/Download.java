@@ -11,6 +11,7 @@ import java.io.InputStream;
 import java.security.MessageDigest;
 import java.time.Duration;
 import java.util.Arrays;
+import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
@@ -63,6 +64,11 @@ public final class Download extends InputStream {
     /** The stored revision. Empty when the live file is read. */
     public Optional<Revision> revision() {
         return header.hasRevision() ? Optional.of(header.getRevision()) : Optional.empty();
+    }
+
+    /** What an export has left out, and why. */
+    public List<String> warnings() {
+        return header.getWarningsList();
     }
 
     /** The position of the first byte in the content. */

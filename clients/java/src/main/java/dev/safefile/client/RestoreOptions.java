@@ -9,7 +9,7 @@ import java.util.UUID;
 
 /** Options of a restore. Either `asOf` or `asOfOperation` is required. */
 public final class RestoreOptions extends AbstractCallOptions<RestoreOptions> {
-    private final StartRestoreRequest.Builder request =
+    final StartRestoreRequest.Builder request =
             StartRestoreRequest.newBuilder().setOverwritePolicy(OverwritePolicy.OVERWRITE_POLICY_ALWAYS);
 
     RestoreOptions() {}
@@ -53,6 +53,18 @@ public final class RestoreOptions extends AbstractCallOptions<RestoreOptions> {
     /** Delete files that did not exist then. */
     public RestoreOptions deleteExtra(boolean value) {
         request.setDeleteExtra(value);
+        return this;
+    }
+
+    /** Give the files the modification times that they had. */
+    public RestoreOptions keepTimes(boolean value) {
+        request.setKeepTimes(value);
+        return this;
+    }
+
+    /** Let other callers change the tree meanwhile. Files that they change are left alone and reported. */
+    public RestoreOptions allowWriters(boolean value) {
+        request.setAllowWriters(value);
         return this;
     }
 

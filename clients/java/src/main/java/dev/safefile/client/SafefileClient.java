@@ -3,6 +3,7 @@ package dev.safefile.client;
 import dev.safefile.v1.RecoveryServiceGrpc;
 import dev.safefile.v1.StartRestoreRequest;
 import dev.safefile.v1.StartRestoreResponse;
+import dev.safefile.v1.UndoSelector;
 import dev.safefile.v1.WatchRestoreRequest;
 import dev.safefile.v1.WatchRestoreResponse;
 import io.grpc.Channel;
@@ -15,7 +16,7 @@ import java.util.function.Consumer;
  * interrupt of the thread, or a cancelled {@link io.grpc.Context}, ends them with CANCELLED. All failures are {@link
  * SafefileException}s.
  */
-public final class SafefileClient extends Changes implements AutoCloseable {
+public final class SafefileClient extends History implements AutoCloseable {
     private final Locks locks = new Locks(this);
 
     private SafefileClient(ClientOptions options) {
@@ -52,9 +53,29 @@ public final class SafefileClient extends Changes implements AutoCloseable {
     }
 
     /**
-     * Yields the events of a restore until it ends, and resumes after a broken connection. A restore ends with its
-     * replica: then the watch fails with RECOVERY_RESTORE.
+     * Starts a job that takes back a restore, an import, an operation, or all changes with some labels, at and below the
+     * path; "" is the whole volume. Files that were changed afterwards are left alone and reported.
      */
+    public StartRestoreResponse undo(String path, UndoSelector changes) {
+        return undo(path, changes, given -> {});
+    }
+
+    public StartRestoreResponse undo(String path, UndoSelector changes, Consumer<RestoreOptions> fill) {
+        return startRestore(
+                path, fill.andThen(given -> given.request.setTree(true).setUndo(changes)));
+    }
+
+    /** Starts a job that does exactly what the dry run with this id has listed. */
+    public StartRestoreResponse startPlan(String planId) {
+        return startPlan(planId, given -> {});
+    }
+
+    /** Of the options, only those of every call and `requestId` may be set. */
+    public StartRestoreResponse startPlan(String planId, Consumer<RestoreOptions> fill) {
+        return startRestore("", fill.andThen(given -> given.request.setPlanId(planId)));
+    }
+
+    /** Yields the events of a restore until it ends. After a broken connection it resumes, at any replica. */
     public Watch<WatchRestoreResponse> watchRestore(String restoreId) {
         return watchRestore(restoreId, "");
     }

@@ -26,7 +26,7 @@ public final class Watch<E> implements Iterable<E>, AutoCloseable {
     private boolean taken;
     private volatile boolean closed;
 
-    /** `open` opens the stream after a position, which is `from` at first. */
+    /** `open` opens the stream after a position, which is `from` at first. After a null it cannot resume. */
     Watch(Function<String, MessageCall<?, E>> open, Function<E, String> positionOf, Retry retry, String from) {
         this.open = open;
         this.positionOf = positionOf;
@@ -74,6 +74,7 @@ public final class Watch<E> implements Iterable<E>, AutoCloseable {
                 return message;
             }
             if (closed || now.status().isOk()) break;
+            if (position == null) throw Failures.of(now.status(), now.trailers());
             retry.after(Failures.of(now.status(), now.trailers()));
             reopen();
         }

@@ -45,6 +45,7 @@ final class Verbs {
         new ReadVerbs(this).add();
         new ChangeVerbs(this).add();
         new LockVerbs(this).add();
+        new HistoryVerbs(this).add();
     }
 
     static Map<String, Verb> all() {

@@ -1,0 +1,109 @@
+package safefile
+
+import (
+	"context"
+	"iter"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/safefile/safefile/clients/go/safefilev1"
+)
+
+// Retention packs and rewrites the history before it answers.
+const retentionDeadline = time.Hour
+
+// inVolume copies a request, which may be nil, and gives it the client's volume unless it names one.
+func inVolume[M proto.Message](c *Client, request M) M {
+	copied := request.ProtoReflect().New()
+	copied.Set(copied.Descriptor().Fields().ByName("volume"), protoreflect.ValueOfString(c.volume))
+	proto.Merge(copied.Interface(), request)
+	return copied.Interface().(M)
+}
+
+// GetRevision describes one revision. Revision 0 is the newest.
+func (c *Client) GetRevision(
+	ctx context.Context, path string, revision int64, options ...CallOption,
+) (*safefilev1.Revision, error) {
+	request := &safefilev1.GetRevisionRequest{Volume: settingsOf(c, options).volume, Path: path, Revision: revision}
+	answer, err := c.recovery.GetRevision(ctx, request)
+	return answer.GetRevision(), err
+}
+
+// Diff compares two revisions, or one with the live file. With only a path it shows the last change.
+func (c *Client) Diff(
+	ctx context.Context, request *safefilev1.DiffRevisionsRequest,
+) (*safefilev1.DiffRevisionsResponse, error) {
+	return c.recovery.DiffRevisions(ctx, inVolume(c, request))
+}
+
+// Undelete brings a deleted file back, as a new revision. Revision 0 is the newest with content. It fails with
+// ALREADY_EXISTS when something is at the path.
+func (c *Client) Undelete(
+	ctx context.Context, path string, revision int64, options ...ChangeOption,
+) (*safefilev1.MutationResult, error) {
+	s := settingsOf(c, options)
+	request := &safefilev1.UndeleteFileRequest{Volume: s.volume, Path: path, Options: s.mutation(), Revision: revision}
+	answer, err := c.recovery.UndeleteFile(ctx, request)
+	return resultOf(answer, err, s)
+}
+
+// Pin protects a revision from retention.
+func (c *Client) Pin(
+	ctx context.Context, path string, revision int64, options ...CallOption,
+) (*safefilev1.Revision, error) {
+	answer, err := c.recovery.PinRevision(ctx, &safefilev1.PinRevisionRequest{
+		Volume: settingsOf(c, options).volume, Path: path, Revision: revision, Pinned: true,
+	})
+	return answer.GetRevision(), err
+}
+
+// Unpin leaves a pinned revision to retention again.
+func (c *Client) Unpin(
+	ctx context.Context, path string, revision int64, options ...CallOption,
+) (*safefilev1.Revision, error) {
+	request := &safefilev1.PinRevisionRequest{Volume: settingsOf(c, options).volume, Path: path, Revision: revision}
+	answer, err := c.recovery.PinRevision(ctx, request)
+	return answer.GetRevision(), err
+}
+
+// GetRetention returns the retention policies of the volume, sorted by path.
+func (c *Client) GetRetention(ctx context.Context, options ...CallOption) ([]*safefilev1.RetentionPolicy, error) {
+	answer, err := c.recovery.GetRetention(ctx, &safefilev1.GetRetentionRequest{Volume: settingsOf(c, options).volume})
+	return answer.GetPolicies(), err
+}
+
+// SetRetention sets and removes the retention policies of some paths, and returns all policies.
+func (c *Client) SetRetention(
+	ctx context.Context, request *safefilev1.SetRetentionRequest,
+) ([]*safefilev1.RetentionPolicy, error) {
+	answer, err := c.recovery.SetRetention(ctx, inVolume(c, request))
+	return answer.GetPolicies(), err
+}
+
+// ApplyRetention removes the revisions that the policies do not keep, for good. Without a deadline in ctx it may take
+// an hour.
+func (c *Client) ApplyRetention(
+	ctx context.Context, request *safefilev1.ApplyRetentionRequest,
+) (*safefilev1.ApplyRetentionResponse, error) {
+	if _, ok := ctx.Deadline(); !ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, retentionDeadline)
+		defer cancel()
+	}
+	return c.recovery.ApplyRetention(ctx, inVolume(c, request))
+}
+
+// VerifyStore compares the store with its digests, and yields progress, findings and at last the summary. After a
+// broken connection it fails; call again with Resume.
+func (c *Client) VerifyStore(
+	ctx context.Context, request *safefilev1.VerifyStoreRequest,
+) iter.Seq2[*safefilev1.VerifyStoreResponse, error] {
+	request = inVolume(c, request)
+	start := func(ctx context.Context, _ string) (grpc.ServerStreamingClient[safefilev1.VerifyStoreResponse], error) {
+		return c.recovery.VerifyStore(ctx, request)
+	}
+	return follow(ctx, c.conn, "", start, nil)
+}

@@ -1,0 +1,111 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"maps"
+
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
+
+	safefile "github.com/safefile/safefile/clients/go"
+	v1 "github.com/safefile/safefile/clients/go/safefilev1"
+)
+
+// withRequest makes a verb whose arguments are a request in protobuf's JSON.
+func withRequest[R proto.Message](verb func(*safefile.Client, R) (any, error)) func(*call) (any, error) {
+	return func(c *call) (any, error) {
+		var none R
+		request := none.ProtoReflect().New().Interface().(R)
+		if err := protojson.Unmarshal(c.args, request); err != nil {
+			return nil, err
+		}
+		return verb(c.client, request)
+	}
+}
+
+func messageValue[M proto.Message](message M, err error) (any, error) { return canonical(message), err }
+
+func policiesValue(found []*v1.RetentionPolicy, err error) (any, error) {
+	return object{"policies": canonicals(found)}, err
+}
+
+func init() {
+	ctx := context.Background()
+	maps.Copy(verbs, map[string]func(*call) (any, error){
+		"getRevision": withRequest(func(c *safefile.Client, r *v1.GetRevisionRequest) (any, error) {
+			return messageValue(c.GetRevision(ctx, r.Path, r.Revision))
+		}),
+		"diff": withRequest(func(c *safefile.Client, r *v1.DiffRevisionsRequest) (any, error) {
+			return messageValue(c.Diff(ctx, r))
+		}),
+		"undelete": withRequest(func(c *safefile.Client, r *v1.UndeleteFileRequest) (any, error) {
+			return messageValue(c.Undelete(ctx, r.Path, r.Revision))
+		}),
+		"pin": withRequest(func(c *safefile.Client, r *v1.PinRevisionRequest) (any, error) {
+			return messageValue(c.Pin(ctx, r.Path, r.Revision))
+		}),
+		"unpin": withRequest(func(c *safefile.Client, r *v1.PinRevisionRequest) (any, error) {
+			return messageValue(c.Unpin(ctx, r.Path, r.Revision))
+		}),
+		"getRetention": withRequest(func(c *safefile.Client, _ *v1.GetRetentionRequest) (any, error) {
+			return policiesValue(c.GetRetention(ctx))
+		}),
+		"setRetention": withRequest(func(c *safefile.Client, r *v1.SetRetentionRequest) (any, error) {
+			return policiesValue(c.SetRetention(ctx, r))
+		}),
+		"applyRetention": withRequest(func(c *safefile.Client, r *v1.ApplyRetentionRequest) (any, error) {
+			return messageValue(c.ApplyRetention(ctx, r))
+		}),
+		"verifyStore": withRequest(func(c *safefile.Client, r *v1.VerifyStoreRequest) (any, error) {
+			found, err := all(c.VerifyStore(ctx, r))
+			return object{"events": found}, err
+		}),
+		"undo": withRequest(func(c *safefile.Client, r *v1.StartRestoreRequest) (any, error) {
+			return messageValue(c.Undo(ctx, r.Path, r.GetUndo()))
+		}),
+		"startPlan": withRequest(func(c *safefile.Client, r *v1.StartRestoreRequest) (any, error) {
+			return messageValue(c.StartPlan(ctx, r.GetPlanId()))
+		}),
+		"getRestore": withRequest(func(c *safefile.Client, r *v1.GetRestoreRequest) (any, error) {
+			return messageValue(c.GetRestore(ctx, r.RestoreId))
+		}),
+		"restores": withRequest(func(c *safefile.Client, r *v1.ListRestoresRequest) (any, error) {
+			found, err := all(c.Restores(ctx, r))
+			return object{"restores": found}, err
+		}),
+		"cancelRestore": withRequest(func(c *safefile.Client, r *v1.CancelRestoreRequest) (any, error) {
+			return messageValue(c.CancelRestore(ctx, r.RestoreId))
+		}),
+		"importTree": importTree,
+	})
+}
+
+func importTree(c *call) (any, error) {
+	var args struct {
+		Header  json.RawMessage `json:"header"`
+		Export  json.RawMessage `json:"export"`
+		Content *content        `json:"content"`
+	}
+	if err := c.decode(&args); err != nil {
+		return nil, err
+	}
+	header, export := &v1.ImportHeader{}, &v1.ExportTreeRequest{}
+	err := protojson.Unmarshal(args.Header, header)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	var archive io.Reader
+	if args.Export == nil {
+		archive, err = args.Content.reader()
+	} else if err = protojson.Unmarshal(args.Export, export); err == nil {
+		archive, err = c.client.ExportTree(ctx, export)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return messageValue(c.client.ImportTree(ctx, header, archive))
+}

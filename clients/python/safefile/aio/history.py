@@ -1,0 +1,226 @@
+"""The calls of the asynchronous client about single revisions, retention, restore jobs and archives."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator, Callable, Iterable, Sequence
+from typing import TypeVar, Unpack
+
+import grpc.aio
+
+from safefile import requests
+from safefile.aio.connection import Connection, Incoming, metadata
+from safefile.aio.download import Download
+from safefile.aio.follow import Watch
+from safefile.aio.source import AsyncSource, UploadSource
+from safefile.aio.upload import send
+from safefile.content import Part
+from safefile.import_attempt import ImportAttempt
+from safefile.options import (
+    CallOptions,
+    ChangeOptions,
+    ExportOptions,
+    ImportOptions,
+    RestoreOptions,
+    mutation_options,
+    plan_of,
+)
+from safefile.settings import Settings
+from safefile.v1 import recovery_service_pb2 as v1
+from safefile.v1.common_pb2 import MutationResult, Revision
+from safefile.v1.recovery_service_pb2_grpc import RecoveryServiceStub
+
+A = TypeVar("A")
+Q = TypeVar("Q")
+
+# Retention packs and rewrites the history before it answers.
+_RETENTION_SECONDS = 3600.0
+
+
+class History:
+    """A part of `Client`."""
+
+    def __init__(self, settings: Settings, connection: Connection) -> None:
+        self._settings = settings
+        self._connection = connection
+        self._recovery = RecoveryServiceStub(connection.channel)
+
+    async def get_revision(self, path: str, revision: int = 0, **options: Unpack[CallOptions]) -> Revision:
+        """Describes one revision. Revision 0 is the newest."""
+        request = v1.GetRevisionRequest(volume=self._volume(options), path=path, revision=revision)
+        return (await self._ask(self._recovery.GetRevision, request, options)).revision
+
+    async def diff(
+        self,
+        path: str,
+        base: int = 0,
+        target: int = 0,
+        *,
+        context_lines: int | None = None,
+        **options: Unpack[CallOptions],
+    ) -> v1.DiffRevisionsResponse:
+        """Compares two revisions, or `base` with the live file. With only a path it shows the last change."""
+        request = v1.DiffRevisionsRequest(
+            volume=self._volume(options),
+            path=path,
+            base_revision=base,
+            target_revision=target,
+            context_lines=context_lines,
+        )
+        return await self._ask(self._recovery.DiffRevisions, request, options)
+
+    async def undelete(self, path: str, revision: int = 0, **options: Unpack[ChangeOptions]) -> MutationResult:
+        """Brings a deleted file back, and never replaces anything. Revision 0 is the newest with content."""
+        request = v1.UndeleteFileRequest(
+            volume=self._volume(options), path=path, revision=revision, options=mutation_options(options)
+        )
+        return (await self._connection.change(self._recovery.UndeleteFile, request, options)).result
+
+    async def pin(self, path: str, revision: int, **options: Unpack[ChangeOptions]) -> Revision:
+        """Protects a revision from retention."""
+        request = v1.PinRevisionRequest(
+            volume=self._volume(options), path=path, revision=revision, pinned=True, options=mutation_options(options)
+        )
+        return (await self._connection.change(self._recovery.PinRevision, request, options)).revision
+
+    async def unpin(self, path: str, revision: int, **options: Unpack[ChangeOptions]) -> Revision:
+        """Leaves a pinned revision to retention again."""
+        request = v1.PinRevisionRequest(
+            volume=self._volume(options), path=path, revision=revision, options=mutation_options(options)
+        )
+        return (await self._connection.change(self._recovery.PinRevision, request, options)).revision
+
+    async def get_retention(self, **options: Unpack[CallOptions]) -> Sequence[v1.RetentionPolicy]:
+        """The retention policies of the volume, sorted by path."""
+        request = v1.GetRetentionRequest(volume=self._volume(options))
+        return (await self._ask(self._recovery.GetRetention, request, options)).policies
+
+    async def set_retention(
+        self,
+        policies: Iterable[v1.RetentionPolicy] = (),
+        *,
+        remove_paths: Iterable[str] = (),
+        **options: Unpack[CallOptions],
+    ) -> Sequence[v1.RetentionPolicy]:
+        """Sets and removes the retention policies of some paths, and returns all policies."""
+        request = v1.SetRetentionRequest(
+            volume=self._volume(options), policies=policies, remove_paths=requests.texts(remove_paths)
+        )
+        return (await self._ask(self._recovery.SetRetention, request, options)).policies
+
+    async def apply_retention(
+        self,
+        path: str = "",
+        *,
+        dry_run: bool = False,
+        policies: Iterable[v1.RetentionPolicy] = (),
+        **options: Unpack[CallOptions],
+    ) -> v1.ApplyRetentionResponse:
+        """Removes the revisions that the policies do not keep, for good. The default timeout is an hour.
+
+        A dry run lists them instead, and may try `policies` as if they were set.
+        """
+        options.setdefault("timeout", _RETENTION_SECONDS)
+        request = v1.ApplyRetentionRequest(volume=self._volume(options), path=path, dry_run=dry_run, policies=policies)
+        return await self._ask(self._recovery.ApplyRetention, request, options)
+
+    def verify_store(
+        self,
+        path: str = "",
+        *,
+        dry_run: bool = False,
+        resume: bool = False,
+        bytes_per_second: int = 0,
+        **options: Unpack[CallOptions],
+    ) -> Watch[v1.VerifyStoreResponse]:
+        """Compares the store with its digests, and yields progress, findings and at last the summary.
+
+        It has no timeout. After a broken connection it fails; call again with `resume`.
+        """
+        request = v1.VerifyStoreRequest(
+            volume=self._volume(options), path=path, dry_run=dry_run, resume=resume, bytes_per_second=bytes_per_second
+        )
+
+        def start(_: str) -> Incoming[v1.VerifyStoreResponse]:
+            return self._recovery.VerifyStore(request, metadata=metadata())
+
+        return Watch(self._connection, start, lambda _: None, "", options.get("cancel"))
+
+    async def start_restore(self, path: str, **options: Unpack[RestoreOptions]) -> v1.StartRestoreResponse:
+        """Starts a restore of a file, or with `tree` of everything at and below the path. Returns its id at once.
+
+        Give the state to go back to: `as_of` is a time, `as_of_operation` the id of the operation right after which it
+        was.
+        """
+        return await self._start(requests.start_restore(self._volume(options), path, options), options)
+
+    async def undo(
+        self, path: str, changes: v1.UndoSelector, **options: Unpack[RestoreOptions]
+    ) -> v1.StartRestoreResponse:
+        """Starts a job that takes back a restore, an import, an operation, or all changes with some labels.
+
+        It works at and below the path; "" is the whole volume. Files that were changed afterwards are left alone.
+        """
+        request = requests.start_restore(self._volume(options), path, {**options, "tree": True})
+        request.undo.CopyFrom(changes)
+        return await self._start(request, options)
+
+    async def start_plan(
+        self, plan_id: str, *, request_id: str | None = None, **options: Unpack[CallOptions]
+    ) -> v1.StartRestoreResponse:
+        """Starts a job that does exactly what the dry run with this id has listed."""
+        request = requests.start_restore(self._volume(options), "", {"request_id": request_id})
+        request.plan_id = plan_id
+        return await self._start(request, options)
+
+    async def get_restore(self, restore_id: str, **options: Unpack[CallOptions]) -> v1.Restore:
+        """The present state of a restore, undo or import."""
+        request = v1.GetRestoreRequest(restore_id=restore_id)
+        return (await self._ask(self._recovery.GetRestore, request, options)).restore
+
+    async def restores(
+        self, *, active_only: bool = False, page_size: int = 0, **options: Unpack[CallOptions]
+    ) -> AsyncIterator[v1.Restore]:
+        """Yields the caller's restores, newest first, over all pages."""
+        request = v1.ListRestoresRequest(volume=self._volume(options), active_only=active_only, page_size=page_size)
+        async for page in self._connection.pages(self._recovery.ListRestores, request, options):
+            for restore in page.restores:
+                yield restore
+
+    async def cancel_restore(self, restore_id: str, **options: Unpack[CallOptions]) -> v1.Restore:
+        """Stops a restore once the files under way are done. Restored files stay restored."""
+        request = v1.CancelRestoreRequest(restore_id=restore_id)
+        return (await self._ask(self._recovery.CancelRestore, request, options)).restore
+
+    async def export_tree(self, path: str, **options: Unpack[ExportOptions]) -> Download:
+        """Opens a file or a tree as a tar archive. It is complete only once it has ended without an error."""
+        request = requests.export_tree(self._volume(options), path, options)
+        return await self._open(path, lambda: self._recovery.ExportTree(request, metadata=metadata()), options)
+
+    async def import_tree(
+        self, path: str, archive: UploadSource, **options: Unpack[ImportOptions]
+    ) -> v1.ImportTreeResponse:
+        """Sends a tar archive, to be unpacked in the directory `path`.
+
+        Returns once the service has checked all of it and has started the job that writes the files; `watch_restore`
+        follows that job. The archive is sent once: after a failure, call again with the same `request_id`.
+        """
+        attempt = ImportAttempt(requests.import_header(self._volume(options), path, options))
+        plan, idle_timeout = plan_of(self._settings, options), self._settings.idle_timeout
+        return await send(
+            self._recovery.ImportTree, AsyncSource(archive), attempt, plan.cancel, idle_timeout, plan.timeout
+        )
+
+    async def _start(self, request: v1.StartRestoreRequest, options: CallOptions) -> v1.StartRestoreResponse:
+        plan = plan_of(self._settings, options, request.request_id)
+        return await self._connection.unary(self._recovery.StartRestore, request, plan)
+
+    async def _ask(self, method: grpc.aio.UnaryUnaryMultiCallable[Q, A], request: Q, options: CallOptions) -> A:
+        return await self._connection.unary(method, request, plan_of(self._settings, options))
+
+    def _volume(self, options: CallOptions) -> str:
+        return options.get("volume", self._settings.volume)
+
+    async def _open(self, path: str, start: Callable[[], Incoming[Part]], options: CallOptions) -> Download:
+        """Repeats the attempt until the header has come: before that the caller has received nothing."""
+        cancel = options.get("cancel")
+        return await self._connection.repeated(lambda: Download(self._connection, start, path, cancel).open(), cancel)

@@ -1,0 +1,104 @@
+# Single revisions, retention, verification, restore jobs and archives.
+
+- name: diff-and-undelete
+  shows: revisions are described and compared, and an undelete whose answer is lost happens once
+  steps:
+    - { do: write, with: { path: a, content: { text: "one\n" } } }
+    - { do: write, with: { path: a, content: { text: "zwölf\n" } } }
+    - { do: remove, with: { path: a } }
+    - { do: getRevision, with: { path: a, revision: 1 }, expect: { revision: 1, sizeBytes: 4 } }
+    - do: diff
+      with: { path: a, baseRevision: 1, targetRevision: 2 }
+      expect: { diff: "--- a/a\n+++ b/a\n@@ -1,1 +1,1 @@\n-one\n+zwölf\n" }
+    - { fault: { on: UndeleteFile, times: 1, lose: { code: UNAVAILABLE } } }
+    - { do: undelete, with: { path: a }, expect: { replayed: true, revision: { revision: 4, sourceRevision: 2 } } }
+    - { file: { path: a, text: "zwölf\n" } }
+    - { do: undelete, with: { path: a }, error: { reason: ALREADY_EXISTS, outcome: NOT_COMMITTED } }
+  plants:
+    - { on: DiffRevisions, set: { diff: other } }
+
+- name: pins-and-policies
+  shows: revisions are pinned, and retention policies are set, listed and removed
+  steps:
+    - { do: write, with: { path: a, content: { text: one } } }
+    - { do: pin, with: { path: a, revision: 1 }, expect: { pinned: true } }
+    - { do: revisions, with: { path: a }, expect: { revisions: [{ pinned: true }] } }
+    - { do: unpin, with: { path: a, revision: 1 }, expect: { pinned: false } }
+    - { do: setRetention, with: { policies: [{ path: a, keepLast: 3 }] } }
+    - { do: getRetention, expect: { policies: { $has: [{ path: a, keepLast: 3 }] } } }
+    - { do: setRetention, with: { removePaths: [a] }, expect: { policies: { $not: { $has: [{ path: a }] } } } }
+    # A run would pack the contents of all other cases, so this one is refused.
+    - do: applyRetention
+      with: { path: a, dryRun: true, policies: [{ path: a, keepLast: -1 }] }
+      error: { reason: ARGUMENT_INVALID, fieldViolations: [{ field: "policies[0].keep_last" }] }
+  plants:
+    - { on: PinRevision, set: { revision.pinned: false } }
+
+- name: verify-store
+  shows: a verification reports its findings and ends with a summary
+  steps:
+    - { do: write, with: { path: t/a, content: { text: one } } }
+    - { outside: { path: t/a, text: other } }
+    - do: verifyStore
+      with: { path: t, dryRun: true }
+      expect:
+        events:
+          $has: [{ finding: { problem: VERIFY_PROBLEM_LIVE_DIFFERS, path: t/a } }, { summary: { findings: 1 } }]
+  plants:
+    - { on: VerifyStore, drop: summary }
+
+- name: plan-and-undo
+  shows: a dry run is carried out, found among the jobs, and taken back
+  steps:
+    - { do: write, with: { path: t/a, content: { text: old } }, as: point }
+    - { do: write, with: { path: t/a, content: { text: new } } }
+    - do: startRestore
+      with: { path: t, tree: true, asOfOperation: $point.result.operationId, dryRun: true }
+      as: plan
+    - { do: watchRestore, with: { restoreId: $plan.restoreId } }
+    - { do: startPlan, with: { planId: $plan.restoreId }, as: job }
+    - { do: watchRestore, with: { restoreId: $job.restoreId } }
+    - { file: { path: t/a, text: old } }
+    - { do: getRestore, with: { restoreId: $job.restoreId }, expect: { progress: { filesRestored: 1 } } }
+    - do: restores
+      with: { pageSize: 1 }
+      expect: { restores: { $has: [{ restoreId: $job.restoreId }, { restoreId: $plan.restoreId }] } }
+    - { do: cancelRestore, with: { restoreId: $job.restoreId }, error: { reason: RECOVERY_RESTORE } }
+    - { do: undo, with: { path: t, undo: { restoreId: $job.restoreId } }, as: undone }
+    - { do: watchRestore, with: { restoreId: $undone.restoreId } }
+    - { file: { path: t/a, text: new } }
+  plants:
+    - { on: GetRestore, set: { restore.progress.filesRestored: 2 } }
+
+- name: export-and-import
+  shows: an earlier state of a tree streams out as an archive, and in as a job
+  steps:
+    - { do: write, with: { path: t/large, content: { fill: { size: 1500000, seed: 3 } } } }
+    - { do: write, with: { path: t/a, content: { text: old } }, as: point }
+    - { do: write, with: { path: t/a, content: { text: new } } }
+    - do: importTree
+      # The directory of a run has two names.
+      with:
+        export: { path: t, asOfOperation: $point.result.operationId }
+        header: { path: copy, stripComponents: 3 }
+      as: job
+    - { do: watchRestore, with: { restoreId: $job.restoreId } }
+    - { file: { path: copy/a, text: old } }
+    - do: stat
+      with: { path: copy/large }
+      expect: { file: { sha256: { $sha256: { fill: { size: 1500000, seed: 3 } } } } }
+  plants:
+    - { on: ExportTree, drop: trailer }
+
+- name: import-refused
+  shows: an import that is refused, or whose source is cut off, starts no job
+  steps:
+    - do: importTree
+      with: { header: { path: copy, requestId: r }, content: { text: no archive } }
+      error: { reason: ARGUMENT_INVALID, outcome: NOT_COMMITTED, requestId: r }
+    - { do: write, with: { path: t/a, content: { text: one } } }
+    - { fault: { on: ExportTree, drop: trailer } }
+    - { do: importTree, with: { export: { path: t }, header: { path: copy } }, error: { code: DATA_LOSS } }
+    - { do: stat, with: { path: copy }, error: { reason: PATH_NOT_FOUND } }
+  plants:
+    - { on: ImportTree, restate: { reason: INTERNAL } }
