@@ -31,12 +31,15 @@ import { readPackKeys } from "./pack-keys.js";
 import { openFormat } from "./protocol/format.js";
 import { isAlone } from "./protocol/incarnation.js";
 import { Outcomes } from "./query/outcomes.js";
+import { Timeline } from "./query/timeline.js";
 import { Trees } from "./query/tree.js";
 import { connectAs } from "./redis/connecting.js";
 import { Servers } from "./redis/servers.js";
 import type { Reports } from "./report/reports.js";
 import type { Restores } from "./restore/restores.js";
 import { buildRestores } from "./restore-jobs.js";
+import { Exports } from "./tar/exports.js";
+import { Imports } from "./tar/imports.js";
 import { watchLeases } from "./telemetry/locks.js";
 import { observer, unobserved } from "./telemetry/observer.js";
 import { measuring } from "./telemetry/operations.js";
@@ -61,6 +64,7 @@ export interface Parts {
   readonly engine: Engine;
   readonly server: Server;
   readonly restores: Restores;
+  readonly imports: Imports;
   readonly watches: Watches;
   readonly volume: PosixVolume;
   readonly notices: Notices;
@@ -228,7 +232,9 @@ function serve(
   const audit = auditOf(engine, notices, config, log, access);
   const { trail } = audit;
   const submit = access.callers ? withinShare(engine.submit, config.operationsMax) : engine.submit;
-  const restores = buildRestores(engine, config, { trail, policies: access.policies, aborting: life.aborting, log });
+  const imports = new Imports(engine, config);
+  const around = { trail, policies: access.policies, aborting: life.aborting, archives: imports, log };
+  const restores = buildRestores(engine, config, around);
   const mutations = new Mutations(
     volumeName,
     config,
@@ -270,6 +276,10 @@ function serve(
       revisions,
       reading,
       rebuild: engine.rebuild,
+      history: engine.history,
+      exports: new Exports({ ...engine, timeline: new Timeline(revisions, engine.volume), managed: restores.managed }),
+      imports,
+      limits: config,
       restores,
       incarnation,
       incidents,
@@ -306,5 +316,5 @@ function serve(
   );
   const server = new Server(calls, services, config, access.tls);
   server.console.onListening = (url) => log.info({ url }, "the console listens");
-  return { audit, restores, watches, server };
+  return { audit, restores, imports, watches, server };
 }

@@ -22,7 +22,7 @@ const DRAIN_STEP_MS = 10;
 const PAUSE_FACTOR = 10;
 /** Calls that are answered while files cannot be brought back, as far as they read none of those. */
 const READS: ReadonlySet<string> = new Set([
-  ...["StatFile", "ReadFile", "ListFiles", "ListRevisions", "ReadRevision"],
+  ...["StatFile", "ReadFile", "ListFiles", "ListRevisions", "GetRevision", "ReadRevision", "DiffRevisions"],
   ...["ListIncidents", "ListAuditEvents", "VerifyAudit", "DrainReplica", "GetVersion", "GetReport"],
 ]);
 /** How many times within `volumeSilentMs` the replica checks whether the volume answers. */
@@ -168,6 +168,7 @@ export class Replica implements Life {
     this.repeat("recovery", this.draining.signal, () => this.lookAfterOthers());
     this.repeat("repair of the index", this.draining.signal, () => this.lookAfterIndex());
     this.repeat("the takeover of restores", this.draining.signal, () => this.parts.restores.look());
+    this.repeat("cleaning of archives", this.draining.signal, () => this.parts.imports.clean(this.parts.restores));
     this.repeat("cleaning of uploads", this.draining.signal, () => this.cleanUploads(), this.config.uploadCleanMs);
     this.repeat("cleaning of locks", this.draining.signal, () => this.cleanLocks(), this.config.lockCleanMs);
   }

@@ -14,6 +14,7 @@ import type { FilePath } from "../model/path.js";
 import type { Files } from "../query/files.js";
 import type { Revisions } from "../query/revisions.js";
 import { ContentCorruptError, readHandle, type Store } from "../store/store.js";
+import type { Export } from "../tar/exports.js";
 import { codeOf, type Handle } from "../volume/volume.js";
 import type { Several } from "./grpc/call.js";
 import { canonicalPath } from "./grpc/canonical-path.js";
@@ -123,6 +124,13 @@ export class Reading {
       if (!(error instanceof ContentCorruptError)) throw error;
       throw new RevisionCorruptError({ path: range.path, revision: info.revision, where: error.where }, error);
     }
+  }
+
+  /** Sends an archive as if it were a file at `path`, so that clients check it like any other download. */
+  async *archive(path: string, { sizeBytes: size, warnings, chunks }: Export): AsyncGenerator<Part> {
+    const sizeBytes = BigInt(size);
+    yield headerOf({ file: { volume: this.volumeName, path, sizeBytes }, sizeBytes, warnings });
+    yield trailerOf(yield* chunksOf(chunks, 0), true);
   }
 
   private takeSlot(): Disposable {

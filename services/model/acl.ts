@@ -94,3 +94,17 @@ export function permissionsIn(
   const made = hasEntries(defaultAcl) ? inherited(defaultAcl, ASKED[type]) : { mode: PLAIN[type], acl: NO_ACL };
   return mode === undefined ? made : { mode, acl: withMode(made.acl, mode) };
 }
+
+/** By the bit of their tag. A name that ends in a colon is followed by the id. */
+const TAG_NAMES = ["user", "user:", "group", "group:", "mask", "other"];
+
+/** The ACL as `getfacl --numeric` prints it. */
+export function textOfAcl(acl: Uint8Array): string {
+  const bytes = Buffer.from(acl);
+  const lines = entriesOf(bytes).map((at) => {
+    const name = TAG_NAMES[Math.log2(bytes.readUInt16LE(at))] ?? "";
+    const letters = [..."rwx"].map((letter, bit) => (bytes.readUInt16LE(at + 2) & (4 >> bit) ? letter : "-"));
+    return `${name}${name.endsWith(":") ? bytes.readUInt32LE(at + 4) : ":"}:${letters.join("")}\n`;
+  });
+  return lines.join("");
+}

@@ -45,7 +45,7 @@ export async function give(source: Filling, base: PathBase, bases: readonly Path
     case "copy": {
       const { content, attributes, read } = await source.open();
       if (content) return repeat(content, source.revision, source.path);
-      return { chunks: read(), known: undefined, attributes };
+      return { chunks: read(), known: undefined, attributes: attributes ?? before };
     }
   }
 }

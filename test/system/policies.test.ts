@@ -52,10 +52,10 @@ const OPEN: readonly { rpc: string; call: () => Call; code: string }[] = [
   { rpc: "GetWaitGraph", call: () => ask(locking.getWaitGraph, {}), code: "OK" },
   { rpc: "WatchLocks", call: () => ask(locking.watchLocks, {}), code: "DEADLINE_EXCEEDED" },
   { rpc: "ListIncidents", call: () => ask(recovery.listIncidents, {}), code: "OK" },
-  { rpc: "GetRestore", call: () => ask(recovery.getRestore, { restoreId: "x" }), code: "UNIMPLEMENTED" },
-  { rpc: "ListRestores", call: () => ask(recovery.listRestores, {}), code: "UNIMPLEMENTED" },
+  { rpc: "GetRestore", call: () => ask(recovery.getRestore, { restoreId: "x" }), code: "NOT_FOUND" },
+  { rpc: "ListRestores", call: () => ask(recovery.listRestores, {}), code: "OK" },
   { rpc: "WatchRestore", call: () => ask(recovery.watchRestore, { restoreId: "x" }), code: "NOT_FOUND" },
-  { rpc: "CancelRestore", call: () => ask(recovery.cancelRestore, { restoreId: "x" }), code: "UNIMPLEMENTED" },
+  { rpc: "CancelRestore", call: () => ask(recovery.cancelRestore, { restoreId: "x" }), code: "NOT_FOUND" },
 ];
 const ABOUT_PATHS = [...PATHS, ...MORE];
 const PRESENT = "dir/here.txt";

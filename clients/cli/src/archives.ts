@@ -84,7 +84,7 @@ export async function importTree(
     .finally(() => source.destroy());
   await output.item({ event: "started", restoreId, requestId, warnings }, `import ${restoreId} has started`);
   for (const warning of warnings) output.note(`safefile: ${warning}`);
-  if (options.watch) await watchRestore(context, restoreId, {});
+  if (options.watch) await watchRestore(context, restoreId, { dryRun: options.dryRun ?? false });
   if (warnings.length > 0) throw new CliError("parts of the archive were left out; each is named above", EXIT.partial);
 }
 

@@ -16,7 +16,7 @@ export interface Auditing {
 }
 
 /** RPCs that change nothing. All others are always recorded, so a new RPC cannot be forgotten. */
-const READ = /^(Stat|List|Read|Get|Diff|Watch|Verify|RenewLock$)/;
+const READ = /^(Stat|List|Read|Get|Diff|Export|Watch|Verify|RenewLock$)/;
 /** Of a call that changed no file, the trail keeps only so much. Otherwise a caller without rights could fill it. */
 const PATHS_MAX = 100;
 const PATH_LENGTHS_MAX = 4_096;

@@ -40,7 +40,14 @@ const rateOf = (what: string, limit: number, setting: string): Rate | undefined 
 
 /** These have limits apart from all other calls, so that a busy caller does not lose its locks. */
 const KEEPING_LOCKS: ReadonlySet<string> = new Set(["RenewLock", "ReleaseLock"]);
-const TRANSFERS: ReadonlySet<string> = new Set(["ReadFile", "ReadRevision", "UploadFile", "WriteFiles"]);
+const TRANSFERS: ReadonlySet<string> = new Set([
+  "ReadFile",
+  "ReadRevision",
+  "UploadFile",
+  "WriteFiles",
+  "ExportTree",
+  "ImportTree",
+]);
 
 /** Keeps one caller from taking what the others need. A caller without a name counts by its address. */
 export class CallerLimits {
@@ -63,6 +70,7 @@ export class CallerLimits {
     this.shares = {
       ReadFile: reads,
       ReadRevision: reads,
+      ExportTree: reads,
       WatchFiles: slotsOf("watches of files", shareOf(settings.watchersMax), "watchersMax"),
       WatchLocks: slotsOf("watches of locks", shareOf(settings.lockWatchesMax), "lockWatchesMax"),
     };

@@ -8,6 +8,7 @@ import { canonicalPath } from "../grpc/canonical-path.js";
 import { checkPosition, checkVolume, refuse } from "../grpc/fields.js";
 import { toRevision } from "../grpc/messages.js";
 import type { RecoveryHandler, RecoveryParts } from "./parts.js";
+import { markPinned } from "./pins.js";
 
 const CONTEXT_LINES = 3;
 const CONTEXT_LINES_MAX = 100;
@@ -40,6 +41,7 @@ export function diffRevisions(parts: RecoveryParts): RecoveryHandler<"diffRevisi
     const target = await (targetWanted > 0 ? stored(parts, path, targetWanted) : live(parts, path, held));
     const shown = ({ revision }: Side) => revision && toRevision(mutations.volumeName, revision);
     const sides = { base: shown(base), target: shown(target) };
+    await markPinned(parts.history, [sides.base, sides.target]);
     if (await areIdentical(base, target)) return { ...sides, identical: true };
 
     const [baseBytes, targetBytes] = [base.file?.sizeBytes ?? 0, target.file?.sizeBytes ?? 0];

@@ -9,6 +9,7 @@ import { checkPageSize, checkVolume, refuse } from "../grpc/fields.js";
 import { toRevision } from "../grpc/messages.js";
 import { fromPageToken, toPageToken } from "../grpc/page-token.js";
 import type { RecoveryHandler, RecoveryParts } from "./parts.js";
+import { markPinned } from "./pins.js";
 
 /** How many records are read at the same time. Each may have a megabyte. */
 const READ_PARALLEL = 16;
@@ -31,6 +32,7 @@ export const listRevisions =
       revisions.push(...fit);
       if (fit.length < some.length) break;
     }
+    await markPinned(parts.history, revisions);
     const last = revisions.at(-1)?.revision ?? 1n;
     return create(ListRevisionsResponseSchema, {
       revisions,
@@ -39,7 +41,8 @@ export const listRevisions =
   };
 
 /** One page with the newest revision of each path of a tree. Its token is the last path that it covers. */
-async function newestOfTree({ mutations, revisions: history, restores }: RecoveryParts, request: ListRevisionsRequest) {
+async function newestOfTree(parts: RecoveryParts, request: ListRevisionsRequest) {
+  const { mutations, revisions: history, restores } = parts;
   const size = checkPageSize(request.pageSize);
   const paths = await restores.managed.page(canonicalDirectory(request.path), fromPageToken(request.pageToken), size);
   const found: (Revision | undefined)[] = [];
@@ -50,6 +53,7 @@ async function newestOfTree({ mutations, revisions: history, restores }: Recover
   });
   const newest = found.filter((revision) => revision !== undefined);
   const revisions = fitting(RevisionSchema, newest);
+  await markPinned(parts.history, revisions);
   const last = revisions.length < newest.length ? revisions.at(-1)?.path : paths[size - 1];
   return create(ListRevisionsResponseSchema, { revisions, nextPageToken: toPageToken(last ?? "") });
 }

@@ -1,9 +1,12 @@
 import type { RecoveryService } from "../../gen/safefile/v1/recovery_service_pb.js";
+import type { History } from "../../history/history.js";
 import type { Incidents } from "../../incidents/incidents.js";
 import type { Rebuild } from "../../indexing/rebuild.js";
 import type { Incarnation } from "../../protocol/incarnation.js";
 import type { Revisions } from "../../query/revisions.js";
 import type { Restores } from "../../restore/restores.js";
+import type { Exports } from "../../tar/exports.js";
+import type { Imports } from "../../tar/imports.js";
 import type { Handlers } from "../grpc/call.js";
 import type { Mutations } from "../mutations.js";
 import type { Reading } from "../reading.js";
@@ -14,6 +17,10 @@ export interface RecoveryParts {
   readonly revisions: Revisions;
   readonly reading: Reading;
   readonly rebuild: Rebuild;
+  readonly history: History;
+  readonly exports: Exports;
+  readonly imports: Imports;
+  readonly limits: { readonly uploadIdleMs: number };
   readonly restores: Restores;
   readonly incarnation: Incarnation;
   readonly incidents: Incidents;

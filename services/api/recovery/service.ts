@@ -1,14 +1,20 @@
 import type { RecoveryService } from "../../gen/safefile/v1/recovery_service_pb.js";
 import type { Handlers } from "../grpc/call.js";
+import { applyRetention } from "./apply-retention.js";
 import { diffRevisions } from "./diff-revisions.js";
+import { exportTree } from "./export-tree.js";
+import { getRetention } from "./get-retention.js";
 import { getRevision } from "./get-revision.js";
+import { importTree } from "./import-tree.js";
 import { listIncidents } from "./list-incidents.js";
 import { listRevisions } from "./list-revisions.js";
 import type { RecoveryParts } from "./parts.js";
+import { pinRevision } from "./pin-revision.js";
 import { readRevision } from "./read-revision.js";
 import { rebuildIndex } from "./rebuild-index.js";
 import { restoreHandlers } from "./restore-handlers.js";
 import { rollbackFile } from "./rollback-file.js";
+import { setRetention } from "./set-retention.js";
 import { undeleteFile } from "./undelete-file.js";
 
 /** The handlers of RecoveryService: one file each, named after the RPC. An RPC without one answers UNIMPLEMENTED. */
@@ -20,6 +26,12 @@ export const recoveryService = (on: RecoveryParts): Handlers<typeof RecoveryServ
   getRevision: getRevision(on),
   diffRevisions: diffRevisions(on),
   undeleteFile: undeleteFile(on),
+  pinRevision: pinRevision(on),
+  applyRetention: applyRetention(on),
+  getRetention: getRetention(on),
+  setRetention: setRetention(on),
+  exportTree: exportTree(on),
+  importTree: importTree(on),
   rebuildIndex: rebuildIndex(on),
   listIncidents: listIncidents(on),
 });

@@ -24,7 +24,7 @@ export function addArchives(program: Command, { connected, around }: Invocation)
     .option("--strip-components <number>", "remove this many leading names from each path", whole)
     .addOption(
       new Option("--overwrite <policy>", "what to do with files that exist")
-        .choices(["always", "never"])
+        .choices(["always", "never", "if-changed", "if-newer"])
         .default("always"),
     )
     .option("--keep-owners", "give entries the numeric owners that the archive names; for administrators")

@@ -1,0 +1,41 @@
+import { randomUUID } from "node:crypto";
+import { RevisionRangeSchema } from "../../gen/safefile/v1/recovery_service_pb.js";
+import { fitting } from "../grpc/answer-size.js";
+import { canonicalDirectory } from "../grpc/canonical-path.js";
+import { checkRequestId, checkVolume, refuse } from "../grpc/fields.js";
+import { toDuration } from "../grpc/messages.js";
+import type { RecoveryHandler, RecoveryParts } from "./parts.js";
+import { changedPolicies, fromPolicies } from "./retention-policies.js";
+
+export const applyRetention =
+  ({ mutations, history }: RecoveryParts): RecoveryHandler<"applyRetention"> =>
+  async (request, { signal, rights }) => {
+    const startMs = performance.now();
+    const { dryRun } = request;
+    checkVolume(request.volume, mutations.volumeName);
+    const path = canonicalDirectory(request.path);
+    const requestId = checkRequestId(request.requestId, "request_id") || randomUUID();
+    const tried = fromPolicies(request.policies);
+    if (tried.length > 0 && !dryRun) refuse("policies", "is allowed only with dry_run; set them with SetRetention");
+    const policies = tried.length > 0 ? changedPolicies(await history.policies(), tried) : undefined;
+    const retained = await history.applyRetention({ path, dryRun, policies, signal });
+    const ranges = retained.removed
+      .filter((range) => rights.mayRead(range.path))
+      .map(({ first, last, sizeBytes, ...range }) => ({
+        ...range,
+        firstRevision: BigInt(first),
+        lastRevision: BigInt(last),
+        sizeBytes: BigInt(sizeBytes),
+      }));
+    const removed = fitting(RevisionRangeSchema, ranges);
+    return {
+      revisionsSeen: BigInt(retained.revisionsSeen),
+      revisionsRemoved: BigInt(retained.revisionsRemoved),
+      bytesRemoved: BigInt(retained.bytesRemoved),
+      bytesFreed: BigInt(retained.bytesFreed),
+      removed,
+      truncated: removed.length < ranges.length,
+      duration: toDuration(performance.now() - startMs),
+      requestId,
+    };
+  };

@@ -1,0 +1,144 @@
+import { createHash, hash } from "node:crypto";
+import { create, toJson } from "@bufbuild/protobuf";
+import { crc32c } from "@node-rs/crc32";
+import { ChecksumMismatchError, LimitExceededError, OverloadedError } from "../../errors/index.js";
+import {
+  type ImportHeader,
+  type ImportTreeRequest,
+  StartRestoreRequestSchema,
+} from "../../gen/safefile/v1/recovery_service_pb.js";
+import type { CallContext } from "../grpc/call.js";
+import { canonicalDirectory } from "../grpc/canonical-path.js";
+import { checkLabels, checkPriority, checkRequestId, checkSha256, checkVolume, refuse } from "../grpc/fields.js";
+import { toRestore } from "./messages.js";
+import type { RecoveryHandler, RecoveryParts } from "./parts.js";
+import { readOverwrite } from "./start-restore.js";
+
+/** Each keeps the paths of its archive in memory. */
+const IMPORTS_MAX = 8;
+
+export function importTree(parts: RecoveryParts): RecoveryHandler<"importTree"> {
+  let underWay = 0;
+  return async (requests, context) => {
+    const stream = new ImportStream(requests[Symbol.asyncIterator](), parts.limits.uploadIdleMs);
+    const header = await stream.header();
+    if (underWay >= IMPORTS_MAX) throw new OverloadedError({ what: "archives being received", limit: IMPORTS_MAX });
+    underWay += 1;
+    try {
+      return await start(parts, header, stream, context);
+    } finally {
+      underWay -= 1;
+    }
+  };
+}
+
+async function start(
+  { mutations, imports, restores }: RecoveryParts,
+  header: ImportHeader,
+  stream: ImportStream,
+  context: CallContext,
+) {
+  const { caller, rights, signal, traceId, facts } = context;
+  const { stripComponents, allowIncomplete, keepOwners, overwritePolicy } = header;
+  checkVolume(header.volume, mutations.volumeName);
+  const path = canonicalDirectory(header.path, "header.path");
+  const requestId = checkRequestId(header.requestId, "header.request_id");
+  const overwrite = readOverwrite(overwritePolicy, "header.overwrite_policy");
+  const [priority, labels] = [
+    checkPriority(header.priority, "header.priority"),
+    checkLabels(header.labels, "header.labels"),
+  ];
+  if (keepOwners && process.geteuid?.() !== 0) refuse("header.keep_owners", "needs a service that runs as root");
+  if (requestId) facts.set("request_id", requestId);
+  mutations.enter();
+  const live = path === "" ? undefined : await mutations.files.peekAnyway(path);
+  if (live && live.type !== "directory") refuse("header.path", "must be a directory, or not exist");
+
+  const { name, warnings } = await imports.receive({ path, stripComponents, allowIncomplete }, stream.chunks(), signal);
+  let isNeeded = false;
+  try {
+    // It tells a repeated request from a reused request id, so it covers the options that shaped the spool.
+    const sha256 = hash("sha256", JSON.stringify([stream.sha256, stripComponents, allowIncomplete]));
+    const shown = { path, tree: true, keepTimes: true, dryRun: header.dryRun, priority, labels };
+    const asked = create(StartRestoreRequestSchema, { ...shown, overwritePolicy, volume: mutations.volumeName });
+    const unused = { asOfMs: 0, include: [], exclude: [], deleteExtra: false, target: undefined };
+    const request = {
+      ...shown,
+      ...unused,
+      overwrite,
+      archive: { name, sha256, keepOwners },
+      identity: caller.identity,
+    };
+    rights.confirm();
+    mutations.enter();
+    signal.throwIfAborted();
+    const view = await restores.start({
+      request,
+      asked: toJson(StartRestoreRequestSchema, asked),
+      requestId,
+      traceId,
+      groups: caller.groups,
+    });
+    const { job } = view;
+    isNeeded = job.request.archive?.name === name;
+    const restore = await toRestore(view, restores, rights);
+    return { restoreId: job.id, restore, requestId: job.requestId || job.id, warnings };
+  } finally {
+    if (!isNeeded) await imports.discard(name);
+  }
+}
+
+/** Checks the order and the digests of the messages of one import. */
+class ImportStream {
+  private verified: string | undefined;
+
+  constructor(
+    private readonly messages: AsyncIterator<ImportTreeRequest>,
+    private readonly idleMsMax: number,
+  ) {}
+
+  /** The digest of all chunks, once the trailer has confirmed it. */
+  get sha256(): string {
+    return this.verified ?? refuse("trailer", "is missing, so the archive may be cut off");
+  }
+
+  async header(): Promise<ImportHeader> {
+    const part = await this.next();
+    return part?.case === "header" ? part.value : refuse("header", "must be the first message");
+  }
+
+  async *chunks(): AsyncGenerator<Uint8Array> {
+    const path = "the archive";
+    const digest = createHash("sha256");
+    let sizeBytes = 0n;
+    let part = await this.next();
+    for (; part?.case === "chunk"; part = await this.next()) {
+      const { data, offset, crc32c: sum } = part.value;
+      if (offset !== sizeBytes) refuse("chunk.offset", `must be ${sizeBytes}, the bytes before it`);
+      if (sum !== undefined && sum !== crc32c(data)) throw new ChecksumMismatchError({ field: "chunk.crc32c", path });
+      digest.update(data);
+      sizeBytes += BigInt(data.length);
+      yield data;
+    }
+    if (part?.case !== "trailer") refuse("trailer", "must follow the chunks");
+    const sha256 = digest.digest();
+    if (part.value.sha256.length !== sha256.length) refuse("trailer.sha256", "must be 32 bytes");
+    checkSha256(part.value.sha256, sha256, path, "trailer.sha256");
+    if (part.value.sizeBytes !== sizeBytes) throw new ChecksumMismatchError({ field: "trailer.size_bytes", path });
+    if (await this.next()) refuse("trailer", "must be the last message");
+    this.verified = sha256.toString("hex");
+  }
+
+  /** Undefined at the end. Throws when no message comes in time, so that every import ends. */
+  private async next(): Promise<ImportTreeRequest["part"] | undefined> {
+    const idle = Promise.withResolvers<never>();
+    const limit = `${this.idleMsMax} ms between two messages`;
+    const timer = setTimeout(() => idle.reject(new LimitExceededError({ field: "chunk", limit })), this.idleMsMax);
+    try {
+      const next = await Promise.race([this.messages.next(), idle.promise]);
+      return next.done ? undefined : next.value.part;
+    } finally {
+      clearTimeout(timer);
+    }
+  }
+}

@@ -1,0 +1,33 @@
+import { randomUUID } from "node:crypto";
+import { canonicalPath } from "../grpc/canonical-path.js";
+import { checkPosition, checkVolume, fromOptions, refuse } from "../grpc/fields.js";
+import { toRevision } from "../grpc/messages.js";
+import type { RecoveryHandler, RecoveryParts } from "./parts.js";
+
+export const pinRevision =
+  ({ mutations, revisions, history, incarnation }: RecoveryParts): RecoveryHandler<"pinRevision"> =>
+  async (request, { traceId, rights }) => {
+    const { volumeName: volume } = mutations;
+    checkVolume(request.volume, volume);
+    const path = canonicalPath(request.path);
+    const { requestId, validateOnly, precondition, underLock, priority, labels } = fromOptions(
+      request.options,
+      mutations.limits,
+    );
+    if (
+      precondition.etag ||
+      precondition.ifRevision !== undefined ||
+      underLock ||
+      priority ||
+      Object.keys(labels).length > 0
+    )
+      refuse("options", "may have only request_id, validate_only and lock_wait");
+    const number = checkPosition(request.revision, "revision");
+    if (number === 0) refuse("revision", "must name a revision, from 1");
+    const info = await revisions.find(path, number);
+    const hasChanged = !validateOnly && (await history.pin(path, number, request.pinned));
+    const pinned = validateOnly ? (await history.pinsOf(path)).has(number) : request.pinned;
+    const shown = rights.mayRead(path) ? toRevision(volume, info) : { volume, path, revision: request.revision };
+    const operationId = hasChanged ? incarnation.nextOperation() : "";
+    return { revision: { ...shown, pinned }, operationId, requestId: requestId || randomUUID(), traceId };
+  };

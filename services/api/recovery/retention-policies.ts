@@ -1,0 +1,67 @@
+/** Retention policies in requests and answers. */
+import { create } from "@bufbuild/protobuf";
+import { durationMs } from "@bufbuild/protobuf/wkt";
+import { type RetentionPolicy, RetentionPolicySchema } from "../../gen/safefile/v1/recovery_service_pb.js";
+import type { Policy } from "../../history/policy.js";
+import { canonicalDirectory } from "../grpc/canonical-path.js";
+import { checkPosition, refuse } from "../grpc/fields.js";
+import { toDuration } from "../grpc/messages.js";
+
+const POLICIES_MAX = 1000;
+/** Ten thousand years, where Duration ends. */
+const WITHIN_MS_MAX = 315_576_000_000_000;
+
+export function fromPolicies(sent: readonly RetentionPolicy[]): Policy[] {
+  if (sent.length > POLICIES_MAX) refuse("policies", `must be at most ${POLICIES_MAX}`);
+  const policies = sent.map((policy, at) => fromPolicy(policy, `policies[${at}]`));
+  if (new Set(policies.map(({ path }) => path)).size < policies.length) refuse("policies", "must name each path once");
+  return policies;
+}
+
+function fromPolicy(policy: RetentionPolicy, field: string): Policy {
+  const path = canonicalDirectory(policy.path, `${field}.path`);
+  const count = (value: number | bigint, name: string): number => checkPosition(BigInt(value), `${field}.keep_${name}`);
+  const rules = {
+    last: count(policy.keepLast, "last"),
+    hourly: count(policy.keepHourly, "hourly"),
+    daily: count(policy.keepDaily, "daily"),
+    weekly: count(policy.keepWeekly, "weekly"),
+    monthly: count(policy.keepMonthly, "monthly"),
+    yearly: count(policy.keepYearly, "yearly"),
+    withinMs: Math.min(count(policy.keepWithin ? durationMs(policy.keepWithin) : 0, "within"), WITHIN_MS_MAX),
+    bytesMax: count(policy.keepBytes, "bytes"),
+  };
+  const hasRule = Object.values(rules).some((value) => value > 0);
+  if (policy.keepAll && hasRule) refuse(`${field}.keep_all`, "is not allowed beside another rule");
+  // An empty message must not remove a history.
+  if (!policy.keepAll && !hasRule) refuse(field, "needs a rule that is not zero; keep_last 2 keeps the least");
+  return { path, keepAll: policy.keepAll, ...rules };
+}
+
+/** `policies` with those of `added` in the place of their paths' own, and without those of `removed`. */
+export function changedPolicies(
+  policies: readonly Policy[],
+  added: readonly Policy[],
+  removed: readonly string[] = [],
+): Policy[] {
+  const gone = new Set([...removed, ...added.map(({ path }) => path)]);
+  return [...policies.filter(({ path }) => !gone.has(path)), ...added];
+}
+
+export const toPolicies = (policies: readonly Policy[]): RetentionPolicy[] =>
+  policies
+    .toSorted((left, right) => (left.path < right.path ? -1 : 1))
+    .map((policy) =>
+      create(RetentionPolicySchema, {
+        path: policy.path,
+        keepAll: policy.keepAll,
+        keepLast: policy.last,
+        keepHourly: policy.hourly,
+        keepDaily: policy.daily,
+        keepWeekly: policy.weekly,
+        keepMonthly: policy.monthly,
+        keepYearly: policy.yearly,
+        keepWithin: policy.withinMs > 0 ? toDuration(policy.withinMs) : undefined,
+        keepBytes: BigInt(policy.bytesMax),
+      }),
+    );

@@ -1,0 +1,16 @@
+import { canonicalDirectory } from "../grpc/canonical-path.js";
+import { checkVolume, refuse } from "../grpc/fields.js";
+import type { RecoveryHandler, RecoveryParts } from "./parts.js";
+import { changedPolicies, fromPolicies, toPolicies } from "./retention-policies.js";
+
+export const setRetention =
+  ({ mutations, history }: RecoveryParts): RecoveryHandler<"setRetention"> =>
+  async (request) => {
+    checkVolume(request.volume, mutations.volumeName);
+    const added = fromPolicies(request.policies);
+    const removed = request.removePaths.map((path, at): string => canonicalDirectory(path, `remove_paths[${at}]`));
+    if (added.length + removed.length === 0) refuse("policies", "or remove_paths must be given");
+    const paths = new Set(added.map(({ path }) => path));
+    if (removed.some((path) => paths.has(path))) refuse("remove_paths", "must not name a path of policies");
+    return { policies: toPolicies(await history.setPolicies((now) => changedPolicies(now, added, removed))) };
+  };

@@ -1,0 +1,31 @@
+/** Reads a stream of chunks by counts of bytes. */
+export class ByteReader {
+  /** How many bytes were read. */
+  position = 0;
+  private rest: Uint8Array = new Uint8Array();
+
+  constructor(private readonly chunks: AsyncIterator<Uint8Array>) {}
+
+  /** Yields the next `sizeBytes` bytes, or fewer at the end of the stream. */
+  async *pieces(sizeBytes = Number.POSITIVE_INFINITY): AsyncGenerator<Uint8Array> {
+    for (const end = this.position + sizeBytes; this.position < end; ) {
+      if (this.rest.length === 0) {
+        const next = await this.chunks.next();
+        if (next.done) return;
+        this.rest = next.value;
+        continue;
+      }
+      const piece = this.rest.subarray(0, end - this.position);
+      this.rest = this.rest.subarray(piece.length);
+      this.position += piece.length;
+      yield piece;
+    }
+  }
+
+  /** The same in one buffer. */
+  async read(sizeBytes: number): Promise<Buffer> {
+    const pieces: Uint8Array[] = [];
+    for await (const piece of this.pieces(sizeBytes)) pieces.push(piece);
+    return Buffer.concat(pieces);
+  }
+}
