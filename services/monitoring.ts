@@ -23,8 +23,6 @@ import { within } from "./within.js";
 /** Counting the history takes at most a hundredth of the time. */
 const COUNT_PAUSE_FACTOR = 100;
 const PING_MS_MAX = 2_000;
-/** How long the end of a replica waits for its last figures and events. */
-const CLOSE_MS_MAX = 1_000;
 
 /** The parts of a replica that are monitored. */
 export interface Monitored {
@@ -57,7 +55,10 @@ export class Monitoring {
     const sources: Sources = {
       recorder: this.recorder,
       fileSystem: new Probe(() => fileSystemOf(volume)),
-      backup: new Probe(() => Promise.reject(new Error("not counted")), COUNT_PAUSE_FACTOR),
+      backup: new Probe(async () => {
+        if (!life.hasRecovered) throw new Error("the history is counted once the volume is recovered");
+        return await engine.history.usage();
+      }, COUNT_PAUSE_FACTOR),
       incidents: new Probe(async () => (await incidents.ledger.all()).map(({ incident }) => incident)),
       locks: new Probe(async () => {
         const rows = await everyone(leases.quorum);
@@ -92,12 +93,13 @@ export class Monitoring {
     this.recorder.publish().catch(() => undefined);
   }
 
+  /** Writes the last figures and sends the last events, within a bounded time. */
   async close(): Promise<void> {
     this.isClosed = true;
     const { hasRecovered, volumeAnswers } = this.parts.life;
     if (!hasRecovered || !volumeAnswers) return;
     const last = Promise.allSettled([this.recorder.publish(), this.webhook?.close()]);
-    await within(CLOSE_MS_MAX, last).catch(() => undefined);
+    await within(this.config.drainGraceMs / 2, last).catch(() => undefined);
   }
 
   /** Runs at multiples of `everyMs` by the clock, so that an interval does not straddle two minutes. */

@@ -77,7 +77,7 @@ export class Reports {
           `Recent figures of replica ${id} are missing: it starts, hangs, cannot write to the volume, or is of an older version.`,
       ),
       !fileSystem && "The volume did not tell its size in time.",
-      !backup && "The size of the history is not known yet.",
+      !backup && "The size of the history is missing: it is still being counted, or cannot be read.",
       !locks && "The locks are not counted: no majority of the lock servers answered in time.",
       !recorded && "The incidents are not counted: they could not be read in time.",
       replicas.length > REPLICAS_MAX &&

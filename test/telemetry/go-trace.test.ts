@@ -18,7 +18,11 @@ test("the trace of a Go client leads through the replica to Redis, also while th
   execFileSync(go!.build![0]!, go!.build!.slice(1));
   const cleanup = Cleanup.of(t);
   const sink = await startOtlpSink({ cleanup });
-  const { replica, redis, client } = await startWorld(cleanup, { ...sink.env, OTEL_TRACES_SAMPLER: "" });
+  const { replica, redis, client } = await startWorld(cleanup, {
+    ...sink.env,
+    OTEL_TRACES_SAMPLER: "",
+    OTEL_EXPORTER_OTLP_TIMEOUT: "30000",
+  });
   const driver = new Driver(go!.driver, go!.cwd, cleanup);
   await driver.tell({ verb: "open", client: "go", args: { addresses: [replica.address] } });
   const write = (path: string, traceparent: string) =>

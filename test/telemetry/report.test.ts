@@ -19,7 +19,7 @@ import { eventually } from "./eventually.js";
 
 const WRITES = Number(process.env.SAFEFILE_TEST_REPORT_WRITES ?? 40);
 const [MINUTE, HOUR, DAY] = [60_000, 3_600_000, 86_400_000];
-const FAST = { SAFEFILE_REPORT_MS: "200", SAFEFILE_HEARTBEAT_MS: "200" };
+const FAST = { SAFEFILE_REPORT_MS: "200", SAFEFILE_HEARTBEAT_MS: "200", SAFEFILE_DRAIN_GRACE_MS: "30000" };
 
 const reportOf = (client: SafefileClient, ms = HOUR) =>
   client.call(AdminService.method.getReport, { window: durationFromMs(ms), includeSeries: true });
@@ -106,12 +106,20 @@ test("the report equals the count of a known workload, through a kill, a restart
   const three = await startReplica({ cleanup, volume, redis: [redis.url], env: FAST });
   const last = connect(cleanup, three).client;
   await eventually(async () => {
-    const { replicas, incidents } = await check(last);
+    const { replicas, incidents, volume: history, warnings } = await check(last);
     assert.deepEqual(
       replicas.map(({ state }) => ReplicaState[state]),
       ["SERVING", "STOPPED", "DEAD"],
     );
     assert.equal(incidents.REPLICA_DEAD, 1n);
+    const { paths, revisions, logicalBytes, storeBytes } = history!;
+    assert.deepEqual([paths, revisions, logicalBytes].map(Number), [WRITES + 6, WRITES + 8, 100 * (WRITES + 8)]);
+    const sizes = execFileSync("find", [`${volume}/.safefile/journal`, "-type", "f", "-printf", "%s "]).toString();
+    assert.equal(
+      Number(storeBytes),
+      sizes.split(" ").reduce((sum, size) => sum + Number(size), 0),
+    );
+    assert.deepEqual(warnings, []);
   });
 
   await redis.kill();
@@ -161,7 +169,7 @@ test("a window holds its own minutes, old files are removed, and a damaged one i
 test("an operation that the volume fails counts as failed and as recovered, also after its replica has stopped", async (t) => {
   const cleanup = Cleanup.of(t);
   const site = await Site.start(cleanup);
-  const victim = await site.victim();
+  const victim = await site.victim({ reportMs: 60_000, drainGraceMs: 30_000 });
   cleanup.defer(() => victim.end());
   await victim.client.write("a", Buffer.from("1"));
   await victim.arm({ do: "fail", at: 1, code: "ENOSPC", only: "write", lasting: true, carriedOut: false });
