@@ -154,7 +154,7 @@ export const schema = z.strictObject({
     2_000,
     0,
     600_000,
-    "Term of a lease on the whole volume, which a replica takes while no other replica changes anything. Its changes then ask no lock server. If the replica dies, others wait up to this long. 0 turns such leases off.",
+    "Term of a lease on the whole volume or on a tree, which a replica takes while no other replica changes anything there. Its changes then ask no lock server. If the replica dies, others wait up to this long. 0 turns such leases off.",
   ),
   volumeLeaseAfterMs: number(
     1_000,

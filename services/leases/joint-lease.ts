@@ -1,5 +1,5 @@
 import type { FilePath } from "../model/path.js";
-import type { HeldLease, LeaseRequest } from "./leases.js";
+import type { HeldLease, LeaseRequest } from "./request.js";
 
 /**
  * Thrown when the volume's lease stops lending while a request collects several paths. The request gives back what it

@@ -1,59 +1,23 @@
 import { randomBytes } from "node:crypto";
 import { Redis, type RedisOptions } from "ioredis";
 import { ArgumentInvalidError, LockLostError, LockUnavailableError } from "../errors/index.js";
-import type { LeaseId, OperationId } from "../model/operation.js";
+import type { LeaseId } from "../model/operation.js";
 import type { FilePath } from "../model/path.js";
 import { type Entry, isPathLease, isVolumeLease, type Owner, soloPath } from "./entry.js";
 import { GrantedLease } from "./granted-lease.js";
 import { alonePaths, jointLease, NotLentError } from "./joint-lease.js";
+import { KeptTrees } from "./kept-trees.js";
 import { type LeaseLimits, queueMs } from "./lease-limits.js";
 import { type PathLease, PathQueues } from "./path-queues.js";
 import { type Granted, Quorum } from "./quorum.js";
+import type { HeldLease, LeaseRequest } from "./request.js";
 import { LockServer, type Safety } from "./server.js";
-import { normalised, pathTarget, subtreeTarget, type Target } from "./target.js";
+import { normalised, pathTarget, subtreeTarget } from "./target.js";
 import { VolumeLease } from "./volume-lease.js";
 import { endReason, timeoutOf } from "./wait-ends.js";
 import { Waiter, type Waiting } from "./waiter.js";
 
-export interface LeaseRequest {
-  readonly targets: readonly Target[];
-  /** The path that errors name. */
-  readonly path: string;
-  readonly waitMs: number;
-  readonly signal: AbortSignal;
-  readonly owner: Omit<Owner, "sinceMs" | "incarnation">;
-  /** The lease under which the request acts, mostly a client's lock. It covers the targets and does not block them. */
-  readonly under?: LeaseId | "";
-  /** Whether the change takes no longer than a flush. Then it may use the lease on the whole volume. */
-  readonly isBrief?: boolean;
-  /**
-   * Called when the lock servers are asked for the first time. Other questions sent at that moment cost no extra wait.
-   */
-  readonly onAsking?: () => void;
-}
-
-/** A lease as its user sees it. Leases give order and deadlines; safety never depends on them, only on batons. */
-export interface HeldLease {
-  readonly id: LeaseId;
-  readonly entry: Entry;
-  /** Aborted with LOCK_LOST when the term ran out, by the monotonic clock, before it could be renewed. */
-  readonly lost: AbortSignal;
-  /** Throws LOCK_LOST when the term has run out, even if the timer that aborts `lost` is late. */
-  assertHeld(): void;
-  readonly waitedMs: number;
-  /** Whether another holder or waiter was in the way. */
-  readonly hasWaited: boolean;
-  /** The holder or waiter in the way, as far as this replica saw it. */
-  readonly waitedFor: Owner | undefined;
-  /** Whether the replica had the lease already, so that no lock server was asked. */
-  readonly isKept: boolean;
-  /** For a single path: the last operation that was committed under this lease. Each one sets it when it commits. */
-  lastOperation: OperationId | undefined;
-  /** Gives it back without waiting for the lock servers. */
-  release(): void;
-  /** Stops renewing it and leaves it for its term: a client renews its own lock. */
-  leave(): Promise<void>;
-}
+export type { HeldLease, LeaseRequest };
 
 const NOBODY = { party: "", name: "", operation: "", traceId: "", spanId: "", isClientLock: false, priority: 0 };
 const SETTLE_STEP_MS = 5;
@@ -77,7 +41,7 @@ export class Leases {
   private readonly waiters = new Map<LeaseId, Waiter>();
   private readonly held = new Map<LeaseId, GrantedLease>();
   private readonly queues: PathQueues;
-  private readonly volumeLease: VolumeLease;
+  private readonly trees: KeptTrees;
   /**
    * Begins the ids of this replica's requests, also before it has an incarnation. In hex, because people type the ids
    * of locks and a leading dash would read as an option.
@@ -105,20 +69,27 @@ export class Leases {
     };
     const own: Safety = {
       isNothingGranted: async () =>
-        this.held.size === 0 && !this.volumeLease.isOut && !this.quorum.isGranting && (await safety.isNothingGranted()),
+        this.held.size === 0 &&
+        this.trees.out.length === 0 &&
+        !this.quorum.isGranting &&
+        (await safety.isNothingGranted()),
       restore: (server) => safety.restore(server),
     };
     const servers = urls.map((url) => new LockServer(url, volumeId, limits, own, listener, onError, connect));
     this.quorum = new Quorum(servers, limits.leaseMs);
     this.queues = new PathQueues(limits.leaseKeepMs, limits.leasesKeptMax, (held) => this.giveBack(held));
-    this.volumeLease = new VolumeLease(
-      this.quorum,
-      limits,
-      (lent) => this.ownEntry(lent),
-      (loan) => this.queues.lose(loan.path, loan),
-      () => {
-        for (const waiter of this.waiters.values()) if (waiter.isLentOnly) waiter.rouse();
-      },
+    this.trees = new KeptTrees(
+      (tree) =>
+        new VolumeLease(
+          tree,
+          this.quorum,
+          limits,
+          (lent) => this.ownEntry(tree, lent),
+          (loan) => this.queues.lose(loan.path, loan),
+          () => {
+            for (const waiter of this.waiters.values()) if (waiter.isLentOnly) waiter.rouse();
+          },
+        ),
     );
   }
 
@@ -144,7 +115,7 @@ export class Leases {
     const endMs = performance.now() + request.waitMs;
     // One rank for all attempts, so that the request keeps its place in the queue.
     const rank = this.rankOf(request);
-    const borrowed = several && (await this.volumeLease.ready()) && (await this.borrow(several, request, rank, endMs));
+    const borrowed = several && (await this.trees.ready(several)) && (await this.borrow(several, request, rank, endMs));
     if (borrowed) return borrowed;
     const waitMs = several ? Math.max(0, endMs - performance.now()) : request.waitMs;
     return this.acquireOne({ ...request, waitMs }, rank, false);
@@ -168,7 +139,7 @@ export class Leases {
   }
 
   /**
-   * Takes several paths from the lease on the whole volume, one after the other in sorted order, so that two such
+   * Takes several paths from the lease on a tree, one after the other in sorted order, so that two such
    * requests cannot deadlock. Returns undefined when that lease is not here, or ends meanwhile.
    */
   private async borrow(
@@ -204,13 +175,13 @@ export class Leases {
   }
 
   /**
-   * The entry of a lease for the replica itself: on the whole volume; or, with `lent`, on one path of it that a running
+   * The entry of a lease for the replica itself: on a tree; or, with `lent`, on one path of it that a running
    * change already uses. That one has the lowest rank, since no waiter may go before it.
    */
-  private ownEntry(lent?: { readonly path: FilePath; readonly owner: Owner }): Entry {
+  private ownEntry(tree: FilePath | "", lent?: { readonly path: FilePath; readonly owner: Owner }): Entry {
     const owner = lent?.owner ?? { ...NOBODY, incarnation: this.incarnation, sinceMs: Date.now() };
     const id = this.newId(lent ? "p" : "v");
-    const targets = [lent ? pathTarget(lent.path) : subtreeTarget("")];
+    const targets = [lent ? pathTarget(lent.path) : subtreeTarget(tree)];
     return { id, targets, rank: lent ? 1 : this.arrivalUs(), under: "", owner };
   }
 
@@ -236,14 +207,14 @@ export class Leases {
     let { waitMs } = request;
     for (;;) {
       if (waiter.failure) throw waiter.failure;
-      if (waiter.isLentOnly && !waiter.handed && !this.volumeLease.isLending()) throw new NotLentError();
+      if (waiter.isLentOnly && !waiter.handed && !(path && this.trees.over(path))) throw new NotLentError();
       signal.throwIfAborted();
       const { handed } = waiter;
       if (handed && handed.remainingMs > 0) return this.use(waiter, path, handed);
       if (handed && path) this.refuse(waiter, path, handed);
       const mayAsk = path === undefined || this.queues.mayAsk(path, waiter);
       const mayBorrow = mayAsk && waiter.isBrief && path !== undefined && !this.queues.isAskedFor(path, waiter);
-      const lent = mayBorrow ? this.volumeLease.lend(path) : undefined;
+      const lent = mayBorrow ? this.trees.over(path)?.lend(path) : undefined;
       const held = lent ?? (mayAsk ? await this.ask(waiter, request, waitMs) : undefined);
       if (held) return this.use(waiter, path, held);
       if (waitMs < waiter.leastWaitMs) {
@@ -274,7 +245,7 @@ export class Leases {
   ): Promise<GrantedLease | undefined> {
     const { entry } = waiter;
     this.queues.yieldTo(entry);
-    if (!soloPath(entry)) this.volumeLease.end();
+    if (!soloPath(entry)) this.trees.yieldTo(entry.targets);
     const isFirst = !waiter.hasAsked;
     if (isFirst) this.askers += 1;
     waiter.hasAsked = true;
@@ -305,8 +276,8 @@ export class Leases {
     if (path) {
       held.lost.addEventListener("abort", () => this.queues.lose(path, held), { once: true });
       // Changes under this lease come after those that were made under the volume's.
-      this.volumeLease.noteOperation(path, undefined);
-      if (waiter.isBrief) this.volumeLease.consider();
+      for (const lease of this.trees.out) lease.noteOperation(path, undefined);
+      if (waiter.isBrief) this.trees.consider([path]);
     }
     return held;
   }
@@ -353,7 +324,7 @@ export class Leases {
         isReleased = true;
         if (path) this.queues.pass(path, held);
         else this.giveBack(held);
-        if (!path && waiter.isBrief) this.volumeLease.consider();
+        if (!path && waiter.isBrief) this.trees.consider(entry.targets.map((each) => each.path as FilePath));
       },
       leave: async () => {
         await held.leave();
@@ -376,7 +347,7 @@ export class Leases {
   }
 
   private want(id: LeaseId, rank: number): void {
-    if (this.volumeLease.want(id)) return;
+    if (this.trees.out.some((lease) => lease.want(id))) return;
     const held = this.held.get(id);
     const waiter = this.waiters.get(id);
     if (!held && waiter) waiter.wantedRank = Math.min(waiter.wantedRank, rank);
@@ -388,7 +359,7 @@ export class Leases {
 
   /** How many requests wait here, and how many leases this replica has, used or kept. */
   get counts(): { readonly waiting: number; readonly held: number } {
-    return { waiting: this.waiters.size, held: this.held.size + Number(this.volumeLease.isOut) };
+    return { waiting: this.waiters.size, held: this.held.size + this.trees.out.length };
   }
 
   /** The requests that wait at this replica. */
@@ -403,8 +374,8 @@ export class Leases {
   /** Gives back kept leases, then waits until all leases are released and the servers know, or until `signal`. */
   async quiet(signal: AbortSignal): Promise<void> {
     this.queues.clear();
-    while ((this.held.size > 0 || this.volumeLease.isOut || this.quorum.isReleasing) && !signal.aborted) {
-      this.volumeLease.end(); // a change that just ended may have led to a new one
+    while ((this.counts.held > 0 || this.quorum.isReleasing) && !signal.aborted) {
+      for (const lease of this.trees.out) lease.end(); // a change that just ended may have led to a new one
       await new Promise((resolve) => setTimeout(resolve, SETTLE_STEP_MS));
     }
   }

@@ -112,8 +112,7 @@ local function clean()
   end
 end
 
-local function isSolo(member) return string.sub(member, 1, 2) == 'xp' end
--- Only for members of the path "": whether it is a lease on the whole volume.
+local function isExclusive(member) return string.sub(member, 1, 1) == 'x' end
 local function isWhole(member) return string.sub(member, 1, 2) == 'xs' end
 
 -- Iterates over the members of a path with scores in a range that pass 'matters'. Removes those that have ended.
@@ -246,8 +245,8 @@ local function wanted(targets, id)
   return lowest and string.format('%.0f', lowest) or ''
 end
 
--- Tells replicas that hold one of these paths alone, or the whole volume, that an entry waits. They may keep such
--- leases, or pass them from one operation to the next, until another replica wants them.
+-- Tells replicas that hold one of these paths alone, or a tree that overlaps them, that an entry waits. They may keep
+-- such leases, or pass them from one operation to the next, until another replica wants them.
 local function tellHolders(entry, id)
   local seen, count = {}, 0
   local function look(path, matters)
@@ -260,13 +259,13 @@ local function tellHolders(entry, id)
       end
     end
   end
-  look('', isWhole)
   for _, target in ipairs(entry.t) do
-    look(target[1], isSolo)
+    for _, path in ipairs(over(target[1])) do look(path, isWhole) end
+    look(target[1], isExclusive)
     if target[2] == 's' then
       for _, path in ipairs(below(target[1])) do
         if count >= 256 then return end
-        look(path, isSolo)
+        look(path, isExclusive)
       end
     end
   end

@@ -27,10 +27,10 @@ const DETACH_MS = 50;
 const LAST = 1 / 10;
 
 /**
- * The lease on the whole volume, for a replica that is alone in changing anything. Brief changes borrow single paths
- * from it and ask no lock server.
+ * The lease on the whole volume, or on a tree of it, for a replica that is alone in changing anything there. Brief
+ * changes borrow single paths from it and ask no lock server.
  *
- * - none: `consider` asks for the lease once the lock servers grant one path after the other.
+ * - none: `KeptTrees` asks for the lease once the lock servers grant one path after the other.
  * - lending: `lend` gives out paths. Unused for `leaseKeepMs`, the lease is given back.
  * - ending: another replica wants something, so nothing more is lent. The lease is given back when the last loan ends.
  *   A change that still runs gets a lease on its own path (`detach`), so that other replicas need not wait for it.
@@ -49,6 +49,8 @@ export class VolumeLease {
   /** Whether lending has stopped because another replica waits. */
   private isEnding = false;
   private isWantedEarly = false;
+  private hasRival = false;
+  private isMakingWay = false;
   private usedMs = 0;
   private askedMs = Number.NEGATIVE_INFINITY;
   private pauseMs: number;
@@ -56,9 +58,10 @@ export class VolumeLease {
   private readonly lastOperations: LRUCache<FilePath, OperationId>;
 
   constructor(
+    readonly tree: FilePath | "",
     private readonly quorum: Quorum,
     private readonly limits: VolumeLeaseLimits,
-    /** Makes the entry for the whole volume or, with `lent`, for a path whose loan gets a lease of its own. */
+    /** Makes the entry for the whole tree or, with `lent`, for a path whose loan gets a lease of its own. */
     private readonly newEntry: (lent?: { readonly path: FilePath; readonly owner: Owner }) => Entry,
     /** Called for each loan that ended early, with the lease. */
     private readonly onLost: (loan: LentLease) => void,
@@ -66,8 +69,9 @@ export class VolumeLease {
     private readonly onEnding: () => void,
   ) {
     this.pauseMs = limits.volumeLeaseAfterMs;
-    this.nextMs = performance.now() + this.pauseMs;
-    this.lastOperations = new LRUCache({ max: Math.max(1, limits.leasesKeptMax) });
+    this.nextMs = tree === "" ? performance.now() + this.pauseMs : 0;
+    // With `max`, the cache would take all of its memory at once.
+    this.lastOperations = new LRUCache({ maxSize: Math.max(1, limits.leasesKeptMax), sizeCalculation: () => 1 });
   }
 
   private get termMs(): number {
@@ -78,12 +82,21 @@ export class VolumeLease {
     return this.held !== undefined || this.asking !== undefined || this.detached.size > 0;
   }
 
+  /** Whether another replica or a client's lock was in the tree lately, so that narrower trees are tried instead. */
+  get isShared(): boolean {
+    return this.hasRival && !this.held && performance.now() < this.nextMs;
+  }
+
   /** Called after the lock servers have granted a path. Two such grants in a short time make this lease worthwhile. */
-  consider(): void {
+  isDue(): boolean {
     const nowMs = performance.now();
     const isBusy = nowMs - this.askedMs < this.limits.leaseKeepMs;
     this.askedMs = nowMs;
-    if (this.limits.volumeLeaseMs === 0 || !isBusy || this.isOut || nowMs < this.nextMs) return;
+    return this.limits.volumeLeaseMs > 0 && isBusy && !this.isOut && nowMs >= this.nextMs;
+  }
+
+  ask(): void {
+    this.hasRival = this.isMakingWay = false;
     this.taking = this.take()
       .catch(() => this.putOff())
       .finally(() => {
@@ -107,12 +120,13 @@ export class VolumeLease {
       if (vote.is === "granted") {
         // A waiter of low priority, for example, whose turn comes after this request.
         if (vote.wanted !== undefined) this.isWantedEarly = true;
-        this.hold(new GrantedLease(this.quorum, entry, vote.lock, vote.endsMs, termMs, "/"));
+        this.hold(new GrantedLease(this.quorum, entry, vote.lock, vote.endsMs, termMs, this.tree || "/"));
       } else {
         // This replica's own lease on several paths is in the way. It ends soon, so the pause does not grow.
-        const blocker = vote.is === "refused" ? vote.blocker?.entry.owner : undefined;
-        if (blocker?.incarnation === entry.owner.incarnation && !blocker.isClientLock)
-          this.nextMs = performance.now() + this.pauseMs;
+        const blocker = vote.is === "refused" ? vote.blocker?.entry : undefined;
+        const isOwn = blocker?.id.split(".")[0] === entry.id.split(".")[0] && !blocker?.owner.isClientLock;
+        this.hasRival = vote.is === "refused" && !isOwn;
+        if (isOwn) this.nextMs = performance.now() + this.pauseMs;
         else this.putOff();
       }
     } finally {
@@ -156,6 +170,7 @@ export class VolumeLease {
     if (this.asking?.id === id) this.isWantedEarly = true;
     else if (this.held?.entry.id === id) this.end();
     else return false;
+    this.hasRival = true;
     return true;
   }
 
@@ -168,6 +183,12 @@ export class VolumeLease {
     this.onEnding();
     this.endIfUnused();
     this.detachSoon(held);
+  }
+
+  /** Ends for an attempt at a wider tree. If that fails, this one may be taken again at once. */
+  makeWay(): void {
+    this.isMakingWay = true;
+    this.end();
   }
 
   /** One change that takes long, or hangs with its file system, must not keep other replicas from the whole volume. */
@@ -199,13 +220,14 @@ export class VolumeLease {
 
   private endIfUnused(): void {
     if (this.loans.size > 0) return;
-    this.putOff();
+    if (this.hasRival || !this.isMakingWay) this.putOff();
     this.forget();
   }
 
   private forget(): void {
     const { held } = this;
     this.held = undefined;
+    this.lastOperations.clear();
     this.isEnding = false;
     void held?.release();
     this.onEnding();

@@ -120,16 +120,13 @@ export class FakeLockTable {
   }
 
   /**
-   * Notifies holders that are in the way of `entry`: of a single path or of the whole volume, which they may give back
+   * Notifies holders that are in the way of `entry`: of a single path or of a tree, which they may give back
    * early.
    */
   private tellHolders(entry: Entry): void {
     for (const { state, entry: theirs } of this.table.list()) {
       const isInTheWay = theirs.targets.some(
-        (target) =>
-          (target.scope === "path" || target.path === "") &&
-          target.mode === "exclusive" &&
-          entry.targets.some((own) => conflict(own, target)),
+        (target) => target.mode === "exclusive" && entry.targets.some((own) => conflict(own, target)),
       );
       if (state === "holding" && isInTheWay && theirs.id !== entry.id && theirs.id !== entry.under)
         this.publish(`want ${theirs.id} ${entry.rank.toFixed(0)}`);
