@@ -2,7 +2,7 @@
 export type Frame = readonly Uint8Array[];
 
 /** The prefix that gRPC puts before each message: a flag, 0 for "not compressed", and the length. */
-const HEAD_BYTES = 5;
+export const HEAD_BYTES = 5;
 
 /**
  * One or several encoded messages that leave in one write. With a write for each, HTTP/2 would spend a turn of the

@@ -15,6 +15,7 @@ import { ConsoleServer, type ConsoleSettings, type Route } from "../web/console-
 import { ANSWER_BYTES_MAX } from "./answer-size.js";
 import type { AnyHandler, Calls, Handlers } from "./call.js";
 import { definitionOf } from "./definition.js";
+import { serveDirectly } from "./direct.js";
 import { ListenError } from "./listen-error.js";
 import { TlsCredentials } from "./tls-credentials.js";
 import { widenWindows } from "./windows.js";
@@ -95,6 +96,7 @@ export class Server {
       ...routesOf(LockService, services.locks),
       ...routesOf(AdminService, services.admin),
     ];
+    serveDirectly(this.server, calls, routes, limits.messageBytesMax);
     this.console = new ConsoleServer(calls, routes, limits, tls);
   }
 

@@ -1,0 +1,112 @@
+import type { IncomingHttpHeaders, OutgoingHttpHeaders, ServerHttp2Stream } from "node:http2";
+import { status as Code } from "@grpc/grpc-js";
+import { type Frame, Frames, HEAD_BYTES } from "./frames.js";
+import type { Session, Wire, WireStatus } from "./wire.js";
+
+const HEADERS = {
+  ":status": 200,
+  "content-type": "application/grpc+proto",
+  "grpc-accept-encoding": "identity,deflate,gzip",
+};
+const OK = { "grpc-status": Code.OK };
+
+type Status = Omit<WireStatus, "metadata"> & Partial<WireStatus>;
+
+/** A gRPC call with one uncompressed request, served from its HTTP/2 stream. */
+export class DirectCall implements Wire {
+  request: object = {};
+  readonly session: Session;
+  private readonly deadline: NodeJS.Timeout | undefined;
+  private onCancelled: (() => void) | undefined;
+  private hasStatus = false;
+
+  constructor(
+    private readonly stream: ServerHttp2Stream,
+    private readonly headers: IncomingHttpHeaders,
+    private readonly encode: (message: object) => Frame,
+    timeoutMs: number | undefined,
+  ) {
+    this.session = stream.session as Session;
+    // Every error is followed by "close".
+    stream.on("error", () => undefined);
+    stream.on("close", () => this.cancel());
+    if (timeoutMs !== undefined)
+      this.deadline = setTimeout(() => this.refuse(Code.DEADLINE_EXCEEDED, "Deadline exceeded"), timeoutMs);
+  }
+
+  get metadata(): Wire["metadata"] {
+    return { get: (name) => (this.headers[name] === undefined ? [] : [String(this.headers[name])]) };
+  }
+
+  private get isOver(): boolean {
+    return this.hasStatus || this.stream.destroyed || this.stream.closed;
+  }
+
+  /** Calls `onRequest` once the caller has sent exactly one message. Any other call gets the status that grpc-js gives it. */
+  receive(bytesMax: number, onRequest: (bytes: Buffer) => void): void {
+    const pieces: Buffer[] = [];
+    let receivedBytes = -HEAD_BYTES;
+    let sizeBytes: number | undefined;
+    this.stream.on("data", (piece: Buffer) => {
+      if (this.isOver) return;
+      pieces.push(piece);
+      receivedBytes += piece.length;
+      if (receivedBytes < 0) return;
+      sizeBytes ??= Buffer.concat(pieces, HEAD_BYTES).readUInt32BE(1);
+      if (sizeBytes > bytesMax)
+        this.refuse(Code.RESOURCE_EXHAUSTED, `Received message larger than max (${sizeBytes} vs ${bytesMax})`);
+      else if (receivedBytes > sizeBytes) this.refuse(Code.UNIMPLEMENTED, "Received a second request message");
+    });
+    this.stream.on("end", () => {
+      if (this.isOver) return;
+      // Also a single piece is copied: it is a view of all that was read from the socket with it.
+      if (receivedBytes === sizeBytes) onRequest(Buffer.concat(pieces.splice(0)).subarray(HEAD_BYTES));
+      else this.refuse(Code.UNIMPLEMENTED, "Received no request message");
+    });
+  }
+
+  write(messages: object): boolean {
+    if (this.isOver) return true;
+    const frames = new Frames(Array.isArray(messages) ? messages.map(this.encode) : [this.encode(messages)]);
+    const bytes = Buffer.allocUnsafe(HEAD_BYTES + frames.byteLength);
+    frames.copy(bytes, HEAD_BYTES);
+    if (!this.stream.headersSent) this.stream.respond(HEADERS, { waitForTrailers: true });
+    return this.stream.write(bytes);
+  }
+
+  end(): void {
+    this.finish(OK);
+  }
+
+  emit(_event: "error", { code, details, metadata }: Status): void {
+    this.finish({ "grpc-status": code, "grpc-message": encodeURI(details), ...metadata?.toHttp2Headers() });
+  }
+
+  on(_event: "cancelled", listener: () => void): void {
+    this.onCancelled = listener;
+    if (this.isOver) listener();
+  }
+
+  once(event: "drain", listener: () => void): void {
+    this.stream.once(event, listener);
+  }
+
+  /** Ends the call, whatever its handler is doing. */
+  refuse(code: Code, details: string): void {
+    this.emit("error", { code, details });
+    this.cancel();
+  }
+
+  private cancel(): void {
+    clearTimeout(this.deadline);
+    this.onCancelled?.();
+  }
+
+  private finish(trailers: OutgoingHttpHeaders): void {
+    if (this.isOver) return;
+    this.hasStatus = true;
+    const { stream } = this;
+    if (stream.headersSent) stream.on("wantTrailers", () => stream.sendTrailers(trailers)).end();
+    else stream.respond({ ...HEADERS, ...trailers }, { endStream: true });
+  }
+}

@@ -1,0 +1,72 @@
+/**
+ * The direct path: the most frequent small calls go from their HTTP/2 stream to `Calls`, past the layers of grpc-js.
+ * Connections, TLS and every unusual call, such as a compressed one, stay with grpc-js.
+ */
+import type { IncomingHttpHeaders, ServerHttp2Stream } from "node:http2";
+import type { DescMethod } from "@bufbuild/protobuf";
+import * as grpc from "@grpc/grpc-js";
+import type { AnyHandler, Calls } from "./call.js";
+import { encoderOf } from "./chunk-frame.js";
+import { readRequest } from "./definition.js";
+import { DirectCall } from "./direct-call.js";
+import type { Answer } from "./wire.js";
+
+/** None of their answers can exceed the largest message. */
+const DIRECT: ReadonlySet<string> = new Set(["WriteFile", "ReadFile", "StatFile"]);
+const TYPES: ReadonlySet<unknown> = new Set(["application/grpc", "application/grpc+proto"]);
+const UNITS_MS: Readonly<Record<string, number>> = { H: 3_600_000, M: 60_000, S: 1_000, m: 1, u: 1e-3, n: 1e-6 };
+/** A timer of Node with a longer time fires at once. */
+const TIMER_MS_MAX = 2 ** 31 - 1;
+
+type OnStream = (interceptors: unknown, stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => void;
+
+/** NaN for a header that is not well-formed. */
+function timeoutMsOf(header: unknown): number | undefined {
+  if (header === undefined) return undefined;
+  const [, count, unit = ""] = /^(\d{1,8})(\w)$/.exec(String(header)) ?? [];
+  return Math.min(Math.floor(Number(count) * Number(UNITS_MS[unit])), TIMER_MS_MAX);
+}
+
+const answerTo =
+  (call: DirectCall): Answer =>
+  (failure, message) => {
+    if (failure) return call.emit("error", failure);
+    try {
+      call.write(message as object);
+      call.end();
+    } catch {
+      call.refuse(grpc.status.INTERNAL, "Error serializing response");
+    }
+  };
+
+/** Call this before `server` is bound. grpc-js has no hook for streams, so this wraps a private method of the pinned version. */
+export function serveDirectly(
+  server: grpc.Server,
+  calls: Calls,
+  routes: readonly { readonly method: DescMethod; readonly handler: AnyHandler | undefined }[],
+  messageBytesMax: number,
+): void {
+  const direct = new Map(
+    routes
+      .filter(({ method }) => DIRECT.has(method.name))
+      .map(({ method, handler }) => [
+        `/${method.parent.typeName}/${method.name}`,
+        { method, handler, encode: encoderOf(method.output) },
+      ]),
+  );
+  const inner = server as unknown as { _streamHandler?: OnStream };
+  const ordinary = inner._streamHandler;
+  if (!ordinary) throw new Error("this version of grpc-js hands out its streams in another way");
+  inner._streamHandler = (interceptors, stream, headers) => {
+    const route = direct.get(headers[":path"] ?? "");
+    const timeoutMs = timeoutMsOf(headers["grpc-timeout"]);
+    const isPlain = TYPES.has(headers["content-type"]) && (headers["grpc-encoding"] ?? "identity") === "identity";
+    if (!route || !isPlain || Number.isNaN(timeoutMs)) return ordinary.call(server, interceptors, stream, headers);
+    const { method, handler, encode } = route;
+    const call = new DirectCall(stream, headers, encode, timeoutMs);
+    call.receive(messageBytesMax, (bytes) => {
+      call.request = readRequest(method.input, bytes);
+      calls.run(method, handler, call, method.methodKind === "unary" ? answerTo(call) : undefined);
+    });
+  };
+}
