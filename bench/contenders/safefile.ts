@@ -1,7 +1,7 @@
 /** Safefile as its callers use it: separate replicas, a Redis that syncs every write, and the TypeScript client. */
 import { mkdir } from "node:fs/promises";
 import path from "node:path";
-import { type FileWrite, SafefileClient } from "@safefile/client";
+import { type FileWrite, newRequestId, SafefileClient } from "@safefile/client";
 import { type Redis, startRedis } from "../../test/cluster/redis.js";
 import { type Replica, startReplica } from "../../test/cluster/replica.js";
 import { type Contender, chunksOf, contentOf, type Place, tenOf } from "../contender.js";
@@ -109,7 +109,7 @@ export async function stream(safefile: Safefile, place: Place): Promise<Contende
     }
   }
   const read = async (): Promise<void> => {
-    for await (const { requestId, error } of client.writeMany(writes(), { inFlight: 1_024 })) {
+    for await (const { requestId, error } of client.writeMany(writes(), { inFlight: 1_024, shortAnswers: true })) {
       const caller = answered.get(requestId);
       answered.delete(requestId);
       if (error) caller?.reject(error);
@@ -120,12 +120,10 @@ export async function stream(safefile: Safefile, place: Place): Promise<Contende
     for (const caller of answered.values()) caller.reject(error);
   });
   const { prepare } = unary([client]);
-  let sent = 0;
   return {
     write: (path, sizeBytes) => {
       const caller = Promise.withResolvers<void>();
-      sent += 1;
-      const requestId = `stream-${sent}`;
+      const requestId = newRequestId();
       answered.set(requestId, caller);
       waiting.push({ path, data: contentOf(sizeBytes), requestId });
       wake.resolve();

@@ -33,7 +33,7 @@ func TestRepeatsHaveOneRequestID(t *testing.T) {
 	if _, err := client.Write(t.Context(), "a", []byte("x")); err != nil {
 		t.Fatal(err)
 	}
-	uuid := regexp.MustCompile(`^[0-9a-f]{8}-[0-9a-f]{4}-4[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$`)
+	uuid := regexp.MustCompile(`^[0-9a-f]{8}-[0-9a-f]{4}-7[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$`)
 	if len(ids) != 3 || ids[0] != ids[1] || ids[1] != ids[2] || !uuid.MatchString(ids[0]) {
 		t.Errorf("the ids were %q", ids)
 	}

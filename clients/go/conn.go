@@ -3,6 +3,7 @@ package safefile
 import (
 	"context"
 	"crypto/rand"
+	"encoding/binary"
 	"encoding/hex"
 	"errors"
 	"io"
@@ -126,11 +127,12 @@ func setRequestID(message protoreflect.Message) {
 	message.Set(message.Descriptor().Fields().ByName("request_id"), protoreflect.ValueOfString(newID()))
 }
 
-// newID makes a random UUID.
+// newID makes a UUID of version 7. It begins with the time, by which a replica can tell that it is new.
 func newID() string {
 	var id [16]byte
-	rand.Read(id[:]) // It never fails.
-	id[6] = id[6]&0x0f | 0x40
+	binary.BigEndian.PutUint64(id[:], uint64(time.Now().UnixMilli())<<16)
+	rand.Read(id[6:]) // It never fails.
+	id[6] = id[6]&0x0f | 0x70
 	id[8] = id[8]&0x3f | 0x80
 	text := hex.EncodeToString(id[:])
 	return text[:8] + "-" + text[8:12] + "-" + text[12:16] + "-" + text[16:20] + "-" + text[20:]

@@ -36,7 +36,7 @@ type RequestIDOption struct {
 }
 
 // RequestID makes it safe to repeat the whole call: a second call with the same id and contents returns the outcome of
-// the first. Default: a random UUID.
+// the first. Default: a new UUID.
 func RequestID(id string) RequestIDOption {
 	return RequestIDOption{option: func(s *settings) {
 		s.requestID = id

@@ -7,6 +7,8 @@ export interface Known {
   readonly earlier: OperationId | undefined;
   /** For each path, the newest operation up to which everything is indexed. */
   readonly heads: ReadonlyMap<FilePath, OperationId>;
+  /** The highest stamp of any request id in the index; undefined when it cannot tell. */
+  readonly stamp?: number | undefined;
 }
 
 /** Keys in one command: Redis serves no other client meanwhile. */
@@ -60,8 +62,10 @@ export class LookUps {
     try {
       const [ready, ...found] = await this.look(keys);
       this.isInDoubt = !ready;
+      const last = found[keys.length];
+      const stamp = last ? Number(last) : undefined;
       const answers = found.values();
-      for (const each of asked) each.answer.resolve(ready ? knownOf(each, answers) : undefined);
+      for (const each of asked) each.answer.resolve(ready ? { ...knownOf(each, answers), stamp } : undefined);
     } catch (error) {
       this.isInDoubt = true;
       // Look-ups that came meanwhile would only fail later, for the same reason.

@@ -61,10 +61,11 @@ end
 
 /**
  * KEYS[1] is the prefix of all keys. ARGV has the keys of requests, `r:<id>`, and of paths, `f:<hash>`, in any order.
- * Returns `ready`, or nothing when the index is incomplete; then the operation or head for each key.
+ * Returns `ready`, or nothing when the index is incomplete; then the operation or head for each key; then the highest
+ * stamp of a request id (see `RecentRequests`), unless a replica of version 0.1 may have added ids.
  */
 export const LOOK_UP = script(`${LOOK}
-local _, ready, requests, isShared = look()
+local state, ready, requests, isShared, counts = look()
 local found = { ready }
 for at, key in ipairs(ARGV) do
   if string.sub(key, 1, 1) == 'r' then
@@ -74,6 +75,7 @@ for at, key in ipairs(ARGV) do
     found[at + 1] = operation
   else found[at + 1] = redis.call('HGET', P .. key, 'h') end
 end
+found[#ARGV + 2] = state == 'whole' and not isShared and string.format('%.0f', counts.stamp or 0)
 return found`);
 
 /** Returns the state that `look` finds, or nothing while the index is missing or incomplete. */
@@ -131,10 +133,12 @@ local function sweep()
     end
   end
 end
-local at = 7
+local at, stamp = 7, counts.stamp or 0
 for _ = 1, tonumber(ARGV[6]) do
   local id, operation, untilMs = ARGV[at], ARGV[at + 1], tonumber(ARGV[at + 2])
   at = at + 3
+  local high, low = string.match(id, '^(%x%x%x%x%x%x%x%x)%-(%x%x%x%x)%-7', math.max(1, #id - 35))
+  if high then stamp = math.max(stamp, tonumber(high, 16) * 65536 + tonumber(low, 16)) end
   if untilMs > nowMs then
     local name = 'requests:' .. string.format('%.0f', math.floor(untilMs / HALF_DAY_MS))
     local added = redis.call('HSET', P .. name, id, operation)
@@ -143,6 +147,7 @@ for _ = 1, tonumber(ARGV[6]) do
     if isShared then redis.call('SET', P .. 'r:' .. id, operation, 'PXAT', ARGV[at - 1]) end
   end
 end
+if stamp > (counts.stamp or 0) then redis.call('HSET', P .. 'counts', 'stamp', string.format('%.0f', stamp)) end
 local number
 local function nextNumber()
   if not number then

@@ -4,6 +4,7 @@ import type { IncarnationId, OperationId } from "../model/operation.js";
 import { isSameRequest, type RequestName } from "../model/owned-id.js";
 import { type OperationRecord, withoutBytes } from "../model/record.js";
 import { Announcement } from "./announcement.js";
+import { RecentRequests } from "./recent-requests.js";
 
 const RETRY_MS = 200;
 const BATCH_MAX = 256;
@@ -13,6 +14,7 @@ const BATCH_MAX = 256;
  * watermark, up to which this replica's journal is indexed. If Redis misses one, readers find the change on the volume.
  */
 export class Announcer {
+  readonly recent = new RecentRequests();
   private readonly waiting: OperationRecord[] = [];
   /** How many batches Redis has received. When it reports fewer, it has lost some. */
   private batches = 0;
@@ -49,6 +51,7 @@ export class Announcer {
    * operation commits, they are indexed, oldest first.
    */
   begin(records: readonly OperationRecord[]): Announcement {
+    for (const { requestId } of records) this.recent.add(requestId);
     return new Announcement(this.journal.begin(), () => {
       // The index needs sizes and digests; a backlog of contents would fill the memory (I14).
       this.waiting.push(...records.map(withoutBytes));

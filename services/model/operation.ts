@@ -30,9 +30,9 @@ export const isRepair = (operation: OperationId): boolean => operation.endsWith(
 
 /** Splits an operation id. Throws on anything else, NO_OPERATION included. */
 export function partsOf(operation: OperationId): { incarnation: IncarnationId; sequence: number } {
-  const parts = OPERATION.exec(operation);
-  if (!parts) throw new TypeError(`not an operation id: ${operation}`);
-  return { incarnation: parts[1] as IncarnationId, sequence: Number(parts[2]) };
+  if (!OPERATION.test(operation)) throw new TypeError(`not an operation id: ${operation}`);
+  const incarnation = operation.slice(0, INCARNATION_LETTERS) as IncarnationId;
+  return { incarnation, sequence: Number.parseInt(operation.slice(INCARNATION_LETTERS + 1), 10) };
 }
 
 /** Crockford's base 32, as ULIDs use it. */

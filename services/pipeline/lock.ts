@@ -77,11 +77,11 @@ export class Lock {
 
   /**
    * Asks the index for the request id and the last indexed operations of the paths. It need not be asked when the
-   * caller gave no request id and the lease knows the last operation of the path.
+   * request id is certainly new and the lease knows the last operation of the path.
    */
   private lookUp(operation: Operation, { lastOperation }: OperationLease): Promise<Known> {
     const only = (operation.intents[0] ?? operation.checks[0])?.path;
-    if (only && lastOperation && !operation.isRepeatable)
+    if (only && lastOperation && (!operation.isRepeatable || this.announcer.recent.isNew(operation.requestId)))
       return Promise.resolve({ earlier: undefined, heads: new Map([[only, lastOperation]]) });
     return this.ask(operation);
   }
@@ -93,7 +93,12 @@ export class Lock {
     const earlier = isRepeatable ? this.announcer.operationOf(operation) : undefined;
     const asked = this.index.lookUp(ownedId(identity, requestId), paths);
     const looking = earlier ? asked.then((known) => ({ ...known, earlier })) : asked;
-    looking.catch(() => undefined); // The stage that awaits the answer reports the failure.
+    const { recent } = this.announcer;
+    // The stage that awaits the answer reports a failure.
+    looking.then(
+      ({ stamp }) => recent.learn(stamp),
+      () => recent.learn(undefined),
+    );
     return looking;
   }
 

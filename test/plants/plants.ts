@@ -24,6 +24,7 @@ export const SUITES = {
   },
   "kept batons": { file: "test/protocol/kept-batons.test.js", env: {}, only: "survivor|cache" },
   drafts: { file: "test/pipeline/lane.test.js", env: {}, only: "wrong draft" },
+  "request ids": { file: "test/pipeline/recent-requests.test.js", env: {} },
   "stale guess": { file: "test/protocol/stale-guess.test.js", env: {} },
   interleavings: { file: "test/protocol/interleaving.test.js", env: { SAFEFILE_TEST_INTERLEAVINGS: "40" } },
   contended: {
@@ -159,6 +160,22 @@ export const PLANTS: readonly Plant[] = [
     planted: "",
     suite: "drafts",
     says: /the staged file has another size/,
+  },
+  {
+    name: "a request id counts as new although the index has a later one",
+    file: "services/pipeline/lock.js",
+    text: "recent.learn(stamp)",
+    planted: "recent.learn(0)",
+    suite: "request ids",
+    says: /I5: carried out twice/,
+  },
+  {
+    name: "the request ids of a rival's changes under the lease are not remembered",
+    file: "services/indexing/announcer.js",
+    text: "for (const { requestId } of records)",
+    planted: "for (const { requestId } of records.slice(-1))",
+    suite: "request ids",
+    says: /I5: carried out twice/,
   },
   {
     name: "a rival operation is looked at, but not fenced",

@@ -31,9 +31,16 @@ export class Client {
 
   async work(changes: number): Promise<void> {
     for (let change = 0; change < changes; change++) {
-      await this.change(`${this.name}-${change}`);
+      await this.change(this.world.chance(0.7) ? this.stampedId() : `${this.name}-${change}`);
       if (this.world.chance(0.3)) await sleep(this.world.random() * 300);
     }
+  }
+
+  /** A UUID of version 7, by a clock that is wrong now and then. */
+  private stampedId(): string {
+    const hex = (value: number): string => Math.floor(value).toString(16).padStart(12, "0");
+    const time = hex(Date.now() + (this.world.chance(0.2) ? (this.world.random() - 0.5) * 2_000 : 0));
+    return `${time.slice(0, 8)}-${time.slice(8)}-7000-8000-${hex(this.world.random() * 2 ** 48)}`;
   }
 
   private async replica(): Promise<Replica> {

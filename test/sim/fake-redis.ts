@@ -1,6 +1,7 @@
 import { createHash } from "node:crypto";
 import { EventEmitter } from "node:events";
 import type { Redis } from "ioredis";
+import { stampOf } from "../../services/indexing/recent-requests.js";
 import { BOOK } from "../../services/leases/script.js";
 import { FakeLockTable } from "../leases/fake-lock-table.js";
 
@@ -27,9 +28,10 @@ const holds = (redis: FakeRedis, prefix: string, claim: unknown): boolean =>
  */
 const SCRIPTS: Readonly<Record<string, Script>> = {
   // services/index: LOOK_UP
-  "7cf6aa13b9514141df33a66e013930a47801566b": (redis, prefix, keys) => [
+  "4770d6480ff4faa2f9dd3ba92e4a33e55b70d887": (redis, prefix, keys) => [
     redis.get(`${prefix}ready`),
     ...keys.map(text).map((key) => (key.startsWith("r") ? redis.get(prefix + key) : redis.hget(prefix + key, "h"))),
+    redis.hget(`${prefix}counts`, "stamp") ?? "0",
   ],
   // services/index: STATE
   "621af7edd19a5db6acd5adc599de0995b5bd9c18": (redis, prefix) =>
@@ -40,11 +42,13 @@ const SCRIPTS: Readonly<Record<string, Script>> = {
   d74e13066d0204957474d0a15aa2a2b700b50b3c: (redis, prefix, [from, to, count]) =>
     redis.get(`${prefix}ready`) === null ? null : redis.range(`${prefix}paths`, text(from), text(to), Number(count)),
   // Simulations watch no files, so the log of changes is left out.
-  ee3ae4b3f43ba575d1c996d66bd19ac9b66fac5c: (redis, prefix, [_changesKeptMax, incarnation, ...rest]) => {
+  "42ea8457c66591edc763fd031ec55e9a43db0a4c": (redis, prefix, [_changesKeptMax, incarnation, ...rest]) => {
     const [expected = 0, batch = 0, sequence = 0, requests = 0] = rest.splice(0, 4).map(Number);
     for (let each = 0; each < requests; each++) {
       const [request, operation, expiresAtMs] = rest.splice(0, 3).map(text);
       redis.set(`${prefix}r:${request}`, operation as string, Number(expiresAtMs) - Date.now());
+      const stamp = stampOf(request?.slice(-36) ?? "") ?? 0;
+      if (stamp > Number(redis.hget(`${prefix}counts`, "stamp"))) redis.hset(`${prefix}counts`, "stamp", String(stamp));
     }
     const isWhole = redis.get(`${prefix}ready`) !== null;
     while (rest.length > 0) {

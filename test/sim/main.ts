@@ -11,6 +11,9 @@ const from = Number(process.env.FROM ?? 1);
 const flavour = (process.env.FLAVOUR ?? "ordered") as Flavour;
 const violationsMax = Number(process.env.VIOLATIONS ?? 10);
 
+// Most errors of a run are expected, and their stacks take a fifth of its time. A single seed shows them.
+if (seeds > 1) Error.stackTraceLimit = 0;
+
 const startMs = Date.now();
 const happened = new Map<string, number>();
 let steps = 0;

@@ -183,7 +183,7 @@ export class Scheduler {
 
   /** Lets one of the processes that can go on take its turn. Returns false when there is none. */
   private grant(): boolean {
-    const due = this.waking.filter(({ atMs }) => atMs <= this.elapsedMs);
+    const due = this.timers.filter(({ atMs }) => atMs <= this.elapsedMs);
     const able = [...this.actors].filter(
       (actor) => actor.state === "running" && (actor.ready.length > 0 || due.some((timer) => timer.actor === actor)),
     );

@@ -16,6 +16,7 @@ import { Scheduler } from "./scheduler.js";
 
 const STEPS_MAX = 30_000;
 const TRACE_KEPT = 60;
+const IS_VERBOSE = Boolean(process.env.SAFEFILE_SIM_VERBOSE);
 
 /**
  * The settings of production with smaller limits, so that short runs have stored contents, full segments and dead
@@ -100,7 +101,7 @@ export class World {
 
   note(what: string): void {
     for (let at = 0; at < what.length; at++) this.hash = Math.imul(this.hash ^ what.charCodeAt(at), 16777619);
-    if (process.env.SAFEFILE_SIM_VERBOSE) process.stderr.write(`${this.scheduler.steps} ${what}\n`);
+    if (IS_VERBOSE) process.stderr.write(`${this.scheduler.steps} ${what}\n`);
     this.trace.push(`${this.scheduler.steps} ${what}`);
     if (this.trace.length > 2 * TRACE_KEPT) this.trace.splice(0, TRACE_KEPT);
   }

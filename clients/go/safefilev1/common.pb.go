@@ -836,7 +836,8 @@ type MutationOptions struct {
 	// Makes retries safe. A second call with the same id and contents changes nothing and returns the result of the
 	// first; with other contents it fails with REQUEST_ID_REUSED. This works through all replicas and after restarts, for
 	// 24 hours unless configured otherwise, within one volume. At most 128 characters out of A-Z a-z 0-9 . _ : and -; a
-	// UUID is a good choice. Empty means that the server makes an id, and a second call is a new change.
+	// UUID of version 7 is the fastest.
+	// Empty means that the server makes an id, and a second call is a new change.
 	RequestId string `protobuf:"bytes,1,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// Checks what can be checked without a lock, and changes nothing. The call fails if the change would fail. The result
 	// has `validated_only` set.

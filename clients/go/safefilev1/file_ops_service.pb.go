@@ -682,11 +682,18 @@ func (x *WriteFileResponse) GetResult() *MutationResult {
 	return nil
 }
 
-// One write of a stream.
+// One write of a stream, or several.
 type WriteFilesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The write. It needs an options.request_id that no unanswered write of this stream has.
-	Write         *WriteFileRequest `protobuf:"bytes,1,opt,name=write,proto3" json:"write,omitempty"`
+	Write *WriteFileRequest `protobuf:"bytes,1,opt,name=write,proto3" json:"write,omitempty"`
+	// More writes, each as if it had come in a message of its own. `write` may be unset then. Version 0.1 of the server
+	// does not know this field: send it once a response of the stream has had `answers`.
+	Writes []*WriteFileRequest `protobuf:"bytes,2,rep,name=writes,proto3" json:"writes,omitempty"`
+	// From this message on, the server puts all answers into `answers`, as many in one response as are ready.
+	GroupedAnswers bool `protobuf:"varint,3,opt,name=grouped_answers,json=groupedAnswers,proto3" json:"grouped_answers,omitempty"`
+	// The results of this message's writes have only `file.revision`, `file.etag`, `replayed` and `validated_only`.
+	ShortAnswers  bool `protobuf:"varint,4,opt,name=short_answers,json=shortAnswers,proto3" json:"short_answers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -728,7 +735,28 @@ func (x *WriteFilesRequest) GetWrite() *WriteFileRequest {
 	return nil
 }
 
-// The answer to one write of a stream.
+func (x *WriteFilesRequest) GetWrites() []*WriteFileRequest {
+	if x != nil {
+		return x.Writes
+	}
+	return nil
+}
+
+func (x *WriteFilesRequest) GetGroupedAnswers() bool {
+	if x != nil {
+		return x.GroupedAnswers
+	}
+	return false
+}
+
+func (x *WriteFilesRequest) GetShortAnswers() bool {
+	if x != nil {
+		return x.ShortAnswers
+	}
+	return false
+}
+
+// The answer to one write of a stream, or a group of answers.
 type WriteFilesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The request_id of the write.
@@ -739,7 +767,9 @@ type WriteFilesResponse struct {
 	//
 	//	*WriteFilesResponse_Result
 	//	*WriteFilesResponse_Error
-	Answer        isWriteFilesResponse_Answer `protobuf_oneof:"answer"`
+	Answer isWriteFilesResponse_Answer `protobuf_oneof:"answer"`
+	// With `grouped_answers` the only field that is set: one to 32 answers, each to one write.
+	Answers       []*WriteFilesResponse `protobuf:"bytes,4,rep,name=answers,proto3" json:"answers,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -802,6 +832,13 @@ func (x *WriteFilesResponse) GetError() *status.Status {
 		if x, ok := x.Answer.(*WriteFilesResponse_Error); ok {
 			return x.Error
 		}
+	}
+	return nil
+}
+
+func (x *WriteFilesResponse) GetAnswers() []*WriteFilesResponse {
+	if x != nil {
+		return x.Answers
 	}
 	return nil
 }
@@ -3478,14 +3515,18 @@ const file_safefile_v1_file_ops_service_proto_rawDesc = "" +
 	"updateTimeB\a\n" +
 	"\x05_mode\"H\n" +
 	"\x11WriteFileResponse\x123\n" +
-	"\x06result\x18\x01 \x01(\v2\x1b.safefile.v1.MutationResultR\x06result\"H\n" +
+	"\x06result\x18\x01 \x01(\v2\x1b.safefile.v1.MutationResultR\x06result\"\xcd\x01\n" +
 	"\x11WriteFilesRequest\x123\n" +
-	"\x05write\x18\x01 \x01(\v2\x1d.safefile.v1.WriteFileRequestR\x05write\"\xa0\x01\n" +
+	"\x05write\x18\x01 \x01(\v2\x1d.safefile.v1.WriteFileRequestR\x05write\x125\n" +
+	"\x06writes\x18\x02 \x03(\v2\x1d.safefile.v1.WriteFileRequestR\x06writes\x12'\n" +
+	"\x0fgrouped_answers\x18\x03 \x01(\bR\x0egroupedAnswers\x12#\n" +
+	"\rshort_answers\x18\x04 \x01(\bR\fshortAnswers\"\xdb\x01\n" +
 	"\x12WriteFilesResponse\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x01 \x01(\tR\trequestId\x125\n" +
 	"\x06result\x18\x02 \x01(\v2\x1b.safefile.v1.MutationResultH\x00R\x06result\x12*\n" +
-	"\x05error\x18\x03 \x01(\v2\x12.google.rpc.StatusH\x00R\x05errorB\b\n" +
+	"\x05error\x18\x03 \x01(\v2\x12.google.rpc.StatusH\x00R\x05error\x129\n" +
+	"\aanswers\x18\x04 \x03(\v2\x1f.safefile.v1.WriteFilesResponseR\aanswersB\b\n" +
 	"\x06answer\"\xb9\x02\n" +
 	"\fUploadHeader\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
@@ -3790,98 +3831,100 @@ var file_safefile_v1_file_ops_service_proto_depIdxs = []int32{
 	56, // 8: safefile.v1.WriteFileRequest.update_time:type_name -> google.protobuf.Timestamp
 	57, // 9: safefile.v1.WriteFileResponse.result:type_name -> safefile.v1.MutationResult
 	7,  // 10: safefile.v1.WriteFilesRequest.write:type_name -> safefile.v1.WriteFileRequest
-	57, // 11: safefile.v1.WriteFilesResponse.result:type_name -> safefile.v1.MutationResult
-	58, // 12: safefile.v1.WriteFilesResponse.error:type_name -> google.rpc.Status
-	55, // 13: safefile.v1.UploadHeader.options:type_name -> safefile.v1.MutationOptions
-	56, // 14: safefile.v1.UploadHeader.update_time:type_name -> google.protobuf.Timestamp
-	11, // 15: safefile.v1.UploadFileRequest.header:type_name -> safefile.v1.UploadHeader
-	53, // 16: safefile.v1.UploadFileRequest.chunk:type_name -> safefile.v1.ContentChunk
-	57, // 17: safefile.v1.UploadFileResponse.result:type_name -> safefile.v1.MutationResult
-	55, // 18: safefile.v1.AppendFileRequest.options:type_name -> safefile.v1.MutationOptions
-	57, // 19: safefile.v1.AppendFileResponse.result:type_name -> safefile.v1.MutationResult
-	55, // 20: safefile.v1.PatchFileRequest.options:type_name -> safefile.v1.MutationOptions
-	16, // 21: safefile.v1.PatchFileRequest.edits:type_name -> safefile.v1.FileEdit
-	57, // 22: safefile.v1.PatchFileResponse.result:type_name -> safefile.v1.MutationResult
-	55, // 23: safefile.v1.DeleteFileRequest.options:type_name -> safefile.v1.MutationOptions
-	57, // 24: safefile.v1.DeleteFileResponse.result:type_name -> safefile.v1.MutationResult
-	55, // 25: safefile.v1.MoveFileRequest.options:type_name -> safefile.v1.MutationOptions
-	59, // 26: safefile.v1.MoveFileRequest.target_precondition:type_name -> safefile.v1.Precondition
-	57, // 27: safefile.v1.MoveFileResponse.result:type_name -> safefile.v1.MutationResult
-	60, // 28: safefile.v1.MoveFileResponse.source_revision:type_name -> safefile.v1.Revision
-	55, // 29: safefile.v1.CopyFileRequest.options:type_name -> safefile.v1.MutationOptions
-	59, // 30: safefile.v1.CopyFileRequest.target_precondition:type_name -> safefile.v1.Precondition
-	57, // 31: safefile.v1.CopyFileResponse.result:type_name -> safefile.v1.MutationResult
-	55, // 32: safefile.v1.MakeDirectoryRequest.options:type_name -> safefile.v1.MutationOptions
-	57, // 33: safefile.v1.MakeDirectoryResponse.result:type_name -> safefile.v1.MutationResult
-	55, // 34: safefile.v1.AdoptFileRequest.options:type_name -> safefile.v1.MutationOptions
-	57, // 35: safefile.v1.AdoptFileResponse.result:type_name -> safefile.v1.MutationResult
-	55, // 36: safefile.v1.SetAttributesRequest.options:type_name -> safefile.v1.MutationOptions
-	56, // 37: safefile.v1.SetAttributesRequest.update_time:type_name -> google.protobuf.Timestamp
-	48, // 38: safefile.v1.SetAttributesRequest.set_xattrs:type_name -> safefile.v1.SetAttributesRequest.SetXattrsEntry
-	57, // 39: safefile.v1.SetAttributesResponse.result:type_name -> safefile.v1.MutationResult
-	56, // 40: safefile.v1.TransactionWrite.update_time:type_name -> google.protobuf.Timestamp
-	16, // 41: safefile.v1.TransactionPatch.edits:type_name -> safefile.v1.FileEdit
-	59, // 42: safefile.v1.TransactionMove.target_precondition:type_name -> safefile.v1.Precondition
-	59, // 43: safefile.v1.TransactionCopy.target_precondition:type_name -> safefile.v1.Precondition
-	56, // 44: safefile.v1.TransactionAttributes.update_time:type_name -> google.protobuf.Timestamp
-	49, // 45: safefile.v1.TransactionAttributes.set_xattrs:type_name -> safefile.v1.TransactionAttributes.SetXattrsEntry
-	59, // 46: safefile.v1.TransactionOperation.precondition:type_name -> safefile.v1.Precondition
-	31, // 47: safefile.v1.TransactionOperation.write:type_name -> safefile.v1.TransactionWrite
-	32, // 48: safefile.v1.TransactionOperation.append:type_name -> safefile.v1.TransactionAppend
-	33, // 49: safefile.v1.TransactionOperation.patch:type_name -> safefile.v1.TransactionPatch
-	34, // 50: safefile.v1.TransactionOperation.delete:type_name -> safefile.v1.TransactionDelete
-	35, // 51: safefile.v1.TransactionOperation.move:type_name -> safefile.v1.TransactionMove
-	36, // 52: safefile.v1.TransactionOperation.copy:type_name -> safefile.v1.TransactionCopy
-	37, // 53: safefile.v1.TransactionOperation.rollback:type_name -> safefile.v1.TransactionRollback
-	38, // 54: safefile.v1.TransactionOperation.attributes:type_name -> safefile.v1.TransactionAttributes
-	55, // 55: safefile.v1.ExecuteTransactionRequest.options:type_name -> safefile.v1.MutationOptions
-	39, // 56: safefile.v1.ExecuteTransactionRequest.operations:type_name -> safefile.v1.TransactionOperation
-	50, // 57: safefile.v1.TransactionItem.file:type_name -> safefile.v1.FileInfo
-	60, // 58: safefile.v1.TransactionItem.revision:type_name -> safefile.v1.Revision
-	57, // 59: safefile.v1.ExecuteTransactionResponse.result:type_name -> safefile.v1.MutationResult
-	41, // 60: safefile.v1.ExecuteTransactionResponse.items:type_name -> safefile.v1.TransactionItem
-	60, // 61: safefile.v1.FileChange.revision:type_name -> safefile.v1.Revision
-	56, // 62: safefile.v1.FileChange.event_time:type_name -> google.protobuf.Timestamp
-	44, // 63: safefile.v1.WatchFilesResponse.change:type_name -> safefile.v1.FileChange
-	45, // 64: safefile.v1.WatchFilesResponse.gap:type_name -> safefile.v1.WatchGap
-	46, // 65: safefile.v1.WatchFilesResponse.heartbeat:type_name -> safefile.v1.WatchHeartbeat
-	0,  // 66: safefile.v1.FileOpsService.StatFile:input_type -> safefile.v1.StatFileRequest
-	2,  // 67: safefile.v1.FileOpsService.ListFiles:input_type -> safefile.v1.ListFilesRequest
-	5,  // 68: safefile.v1.FileOpsService.ReadFile:input_type -> safefile.v1.ReadFileRequest
-	7,  // 69: safefile.v1.FileOpsService.WriteFile:input_type -> safefile.v1.WriteFileRequest
-	9,  // 70: safefile.v1.FileOpsService.WriteFiles:input_type -> safefile.v1.WriteFilesRequest
-	12, // 71: safefile.v1.FileOpsService.UploadFile:input_type -> safefile.v1.UploadFileRequest
-	14, // 72: safefile.v1.FileOpsService.AppendFile:input_type -> safefile.v1.AppendFileRequest
-	17, // 73: safefile.v1.FileOpsService.PatchFile:input_type -> safefile.v1.PatchFileRequest
-	19, // 74: safefile.v1.FileOpsService.DeleteFile:input_type -> safefile.v1.DeleteFileRequest
-	21, // 75: safefile.v1.FileOpsService.MoveFile:input_type -> safefile.v1.MoveFileRequest
-	23, // 76: safefile.v1.FileOpsService.CopyFile:input_type -> safefile.v1.CopyFileRequest
-	25, // 77: safefile.v1.FileOpsService.MakeDirectory:input_type -> safefile.v1.MakeDirectoryRequest
-	27, // 78: safefile.v1.FileOpsService.AdoptFile:input_type -> safefile.v1.AdoptFileRequest
-	29, // 79: safefile.v1.FileOpsService.SetAttributes:input_type -> safefile.v1.SetAttributesRequest
-	40, // 80: safefile.v1.FileOpsService.ExecuteTransaction:input_type -> safefile.v1.ExecuteTransactionRequest
-	43, // 81: safefile.v1.FileOpsService.WatchFiles:input_type -> safefile.v1.WatchFilesRequest
-	1,  // 82: safefile.v1.FileOpsService.StatFile:output_type -> safefile.v1.StatFileResponse
-	4,  // 83: safefile.v1.FileOpsService.ListFiles:output_type -> safefile.v1.ListFilesResponse
-	6,  // 84: safefile.v1.FileOpsService.ReadFile:output_type -> safefile.v1.ReadFileResponse
-	8,  // 85: safefile.v1.FileOpsService.WriteFile:output_type -> safefile.v1.WriteFileResponse
-	10, // 86: safefile.v1.FileOpsService.WriteFiles:output_type -> safefile.v1.WriteFilesResponse
-	13, // 87: safefile.v1.FileOpsService.UploadFile:output_type -> safefile.v1.UploadFileResponse
-	15, // 88: safefile.v1.FileOpsService.AppendFile:output_type -> safefile.v1.AppendFileResponse
-	18, // 89: safefile.v1.FileOpsService.PatchFile:output_type -> safefile.v1.PatchFileResponse
-	20, // 90: safefile.v1.FileOpsService.DeleteFile:output_type -> safefile.v1.DeleteFileResponse
-	22, // 91: safefile.v1.FileOpsService.MoveFile:output_type -> safefile.v1.MoveFileResponse
-	24, // 92: safefile.v1.FileOpsService.CopyFile:output_type -> safefile.v1.CopyFileResponse
-	26, // 93: safefile.v1.FileOpsService.MakeDirectory:output_type -> safefile.v1.MakeDirectoryResponse
-	28, // 94: safefile.v1.FileOpsService.AdoptFile:output_type -> safefile.v1.AdoptFileResponse
-	30, // 95: safefile.v1.FileOpsService.SetAttributes:output_type -> safefile.v1.SetAttributesResponse
-	42, // 96: safefile.v1.FileOpsService.ExecuteTransaction:output_type -> safefile.v1.ExecuteTransactionResponse
-	47, // 97: safefile.v1.FileOpsService.WatchFiles:output_type -> safefile.v1.WatchFilesResponse
-	82, // [82:98] is the sub-list for method output_type
-	66, // [66:82] is the sub-list for method input_type
-	66, // [66:66] is the sub-list for extension type_name
-	66, // [66:66] is the sub-list for extension extendee
-	0,  // [0:66] is the sub-list for field type_name
+	7,  // 11: safefile.v1.WriteFilesRequest.writes:type_name -> safefile.v1.WriteFileRequest
+	57, // 12: safefile.v1.WriteFilesResponse.result:type_name -> safefile.v1.MutationResult
+	58, // 13: safefile.v1.WriteFilesResponse.error:type_name -> google.rpc.Status
+	10, // 14: safefile.v1.WriteFilesResponse.answers:type_name -> safefile.v1.WriteFilesResponse
+	55, // 15: safefile.v1.UploadHeader.options:type_name -> safefile.v1.MutationOptions
+	56, // 16: safefile.v1.UploadHeader.update_time:type_name -> google.protobuf.Timestamp
+	11, // 17: safefile.v1.UploadFileRequest.header:type_name -> safefile.v1.UploadHeader
+	53, // 18: safefile.v1.UploadFileRequest.chunk:type_name -> safefile.v1.ContentChunk
+	57, // 19: safefile.v1.UploadFileResponse.result:type_name -> safefile.v1.MutationResult
+	55, // 20: safefile.v1.AppendFileRequest.options:type_name -> safefile.v1.MutationOptions
+	57, // 21: safefile.v1.AppendFileResponse.result:type_name -> safefile.v1.MutationResult
+	55, // 22: safefile.v1.PatchFileRequest.options:type_name -> safefile.v1.MutationOptions
+	16, // 23: safefile.v1.PatchFileRequest.edits:type_name -> safefile.v1.FileEdit
+	57, // 24: safefile.v1.PatchFileResponse.result:type_name -> safefile.v1.MutationResult
+	55, // 25: safefile.v1.DeleteFileRequest.options:type_name -> safefile.v1.MutationOptions
+	57, // 26: safefile.v1.DeleteFileResponse.result:type_name -> safefile.v1.MutationResult
+	55, // 27: safefile.v1.MoveFileRequest.options:type_name -> safefile.v1.MutationOptions
+	59, // 28: safefile.v1.MoveFileRequest.target_precondition:type_name -> safefile.v1.Precondition
+	57, // 29: safefile.v1.MoveFileResponse.result:type_name -> safefile.v1.MutationResult
+	60, // 30: safefile.v1.MoveFileResponse.source_revision:type_name -> safefile.v1.Revision
+	55, // 31: safefile.v1.CopyFileRequest.options:type_name -> safefile.v1.MutationOptions
+	59, // 32: safefile.v1.CopyFileRequest.target_precondition:type_name -> safefile.v1.Precondition
+	57, // 33: safefile.v1.CopyFileResponse.result:type_name -> safefile.v1.MutationResult
+	55, // 34: safefile.v1.MakeDirectoryRequest.options:type_name -> safefile.v1.MutationOptions
+	57, // 35: safefile.v1.MakeDirectoryResponse.result:type_name -> safefile.v1.MutationResult
+	55, // 36: safefile.v1.AdoptFileRequest.options:type_name -> safefile.v1.MutationOptions
+	57, // 37: safefile.v1.AdoptFileResponse.result:type_name -> safefile.v1.MutationResult
+	55, // 38: safefile.v1.SetAttributesRequest.options:type_name -> safefile.v1.MutationOptions
+	56, // 39: safefile.v1.SetAttributesRequest.update_time:type_name -> google.protobuf.Timestamp
+	48, // 40: safefile.v1.SetAttributesRequest.set_xattrs:type_name -> safefile.v1.SetAttributesRequest.SetXattrsEntry
+	57, // 41: safefile.v1.SetAttributesResponse.result:type_name -> safefile.v1.MutationResult
+	56, // 42: safefile.v1.TransactionWrite.update_time:type_name -> google.protobuf.Timestamp
+	16, // 43: safefile.v1.TransactionPatch.edits:type_name -> safefile.v1.FileEdit
+	59, // 44: safefile.v1.TransactionMove.target_precondition:type_name -> safefile.v1.Precondition
+	59, // 45: safefile.v1.TransactionCopy.target_precondition:type_name -> safefile.v1.Precondition
+	56, // 46: safefile.v1.TransactionAttributes.update_time:type_name -> google.protobuf.Timestamp
+	49, // 47: safefile.v1.TransactionAttributes.set_xattrs:type_name -> safefile.v1.TransactionAttributes.SetXattrsEntry
+	59, // 48: safefile.v1.TransactionOperation.precondition:type_name -> safefile.v1.Precondition
+	31, // 49: safefile.v1.TransactionOperation.write:type_name -> safefile.v1.TransactionWrite
+	32, // 50: safefile.v1.TransactionOperation.append:type_name -> safefile.v1.TransactionAppend
+	33, // 51: safefile.v1.TransactionOperation.patch:type_name -> safefile.v1.TransactionPatch
+	34, // 52: safefile.v1.TransactionOperation.delete:type_name -> safefile.v1.TransactionDelete
+	35, // 53: safefile.v1.TransactionOperation.move:type_name -> safefile.v1.TransactionMove
+	36, // 54: safefile.v1.TransactionOperation.copy:type_name -> safefile.v1.TransactionCopy
+	37, // 55: safefile.v1.TransactionOperation.rollback:type_name -> safefile.v1.TransactionRollback
+	38, // 56: safefile.v1.TransactionOperation.attributes:type_name -> safefile.v1.TransactionAttributes
+	55, // 57: safefile.v1.ExecuteTransactionRequest.options:type_name -> safefile.v1.MutationOptions
+	39, // 58: safefile.v1.ExecuteTransactionRequest.operations:type_name -> safefile.v1.TransactionOperation
+	50, // 59: safefile.v1.TransactionItem.file:type_name -> safefile.v1.FileInfo
+	60, // 60: safefile.v1.TransactionItem.revision:type_name -> safefile.v1.Revision
+	57, // 61: safefile.v1.ExecuteTransactionResponse.result:type_name -> safefile.v1.MutationResult
+	41, // 62: safefile.v1.ExecuteTransactionResponse.items:type_name -> safefile.v1.TransactionItem
+	60, // 63: safefile.v1.FileChange.revision:type_name -> safefile.v1.Revision
+	56, // 64: safefile.v1.FileChange.event_time:type_name -> google.protobuf.Timestamp
+	44, // 65: safefile.v1.WatchFilesResponse.change:type_name -> safefile.v1.FileChange
+	45, // 66: safefile.v1.WatchFilesResponse.gap:type_name -> safefile.v1.WatchGap
+	46, // 67: safefile.v1.WatchFilesResponse.heartbeat:type_name -> safefile.v1.WatchHeartbeat
+	0,  // 68: safefile.v1.FileOpsService.StatFile:input_type -> safefile.v1.StatFileRequest
+	2,  // 69: safefile.v1.FileOpsService.ListFiles:input_type -> safefile.v1.ListFilesRequest
+	5,  // 70: safefile.v1.FileOpsService.ReadFile:input_type -> safefile.v1.ReadFileRequest
+	7,  // 71: safefile.v1.FileOpsService.WriteFile:input_type -> safefile.v1.WriteFileRequest
+	9,  // 72: safefile.v1.FileOpsService.WriteFiles:input_type -> safefile.v1.WriteFilesRequest
+	12, // 73: safefile.v1.FileOpsService.UploadFile:input_type -> safefile.v1.UploadFileRequest
+	14, // 74: safefile.v1.FileOpsService.AppendFile:input_type -> safefile.v1.AppendFileRequest
+	17, // 75: safefile.v1.FileOpsService.PatchFile:input_type -> safefile.v1.PatchFileRequest
+	19, // 76: safefile.v1.FileOpsService.DeleteFile:input_type -> safefile.v1.DeleteFileRequest
+	21, // 77: safefile.v1.FileOpsService.MoveFile:input_type -> safefile.v1.MoveFileRequest
+	23, // 78: safefile.v1.FileOpsService.CopyFile:input_type -> safefile.v1.CopyFileRequest
+	25, // 79: safefile.v1.FileOpsService.MakeDirectory:input_type -> safefile.v1.MakeDirectoryRequest
+	27, // 80: safefile.v1.FileOpsService.AdoptFile:input_type -> safefile.v1.AdoptFileRequest
+	29, // 81: safefile.v1.FileOpsService.SetAttributes:input_type -> safefile.v1.SetAttributesRequest
+	40, // 82: safefile.v1.FileOpsService.ExecuteTransaction:input_type -> safefile.v1.ExecuteTransactionRequest
+	43, // 83: safefile.v1.FileOpsService.WatchFiles:input_type -> safefile.v1.WatchFilesRequest
+	1,  // 84: safefile.v1.FileOpsService.StatFile:output_type -> safefile.v1.StatFileResponse
+	4,  // 85: safefile.v1.FileOpsService.ListFiles:output_type -> safefile.v1.ListFilesResponse
+	6,  // 86: safefile.v1.FileOpsService.ReadFile:output_type -> safefile.v1.ReadFileResponse
+	8,  // 87: safefile.v1.FileOpsService.WriteFile:output_type -> safefile.v1.WriteFileResponse
+	10, // 88: safefile.v1.FileOpsService.WriteFiles:output_type -> safefile.v1.WriteFilesResponse
+	13, // 89: safefile.v1.FileOpsService.UploadFile:output_type -> safefile.v1.UploadFileResponse
+	15, // 90: safefile.v1.FileOpsService.AppendFile:output_type -> safefile.v1.AppendFileResponse
+	18, // 91: safefile.v1.FileOpsService.PatchFile:output_type -> safefile.v1.PatchFileResponse
+	20, // 92: safefile.v1.FileOpsService.DeleteFile:output_type -> safefile.v1.DeleteFileResponse
+	22, // 93: safefile.v1.FileOpsService.MoveFile:output_type -> safefile.v1.MoveFileResponse
+	24, // 94: safefile.v1.FileOpsService.CopyFile:output_type -> safefile.v1.CopyFileResponse
+	26, // 95: safefile.v1.FileOpsService.MakeDirectory:output_type -> safefile.v1.MakeDirectoryResponse
+	28, // 96: safefile.v1.FileOpsService.AdoptFile:output_type -> safefile.v1.AdoptFileResponse
+	30, // 97: safefile.v1.FileOpsService.SetAttributes:output_type -> safefile.v1.SetAttributesResponse
+	42, // 98: safefile.v1.FileOpsService.ExecuteTransaction:output_type -> safefile.v1.ExecuteTransactionResponse
+	47, // 99: safefile.v1.FileOpsService.WatchFiles:output_type -> safefile.v1.WatchFilesResponse
+	84, // [84:100] is the sub-list for method output_type
+	68, // [68:84] is the sub-list for method input_type
+	68, // [68:68] is the sub-list for extension type_name
+	68, // [68:68] is the sub-list for extension extendee
+	0,  // [0:68] is the sub-list for field type_name
 }
 
 func init() { file_safefile_v1_file_ops_service_proto_init() }

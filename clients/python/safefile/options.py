@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 import datetime
+import time
 import uuid
 from collections.abc import Iterable, Mapping
 from typing import Literal, Protocol, TypedDict
@@ -31,7 +32,7 @@ class TransactionOptions(CallOptions, total=False):
     """Options of a transaction. Conditions belong to its steps."""
 
     request_id: str | None
-    """Makes it safe to repeat the whole call. Default: a random UUID."""
+    """Makes it safe to repeat the whole call. Default: a new UUID."""
     validate_only: bool
     """Check everything and change nothing."""
     lock_wait: float | None
@@ -136,7 +137,7 @@ class LockOptions(CallOptions, total=False):
     priority: int
     """The order among waiting operations: -100 to 100, higher first."""
     request_id: str | None
-    """Makes it safe to repeat the whole call. Default: a random UUID."""
+    """Makes it safe to repeat the whole call. Default: a new UUID."""
     owner: str
     """A name of the caller, shown to people who list locks."""
     session: str
@@ -175,7 +176,9 @@ def plan_of(
 
 def new_id() -> str:
     """A new request id. All attempts of a call share it."""
-    return str(uuid.uuid4())
+    # A UUID of version 7 begins with the time, by which a replica can tell that it is new.
+    stamp = f"{time.time_ns() // 1_000_000:012x}"
+    return f"{stamp[:8]}-{stamp[8:]}-7{str(uuid.uuid4())[15:]}"
 
 
 def mutation_options(options: ChangeOptions | TransactionOptions) -> MutationOptions:

@@ -11,7 +11,7 @@ use crate::{Error, v1};
 pub(crate) const DATA_BYTES_MAX: usize = 1024 * 1024;
 
 pub(crate) fn request_id(given: Option<&String>) -> String {
-    given.cloned().unwrap_or_else(|| Uuid::new_v4().to_string())
+    given.cloned().unwrap_or_else(|| Uuid::now_v7().to_string())
 }
 
 /// The options as a message. The request id is chosen here, so all attempts of the call share it.

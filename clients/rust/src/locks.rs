@@ -44,7 +44,7 @@ pub struct LockOptions {
     pub lock_wait: Option<Duration>,
     /// The order among waiting operations: -100 to 100, higher first.
     pub priority: i32,
-    /// Makes it safe to repeat the whole call. Default: a random UUID.
+    /// Makes it safe to repeat the whole call. Default: a new UUID.
     pub request_id: Option<String>,
     /// A name of the caller, shown to people who list locks.
     pub owner: String,

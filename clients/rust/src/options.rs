@@ -67,7 +67,7 @@ pub struct ChangeOptions {
     pub etag: Option<String>,
     /// Change the file only if it is at exactly this revision. 0 means that nothing is there, or else `ALREADY_EXISTS`.
     pub if_revision: Option<i64>,
-    /// Makes it safe to repeat the whole call. Default: a random UUID.
+    /// Makes it safe to repeat the whole call. Default: a new UUID.
     pub request_id: Option<String>,
     /// Check everything and change nothing.
     pub validate_only: bool,
@@ -323,7 +323,7 @@ pub struct RestoreOptions {
     pub target_path: Option<String>,
     /// Only report what would be done.
     pub dry_run: bool,
-    /// Makes it safe to repeat the whole call. Default: a random UUID.
+    /// Makes it safe to repeat the whole call. Default: a new UUID.
     pub request_id: Option<String>,
     /// The order among waiting operations: -100 to 100, higher first.
     pub priority: i32,

@@ -1,4 +1,3 @@
-import { randomUUID } from "node:crypto";
 import { create } from "@bufbuild/protobuf";
 import { durationFromMs } from "@bufbuild/protobuf/wkt";
 import {
@@ -7,6 +6,7 @@ import {
   type Precondition,
   PreconditionSchema,
 } from "./gen/safefile/v1/common_pb.js";
+import { newRequestId } from "./request-id.js";
 
 /** Options of every call. */
 export interface CallOptions {
@@ -36,7 +36,7 @@ export interface Condition {
 /** Options of every change. */
 export interface ChangeOptions extends CallOptions, Condition {
   /**
-   * Makes it safe to repeat the whole call: the service carries out a change once for each id. Default: a random UUID.
+   * Makes it safe to repeat the whole call: the service carries out a change once for each id. Default: a new UUID.
    */
   readonly requestId?: string;
   /** Check everything and change nothing. */
@@ -54,7 +54,7 @@ export interface ChangeOptions extends CallOptions, Condition {
 /** Options in the form that requests have. The request id is chosen here, so all attempts of a call share it. */
 export function mutationOptions(options: ChangeOptions): MutationOptions {
   return create(MutationOptionsSchema, {
-    requestId: options.requestId ?? randomUUID(),
+    requestId: options.requestId ?? newRequestId(),
     validateOnly: options.validateOnly ?? false,
     priority: options.priority ?? 0,
     labels: { ...options.labels },

@@ -120,13 +120,16 @@ export class Channel {
     method: DescMethodServerStreaming<I, O>,
     request: MessageInitShape<I>,
   ): grpc.ClientReadableStream<MessageShape<O>> {
-    return this.#connection().makeServerStreamRequest(
-      pathOf(method),
-      (message: MessageShape<I>) => view(toBinary(method.input, message)),
-      (bytes) => fromBinary(method.output, bytes),
-      create(method.input, request),
-      traced(),
-      this.#options,
+    const client = this.#connection();
+    return withoutStack(() =>
+      client.makeServerStreamRequest(
+        pathOf(method),
+        (message: MessageShape<I>) => view(toBinary(method.input, message)),
+        (bytes) => fromBinary(method.output, bytes),
+        create(method.input, request),
+        traced(),
+        this.#options,
+      ),
     );
   }
 
@@ -184,20 +187,22 @@ export class Channel {
         return;
       }
       const leftMs = endMs - performance.now();
-      const call = this.#client.makeUnaryRequest(
-        pathOf(method),
-        (request: MessageShape<I>) => view(toBinary(method.input, request)),
-        (bytes) => fromBinary(method.output, bytes),
-        message,
-        traced(),
-        { ...this.#options, deadline: Date.now() + Math.max(0, leftMs) },
-        (error: grpc.ServiceError | null, answer?: MessageShape<O>) => {
-          signal?.removeEventListener("abort", abort);
-          if (error === null) resolve(answer!);
-          else if (signal?.aborted && error.code === grpc.status.CANCELLED) {
-            reject(cancelled(signal, requestId, "UNKNOWN"));
-          } else reject(failed(error, requestId));
-        },
+      const call = withoutStack(() =>
+        this.#client.makeUnaryRequest(
+          pathOf(method),
+          (request: MessageShape<I>) => view(toBinary(method.input, request)),
+          (bytes) => fromBinary(method.output, bytes),
+          message,
+          traced(),
+          { ...this.#options, deadline: Date.now() + Math.max(0, leftMs) },
+          (error: grpc.ServiceError | null, answer?: MessageShape<O>) => {
+            signal?.removeEventListener("abort", abort);
+            if (error === null) resolve(answer!);
+            else if (signal?.aborted && error.code === grpc.status.CANCELLED) {
+              reject(cancelled(signal, requestId, "UNKNOWN"));
+            } else reject(failed(error, requestId));
+          },
+        ),
       );
       const abort = () => call.cancel();
       signal?.addEventListener("abort", abort, { once: true });
@@ -249,6 +254,18 @@ export function closed(requestId: string | undefined): SafefileError {
 /** Whether the error comes from grpc-js, and not from the code that fed or read the stream. */
 export function isServiceError(error: unknown): error is grpc.ServiceError {
   return error instanceof Error && "code" in error && typeof error.code === "number" && "metadata" in error;
+}
+
+/** grpc-js records a stack for every call, in case it fails. That is a tenth of a small call, and shows only this file. */
+function withoutStack<T>(call: () => T): T {
+  const { stackTraceLimit } = Error;
+  // `Reflect.set` does not throw where a program has frozen `Error`.
+  Reflect.set(Error, "stackTraceLimit", 0);
+  try {
+    return call();
+  } finally {
+    Reflect.set(Error, "stackTraceLimit", stackTraceLimit);
+  }
 }
 
 function pathOf(method: DescMethod): string {

@@ -29,7 +29,15 @@ export type { ImportOptions } from "./import-tree.js";
 export { type LockOptions, Locks, type LocksOptions, type LockWatchOptions, type LockWish } from "./locks.js";
 export type { ModifiedTime } from "./modified-time.js";
 export type { AdoptOptions, CopyOptions, MakeDirectoryOptions, Moved, MoveOptions, TargetOptions } from "./moves.js";
-export type { RestoreOptions, UndoChanges, UndoOptions, WatchOptions } from "./restore.js";
+export { newRequestId } from "./request-id.js";
+export type {
+  RestoreOptions,
+  RestoreOptions,
+  UndoChanges,
+  UndoOptions,
+  WatchOptions,
+  WatchOptions,
+} from "./restore.js";
 export type { RetryPolicy } from "./retry.js";
 export {
   type ConditionViolation,

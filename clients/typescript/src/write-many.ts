@@ -7,7 +7,7 @@ import { checkSize } from "./change.js";
 import { type Channel, cancelled } from "./channel.js";
 import { deferred } from "./deferred.js";
 import type { MutationResult } from "./gen/safefile/v1/common_pb.js";
-import { WriteFilesRequestSchema, type WriteFilesResponse } from "./gen/safefile/v1/file_ops_service_pb.js";
+import { WriteFileRequestSchema, type WriteFilesResponse } from "./gen/safefile/v1/file_ops_service_pb.js";
 import { type ModifiedTime, updateTimeOf } from "./modified-time.js";
 import type { Retry } from "./retry.js";
 import { SafefileError } from "./safefile-error.js";
@@ -29,6 +29,8 @@ export interface WriteManyOptions extends CallOptions {
    * How many writes are taken from the source ahead of the answers that the caller has taken, 1 to 1,024. Default 64.
    */
   readonly inFlight?: number;
+  /** Results then need have no more than `file.revision`, `file.etag`, `replayed` and `validatedOnly`, which is faster. */
+  readonly shortAnswers?: boolean;
 }
 
 /** How one write ended: with `result`, or with `error`, whose `outcome` says what became of the file. */
@@ -179,16 +181,14 @@ export class WriteMany {
       return;
     }
     const sha256 = createHash("sha256").update(data).digest();
-    const request = create(WriteFilesRequestSchema, {
-      write: {
-        volume: this.settings.volume,
-        path,
-        options,
-        data,
-        sha256,
-        ...(mode === undefined ? {} : { mode }),
-        ...updateTimeOf(modifiedTime),
-      },
+    const request = create(WriteFileRequestSchema, {
+      volume: this.settings.volume,
+      path,
+      options,
+      data,
+      sha256,
+      ...(mode === undefined ? {} : { mode }),
+      ...updateTimeOf(modifiedTime),
     });
     const retry = this.settings.channel.retry();
     const answerMsMax = this.settings.answerMsMax(write);
@@ -199,13 +199,17 @@ export class WriteMany {
   }
 
   #openStream(): WriteStream {
-    const stream: WriteStream = new WriteStream(this.settings.channel, {
-      answered: (write, answer) => {
-        this.#retry.reset();
-        this.#answered(stream, write, answer);
+    const stream: WriteStream = new WriteStream(
+      this.settings.channel,
+      {
+        answered: (write, answer) => {
+          this.#retry.reset();
+          this.#answered(stream, write, answer);
+        },
+        broken: (broken, found) => void this.#broken(broken, found),
       },
-      broken: (broken, found) => void this.#broken(broken, found),
-    });
+      this.options.shortAnswers ?? false,
+    );
     this.#streams.add(stream);
     return stream;
   }

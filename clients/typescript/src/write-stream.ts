@@ -1,9 +1,12 @@
+import { create } from "@bufbuild/protobuf";
 import type { ClientDuplexStream, ServiceError } from "@grpc/grpc-js";
 import { status as Code } from "@grpc/grpc-js";
 import { type Channel, neverBegan } from "./channel.js";
 import {
   FileOpsService,
+  type WriteFileRequest,
   type WriteFilesRequest,
+  WriteFilesRequestSchema,
   type WriteFilesResponse,
 } from "./gen/safefile/v1/file_ops_service_pb.js";
 import type { Retry } from "./retry.js";
@@ -13,7 +16,7 @@ import { SafefileError } from "./safefile-error.js";
 export interface PendingWrite {
   readonly requestId: string;
   readonly path: string;
-  readonly request: WriteFilesRequest;
+  readonly request: WriteFileRequest;
   readonly sizeBytes: number;
   /** How long the answer may take. */
   readonly answerMsMax: number;
@@ -35,6 +38,20 @@ export interface WriteStreamEvents {
   broken(stream: WriteStream, found: Break): void;
 }
 
+/** Bounds of one message with several writes. Every server takes a message of this size. */
+const GROUP_WRITES_MAX = 16;
+const GROUP_BYTES_MAX = 60 * 1024;
+
+/** At least the size of a write in a message: a character takes up to three bytes, and all other fields little. */
+const bytesOf = ({ volume, path, data, options }: WriteFileRequest): number =>
+  data.length +
+  3 *
+    (volume.length +
+      path.length +
+      (options?.precondition?.etag?.length ?? 0) +
+      JSON.stringify(options?.labels ?? "").length) +
+  512;
+
 /** One call of WriteFiles. */
 export class WriteStream {
   readonly #call: ClientDuplexStream<WriteFilesRequest, WriteFilesResponse>;
@@ -44,13 +61,22 @@ export class WriteStream {
   #expired = false;
   #isHeard = false;
   #over = false;
+  /** The server has shown that it takes several writes in a message. */
+  #takesGroups = false;
+  #group: WriteFileRequest[] = [];
+  #groupBytes = 0;
 
   constructor(
     channel: Channel,
     private readonly events: WriteStreamEvents,
+    private readonly shortAnswers: boolean,
   ) {
     this.#call = channel.duplexStream(FileOpsService.method.writeFiles);
-    this.#call.on("data", (response: WriteFilesResponse) => this.#answer(response));
+    this.#call.on("data", (response: WriteFilesResponse) => {
+      const { answers } = response;
+      this.#takesGroups ||= answers.length > 0;
+      for (const answer of answers.length > 0 ? answers : [response]) this.#answer(answer);
+    });
     this.#call.on("error", (error: ServiceError) => this.#break(error));
     this.#call.on("end", () => this.#break(undefined));
   }
@@ -60,11 +86,25 @@ export class WriteStream {
     this.#pending.set(write.requestId, write);
     this.#answerMsMax = Math.max(this.#answerMsMax, write.answerMsMax);
     if (this.#timer === undefined) this.#wait();
-    this.#call.write(write.request);
+    const sizeBytes = bytesOf(write.request);
+    if (this.#groupBytes + sizeBytes > GROUP_BYTES_MAX) this.#flush();
+    this.#groupBytes += sizeBytes;
+    const count = this.#group.push(write.request);
+    if (!this.#takesGroups || count === GROUP_WRITES_MAX || this.#pending.size === 1) this.#flush();
+    else if (count === 1) setImmediate(() => this.#flush());
+  }
+
+  #flush(): void {
+    const [write, ...writes] = this.#group.splice(0);
+    this.#groupBytes = 0;
+    if (write === undefined || this.#over) return;
+    const { shortAnswers } = this;
+    this.#call.write(create(WriteFilesRequestSchema, { write, writes, groupedAnswers: true, shortAnswers }));
   }
 
   /** Sends nothing more. The server still answers what was sent. */
   end(): void {
+    this.#flush();
     if (!this.#over && !this.#call.writableEnded) this.#call.end();
   }
 

@@ -18,6 +18,21 @@ export interface WriteFilesLimits {
   readonly writesInFlightMax: number;
 }
 
+/** So many answers fit into a message even with the longest paths and the most extended attributes. */
+const ANSWERS_MAX = 32;
+
+function writesIn({ write, writes }: WriteFilesRequest): (WriteFileRequest | undefined)[] {
+  if (writes.length === 0) return [write];
+  // Decoded bytes are a view of their message, all of which one cached record would keep in memory (I14).
+  return (write ? [write, ...writes] : writes).map((each) => ({ ...each, data: Buffer.from(each.data) }));
+}
+
+const shortened = ({ file, replayed, validatedOnly }: MutationResult) => ({
+  ...(file && { file: { revision: file.revision, etag: file.etag } }),
+  replayed,
+  validatedOnly,
+});
+
 /** Many independent writes on one stream, a bounded number at a time, each answered as it commits. */
 export class WriteFiles {
   constructor(
@@ -34,34 +49,38 @@ export class WriteFiles {
     let freed = Promise.withResolvers<void>();
     let failure: unknown;
     let isOpen = true;
+    let isGrouped = false;
     const { caller, traceId, spanId } = context;
     const signal = AbortSignal.any([context.signal, this.aborting]);
 
-    const answer = async (write: WriteFileRequest, requestId: string): Promise<void> => {
+    const answer = async (write: WriteFileRequest, requestId: string, isShort: boolean): Promise<void> => {
       const rights = context.rights.forOneOfMany();
       const audit = context.audit?.forOneOfMany(rights);
-      answers.push(await this.answer(write, requestId, { caller, rights, audit, traceId, spanId, signal }));
+      answers.push(await this.answer(write, requestId, { caller, rights, audit, traceId, spanId, signal }, isShort));
       inFlight.delete(requestId);
       wake.resolve();
+    };
+    const begin = async (write: WriteFileRequest | undefined, isShort: boolean): Promise<void> => {
+      const requestId = write?.options?.requestId ?? "";
+      if (!write || requestId === "") refuse("write.options.request_id", "must be set: the answer names it");
+      if (inFlight.has(requestId)) refuse("write.options.request_id", `${requestId} is in flight already`);
+      inFlight.add(requestId);
+      answer(write, requestId, isShort).catch((error: unknown) => {
+        failure = error;
+        wake.resolve();
+      });
+      // Answers that the client has not taken count, too. One that only sends must not fill the memory (I14).
+      while (inFlight.size + answers.length >= this.limits.writesInFlightMax) {
+        freed = Promise.withResolvers();
+        await freed.promise;
+      }
     };
     const read = async (): Promise<void> => {
       // No `for await`: when such a loop throws, it ends the whole call before the status is sent.
       const messages = requests[Symbol.asyncIterator]();
       for (let next = await messages.next(); !next.done; next = await messages.next()) {
-        const { write } = next.value;
-        const requestId = write?.options?.requestId ?? "";
-        if (!write || requestId === "") refuse("write.options.request_id", "must be set: the answer names it");
-        if (inFlight.has(requestId)) refuse("write.options.request_id", `${requestId} is in flight already`);
-        inFlight.add(requestId);
-        answer(write, requestId).catch((error: unknown) => {
-          failure = error;
-          wake.resolve();
-        });
-        // Answers that the client has not taken count, too. One that only sends must not fill the memory (I14).
-        while (inFlight.size + answers.length >= this.limits.writesInFlightMax) {
-          freed = Promise.withResolvers();
-          await freed.promise;
-        }
+        isGrouped ||= next.value.groupedAnswers;
+        for (const write of writesIn(next.value)) await begin(write, next.value.shortAnswers);
       }
     };
     read()
@@ -74,9 +93,11 @@ export class WriteFiles {
       });
 
     while (isOpen || inFlight.size > 0 || answers.length > 0) {
-      const next = answers.shift();
-      if (next) {
-        yield next;
+      if (answers.length > 0) {
+        // Writes that shared a flush end in the same turn of the event loop.
+        if (isGrouped && inFlight.size > 0) await new Promise(setImmediate);
+        const ready = answers.splice(0, isGrouped ? ANSWERS_MAX : 1);
+        yield isGrouped ? create(WriteFilesResponseSchema, { answers: ready }) : (ready[0] as WriteFilesResponse);
         freed.resolve();
         continue;
       }
@@ -92,6 +113,7 @@ export class WriteFiles {
     write: WriteFileRequest,
     requestId: string,
     call: Omit<CallContext, "facts">,
+    isShort: boolean,
   ): Promise<WriteFilesResponse> {
     const facts = new Map([["trace_id", call.traceId]]);
     try {
@@ -101,7 +123,7 @@ export class WriteFiles {
       call.audit?.succeeded({ result });
       return create(WriteFilesResponseSchema, {
         requestId,
-        answer: { case: "result", value: result as MutationResult },
+        answer: { case: "result", value: isShort ? shortened(result as MutationResult) : (result as MutationResult) },
       });
     } catch (error) {
       const failure = toSafeOperationError(error);

@@ -103,7 +103,7 @@ export class CallerLimits {
     const calls = hasManyChanges(method) ? this.calls : undefined;
     // To end a transfer halfway would waste what it has sent, so it is slowed down instead.
     const pace = async (message: object, signal: AbortSignal): Promise<void> => {
-      await calls?.pace(key, 1, signal);
+      await calls?.pace(key, writesIn(message), signal);
       const amount = contentBytesOf(message);
       if (amount > 0) await this.bytes?.pace(key, amount, signal);
     };
@@ -115,6 +115,9 @@ export class CallerLimits {
     };
   }
 }
+
+const writesIn = ({ write, writes = [] }: { write?: object; writes?: readonly object[] }): number =>
+  writes.length + (write ? 1 : 0);
 
 /** The bytes of file content in a message: the protos call each such field `data`. */
 function contentBytesOf(value: unknown): number {

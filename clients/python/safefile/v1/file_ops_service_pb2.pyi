@@ -110,20 +110,28 @@ class WriteFileResponse(_message.Message):
     def __init__(self, result: _Optional[_Union[_common_pb2.MutationResult, _Mapping]] = ...) -> None: ...
 
 class WriteFilesRequest(_message.Message):
-    __slots__ = ("write",)
+    __slots__ = ("write", "writes", "grouped_answers", "short_answers")
     WRITE_FIELD_NUMBER: _ClassVar[int]
+    WRITES_FIELD_NUMBER: _ClassVar[int]
+    GROUPED_ANSWERS_FIELD_NUMBER: _ClassVar[int]
+    SHORT_ANSWERS_FIELD_NUMBER: _ClassVar[int]
     write: WriteFileRequest
-    def __init__(self, write: _Optional[_Union[WriteFileRequest, _Mapping]] = ...) -> None: ...
+    writes: _containers.RepeatedCompositeFieldContainer[WriteFileRequest]
+    grouped_answers: bool
+    short_answers: bool
+    def __init__(self, write: _Optional[_Union[WriteFileRequest, _Mapping]] = ..., writes: _Optional[_Iterable[_Union[WriteFileRequest, _Mapping]]] = ..., grouped_answers: _Optional[bool] = ..., short_answers: _Optional[bool] = ...) -> None: ...
 
 class WriteFilesResponse(_message.Message):
-    __slots__ = ("request_id", "result", "error")
+    __slots__ = ("request_id", "result", "error", "answers")
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     RESULT_FIELD_NUMBER: _ClassVar[int]
     ERROR_FIELD_NUMBER: _ClassVar[int]
+    ANSWERS_FIELD_NUMBER: _ClassVar[int]
     request_id: str
     result: _common_pb2.MutationResult
     error: _status_pb2.Status
-    def __init__(self, request_id: _Optional[str] = ..., result: _Optional[_Union[_common_pb2.MutationResult, _Mapping]] = ..., error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ...) -> None: ...
+    answers: _containers.RepeatedCompositeFieldContainer[WriteFilesResponse]
+    def __init__(self, request_id: _Optional[str] = ..., result: _Optional[_Union[_common_pb2.MutationResult, _Mapping]] = ..., error: _Optional[_Union[_status_pb2.Status, _Mapping]] = ..., answers: _Optional[_Iterable[_Union[WriteFilesResponse, _Mapping]]] = ...) -> None: ...
 
 class UploadHeader(_message.Message):
     __slots__ = ("volume", "path", "options", "mode", "size_bytes", "sha256", "upload_id", "update_time")

@@ -131,7 +131,8 @@ pub struct MutationOptions {
     /// Makes retries safe. A second call with the same id and contents changes nothing and returns the result of the
     /// first; with other contents it fails with REQUEST_ID_REUSED. This works through all replicas and after restarts, for
     /// 24 hours unless configured otherwise, within one volume. At most 128 characters out of A-Z a-z 0-9 . _ : and -; a
-    /// UUID is a good choice. Empty means that the server makes an id, and a second call is a new change.
+    /// UUID of version 7 is the fastest.
+    /// Empty means that the server makes an id, and a second call is a new change.
     #[prost(string, tag="1")]
     pub request_id: ::prost::alloc::string::String,
     /// Checks what can be checked without a lock, and changes nothing. The call fails if the change would fail. The result
@@ -1557,19 +1558,32 @@ pub struct WriteFileResponse {
     #[prost(message, optional, tag="1")]
     pub result: ::core::option::Option<MutationResult>,
 }
-/// One write of a stream.
+/// One write of a stream, or several.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct WriteFilesRequest {
     /// The write. It needs an options.request_id that no unanswered write of this stream has.
     #[prost(message, optional, tag="1")]
     pub write: ::core::option::Option<WriteFileRequest>,
+    /// More writes, each as if it had come in a message of its own. `write` may be unset then. Version 0.1 of the server
+    /// does not know this field: send it once a response of the stream has had `answers`.
+    #[prost(message, repeated, tag="2")]
+    pub writes: ::prost::alloc::vec::Vec<WriteFileRequest>,
+    /// From this message on, the server puts all answers into `answers`, as many in one response as are ready.
+    #[prost(bool, tag="3")]
+    pub grouped_answers: bool,
+    /// The results of this message's writes have only `file.revision`, `file.etag`, `replayed` and `validated_only`.
+    #[prost(bool, tag="4")]
+    pub short_answers: bool,
 }
-/// The answer to one write of a stream.
+/// The answer to one write of a stream, or a group of answers.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct WriteFilesResponse {
     /// The request_id of the write.
     #[prost(string, tag="1")]
     pub request_id: ::prost::alloc::string::String,
+    /// With `grouped_answers` the only field that is set: one to 32 answers, each to one write.
+    #[prost(message, repeated, tag="4")]
+    pub answers: ::prost::alloc::vec::Vec<WriteFilesResponse>,
     /// The result or the error.
     #[prost(oneof="write_files_response::Answer", tags="2, 3")]
     pub answer: ::core::option::Option<write_files_response::Answer>,

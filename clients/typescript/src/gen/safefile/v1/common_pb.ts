@@ -317,7 +317,8 @@ export type MutationOptions = Message<"safefile.v1.MutationOptions"> & {
    * Makes retries safe. A second call with the same id and contents changes nothing and returns the result of the
    * first; with other contents it fails with REQUEST_ID_REUSED. This works through all replicas and after restarts, for
    * 24 hours unless configured otherwise, within one volume. At most 128 characters out of A-Z a-z 0-9 . _ : and -; a
-   * UUID is a good choice. Empty means that the server makes an id, and a second call is a new change.
+   * UUID of version 7 is the fastest.
+   * Empty means that the server makes an id, and a second call is a new change.
    *
    * @generated from field: string request_id = 1;
    */

@@ -22,7 +22,7 @@ public abstract class AbstractChangeOptions<O extends AbstractChangeOptions<O>> 
 
     AbstractChangeOptions() {}
 
-    /** Makes it safe to repeat the whole call. Default: a random UUID. */
+    /** Makes it safe to repeat the whole call. Default: a new UUID. */
     public O requestId(String id) {
         requestId = id;
         return self();
@@ -80,7 +80,7 @@ public abstract class AbstractChangeOptions<O extends AbstractChangeOptions<O>> 
 
     /** The options as a message. The request id is chosen here, so all attempts of the call share it. */
     MutationOptions message() {
-        if (requestId == null) requestId = UUID.randomUUID().toString();
+        if (requestId == null) requestId = newRequestId();
         MutationOptions.Builder message = MutationOptions.newBuilder()
                 .setRequestId(requestId)
                 .setValidateOnly(validateOnly)
@@ -90,5 +90,12 @@ public abstract class AbstractChangeOptions<O extends AbstractChangeOptions<O>> 
         if (lockWait != null) message.setLockWait(Protos.duration(lockWait));
         condition.message().ifPresent(message::setPrecondition);
         return message.build();
+    }
+
+    /** A UUID of version 7. It begins with the time, by which a replica can tell that it is new. */
+    private static String newRequestId() {
+        UUID random = UUID.randomUUID();
+        long high = System.currentTimeMillis() << 16 | 0x7000 | random.getMostSignificantBits() & 0xfff;
+        return new UUID(high, random.getLeastSignificantBits()).toString();
     }
 }
