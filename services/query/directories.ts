@@ -10,6 +10,8 @@ const LARGE_ENTRIES = 2_000;
 const KEEP_MS = 30_000;
 /** Change times are as coarse as a second on some file systems. A second change within that time would not show. */
 const QUIET_MS = 2_000;
+/** A time with a fraction of a second comes from the kernel's clock, which ticks at least every 10 ms. */
+const QUIET_FINE_MS = 100;
 
 interface Sorted {
   readonly entries: readonly LiveEntry[];
@@ -56,7 +58,8 @@ export class Directories {
     const known = this.large.get(directory);
     const startMs = this.nowMs();
     const look = () => this.volume.peek(directory as FilePath);
-    const before = known && (await look());
+    // `listLive` reports what is wrong with the path.
+    const before = this.volume.kind === "local" ? await look().catch(() => undefined) : undefined;
     if (known && isSame(known.stat, before)) return known.entries;
     const found = await this.volume.listLive(directory);
     if (found.length > this.entriesMax)
@@ -64,12 +67,15 @@ export class Directories {
     const entries = byBytes(found);
     if (entries.length < LARGE_ENTRIES || this.volume.kind !== "local") this.large.delete(directory);
     else {
-      const isQuiet = before && Number(before.ctimeNs / 1_000_000n) + QUIET_MS < startMs;
+      const isQuiet = before && quietFromMs(before) < startMs;
       this.large.set(directory, { entries, stat: isQuiet && isSame(before, await look()) ? before : undefined });
     }
     return entries;
   }
 }
+
+const quietFromMs = ({ ctimeNs }: Stat): number =>
+  Number(ctimeNs / 1_000_000n) + (ctimeNs % 1_000_000_000n === 0n ? QUIET_MS : QUIET_FINE_MS);
 
 const isSame = (one: Stat | undefined, other: Stat | undefined): boolean =>
   one !== undefined && one.inode === other?.inode && one.device === other.device && one.ctimeNs === other.ctimeNs;

@@ -1,16 +1,32 @@
 import { PathNotFoundError, PathNotPlainError } from "../errors/index.js";
+import { batonDirectory, newestBaton } from "../model/baton.js";
+import { eachOf } from "../model/each.js";
 import type { FileInfo } from "../model/file-info.js";
 import { type FilePath, pathHash } from "../model/path.js";
 import type { Batons } from "../protocol/baton.js";
 import { etagOf, type Head, type Heads, isDamage, outsideEtagOf } from "../protocol/heads.js";
 import { isStale } from "../volume/steady.js";
-import { type Handle, type LiveName, NotPlainError, type Stat, unless, type Volume } from "../volume/volume.js";
+import {
+  type Handle,
+  type LiveName,
+  NotPlainError,
+  type Stat,
+  type Surveyed,
+  unless,
+  type Volume,
+} from "../volume/volume.js";
 import type { Lineage } from "./lineage.js";
 
 /** How often a path is looked at again when its file was replaced between the look and the search for its revision. */
 const LOOKS_MAX = 5;
 /** The volume's thread returns at most this much with one call, so only smaller files are read in one. */
 const WHOLE_BYTES_MAX = 64 * 1024;
+/** Paths of one trip to the volume's thread. Changes wait behind it, for about a millisecond. */
+const SURVEY_PATHS = 125;
+/** The thread makes one survey while the event loop reads another. */
+const SURVEY_PARALLEL = 2;
+/** Enough single looks to keep the volume's thread and the event loop busy at the same time. */
+const PEEK_PARALLEL = 32;
 
 /** Looks at live files for readers. The volume has the file; its baton and the journals tell which revision it is. */
 export class Files {
@@ -37,10 +53,35 @@ export class Files {
     return await this.describe(path, (live) => this.volume.stat(live), false).catch(gone);
   }
 
+  /** `peekAnyway` for each path, with few trips to the volume. */
+  async peekAll(paths: readonly FilePath[]): Promise<(FileInfo | undefined)[]> {
+    const infos: (FileInfo | undefined)[] = paths.map(() => undefined);
+    const open: [at: number, path: FilePath, found: Surveyed | undefined][] = [];
+    const starts = Array.from({ length: Math.ceil(paths.length / SURVEY_PATHS) }, (_, at) => at * SURVEY_PATHS);
+    await eachOf(starts, SURVEY_PARALLEL, async (start) => {
+      const some = paths.slice(start, start + SURVEY_PATHS);
+      const lists = some.map((path) => batonDirectory(pathHash(path)));
+      const surveyed = await this.volume.survey?.(some, lists);
+      for (const [at, path] of some.entries()) {
+        const found = surveyed?.[at];
+        infos[start + at] = found && withoutHistory(path, found);
+        if (!infos[start + at]) open.push([start + at, path, found]);
+      }
+    });
+    await eachOf(open, PEEK_PARALLEL, async ([at, path, found]) => {
+      infos[at] = await this.peekCloser(path, found);
+    });
+    return infos;
+  }
+
   /** Like `peek`, but one damaged record does not fail the whole listing: its file is reported with revision 0. */
   async peekAnyway(path: FilePath): Promise<FileInfo | undefined> {
+    return (await this.peekAll([path]))[0];
+  }
+
+  private async peekCloser(path: FilePath, found: Surveyed | undefined): Promise<FileInfo | undefined> {
     try {
-      return (await this.peekQuickly(path)) ?? (await this.peek(path));
+      return (found && (await this.seenBefore(path, found))) ?? (await this.peek(path));
     } catch (error) {
       if (!isDamage(error)) throw error;
     }
@@ -49,15 +90,10 @@ export class Files {
     return stats && noRevisionOf(path, stats, true);
   }
 
-  /** `peek` in two calls, for a file without a history or one that this replica has seen. Undefined for all others. */
-  private async peekQuickly(path: FilePath): Promise<FileInfo | undefined> {
-    if (this.volume.kind === "network") return undefined;
-    const stat = await unless(["ENOENT", "ENOTDIR"], this.volume.peek(path)).catch(gone);
-    if (stat?.type !== "file") return undefined;
-    // After the look at the file: a change that made it has left a baton by then.
-    const baton = await this.batons.see(pathHash(path));
-    if (!baton) return noRevisionOf(path, stat, false);
-    const head = await this.heads.headAt(path, baton.last);
+  /** The revision that this replica has seen the file to be. Undefined for all other files. */
+  private async seenBefore(path: FilePath, { stat, names }: Surveyed): Promise<FileInfo | undefined> {
+    const baton = newestBaton(pathHash(path), names);
+    const head = baton && (await this.heads.headAt(path, baton.last));
     return head && this.heads.hasSeen(head, stat) ? { ...plainOf(path, stat), ...revisionOf(head) } : undefined;
   }
 
@@ -161,11 +197,30 @@ const plainOf = (path: FilePath, { sizeBytes, mode, mtimeNs, owner }: Stat) => (
   owner,
 });
 
-const noRevisionOf = (path: FilePath, stats: Stat, externallyChanged: boolean): FileInfo => {
-  const { inode, ctimeNs } = stats;
-  const none = { revision: 0, operation: undefined, sha256: undefined, inode, ctimeNs };
-  return { ...plainOf(path, stats), ...none, etag: outsideEtagOf(stats), externallyChanged };
-};
+// Written out: spreading objects would be most of a large listing's time.
+const noRevisionOf = (path: FilePath, stats: Stat, externallyChanged: boolean): FileInfo => ({
+  path,
+  type: "file",
+  sizeBytes: stats.sizeBytes,
+  mode: stats.mode,
+  mtimeNs: stats.mtimeNs,
+  owner: stats.owner,
+  revision: 0,
+  operation: undefined,
+  sha256: undefined,
+  inode: stats.inode,
+  ctimeNs: stats.ctimeNs,
+  etag: outsideEtagOf(stats),
+  externallyChanged,
+});
+
+/** Describes an entry that needs no record. Undefined for a file with a baton, or with the trace of one. */
+function withoutHistory(path: FilePath, { stat, names }: Surveyed): FileInfo | undefined {
+  const { type, mode, mtimeNs, owner } = stat;
+  if (type !== "file") return { ...directory, path, type, mode, mtimeNs, owner };
+  // The names were listed after the look at the file: a change that made it has left a baton by then.
+  return names.some((name) => name.startsWith(pathHash(path))) ? undefined : noRevisionOf(path, stat, false);
+}
 
 const revisionOf = ({ change: { revision, content }, record: { operation } }: Head) => ({
   etag: etagOf(operation),

@@ -1,5 +1,4 @@
 import { PathNotFoundError, PathNotPlainError } from "../errors/index.js";
-import { eachOf } from "../model/each.js";
 import { problemOfName } from "../model/entry-name.js";
 import type { FileInfo } from "../model/file-info.js";
 import { type FilePath, problemOfPath } from "../model/path.js";
@@ -8,8 +7,8 @@ import { type EntryType, NotPlainError, unless, type Volume } from "../volume/vo
 import { Directories } from "./directories.js";
 import type { Files } from "./files.js";
 
-/** Enough to keep the volume's thread and the event loop busy at the same time. */
-const PEEK_PARALLEL = 32;
+/** Entries are handed on in runs, because a step of an asynchronous generator costs more than an entry. */
+const RUN_ENTRIES = 128;
 
 /** An entry of another program whose name no request can carry. Listings report it, and AdoptFile gives it a path. */
 export interface LeftOut {
@@ -28,7 +27,7 @@ export interface Page {
   readonly next: Uint8Array | undefined;
 }
 
-type Found = { readonly path: FilePath } | LeftOut;
+export type Found = { readonly path: FilePath } | LeftOut;
 
 /** Lists live directories in pages. Paths are sorted by component, so a directory comes right before its content. */
 export class Listing {
@@ -49,17 +48,13 @@ export class Listing {
     options: { recursive: boolean; after: Uint8Array; count: number },
   ): Promise<Page> {
     const found: Found[] = [];
-    for await (const each of this.entriesBelow(directory, options.recursive, options.after)) {
-      found.push(each);
+    for await (const run of this.runsBelow(directory, options.recursive, options.after)) {
+      found.push(...run);
       if (found.length > options.count) break;
     }
     const wanted = found.slice(0, options.count);
     const paths = wanted.flatMap((each) => (isLeftOut(each) ? [] : [each.path]));
-    const peeked: (FileInfo | undefined)[] = [];
-    await eachOf(paths, PEEK_PARALLEL, async (path, at) => {
-      peeked[at] = await this.files.peekAnyway(path);
-    });
-    const files = peeked.filter((info) => info !== undefined);
+    const files = (await this.files.peekAll(paths)).filter((info) => info !== undefined);
     // Entries removed meanwhile are missing from the page. The next page begins after the last name that was found.
     const last = found.length > options.count ? wanted.at(-1) : undefined;
     return { files, leftOut: wanted.filter(isLeftOut), next: last && bytesOfPath(last) };
@@ -73,8 +68,13 @@ export class Listing {
 
   /** All entries below `directory` after the path `after`, in order, with those that no request can name. */
   async *entriesBelow(directory: FilePath | "", recursive: boolean, after: Uint8Array): AsyncGenerator<Found> {
+    for await (const run of this.runsBelow(directory, recursive, after)) yield* run;
+  }
+
+  /** The same, several at a time. */
+  private runsBelow(directory: FilePath | "", recursive: boolean, after: Uint8Array): AsyncGenerator<Found[]> {
     const within = directory === "" ? after : after.subarray(Buffer.byteLength(directory) + 1);
-    yield* this.below(directory, recursive, within.length === 0 ? [] : namesIn(within), true);
+    return this.below(directory, recursive, within.length === 0 ? [] : namesIn(within), true);
   }
 
   private async *below(
@@ -82,15 +82,19 @@ export class Listing {
     recursive: boolean,
     after: readonly Uint8Array[],
     isTop: boolean,
-  ): AsyncGenerator<Found> {
+  ): AsyncGenerator<Found[]> {
     const [from = NOTHING, ...rest] = after;
-    for (const entry of await this.entries(directory, from, isTop)) {
-      const order = Buffer.compare(bytesOf(entry), from);
+    const entries = await this.entries(directory, from, isTop);
+    const run: Found[] = [];
+    for (const entry of entries) {
+      const isListed = entry === entries[0] && Buffer.compare(bytesOf(entry), from) === 0;
       const found = inDirectory(directory, entry);
-      if (order > 0) yield found;
-      if (recursive && entry.type === "directory" && !isLeftOut(found))
-        yield* this.below(found.path, true, order === 0 ? rest : [], false);
+      if (!isListed) run.push(found);
+      const isEntered = recursive && entry.type === "directory" && !isLeftOut(found);
+      if (isEntered || run.length === RUN_ENTRIES) yield run.splice(0);
+      if (isEntered) yield* this.below(found.path, true, isListed ? rest : [], false);
     }
+    yield run;
   }
 
   private async entries(directory: FilePath | "", from: Uint8Array, isTop: boolean): Promise<readonly LiveEntry[]> {

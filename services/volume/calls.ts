@@ -1,5 +1,6 @@
 import type { DirectoryRights } from "../model/acl.js";
-import type { Glance, Inspected, Owner, Stat } from "./volume.js";
+import type { FilePath } from "../model/path.js";
+import type { Glance, Inspected, Owner, Stat, Surveyed } from "./volume.js";
 
 /** What `Calls.fill` gives to an empty file. */
 export interface Filling {
@@ -46,6 +47,13 @@ export interface Calls {
   lookBeneath(root: number, path: string, name: string): Promise<{ readonly stat: Stat | undefined } | undefined>;
   /** As `lookBeneath`, but the directory stays open. */
   findBeneath(root: number, path: string, name: string): Promise<Found | undefined>;
+  /** `Volume.survey`. Empty where this is no faster than the single calls. */
+  survey(
+    root: number,
+    control: number,
+    paths: readonly FilePath[],
+    lists: readonly string[],
+  ): Promise<(Surveyed | undefined)[]>;
   /** `Volume.glance`. Undefined when a call failed, or where this is no faster than the single calls. */
   glance(root: number, path: string, bytesMax: number): Promise<Glance | undefined>;
   /**

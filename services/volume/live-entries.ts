@@ -2,7 +2,7 @@ import { isUtf8 } from "node:buffer";
 import { type Dirent, readdir } from "node:fs";
 import { promisify } from "node:util";
 import { pulse } from "./pulse.js";
-import type { EntryType } from "./volume.js";
+import { type EntryType, unless } from "./volume.js";
 
 /** What a directory holds at one name. */
 export interface LiveEntry {
@@ -18,8 +18,16 @@ export const bytesOf = ({ name, bytes }: LiveEntry): Uint8Array => bytes ?? Buff
 
 const readDirectory = promisify(readdir);
 
-/** All entries of the directory at `path`. They are read as bytes, because a name need not be UTF-8. */
+/** All entries of the directory at `path`. */
 export async function readEntries(path: string): Promise<LiveEntry[]> {
+  // ENOENT: where a file system tells no types, Node looks each name up, and misses one that is not UTF-8.
+  const entries = await unless(["ENOENT"], pulse.watch(readDirectory(path, { withFileTypes: true })));
+  if (!entries || entries.some(({ name }) => name.includes("\ufffd"))) return await readAsBytes(path);
+  return entries.map((entry) => ({ name: entry.name, type: typeOf(entry) }));
+}
+
+/** For names that are not UTF-8. A buffer for each name takes several times as long as a string. */
+async function readAsBytes(path: string): Promise<LiveEntry[]> {
   const entries = await pulse.watch(readDirectory(path, { withFileTypes: true, encoding: "buffer" }));
   return entries.map((entry) => {
     const plain = { name: entry.name.toString(), type: typeOf(entry) };
@@ -27,7 +35,7 @@ export async function readEntries(path: string): Promise<LiveEntry[]> {
   });
 }
 
-function typeOf(entry: Dirent<Buffer>): EntryType {
+function typeOf(entry: Dirent<Buffer | string>): EntryType {
   if (entry.isFile()) return "file";
   if (entry.isDirectory()) return "directory";
   return entry.isSymbolicLink() ? "symlink" : "other";

@@ -156,7 +156,7 @@ export const isWritableNow = (directory: number): boolean =>
 const STATX_FLAGS = 0x100 | 0x800 | 0x1000;
 /** STATX_BASIC_STATS and STATX_MNT_ID. */
 const STATX_MASK = 0x7ff | 0x1000;
-const STATX_BYTES = 256;
+export const STATX_BYTES = 256;
 const S_ISVTX = 0o1000;
 /** STATX_ATTR_IMMUTABLE and STATX_ATTR_APPEND. */
 const FROZEN = 0x10 | 0x20;
@@ -224,6 +224,12 @@ export function statusOf(directory: number, name: string): Promise<Status | unde
 export function statusNow(directory: number, name: string): Status | undefined {
   const found = Buffer.allocUnsafe(STATX_BYTES);
   return statx(directory, name, STATX_FLAGS, STATX_MASK, found) === 0 ? toStatus(found) : undefined;
+}
+
+/** Fills `found` with the struct statx of `name` in `directory`, on this thread. */
+export function statxNow(directory: number, name: string, found: Uint8Array): "found" | "missing" | "failed" {
+  if (statx(directory, name, STATX_FLAGS, STATX_MASK, found) === 0) return "found";
+  return koffi.errno() === osConstants.errno.ENOENT ? "missing" : "failed";
 }
 
 /** Reads the fields of struct statx. */

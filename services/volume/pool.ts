@@ -55,6 +55,7 @@ export const pool: Calls = {
       throw error;
     }
   },
+  survey: async () => [],
   glance: async () => undefined,
   examineBeneath: async () => undefined,
   rightsBeneath: async () => undefined,

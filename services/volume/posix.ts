@@ -31,6 +31,7 @@ import {
   NotPlainError,
   oneByOne,
   type Stat,
+  type Surveyed,
   unless,
   type Volume,
   VolumeRefusedError,
@@ -160,6 +161,10 @@ export class PosixVolume implements Volume {
     if (found) return found.stat;
     await using live = await this.locate(path);
     return await this.stat(live);
+  }
+
+  survey(paths: readonly FilePath[], lists: readonly string[]): Promise<(Surveyed | undefined)[]> {
+    return this.calls.survey(this.root, this.controlDirectory, paths, lists);
   }
 
   async glance(path: FilePath, bytesMax: number): Promise<Glance | undefined> {

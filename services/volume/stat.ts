@@ -22,8 +22,10 @@ const TYPES: Readonly<Record<number, EntryType>> = {
   [fs.constants.S_IFLNK]: "symlink",
 };
 
+export const typeOfMode = (mode: number): EntryType => TYPES[mode & fs.constants.S_IFMT] ?? "other";
+
 export const toStat = ({ ino, dev, size, mode, uid, gid, nlink, mtimeNs, ctimeNs }: fs.BigIntStats): Stat => ({
-  type: TYPES[Number(mode) & fs.constants.S_IFMT] ?? "other",
+  type: typeOfMode(Number(mode)),
   // Node reads all 64 bits as a signed number. Some network file systems use the highest one, too.
   inode: BigInt.asUintN(64, ino),
   device: dev,

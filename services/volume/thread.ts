@@ -6,6 +6,7 @@ import { Slots } from "./lane/slots.js";
 import { pool } from "./pool.js";
 import { pulse } from "./pulse.js";
 import { type PackedFound, unpackFound, unpackInspected, unpackStat } from "./stat.js";
+import { unpackSurvey } from "./survey.js";
 import { type Inspected, NotMadeError } from "./volume.js";
 
 /** Larger pieces go through the pool: other calls should not wait for them, and the thread needs a copy of them. */
@@ -27,6 +28,7 @@ const SEVERAL: ReadonlySet<Sent[0]> = new Set([
   "examineBeneath",
   "rightsBeneath",
   "readPiece",
+  "survey",
   "glance",
   "inspect",
   "inOrder",
@@ -43,6 +45,7 @@ interface Waiting {
 
 /** Turns answers that travel as arrays back into objects. */
 const UNPACKED: { readonly [Name in Sent[0]]?: (packed: never) => unknown } = {
+  survey: unpackSurvey,
   fstat: unpackStat,
   lstat: unpackStat,
   fill: unpackInspected,
@@ -220,6 +223,7 @@ export const thread: Calls = {
   fill: (fd, filling) => (filling.bytes.length > PIECE_BYTES_MAX ? pool.fill(fd, filling) : calls.fill(fd, filling)),
   lookBeneath: on("lookBeneath"),
   findBeneath: on("findBeneath"),
+  survey: on("survey"),
   glance: on("glance"),
   examineBeneath: (root, path, name, sizeBytes) =>
     sizeBytes > PIECE_BYTES_MAX

@@ -70,6 +70,13 @@ export interface Glance {
   readonly bytes: Uint8Array;
 }
 
+/** What `Volume.survey` found for one path. */
+export interface Surveyed {
+  readonly stat: Stat;
+  /** Empty also for a directory that is missing. */
+  readonly names: readonly string[];
+}
+
 /** What is at a path, and what proves which revision that is. */
 export interface Examined {
   readonly stat: Stat;
@@ -130,6 +137,11 @@ export interface Volume {
   refresh(path: FilePath): Promise<void>;
   /** What is at `path`, undefined for nothing. Throws as `locate` does. */
   peek(path: FilePath): Promise<Stat | undefined>;
+  /**
+   * In one trip: `peek` of each path, and after that `list` of the control directory at the same index of `lists`. Where
+   * an answer is missing, for any reason, make the single calls.
+   */
+  survey?(paths: readonly FilePath[], lists: readonly string[]): Promise<(Surveyed | undefined)[]>;
   /**
    * The plain file at `path` with its first bytes, up to `bytesMax`: opened, looked at and read in one go. Undefined
    * when there is none, when it cannot be read, or when the single calls are as fast on this volume: make those then.

@@ -31,7 +31,7 @@ async function site(t: TestContext, directory: string, ageMs: number, kind: "loc
 for (const directory of ["", "a/b"])
   test(`the large directory "${directory}" is not read for each page, and a change shows at once`, async (t) => {
     const { at, ctimeMs, names, reads } = await site(t, directory, 60_000);
-    assert.equal(reads, 2);
+    assert.equal(reads, 1);
     renameSync(`${at}/999`, `${at}/new`);
     // The kernel's clock has not gone on by a minute, and may be in the same tick.
     while (statSync(at).ctimeMs === ctimeMs) {
@@ -42,7 +42,7 @@ for (const directory of ["", "a/b"])
   });
 
 test("a change time proves nothing when it is recent, or comes from a network volume", async (t) => {
-  assert.equal((await site(t, "d", 500)).reads, 5);
+  assert.equal((await site(t, "d", 50)).reads, 5);
   assert.equal((await site(t, "d", 60_000, "network")).reads, 5);
 });
 

@@ -38,9 +38,17 @@ export async function ls({ client, output, signal }: CommandContext, typed: stri
     signal,
     onLeftOut: (entry: LeftOutEntry) => void leftOut.push(entry),
   };
-  for await (const file of client.list(path, listing)) {
-    const name = path === "" ? file.path : file.path.slice(path.length + 1);
-    await output.item(entryDocument(file), line(file, name));
+  // One write for each page: one for each line would take longer than the listing.
+  const lines: string[] = [];
+  const print = () => output.bytes(Buffer.from(lines.splice(0).join("")));
+  try {
+    for await (const file of client.list(path, listing)) {
+      const name = path === "" ? file.path : file.path.slice(path.length + 1);
+      lines.push(`${output.json ? JSON.stringify(entryDocument(file)) : line(file, name)}\n`);
+      if (lines.length === PAGE_SIZE) await print();
+    }
+  } finally {
+    if (lines.length > 0) await print();
   }
   // These lines go to stderr, because scripts read the names from stdout.
   for (const entry of leftOut) {

@@ -2,11 +2,11 @@ import { PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
 import type { FileInfo } from "../../model/file-info.js";
 import { type FilePath, problemOfPath } from "../../model/path.js";
 import type { Files } from "../../query/files.js";
-import type { LeftOut, Listing, Page } from "../../query/listing.js";
+import type { Found, LeftOut, Listing, Page } from "../../query/listing.js";
 import type { Rights } from "../grpc/rights.js";
 
 /** How many entries are looked at together. */
-const LOOKS_PARALLEL = 8;
+const LOOKS_PARALLEL = 32;
 const SLASH = "/".charCodeAt(0);
 const NOTHING = new Uint8Array();
 
@@ -54,7 +54,7 @@ export class SeenListing {
     if (first.length > 0) yield* this.inside(within(directory, first).toString(), end < 0 ? NOTHING : after);
     const entries = this.listing.entriesBelow(directory, false, first.length > 0 ? within(directory, first) : NOTHING);
     for await (const some of inGroups(entries))
-      for (const { shown, enter } of await Promise.all(some.map((each) => this.look(each)))) {
+      for (const { shown, enter } of await this.lookAll(some)) {
         if (shown) yield shown;
         if (enter !== undefined) yield* this.inside(enter, NOTHING);
       }
@@ -70,13 +70,19 @@ export class SeenListing {
     }
   }
 
-  private async look(found: { readonly path: FilePath } | LeftOut): Promise<Look> {
+  private async lookAll(some: readonly Found[]): Promise<Look[]> {
+    const paths = some
+      .flatMap((each) => (isLeftOut(each) ? [] : [each.path]))
+      .filter((path) => this.rights.mayRead(path) || (this.isRecursive && this.rights.mayReadIn(path)));
+    const infos = new Map((await this.files.peekAll(paths)).map((info) => [info?.path, info]));
+    return some.map((each) => this.look(each, isLeftOut(each) ? undefined : infos.get(each.path)));
+  }
+
+  private look(found: Found, info: FileInfo | undefined): Look {
     if (isLeftOut(found)) return this.rights.mayReadUnnamed(found.directory) ? { shown: found } : {};
     const { path } = found;
-    const isShown = this.rights.mayRead(path);
-    if (!isShown && !(this.isRecursive && this.rights.mayReadIn(path))) return {};
-    const info = await this.files.peekAnyway(path);
     if (!info) return {};
+    const isShown = this.rights.mayRead(path);
     return { ...(isShown && { shown: info }), ...(info.type === "directory" && { enter: path }) };
   }
 }

@@ -1,0 +1,79 @@
+/** Looks at many files in one trip to the volume's thread. */
+import fs from "node:fs";
+import { baseNameOf, type FilePath, parentOf } from "../model/path.js";
+import { openBeneathNow, STATX_BYTES, statxNow } from "./native.js";
+import { releaseNow } from "./now.js";
+import { typeOfMode } from "./stat.js";
+import type { Stat, Surveyed } from "./volume.js";
+
+/** A struct statx for each path, all zeros where the look failed; and each listing, joined by slashes. */
+export type PackedSurvey = readonly [stats: Uint8Array, lists: readonly (string | undefined)[]];
+
+/** Type, mode, links, owner, group, both times, inode and size. */
+const NEEDED = 0x3df;
+const scratch = new Uint8Array(STATX_BYTES);
+
+/** `Volume.survey`, on this thread. */
+export function surveyNow(
+  root: number,
+  control: number,
+  paths: readonly FilePath[],
+  lists: readonly string[],
+): PackedSurvey {
+  const stats = new Uint8Array(paths.length * STATX_BYTES);
+  let parent: string | undefined;
+  let directory: number | undefined;
+  for (const [at, path] of paths.entries()) {
+    if (parentOf(path) !== parent) {
+      if (directory !== undefined) releaseNow(directory);
+      parent = parentOf(path);
+      directory = openBeneathNow(root, parent || ".");
+    }
+    if (directory !== undefined && statxNow(directory, baseNameOf(path), scratch) === "found")
+      stats.set(scratch, at * STATX_BYTES);
+  }
+  if (directory !== undefined) releaseNow(directory);
+  return [stats, lists.map((name) => listNow(control, name))];
+}
+
+function listNow(control: number, name: string): string | undefined {
+  // An exception for each missing directory would cost more than all the rest.
+  if (statxNow(control, name, scratch) === "missing") return "";
+  try {
+    return fs.readdirSync(`/proc/self/fd/${control}/${name}`).join("/");
+  } catch {
+    return undefined;
+  }
+}
+
+export function unpackSurvey([stats, lists]: PackedSurvey): (Surveyed | undefined)[] {
+  const view = new DataView(stats.buffer, stats.byteOffset, stats.length);
+  return lists.map((list, index) => {
+    const at = index * STATX_BYTES;
+    if (list === undefined || (view.getUint32(at, true) & NEEDED) !== NEEDED) return undefined;
+    return { stat: statAt(view, at), names: list === "" ? [] : list.split("/") };
+  });
+}
+
+/** Reads a struct statx, whose layout is the same on every architecture. */
+function statAt(view: DataView, at: number): Stat {
+  const mode = view.getUint16(at + 28, true);
+  return {
+    type: typeOfMode(mode),
+    inode: view.getBigUint64(at + 32, true),
+    device: deviceOf(view.getUint32(at + 136, true), view.getUint32(at + 140, true)),
+    sizeBytes: Number(view.getBigUint64(at + 40, true)),
+    mode: mode & 0o777,
+    owner: { uid: view.getUint32(at + 20, true), gid: view.getUint32(at + 24, true) },
+    links: view.getUint32(at + 16, true),
+    mtimeNs: timeAt(view, at + 112),
+    ctimeNs: timeAt(view, at + 96),
+  };
+}
+
+const timeAt = (view: DataView, at: number): bigint =>
+  view.getBigInt64(at, true) * 1_000_000_000n + BigInt(view.getUint32(at + 8, true));
+
+/** makedev(3), for the kernel's 12 and 20 bits. */
+const deviceOf = (major: number, minor: number): bigint =>
+  BigInt((minor >>> 8) * 2 ** 20 + major * 256 + (minor & 255));
