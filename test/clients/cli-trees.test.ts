@@ -3,11 +3,13 @@ import { mkdir, readdir, readFile, rm, stat, symlink, truncate, utimes, writeFil
 import { createServer } from "node:net";
 import path from "node:path";
 import test, { type TestContext } from "node:test";
+import * as grpc from "@grpc/grpc-js";
 import { FileType } from "@safefile/client";
 import type { WriteFileRequest } from "../../services/gen/safefile/v1/file_ops_service_pb.js";
 import { Cleanup } from "../cluster/cleanup.js";
 import { jsonLines, safefile, tempDir } from "./cli.js";
 import { FakeServer, fileInfo } from "./fake-server.js";
+import { fault } from "./fault.js";
 
 const LATIN1 = Buffer.from("caf\xe9.txt", "latin1");
 
@@ -55,6 +57,23 @@ test("put -r reports each entry that cannot be sent, sends everything else, and 
   assert.match(people.stderr, /2 entries were left out/);
   assert.match((await run("--help")).stdout, /7 {2}done in part/);
 });
+
+for (const isGone of [false, true])
+  test(`put -r goes on in single calls when its stream breaks${isGone ? ", and keeps an open outcome" : ""}`, async (t) => {
+    const { fake, run, dir } = await start(t);
+    await mkdir(path.join(dir, "tree"));
+    for (let at = 100; at < 170; at++) await writeFile(path.join(dir, `tree/${at}`), String(at));
+    fake.plant("WriteFiles", (call) => {
+      call.once("data", () => call.emit("error", { code: grpc.status.INTERNAL, details: "a proxy gave up" }));
+    });
+    const gone = fault(grpc.status.ABORTED, "LOCK_TIMEOUT", "locked", { metadata: { outcome: "NOT_COMMITTED" } });
+    if (isGone) fake.plant("WriteFile", (_call, reply) => reply(gone));
+    const lines = jsonLines((await run("--json", "put", "-r", "tree", "t", "--parallel", "1")).stdout);
+    assert.deepEqual(fake.unhit, []);
+    assert.equal(lines.length, 71);
+    assert.equal(fake.files.size, isGone ? 69 : 70);
+    assert.match(JSON.stringify(lines[0]), isGone ? /"outcome":"UNKNOWN"/ : /"state":"written"/);
+  });
 
 test("get -r, ls and stat report entries whose names the service does not take, and read the rest", async (t) => {
   const { fake, run, dir } = await start(t);

@@ -1,4 +1,5 @@
-import { lstat, readdir } from "node:fs/promises";
+import { lstatSync } from "node:fs";
+import { readdir } from "node:fs/promises";
 import path from "node:path";
 import type { LeftOut } from "./left-out.js";
 import { localReason } from "./local-reason.js";
@@ -53,7 +54,7 @@ export async function walkLocal(root: string, signal: AbortSignal): Promise<Loca
       const raw = Buffer.concat([Buffer.from(`${at.local}/`), bytes]);
       const shown = shownName(raw);
       try {
-        const stat = await lstat(raw, { bigint: true });
+        const stat = lstatSync(raw, { bigint: true });
         if (!stat.isDirectory() && !stat.isFile()) {
           const isSymlink = stat.isSymbolicLink();
           if (isSymlink) counts.symlinks++;

@@ -1,5 +1,5 @@
 import { createHash, randomUUID } from "node:crypto";
-import { createReadStream } from "node:fs";
+import { createReadStream, readFileSync } from "node:fs";
 import { readFile, stat } from "node:fs/promises";
 import { hostname, userInfo } from "node:os";
 import { resolve } from "node:path";
@@ -12,13 +12,14 @@ import { fileOf, type LocalFile, type LocalTree, walkLocal } from "./local-tree.
 import { shownName } from "./names.js";
 import { eachParallel } from "./pool.js";
 import { Progress } from "./progress.js";
+import { putStream } from "./put-stream.js";
 import { hex, msOf, resultDocument, sizeText } from "./shown.js";
 
 export interface PutOptions {
   readonly recursive?: boolean;
   /** Skip a file that the volume has already, with the same SHA-256 and mode. */
   readonly ifChanged?: boolean;
-  readonly parallel: number;
+  readonly parallel?: number;
   readonly requestId?: string;
   readonly mode?: number;
   /** Give each file its local modification time. */
@@ -32,6 +33,11 @@ export interface PutOptions {
 /** The most that fits into one WriteFile. A larger file is uploaded as a stream. */
 const WRITE_BYTES_MAX = 1024 * 1024;
 const READ_BYTES = 256 * 1024;
+const PARALLEL = 16;
+/** The service works on this many writes of a stream at once. */
+const STREAM_PARALLEL = 64;
+/** For fewer files a stream saves nothing that a person would notice. */
+const STREAM_FILES_MIN = 64;
 
 /** `put LOCAL PATH` */
 export async function put(context: CommandContext, local: string, target: string, options: PutOptions): Promise<void> {
@@ -84,6 +90,7 @@ async function putFile(context: CommandContext, file: LocalFile, options: PutOpt
 
 async function putTree(context: CommandContext, local: string, target: string, options: PutOptions): Promise<void> {
   const { output, signal } = context;
+  const parallel = options.parallel ?? PARALLEL;
   // The request id of each file is derived from the id of the run, so a rerun with the same id writes nothing twice.
   const run = options.requestId ?? randomUUID();
   const tree = await walkLocal(local, signal);
@@ -108,7 +115,7 @@ async function putTree(context: CommandContext, local: string, target: string, o
     output.note(`safefile: ${path}: ${failure.message}${failure.reason === undefined ? "" : ` [${failure.reason}]`}`);
   };
   // When the service is gone, every further file would fail in the same way, each after its own repeats.
-  const gaveUp = () => unansweredInRow >= options.parallel;
+  const gaveUp = () => unansweredInRow >= parallel;
   const show = (more = 0) =>
     progress.update({
       filesTotal: tree.files.length,
@@ -116,35 +123,51 @@ async function putTree(context: CommandContext, local: string, target: string, o
       bytesTotal,
       bytesDone: done.bytes + more,
     });
-  try {
-    await eachParallel(tree.files, options.parallel, async (file) => {
-      if (signal.aborted || gaveUp()) return;
-      const path = target === "" ? file.relative : `${target}/${file.relative}`;
-      try {
-        const { result, resumedAtBytes } = await send(
-          context,
-          file,
-          path,
-          options,
-          fileRequestId(run, path, file),
-          (sent) => void show(sent),
-        );
-        if (result === undefined) done.unchanged++;
-        else done.written++;
-        unansweredInRow = 0;
-        const state = result === undefined ? "unchanged" : "written";
-        const revision = Number(result?.revision?.revision ?? 0);
-        const details = { ...(result ? { revision } : {}), ...(resumedAtBytes ? { resumedAtBytes } : {}) };
-        await output.item({ event: "file", path, state, sizeBytes: file.sizeBytes, ...details });
-      } catch (error) {
-        const reason = localReason(error);
-        if (reason !== undefined) await leaveOut({ path: shownName(file.local), type: "file", reason });
-        else await fail(path, error);
-      }
-      done.files++;
-      done.bytes += file.sizeBytes;
-      await show();
+  const pathOf = (file: LocalFile) => (target === "" ? file.relative : `${target}/${file.relative}`);
+  const idOf = (file: LocalFile) => fileRequestId(run, pathOf(file), file);
+  /** Files whose outcome the stream left open. A later call that fails does not settle it. */
+  const unknown = new Map<LocalFile, unknown>();
+  const advance = async (file: LocalFile): Promise<void> => {
+    unknown.delete(file);
+    done.files++;
+    done.bytes += file.sizeBytes;
+    await show();
+  };
+  const succeeded = async (file: LocalFile, { result, resumedAtBytes }: Sent): Promise<void> => {
+    const state = result === undefined ? "unchanged" : "written";
+    done[state]++;
+    unansweredInRow = 0;
+    const revision = Number(result?.revision?.revision ?? 0);
+    const details = { ...(result ? { revision } : {}), ...(resumedAtBytes ? { resumedAtBytes } : {}) };
+    await output.item({ event: "file", path: pathOf(file), state, sizeBytes: file.sizeBytes, ...details });
+    await advance(file);
+  };
+  const failed = async (file: LocalFile, error: unknown): Promise<void> => {
+    const reason = localReason(error);
+    if (reason !== undefined) await leaveOut({ path: shownName(file.local), type: "file", reason });
+    else await fail(pathOf(file), error);
+    await advance(file);
+  };
+  const stream = () =>
+    putStream(context, tree.files, options.parallel ?? STREAM_PARALLEL, {
+      writeOf: (file) => {
+        const data = smallContentOf(file);
+        return data && { ...changeOf(file, options, idOf(file)), path: pathOf(file), data };
+      },
+      written: (file, result) => succeeded(file, { result }),
+      refused: failed,
+      unknown: (file, error) => void unknown.set(file, error),
     });
+  try {
+    const left = options.ifChanged || tree.files.length < STREAM_FILES_MIN ? tree.files : await stream();
+    await eachParallel(left, parallel, async (file) => {
+      if (signal.aborted || gaveUp()) return;
+      await send(context, file, pathOf(file), options, idOf(file), (sent) => void show(sent)).then(
+        (sent) => succeeded(file, sent),
+        (error: unknown) => failed(file, unknown.get(file) ?? error),
+      );
+    });
+    for (const [file, error] of unknown) await failed(file, error);
   } finally {
     progress.stop();
   }
@@ -181,6 +204,23 @@ async function putTree(context: CommandContext, local: string, target: string, o
   );
 }
 
+/** Undefined for a large file, and for one that cannot be read: `send` reports that. */
+function smallContentOf(file: LocalFile): Uint8Array | undefined {
+  if (file.sizeBytes > WRITE_BYTES_MAX) return undefined;
+  try {
+    // The four trips of `readFile` through the thread pool cost more than sending the file.
+    const data = readFileSync(file.local);
+    return data.length > WRITE_BYTES_MAX ? undefined : data;
+  } catch {
+    return undefined;
+  }
+}
+
+function changeOf(file: LocalFile, options: PutOptions, requestId: string) {
+  const modifiedTime = options.keepTimes ? { modifiedTime: timeOf(file.mtimeNs) } : {};
+  return { ...changeOptions(options), requestId, mode: options.mode ?? file.mode, ...modifiedTime };
+}
+
 /** What became of one file. */
 interface Sent {
   /** Undefined when the service had the file already. */
@@ -199,9 +239,7 @@ async function send(
   requestId: string,
   onProgress: (sentBytes: number) => void,
 ): Promise<Sent> {
-  const mode = options.mode ?? file.mode;
-  const modifiedTime = options.keepTimes ? { modifiedTime: timeOf(file.mtimeNs) } : {};
-  const change = { ...changeOptions(options), requestId, mode, ...modifiedTime, signal };
+  const change = { ...changeOf(file, options, requestId), signal };
   if (file.sizeBytes <= WRITE_BYTES_MAX) {
     const bytes = await readFile(file.local);
     const sha256 = createHash("sha256").update(bytes).digest();

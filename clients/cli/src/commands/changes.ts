@@ -7,7 +7,7 @@ import * as move from "../move.js";
 import { put } from "../put.js";
 import { tx } from "../tx.js";
 import { parseWhen } from "../when.js";
-import { changing, edited, identified, octal, pair, parallel, positive, repeated, whole } from "./options.js";
+import { changing, edited, identified, octal, pair, parallelOption, positive, repeated, whole } from "./options.js";
 
 const TX_HELP = `
 FILE holds a list of steps, each with "action" and "path":
@@ -29,7 +29,7 @@ export function addChanges(program: Command, { connected, around }: Invocation):
     .option("--if-changed", "skip files that the volume has already, with the same SHA-256 and mode")
     .option("--mode <octal>", "permission bits instead of the local ones", octal)
     .option("-t, --keep-times", "give files their local modification times")
-    .addOption(parallel())
+    .addOption(parallelOption("; by default 16, or 64 of many small ones"))
     .action(connected(put));
   changing(program.command("rm <path>"))
     .description("delete a file; its content stays as a revision")

@@ -24,13 +24,18 @@ export function changing(command: Command): Command {
 }
 
 export function parallel(): Option {
-  return new Option("--parallel <files>", `how many files to transfer at once, up to ${PARALLEL_MAX}`)
-    .default(PARALLEL)
-    .argParser((text) => {
+  return parallelOption("").default(PARALLEL);
+}
+
+/** Without a default value; `more` is added to the description. */
+export function parallelOption(more: string): Option {
+  return new Option("--parallel <files>", `how many files to transfer at once, up to ${PARALLEL_MAX}${more}`).argParser(
+    (text) => {
       const files = positive(text);
       if (files > PARALLEL_MAX) throw new InvalidArgumentError(`At most ${PARALLEL_MAX}.`);
       return files;
-    });
+    },
+  );
 }
 
 export function whole(text: string): number {

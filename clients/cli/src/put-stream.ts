@@ -1,0 +1,63 @@
+import { status as Code } from "@grpc/grpc-js";
+import { type FileWrite, type MutationResult, SafefileError } from "@safefile/client";
+import type { CommandContext } from "./command-context.js";
+import type { LocalFile } from "./local-tree.js";
+
+/** The service has refused one file, and would do so again. Other errors may be about the stream. */
+const REFUSALS: ReadonlySet<Code> = new Set([
+  Code.INVALID_ARGUMENT,
+  Code.FAILED_PRECONDITION,
+  Code.ALREADY_EXISTS,
+  Code.PERMISSION_DENIED,
+  Code.ABORTED,
+]);
+
+export interface Streamed {
+  /** Undefined for a file that needs a call of its own. */
+  writeOf(file: LocalFile): (FileWrite & { readonly requestId: string }) | undefined;
+  written(file: LocalFile, result: MutationResult): Promise<void>;
+  refused(file: LocalFile, error: SafefileError): Promise<void>;
+  /** The file may have been written. A call with the same request id finds out. */
+  unknown(file: LocalFile, error: SafefileError): void;
+}
+
+/**
+ * Writes small files on one WriteFiles stream, until something other than a refusal goes wrong. Returns the files that
+ * were neither written nor refused.
+ */
+export async function putStream(
+  { client, signal }: CommandContext,
+  files: readonly LocalFile[],
+  inFlight: number,
+  on: Streamed,
+): Promise<LocalFile[]> {
+  const left = new Set(files);
+  const sent = new Map<string, LocalFile>();
+  let isTroubled = false;
+  function* writes(): Generator<FileWrite> {
+    for (const file of files) {
+      if (isTroubled) return;
+      const write = on.writeOf(file);
+      if (write === undefined) continue;
+      sent.set(write.requestId, file);
+      yield write;
+    }
+  }
+  try {
+    for await (const { requestId, result, error } of client.writeMany(writes(), { inFlight, signal })) {
+      const file = sent.get(requestId)!;
+      sent.delete(requestId);
+      if (error === undefined || REFUSALS.has(error.code)) {
+        left.delete(file);
+        await (error === undefined ? on.written(file, result) : on.refused(file, error));
+        continue;
+      }
+      isTroubled = true;
+      if (error.outcome !== "NOT_COMMITTED") on.unknown(file, error);
+    }
+  } catch (error) {
+    // Each open write has been answered with this error.
+    if (!(error instanceof SafefileError)) throw error;
+  }
+  return [...left];
+}
