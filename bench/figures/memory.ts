@@ -41,22 +41,26 @@ export const memory: Measure = async (cleanup, directory) => {
   const clients = Array.from({ length: CONNECTIONS }, () => new SafefileClient({ address }));
   cleanup.defer(() => clients.map((client) => client.close()));
   const rest = await residentMiB(pid);
+  const upload = () =>
+    Promise.all(
+      Array.from({ length: STREAMS }, (_, at) =>
+        clients[at % CONNECTIONS]?.upload(`uploads/${at}`, chunksOf(UPLOAD_BYTES), { sizeBytes: UPLOAD_BYTES }),
+      ),
+    );
+  const alone = await peakMiB(pid, upload());
   const worker = new Worker(unary(clients));
   const load = { workload: "write", concurrency: 64, paths: 1_000, sizeBytes: 4096, ms: LOAD_MS } as const;
   const busy = await peakMiB(pid, worker.run(load));
-  const uploads = Array.from({ length: STREAMS }, (_, at) =>
-    clients[at % CONNECTIONS]?.upload(`uploads/${at}`, chunksOf(UPLOAD_BYTES), { sizeBytes: UPLOAD_BYTES }),
-  );
-  const streams = await peakMiB(pid, Promise.all(uploads));
+  const later = await peakMiB(pid, upload());
   const MB = (mib: number): string => `${Math.round(mib)} MiB`;
+  const judged = (mib: number) => ({ value: MB(mib), goal: `≤ ${STREAMS_MIB_MAX} MiB`, isMet: mib <= STREAMS_MIB_MAX });
   return [
     { what: "idle", value: MB(rest), goal: "", isMet: undefined },
-    { what: `highest, 64 callers for ${LOAD_MS / 1000} s`, value: MB(busy), goal: "", isMet: undefined },
     {
       what: `highest, ${STREAMS} parallel uploads of ${MB(UPLOAD_BYTES / MiB)} on ${CONNECTIONS} connections`,
-      value: `${MB(streams)}, ${((streams - busy) / STREAMS).toFixed(1)} MiB a stream`,
-      goal: `≤ ${STREAMS_MIB_MAX} MiB`,
-      isMet: streams <= STREAMS_MIB_MAX,
+      ...judged(alone),
     },
+    { what: `highest, then 64 callers for ${LOAD_MS / 1000} s`, value: MB(busy), goal: "", isMet: undefined },
+    { what: "highest, then the uploads again", ...judged(later) },
   ] satisfies Figure[];
 };

@@ -1,4 +1,4 @@
-import { createHash, hash } from "node:crypto";
+import { createHash, type Hash, hash } from "node:crypto";
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { crc32c } from "@node-rs/crc32";
 import { meaningOf, OverloadedError, RevisionCorruptError } from "../errors/index.js";
@@ -20,6 +20,7 @@ import type { Several } from "./grpc/call.js";
 import { canonicalPath } from "./grpc/canonical-path.js";
 import { checkPosition, refuse } from "./grpc/fields.js";
 import { toFileInfo, toRevision } from "./grpc/messages.js";
+import { spend } from "./spent-buffers.js";
 
 /** One message of a download: the oneof that ReadFile and ReadRevision share. */
 export interface Part {
@@ -72,7 +73,7 @@ export class Reading {
     return [
       headerOf({ file: toFileInfo(this.volumeName, info), offset: BigInt(from), sizeBytes: BigInt(to - from) }),
       ...(data.length > 0 ? [chunkOf(data, from)] : []),
-      trailerOf({ sha256, sizeBytes: data.length }, data.length === bytes.length),
+      trailerOf(data.length, data.length === bytes.length ? sha256 : undefined),
     ];
   }
 
@@ -82,12 +83,13 @@ export class Reading {
     await using open = handle;
     const [from, to] = within(range, info.sizeBytes);
     yield headerOf({ file: toFileInfo(this.volumeName, info), offset: BigInt(from), sizeBytes: BigInt(to - from) });
-    const digest = yield* chunksOf(this.bytesOf(open, info, from, to), from);
-    const whole = from === 0 && to === info.sizeBytes;
+    const digest = from === 0 && to === info.sizeBytes ? createHash("sha256") : undefined;
+    const sentBytes = yield* chunksOf(this.bytesOf(open, info, from, to), from, digest);
+    const sha256 = digest?.digest();
     // By its attributes the file is the head, but its bytes differ: it was damaged on the disk.
-    if (whole && info.sha256 && !sameBytes(digest.sha256, info.sha256))
+    if (sha256 && info.sha256 && !sameBytes(sha256, info.sha256))
       throw new RevisionCorruptError({ path: range.path, revision: info.revision, where: "live file" });
-    yield trailerOf(digest, whole);
+    yield trailerOf(sentBytes, sha256);
   }
 
   /**
@@ -118,8 +120,9 @@ export class Reading {
     yield headerOf({ revision: toRevision(this.volumeName, info), offset: BigInt(from), sizeBytes: BigInt(to - from) });
     try {
       // The whole content is read even for a part of it, because only the whole has a digest (I9).
-      const digest = yield* chunksOf(partOf(this.store.read(content), from, to), from);
-      yield trailerOf(digest, from === 0 && to === content.sizeBytes);
+      const sentBytes = yield* chunksOf(partOf(this.store.read(content), from, to), from);
+      // The store has compared these bytes with the digest.
+      yield trailerOf(sentBytes, from === 0 && to === content.sizeBytes ? content.sha256 : undefined);
     } catch (error) {
       if (!(error instanceof ContentCorruptError)) throw error;
       throw new RevisionCorruptError({ path: range.path, revision: info.revision, where: error.where }, error);
@@ -130,7 +133,9 @@ export class Reading {
   async *archive(path: string, { sizeBytes: size, warnings, chunks }: Export): AsyncGenerator<Part> {
     const sizeBytes = BigInt(size);
     yield headerOf({ file: { volume: this.volumeName, path, sizeBytes }, sizeBytes, warnings });
-    yield trailerOf(yield* chunksOf(chunks, 0), true);
+    const digest = createHash("sha256");
+    const sentBytes = yield* chunksOf(chunks, 0, digest);
+    yield trailerOf(sentBytes, digest.digest());
   }
 
   private takeSlot(): Disposable {
@@ -163,29 +168,26 @@ async function* partOf(source: AsyncIterable<Uint8Array>, from: number, to: numb
   }
 }
 
-interface Sent {
-  readonly sha256: Buffer;
-  readonly sizeBytes: number;
-}
-
-async function* chunksOf(source: AsyncIterable<Uint8Array>, from: number): AsyncGenerator<Part, Sent> {
-  const digest = createHash("sha256");
+/** Returns how many bytes were sent. */
+async function* chunksOf(source: AsyncIterable<Uint8Array>, from: number, digest?: Hash): AsyncGenerator<Part, number> {
   let offset = from;
   for await (const data of source) {
-    digest.update(data);
+    digest?.update(data);
     yield chunkOf(data, offset);
     offset += data.length;
+    spend(data.length);
   }
-  return { sha256: digest.digest(), sizeBytes: offset - from };
+  return offset - from;
 }
 
 const chunkOf = (data: Uint8Array, offset: number): Part => ({
   part: { case: "chunk", value: { data, offset: BigInt(offset), crc32c: crc32c(data) } },
 });
 
-const trailerOf = (sent: Sent, whole: boolean): Part => ({
+/** Only a whole content has a digest. */
+const trailerOf = (sentBytes: number, sha256: Uint8Array | undefined): Part => ({
   part: {
     case: "trailer",
-    value: { sha256: whole ? sent.sha256 : new Uint8Array(), sizeBytes: BigInt(sent.sizeBytes) },
+    value: { sha256: sha256 ?? new Uint8Array(), sizeBytes: BigInt(sentBytes) },
   },
 });

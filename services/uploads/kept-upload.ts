@@ -8,10 +8,6 @@ import type { KeptFiles, TrustedUpload } from "./kept-files.js";
 import { type KeptName, keptLeaf } from "./kept-name.js";
 import { checkUploadBytes, type Received, type UploadLimits } from "./upload.js";
 
-export interface KeptUploadLimits extends UploadLimits {
-  readonly uploadSyncBytes: number;
-}
-
 /** Identifies an upload and the stream that receives it. */
 export interface KeptUploadFacts {
   readonly key: string;
@@ -56,12 +52,16 @@ export class KeptUpload implements AsyncDisposable {
   constructor(
     private readonly files: KeptFiles,
     private readonly facts: KeptUploadFacts,
-    private readonly limits: KeptUploadLimits,
+    private readonly limits: UploadLimits,
   ) {}
 
   /** How many bytes are held, from the start. */
   get sizeBytes(): number {
     return this.received;
+  }
+
+  get isInFile(): boolean {
+    return this.file !== undefined;
   }
 
   /** Where the next chunk must begin. Undefined before the first chunk, which may begin at any byte that is held. */
@@ -148,13 +148,14 @@ export class KeptUpload implements AsyncDisposable {
     if (!this.file && end > this.limits.inlineBytesMax)
       await this.claim((handle) => handle.write(Buffer.concat(this.small.splice(0)), 0));
     if (!this.file) this.small.push(bytes);
-    else
-      await appendWithHoles(this.file.handle, bytes, this.received).catch((error: unknown) => {
-        // No flush after that: on a full volume it could fail as well, which would end this incarnation (I10).
-        this.canSync = false;
-        throw error;
-      });
+    // Another thread writes the bytes while this one digests them. A failed write ends the stream, and with it the digest.
+    const written = this.file && appendWithHoles(this.file.handle, bytes, this.received);
     this.digest.update(bytes);
+    await written?.catch((error: unknown) => {
+      // No flush after that: on a full volume it could fail as well, which would end this incarnation (I10).
+      this.canSync = false;
+      throw error;
+    });
     this.received = end;
     if (this.received - this.flushedBytes >= this.limits.uploadSyncBytes) await this.flush();
   }

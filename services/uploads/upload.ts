@@ -8,6 +8,7 @@ import type { Handle, Volume } from "../volume/volume.js";
 export interface UploadLimits {
   readonly inlineBytesMax: number;
   readonly uploadBytesMax: number;
+  readonly uploadSyncBytes: number;
 }
 
 /** The received content, in the form that the pipeline takes. */
@@ -29,6 +30,9 @@ export class Upload implements AsyncDisposable {
   private readonly small: Uint8Array[] = [];
   private handle: Handle | undefined;
   private received = 0;
+  /** How many bytes there were when the last flush began. */
+  private flushedBytes = 0;
+  private syncing: Promise<void> | undefined;
 
   constructor(
     private readonly volume: Volume,
@@ -40,19 +44,38 @@ export class Upload implements AsyncDisposable {
     return this.received;
   }
 
+  get isInFile(): boolean {
+    return this.handle !== undefined;
+  }
+
   async write(chunk: Uint8Array): Promise<void> {
     // Empty chunks would be kept in memory without counting towards any limit (I14).
     if (chunk.length === 0) return;
     const end = this.received + chunk.length;
     checkUploadBytes(end, this.limits);
-    this.digest.update(chunk);
     if (!this.handle && end > this.limits.inlineBytesMax) {
       this.handle = await this.volume.create(this.volume.control(uploadName(this.uploadId)));
       await this.handle.write(Buffer.concat(this.small.splice(0)), 0);
     }
-    if (this.handle) await appendWithHoles(this.handle, chunk, this.received);
-    else this.small.push(chunk);
+    if (!this.handle) this.small.push(chunk);
+    // Another thread writes the chunk while this one digests it.
+    const written = this.handle && appendWithHoles(this.handle, chunk, this.received);
+    this.digest.update(chunk);
+    await written;
     this.received = end;
+    if (end - this.flushedBytes >= this.limits.uploadSyncBytes) await this.flush();
+  }
+
+  /**
+   * Keeps the disk busy while more bytes arrive, so that the flush under the lease has little left to do. Not on a network
+   * volume: a full one may tell only at a flush, and a failed flush ends the replica.
+   */
+  private async flush(): Promise<void> {
+    if (this.volume.kind !== "local") return;
+    await this.syncing;
+    this.flushedBytes = this.received;
+    this.syncing = this.handle?.sync();
+    this.syncing?.catch(() => undefined); // the next call that awaits `syncing` gets the error
   }
 
   /** Ends the upload and returns its content. */
@@ -60,6 +83,7 @@ export class Upload implements AsyncDisposable {
     const sha256 = this.digest.digest();
     const { handle } = this;
     if (!handle) return { from: "bytes", bytes: Buffer.concat(this.small), sha256 };
+    await this.syncing;
     this.handle = undefined;
     await handle[Symbol.asyncDispose]();
     return { from: "upload", uploadId: this.uploadId, sizeBytes: this.received, sha256 };
@@ -70,6 +94,7 @@ export class Upload implements AsyncDisposable {
    * an error would hide that from the caller (I5). A file that cannot be removed goes when its incarnation is closed.
    */
   async [Symbol.asyncDispose](): Promise<void> {
+    await this.syncing?.catch(() => undefined); // a flush on a closed descriptor could reach another file
     await this.handle?.[Symbol.asyncDispose]();
     await this.volume.unlink(this.volume.control(uploadName(this.uploadId))).catch(() => undefined);
   }

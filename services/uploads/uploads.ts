@@ -7,10 +7,10 @@ import { UnnamedEntry } from "../volume/unnamed-entry.js";
 import type { Volume } from "../volume/volume.js";
 import { KeptFiles } from "./kept-files.js";
 import { keptKey } from "./kept-name.js";
-import { KeptUpload, type KeptUploadLimits } from "./kept-upload.js";
-import { Upload } from "./upload.js";
+import { KeptUpload } from "./kept-upload.js";
+import { Upload, type UploadLimits } from "./upload.js";
 
-export interface UploadsLimits extends KeptUploadLimits {
+export interface UploadsLimits extends UploadLimits {
   readonly uploadsKeptMax: number;
   readonly uploadKeepMs: number;
 }

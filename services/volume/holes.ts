@@ -1,6 +1,7 @@
 /** Files with holes: ranges that read as zeros and take no space. The functions here keep them. */
 import fs, { constants } from "node:fs";
 import { promisify } from "node:util";
+import { beginWriteBack } from "./native.js";
 import { counted } from "./pulse.js";
 import { codeOf, type Handle } from "./volume.js";
 
@@ -8,12 +9,16 @@ import { codeOf, type Handle } from "./volume.js";
 const BLOCK_BYTES = 4096;
 const ZEROS = Buffer.alloc(BLOCK_BYTES);
 const PIECE_BYTES = 1024 * 1024;
+/** From this size on a copy takes long enough for the disk to work beside it. */
+const LARGE_BYTES = 32 * 1024 * 1024;
+const WRITE_BACK_MS = 20;
 /** Errors of the kernel where files cannot share blocks. */
 const NOT_SHARED = ["ENOTSUP", "EOPNOTSUPP", "ENOTTY", "ENOSYS", "EXDEV", "EINVAL"];
 
 const [open, close] = [counted(promisify(fs.open)), counted(promisify(fs.close))];
 const [read, write] = [counted(promisify(fs.read)), counted(promisify(fs.write))];
 const [stat, truncate] = [counted(promisify(fs.stat)), counted(promisify(fs.ftruncate))];
+const sleep = promisify(setTimeout);
 const copyFile = counted(promisify(fs.copyFile));
 
 /** Appends `bytes` to a file that ends at `position`. Blocks of zeros are left out, and become holes. */
@@ -52,7 +57,7 @@ export function* dataIn(bytes: Uint8Array, position: number): Generator<readonly
  */
 export async function copyWithHoles(source: string, target: string, flags: number): Promise<void> {
   const { size, blocks, mode } = await stat(source);
-  if (blocks * 512 >= size) return copyFile(source, target, flags);
+  if (blocks * 512 >= size) return (size < LARGE_BYTES ? copyFile : copyLarge)(source, target, flags);
   const exclusive = flags & constants.COPYFILE_EXCL;
   try {
     return await copyFile(source, target, exclusive | constants.COPYFILE_FICLONE_FORCE);
@@ -72,6 +77,20 @@ export async function copyWithHoles(source: string, target: string, flags: numbe
     // Nothing was written to it, so nothing is lost if this fails.
     await close(from).catch(() => undefined);
   }
+}
+
+/** Has the kernel write the copy back while it grows. The caller's flush then finds little to do, and reports any failure. */
+async function copyLarge(source: string, target: string, flags: number): Promise<void> {
+  const copied = copyFile(source, target, flags);
+  const ended = Promise.allSettled([copied]);
+  let fd: number | undefined;
+  while (!(await Promise.race([ended, sleep(WRITE_BACK_MS)]))) {
+    fd ??= await open(target, constants.O_RDONLY).catch(() => undefined);
+    if (fd !== undefined) await beginWriteBack(fd);
+  }
+  // A network file system may report a failed write-back here, and only once.
+  if (fd !== undefined) await close(fd);
+  await copied;
 }
 
 async function copyPieces(from: number, to: number, sizeBytes: number): Promise<void> {

@@ -9,6 +9,7 @@ import { openFormat } from "../../services/protocol/format.js";
 import { KeptFiles } from "../../services/uploads/kept-files.js";
 import { keptKey } from "../../services/uploads/kept-name.js";
 import { KeptUpload } from "../../services/uploads/kept-upload.js";
+import { Upload } from "../../services/uploads/upload.js";
 import { PosixVolume } from "../../services/volume/posix.js";
 import type { Handle, Volume } from "../../services/volume/volume.js";
 import { Cleanup } from "../cluster/cleanup.js";
@@ -60,7 +61,14 @@ async function start(t: TestContext) {
     const name = (await readdir(directory)).find((leaf) => !leaf.includes(".state"));
     return name ? (await stat(path.join(directory, name))).size : 0;
   };
-  return { upload, flushes, believed, sizeBytes, held: () => files.best(facts.key) };
+  return {
+    upload,
+    plain: new Upload(volume, operation, LIMITS),
+    flushes,
+    believed,
+    sizeBytes,
+    held: () => files.best(facts.key),
+  };
 }
 
 async function until(holds: () => boolean | Promise<boolean>, what: string): Promise<void> {
@@ -115,4 +123,13 @@ test("I10: a failed flush fails the upload, is not repeated, and leaves no bytes
   await upload[Symbol.asyncDispose]();
   assert.equal(flushes.length, 1);
   assert.equal(await held(), undefined);
+});
+
+test("I10: an upload without an id is flushed early, too, and fails with that flush", async (t) => {
+  const { plain, flushes } = await start(t);
+  await using upload = plain;
+  await upload.write(PIECE);
+  assert.equal(flushes.length, 1);
+  flushes[0]?.reject(Object.assign(new Error("input/output error"), { code: "EIO" }));
+  await assert.rejects(upload.finish(), /input\/output error/);
 });

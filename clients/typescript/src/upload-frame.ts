@@ -14,9 +14,12 @@ export interface UploadChunk {
 /** Room for tags, lengths and numbers around the data: 1 + 10, 1 + 5, 1 + 10 and 1 + 4 bytes at most. */
 const OVERHEAD_BYTES_MAX = 33;
 
-/** Encodes a frame as an UploadFileRequest. */
-export function encodeUploadFrame(frame: UploadFrame): Buffer {
-  if ("data" in frame) return encodeChunk(frame);
+/** Encodes a frame as an UploadFileRequest. A chunk goes into a buffer from `allocate`, which may be longer than asked for. */
+export function encodeUploadFrame(
+  frame: UploadFrame,
+  allocate: (sizeBytes: number) => Buffer = Buffer.allocUnsafe,
+): Buffer {
+  if ("data" in frame) return encodeChunk(frame, allocate);
   const message = create(UploadFileRequestSchema, { part: { case: "header", value: frame.header } });
   const bytes = toBinary(UploadFileRequestSchema, message);
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
@@ -26,12 +29,12 @@ export function encodeUploadFrame(frame: UploadFrame): Buffer {
  * Encodes a chunk by hand, because nearly all bytes of an upload pass here: that takes one copy of the data instead of
  * three, and no buffer that grows by doubling. A test compares the bytes with those of `toBinary`.
  */
-function encodeChunk({ data, offset, crc32c }: UploadChunk): Buffer {
+function encodeChunk({ data, offset, crc32c }: UploadChunk, allocate: (sizeBytes: number) => Buffer): Buffer {
   const innerBytes =
     (data.length > 0 ? 1 + varintBytes(data.length) + data.length : 0) +
     (offset > 0 ? 1 + varintBytes(offset) : 0) +
     (crc32c === undefined ? 0 : 5);
-  const out = Buffer.allocUnsafe(innerBytes + OVERHEAD_BYTES_MAX);
+  const out = allocate(data.length + OVERHEAD_BYTES_MAX);
   // UploadFileRequest.chunk = 2, length-delimited.
   out[0] = 0x12;
   let at = writeVarint(out, 1, innerBytes);

@@ -141,9 +141,11 @@ class Attempt {
   began = false;
   /** How far the source was handed to the connection, or was already held by the service. */
   sentBytes = 0;
-  readonly #call: ClientWritableStream<UploadFrame>;
+  readonly #call: ClientWritableStream<Buffer>;
   readonly #response: Promise<{ readonly result?: MutationResult | undefined }>;
   readonly #idle: IdleTimer;
+  /** Buffers whose chunks have been sent. A new one for each chunk would keep the garbage collector busy. */
+  readonly #spare: Buffer[] = [];
   #inFlight = 0;
   #wake: () => void = () => undefined;
   #answered = false;
@@ -154,7 +156,10 @@ class Attempt {
     private readonly options: UploadOptions,
     private readonly content: SentContent,
   ) {
-    const { call, response } = settings.channel.clientStream(FileOpsService.method.uploadFile, encodeUploadFrame);
+    const { call, response } = settings.channel.clientStream(
+      FileOpsService.method.uploadFile,
+      (bytes: Buffer) => bytes,
+    );
     this.#call = call;
     this.#response = response;
     this.#idle = new IdleTimer(settings.idleMsMax, () => call.cancel());
@@ -230,7 +235,13 @@ class Attempt {
   /** Returns when the connection has room for another chunk, or the server has answered. */
   async #write(frame: UploadFrame): Promise<void> {
     this.#inFlight++;
-    this.#call.write(frame, () => {
+    let buffer = this.#spare.pop();
+    const bytes = encodeUploadFrame(frame, (sizeBytes) => {
+      if (buffer === undefined || buffer.length < sizeBytes) buffer = Buffer.allocUnsafe(sizeBytes);
+      return buffer;
+    });
+    this.#call.write(bytes, () => {
+      if (buffer !== undefined) this.#spare.push(buffer);
       this.#inFlight--;
       this.#wake();
     });

@@ -42,6 +42,7 @@ import {
 } from "../grpc/fields.js";
 import { toResult } from "../grpc/messages.js";
 import type { Mutations } from "../mutations.js";
+import { free, spend } from "../spent-buffers.js";
 import type { FileOpsHandler, FileOpsParts } from "./parts.js";
 import { UploadCheck } from "./upload-check.js";
 
@@ -111,6 +112,7 @@ export class UploadFile {
       if (!message) break;
       const { data } = this.checkChunk(message, upload.sizeBytes, path);
       await allOf([wanted.check?.chunk(data, upload.sizeBytes), upload.write(data)]);
+      release(data, upload, wanted.check);
     }
     const wantedBytes = header.sizeBytes;
     if (wantedBytes !== undefined && BigInt(upload.sizeBytes) !== wantedBytes)
@@ -165,6 +167,7 @@ export class UploadFile {
       }
       const offset = Number(chunk.offset);
       await allOf([upload.write(chunk.data, offset), check?.chunk(chunk.data, offset)]);
+      release(chunk.data, upload, check);
       const message = await this.next(messages, signal);
       chunk = message && this.checkChunk(message, upload.nextOffset, path);
     }
@@ -269,6 +272,12 @@ export class UploadFile {
       signal.removeEventListener("abort", leave);
     }
   }
+}
+
+/** Lets go of a chunk that has been written. A content rule may keep a part of it, and a small upload keeps all. */
+function release(data: Uint8Array, upload: { readonly isInFile: boolean }, check: UploadCheck | undefined): void {
+  spend(data.length);
+  if (upload.isInFile && !check) free(data);
 }
 
 /** The change that the header asks for, with the received bytes as its source. */

@@ -3,6 +3,7 @@ import * as grpc from "@grpc/grpc-js";
 import { ArgumentInvalidError, CallEndedError } from "../../errors/index.js";
 import { UploadFileRequestSchema } from "../../gen/safefile/v1/file_ops_service_pb.js";
 import { Unreadable } from "./definition.js";
+import { ReadAhead } from "./read-ahead.js";
 import { roundTrip } from "./round-trip.js";
 
 export function readableOne(request: object): object {
@@ -29,6 +30,7 @@ export async function* readable(
   const end = (): void => leave();
   drained.addEventListener("abort", end, { once: true });
   let needsTrueEnd = false;
+  let readAhead: ReadAhead | undefined;
   try {
     for (;;) {
       const next = await new Promise<IteratorResult<object>>((resolve, reject) => {
@@ -39,6 +41,8 @@ export async function* readable(
       if (next.done) break;
       const message = readableOne(next.value);
       needsTrueEnd ||= isOpenEnded(message);
+      if (isMessage(message, UploadFileRequestSchema)) readAhead ??= new ReadAhead(call);
+      readAhead?.adjust();
       const paced = admit(message);
       if (paced) await paced;
       yield message;
