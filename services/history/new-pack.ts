@@ -86,7 +86,7 @@ export class NewPack implements AsyncDisposable {
       const external = externalOf(changeIn(each));
       const externalBody = external ? await add(external, each, "externalBody") : [];
       const body = content ? await add(content, each, "body") : [];
-      changes.push({ record: each.record, untilMs: 0, body, externalBody });
+      changes.push({ record: each.record, body, externalBody });
       this.operations.add(each.record.operation);
       this.facts.logicalBytes += sizeOf(each.record);
     }

@@ -28,7 +28,6 @@ export class BlockWriter {
   private chunksBytes = 0;
   private sizeBytes = 0;
   private syncedBytes = 0;
-  contentBytes = 0;
 
   constructor(
     private readonly handle: Handle,
@@ -40,7 +39,6 @@ export class BlockWriter {
     const place = { block: this.blocks.length, offset: this.chunksBytes, length: bytes.length };
     this.chunks.push(bytes);
     this.chunksBytes += bytes.length;
-    this.contentBytes += bytes.length;
     return place;
   }
 
@@ -50,13 +48,8 @@ export class BlockWriter {
   }
 
   /** Writes directory and trailer, and makes the file's content durable. */
-  async end(bases: readonly PackRef[], changes: number): Promise<Omit<PackRef, "name">> {
-    const directory = create(PackDirectorySchema, {
-      blocks: this.blocks,
-      bases: bases.map(({ name, sizeBytes, sha256 }) => ({ name, sizeBytes: BigInt(sizeBytes), sha256 })),
-      contentBytes: BigInt(this.contentBytes),
-      changes: BigInt(changes),
-    });
+  async end(): Promise<Omit<PackRef, "name">> {
+    const directory = create(PackDirectorySchema, { blocks: this.blocks });
     const { stored } = await this.seal(BlockKind.directory, toBinary(PackDirectorySchema, directory));
     const offset = await this.append(stored);
     const sha256 = sha256Of(joined([this.settings.header, stored]));

@@ -9,8 +9,7 @@ export enum BlockKind {
   contents = 1,
   revisions = 2,
   receipts = 3,
-  chunks = 4,
-  directory = 5,
+  directory = 4,
 }
 
 enum Codec {

@@ -45,67 +45,42 @@ export function decodePath(value: Uint8Array): Omit<PackedPath, "changes"> {
   };
 }
 
-/** A body as it is stored: four numbers for each piece. */
-export type StoredBody = number[] | "removed" | "lost";
+export type Place = Omit<Piece, "pack">;
+export type StoredBody = readonly Place[] | "lost";
 
 function encodeBody(body: StoredBody): stored.PackedBody | undefined {
   if (body.length === 0) return undefined;
-  return {
-    $typeName: "safefile.storage.v1.PackedBody",
-    pieces: typeof body === "string" ? [] : body,
-    isRemoved: body === "removed",
-    isLost: body === "lost",
-  };
+  const pieces = body === "lost" ? [] : body.flatMap(({ block, offset, length }) => [block, offset, length]);
+  return { $typeName: "safefile.storage.v1.PackedBody", pieces, isLost: body === "lost" };
 }
 
-/** `packs` is the pack that has these numbers, and then its bases. */
-export const decodePieces = (numbers: readonly number[], packs: readonly PackRef[]): Piece[] =>
-  Array.from({ length: numbers.length / 4 }, (_, at) => ({
-    pack: packs[numbers[4 * at]!]!,
-    block: numbers[4 * at + 1]!,
-    offset: numbers[4 * at + 2]!,
-    length: numbers[4 * at + 3]!,
-  }));
-
-function decodeBody(body: stored.PackedBody | undefined, packs: readonly PackRef[]): PackedBody {
-  if (body?.isRemoved) return "removed";
-  return body?.isLost ? "lost" : decodePieces(body?.pieces ?? [], packs);
+function decodeBody(body: stored.PackedBody | undefined, pack: PackRef): PackedBody {
+  if (body?.isLost) return "lost";
+  const numbers = body?.pieces ?? [];
+  const pieces: Piece[] = [];
+  for (let at = 0; at < numbers.length; at += 3)
+    pieces.push({ pack, block: numbers[at]!, offset: numbers[at + 1]!, length: numbers[at + 2]! });
+  return pieces;
 }
 
 export const encodeChange = (change: PackedChange<StoredBody>): Uint8Array =>
   toBinary(stored.PackedChangeSchema, {
     $typeName: "safefile.storage.v1.PackedChange",
     record: encodeOperation(withoutBytes(change.record)),
-    untilMs: BigInt(change.untilMs),
     body: encodeBody(change.body),
     externalBody: encodeBody(change.externalBody),
   });
 
-export function decodeChange(value: Uint8Array, packs: readonly PackRef[]): PackedChange {
+export function decodeChange(value: Uint8Array, pack: PackRef): PackedChange {
   const change = fromBinary(stored.PackedChangeSchema, value);
   return {
     // From a copy: the digests of a record are views, and would keep the whole block in memory.
     record: decodeOperation(Buffer.from(change.record)),
-    untilMs: Number(change.untilMs),
-    body: decodeBody(change.body, packs),
-    externalBody: decodeBody(change.externalBody, packs),
+    body: decodeBody(change.body, pack),
+    externalBody: decodeBody(change.externalBody, pack),
   };
 }
 
 /** Bytes that each encoded record of `operation` contains: its field `operation_id`. */
 export const signatureOf = (operation: OperationId): Buffer =>
   Buffer.from(`\n${String.fromCharCode(operation.length)}${operation}`, "latin1");
-
-export type Place = Omit<Piece, "pack">;
-
-export function encodePlace({ block, offset, length }: Place): Buffer {
-  const value = Buffer.alloc(12);
-  for (const [at, number] of [block, offset, length].entries()) value.writeUInt32LE(number, 4 * at);
-  return value;
-}
-
-export const decodePlace = (value: Buffer): Place => ({
-  block: value.readUInt32LE(0),
-  offset: value.readUInt32LE(4),
-  length: value.readUInt32LE(8),
-});

@@ -60,6 +60,9 @@ export function encodeTrailer({ offset, length, block, sha256 }: Trailer): Buffe
   return trailer;
 }
 
+export const isTrailer = (bytes: Buffer): boolean =>
+  bytes.length === TRAILER_BYTES && bytes.readUInt32LE(52) === crc32c(bytes.subarray(0, 52));
+
 export const decodeTrailer = (trailer: Buffer): Trailer => ({
   offset: Number(trailer.readBigUInt64LE(0)),
   length: trailer.readUInt32LE(8),

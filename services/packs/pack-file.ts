@@ -3,7 +3,7 @@ import { type PackDirectory, PackDirectorySchema } from "../gen/safefile/storage
 import { codeOf, type Handle, type Volume } from "../volume/volume.js";
 import { BlockKind, rawBytesOf, unseal } from "./block.js";
 import { asBuffer, joined, sha256Of } from "./bytes.js";
-import { decodeTrailer, HEADER_BYTES, newerPack, openHeader, TRAILER_BYTES } from "./envelope.js";
+import { decodeTrailer, HEADER_BYTES, isTrailer, newerPack, openHeader, TRAILER_BYTES } from "./envelope.js";
 import type { PackKey } from "./keys.js";
 import { PACKS_DIRECTORY, PackDamagedError, PackMissingError, type PackRef } from "./pack.js";
 import { asKey, type KeyRange } from "./table.js";
@@ -30,10 +30,6 @@ export interface Block extends KeyRange {
 /** A pack whose directory was read and checked. It keeps no descriptor, so a removed pack frees its space at once. */
 export class PackFile {
   readonly blocks: readonly Block[];
-  /** This pack, and then its bases. */
-  readonly packs: readonly PackRef[];
-  readonly contentBytes: number;
-  readonly changes: number;
   private readonly byKind: Map<BlockKind, Block[]>;
 
   private constructor(
@@ -55,14 +51,6 @@ export class PackFile {
       };
     });
     this.byKind = Map.groupBy(this.blocks, ({ kind }) => kind);
-    const bases = directory.bases.map(({ name, sizeBytes, sha256 }) => ({
-      name,
-      sizeBytes: Number(sizeBytes),
-      sha256,
-    }));
-    this.packs = [ref, ...bases];
-    this.contentBytes = Number(directory.contentBytes);
-    this.changes = Number(directory.changes);
   }
 
   /** Follows the digests from `ref` over the trailer to header and directory. It trusts no byte before its digest. */
@@ -82,10 +70,6 @@ export class PackFile {
       if (typeof raw === "string") throw newerPack(ref.name);
       return new PackFile(parts, ref, key, fromBinary(PackDirectorySchema, raw));
     });
-  }
-
-  get isEncrypted(): boolean {
-    return this.key !== undefined;
   }
 
   blocksOf(kind: BlockKind): readonly Block[] {
@@ -120,7 +104,22 @@ export class PackFile {
   }
 }
 
-async function withFile<T>(volume: Volume, { name }: PackRef, use: (handle: Handle) => Promise<T>): Promise<T> {
+/** A pack that no manifest names, on the word of its own trailer. Only the digests of its contents prove anything. */
+export function refOf(volume: Volume, name: string): Promise<PackRef> {
+  return withFile(volume, { name }, async (handle) => {
+    const { sizeBytes } = await handle.stat();
+    const trailerAt = Math.max(0, sizeBytes - TRAILER_BYTES);
+    const end = await readAt(handle, trailerAt, TRAILER_BYTES);
+    if (!isTrailer(end)) throw new PackDamagedError(name, trailerAt, "it does not end with a trailer");
+    return { name, sizeBytes, sha256: sha256Of(end) };
+  });
+}
+
+async function withFile<T>(
+  volume: Volume,
+  { name }: Pick<PackRef, "name">,
+  use: (handle: Handle) => Promise<T>,
+): Promise<T> {
   try {
     await using handle = await volume.openRead(volume.control(`${PACKS_DIRECTORY}/${name}`));
     return await use(handle);

@@ -22,8 +22,8 @@ export interface Piece {
   readonly length: number;
 }
 
-/** Where the bytes of a revision are, or why there are none: retention removed them, or they were damaged. */
-export type PackedBody = readonly Piece[] | "removed" | "lost";
+/** Where the bytes of a revision are; "lost" if they were damaged before they came to this pack. */
+export type PackedBody = readonly Piece[] | "lost";
 
 /** Consecutive revisions of a path that a pack answers for. */
 export interface CoveredRange {
@@ -41,8 +41,6 @@ export interface CoveredRange {
 export interface PackedChange<Body = PackedBody> {
   /** Has exactly one change. A pack stores its contents without their bodies, as `withoutBytes` does. */
   readonly record: OperationRecord;
-  /** The time of the next revision; 0 while that is not packed. */
-  readonly untilMs: number;
   /** Of the change's own revision. No pieces when it has no content. */
   readonly body: Body;
   /** Of the external change before it. No pieces when there is none, or when it has no content. */

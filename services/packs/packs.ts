@@ -7,7 +7,7 @@ import type { OperationRecord } from "../model/record.js";
 import type { Volume } from "../volume/volume.js";
 import { BlockKind } from "./block.js";
 import { Cache } from "./cache.js";
-import { decodeChange, decodePath, decodePlace, hashPartOf, isPathKey, revisionKey, signatureOf } from "./entries.js";
+import { decodeChange, decodePath, hashPartOf, isPathKey, revisionKey, signatureOf } from "./entries.js";
 import type { PackKey } from "./keys.js";
 import {
   type CoveredRange,
@@ -41,14 +41,6 @@ export interface Scan {
   readonly throttle?: Throttle | undefined;
 }
 
-export interface PackSummary {
-  readonly bases: readonly PackRef[];
-  /** Bytes of its own chunks, before compression. */
-  readonly contentBytes: number;
-  readonly changes: number;
-  readonly isEncrypted: boolean;
-}
-
 /** Reads packs. Each method may throw PackMissingError, PackDamagedError and PackRefusedError. */
 export class Packs implements PackParts {
   readonly keys: readonly PackKey[];
@@ -76,11 +68,6 @@ export class Packs implements PackParts {
     return this.files.get(ref.name + asKey(ref.sha256), () => PackFile.open(this, ref));
   }
 
-  async summary(ref: PackRef): Promise<PackSummary> {
-    const { packs, contentBytes, changes, isEncrypted } = await this.file(ref);
-    return { bases: packs.slice(1), contentBytes, changes, isEncrypted };
-  }
-
   /** The change of `path` that made a revision, its own or an external one, or that an operation made. */
   async find(
     ref: PackRef,
@@ -98,7 +85,7 @@ export class Packs implements PackParts {
       for (const { key, value } of entriesIn(raw, keys.firstKey)) {
         if (key > keys.lastKey) break;
         if (signature && !value.includes(signature)) continue;
-        const found = decodeChange(value, file.packs);
+        const found = decodeChange(value, ref);
         const change = found.record.changes[0]!;
         if (operation !== undefined && found.record.operation !== operation) continue;
         if (revision === undefined || change.revision === revision || change.external) return found;
@@ -114,9 +101,8 @@ export class Packs implements PackParts {
 
   async path(ref: PackRef, path: PathOrHash): Promise<PackedPath | undefined> {
     const [first, ...others] = await this.entries(ref, BlockKind.revisions, keysOf(path, 0));
-    const { packs } = await this.file(ref);
     return (
-      first && { ...decodePath(first.value), changes: others.map(({ value }) => decodeChange(value, packs)).reverse() }
+      first && { ...decodePath(first.value), changes: others.map(({ value }) => decodeChange(value, ref)).reverse() }
     );
   }
 
@@ -139,7 +125,7 @@ export class Packs implements PackParts {
           open = { hash: hashPartOf(key), head: undefined, changes: [] };
         }
         if (isPathKey(key)) open.head = decodePath(value);
-        else open.changes.push(decodeChange(value, file.packs));
+        else open.changes.push(decodeChange(value, ref));
       }
     }
     if (open) yield closed(open);
@@ -157,12 +143,6 @@ export class Packs implements PackParts {
       const raw = await scanned(file, block, scan);
       for (const { value } of raw ? entriesIn(raw) : []) yield decodeOperation(Buffer.from(value));
     }
-  }
-
-  /** Where a pack has the chunk with this digest. It lists only chunks of contents that were cut. */
-  async chunk(ref: PackRef, digest: string): Promise<Piece | undefined> {
-    const [entry] = await this.entries(ref, BlockKind.chunks, { firstKey: digest, lastKey: digest });
-    return entry && { pack: ref, ...decodePlace(entry.value) };
   }
 
   /**

@@ -10,11 +10,11 @@ import { BlockKind } from "./block.js";
 import { BlockWriter } from "./block-writer.js";
 import { joined } from "./bytes.js";
 import { WHOLE_BYTES_MAX } from "./chunker.js";
-import { type Chunk, Chunks } from "./chunks.js";
-import { decodePieces, encodeChange, encodePath, revisionKey, type StoredBody } from "./entries.js";
+import { type Chunk, Chunks, placesOf } from "./chunks.js";
+import { encodeChange, encodePath, revisionKey, type StoredBody } from "./entries.js";
 import { encodeHeader } from "./envelope.js";
 import { keyOfPack } from "./keys.js";
-import { ContentMismatchError, PACKS_DIRECTORY, type PackedBody, type PackedPath, type PackRef } from "./pack.js";
+import { ContentMismatchError, PACKS_DIRECTORY, type PackedPath, type PackRef } from "./pack.js";
 import type { Packs } from "./packs.js";
 import { asKey, TableBuilder } from "./table.js";
 import { Throttle } from "./throttle.js";
@@ -31,8 +31,6 @@ export interface PackOptions {
   /** Of zstd. */
   readonly level: number;
   readonly throttle?: Throttle | undefined;
-  /** Packs whose chunks are referred to instead of being stored again. Only contents over 64 KiB look there. */
-  readonly dedupeWith?: readonly PackRef[] | undefined;
 }
 
 /** A content that a writer has taken. It means nothing to another writer. */
@@ -42,12 +40,8 @@ export interface AddedContent {
   readonly chunks: readonly Chunk[];
 }
 
-export interface WrittenPack {
-  readonly ref: PackRef;
-  /** The packs that its pieces refer to. They must stay, under these names. */
-  readonly bases: readonly PackRef[];
-  readonly contentBytes: number;
-}
+/** The empty list is the body of a change without content. */
+type GivenBody = AddedContent | "lost" | readonly never[];
 
 /**
  * Writes one pack. For each path call `addContent` with its contents, oldest first, and then `addPath`; at the end call
@@ -63,9 +57,6 @@ export class PackWriter implements AsyncDisposable {
   private readonly revisions = new TableBuilder();
   private readonly receipts = new TableBuilder();
   private readonly contents = new Map<string, AddedContent>();
-  private readonly used = new Set<AddedContent>();
-  private readonly bases: PackRef[] = [];
-  private changes = 0;
   private state: "writing" | "closed" | "finished" = "writing";
 
   private constructor(
@@ -78,7 +69,7 @@ export class PackWriter implements AsyncDisposable {
     const header = encodeHeader(options.volumeId, options.operation, key);
     const { level } = options;
     this.blocks = new BlockWriter(handle, { header, key: key && keyOfPack(key, header), level, work: packs.work });
-    this.chunks = new Chunks(this.blocks, packs.fresh(), options.dedupeWith ?? []);
+    this.chunks = new Chunks(this.blocks);
     this.throttle = options.throttle ?? new Throttle(0);
   }
 
@@ -114,29 +105,28 @@ export class PackWriter implements AsyncDisposable {
     }
     if (readBytes !== sizeBytes || !found.digest().equals(sha256)) throw new ContentMismatchError();
     if (sizeBytes > WHOLE_BYTES_MAX) await this.cut(joined(parts), sizeBytes, true, chunks);
-    else if (sizeBytes > 0) chunks.push(await this.chunks.addWhole(parts.length === 1 ? parts[0]! : joined(parts)));
+    else if (sizeBytes > 0)
+      chunks.push(await this.chunks.add(parts.length === 1 ? parts[0]! : joined(parts), digest, undefined));
     // A copy of the list has no spare room.
     const added = { digest, sizeBytes, chunks: chunks.slice() };
     this.contents.set(digest, added);
     return added;
   }
 
-  /** Adds a path, once. A body that is pieces of another pack stays there, and that pack becomes a base. */
-  async addPath(packed: PackedPath<AddedContent | PackedBody>): Promise<void> {
+  /** Adds a path, once. */
+  async addPath(packed: PackedPath<GivenBody>): Promise<void> {
     await this.chunks.place();
     const hash = pathHash(packed.path);
     assert(this.revisions.set(revisionKey(hash, 0), encodePath(packed)), "a pack has each path once");
-    for (const { record, untilMs, body, externalBody } of packed.changes) {
+    for (const { record, body, externalBody } of packed.changes) {
       const [change, another] = record.changes;
       assert(change?.path === packed.path && !another, "a packed record has only the change of its path");
       const value = encodeChange({
         record,
-        untilMs,
         body: this.stored(body, change.content),
         externalBody: this.stored(externalBody, change.external?.deleted ? undefined : change.external?.content),
       });
       assert(this.revisions.set(revisionKey(hash, change.revision), value), "a pack has each revision once");
-      this.changes += 1;
       await this.throttle.spend(value.length);
     }
   }
@@ -146,17 +136,17 @@ export class PackWriter implements AsyncDisposable {
   }
 
   /** Returns once the pack and its name are durable, and every block and every added content has read back. */
-  async finish(): Promise<WrittenPack> {
+  async finish(): Promise<{ ref: PackRef }> {
     const { volume } = this.packs;
+    await this.chunks.place();
     await this.blocks.addTable(BlockKind.revisions, this.revisions.blocks(this.throttle));
     await this.blocks.addTable(BlockKind.receipts, this.receipts.blocks(this.throttle));
-    await this.blocks.addTable(BlockKind.chunks, this.chunks.table.blocks(this.throttle));
-    const ref = { name: this.options.name, ...(await this.blocks.end(this.bases, this.changes)) };
+    const ref = { name: this.options.name, ...(await this.blocks.end()) };
     await this.close();
     await this.readBack(ref);
     await volume.syncDirectory(volume.control(PACKS_DIRECTORY));
     this.state = "finished";
-    return { ref, bases: this.bases, contentBytes: this.blocks.contentBytes };
+    return { ref };
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -183,34 +173,14 @@ export class PackWriter implements AsyncDisposable {
     return bytes.subarray(start);
   }
 
-  private stored(body: AddedContent | PackedBody, content: Content | undefined): StoredBody {
-    if (typeof body === "string") return body;
-    if ("chunks" in body) {
-      assert(content && this.contents.get(asKey(content.sha256)) === body, "a body is that of its content");
-      this.used.add(body);
-      return this.numbered(body.chunks.map(({ place }) => place));
-    }
-    const sizeBytes = body.reduce((sum, { length }) => sum + length, 0);
-    assert.equal(sizeBytes, content?.sizeBytes ?? 0, "a body has the size of its content");
-    return this.numbered(body);
+  private stored(body: GivenBody, content: Content | undefined): StoredBody {
+    if (body === "lost") return body;
+    const added = "chunks" in body ? body : undefined;
+    assert.equal(added?.digest, content && asKey(content.sha256), "a body is that of its content");
+    return placesOf(added?.chunks ?? []);
   }
 
-  /** Four numbers for each piece. Neighbours in a block become one piece. */
-  private numbered(places: readonly Chunk["place"][]): number[] {
-    const numbers: number[] = [];
-    for (const place of places) {
-      assert(place, "chunks are placed before their path is added");
-      const { pack, block, offset, length } = place;
-      const base = pack ? this.bases.findIndex(({ name }) => name === pack.name) + 1 || this.bases.push(pack) : 0;
-      const follows =
-        numbers.at(-4) === base && numbers.at(-3) === block && numbers.at(-2)! + numbers.at(-1)! === offset;
-      if (follows) numbers.push(numbers.pop()! + length);
-      else numbers.push(base, block, offset, length);
-    }
-    return numbers;
-  }
-
-  /** The sources of a pack are removed on its word (I4), so it is read as a stranger would read it. */
+  /** The sources of a pack are removed on its word (I4), so all of it is read back first. */
   private async readBack(ref: PackRef): Promise<void> {
     const reader = this.packs.fresh();
     const file = await reader.file(ref);
@@ -218,8 +188,8 @@ export class PackWriter implements AsyncDisposable {
       await (block.kind === BlockKind.contents ? file.check(block) : file.read(block));
       await this.throttle.spend(0);
     }
-    for (const { digest, sizeBytes, chunks } of this.used) {
-      const pieces = decodePieces(this.numbered(chunks.map(({ place }) => place)), file.packs);
+    for (const { digest, sizeBytes, chunks } of this.contents.values()) {
+      const pieces = placesOf(chunks).map((place) => ({ ...place, pack: ref }));
       for await (const part of reader.read({ sha256: Buffer.from(digest, "latin1"), sizeBytes }, pieces))
         await this.throttle.spend(part.length);
     }

@@ -38,9 +38,9 @@ test("a content larger than the memory of the writer is packed", { timeout: 900_
   const beforeKib = process.resourceUsage().maxRSS;
   await using writer = await newWriter(new Packs((await shelf(t)).volume));
   const body = await writer.addContent(content, parts);
-  const changes = [{ record: recordOf("f", 1, content), untilMs: 0, body, externalBody: [] }];
+  const changes = [{ record: recordOf("f", 1, content), body, externalBody: [] }];
   await writer.addPath({ path: "f" as FilePath, ranges: [], changes });
-  assert.equal((await writer.finish()).contentBytes, content.sizeBytes);
+  await writer.finish();
   const grownMib = Math.round((process.resourceUsage().maxRSS - beforeKib) / 1024);
   t.diagnostic(`${mebibytes} MiB took ${grownMib} MiB more memory`);
   assert(grownMib < 240, `${grownMib} MiB`);
@@ -68,7 +68,7 @@ test("versions with insertions, and copies, cost little more than one version", 
   }
   const ref = await packOf(packs, { a: versions, copy: versions });
   // Deduplication leaves less than half of a path. Only the order lets the compressor remove the rest.
-  assert((await packs.summary(ref)).contentBytes < 6 * MIB);
+  assert((await packs.file(ref)).blocksOf(BlockKind.contents).length <= 12);
   assert(ref.sizeBytes < 2.5 * MIB, `${ref.sizeBytes}`);
   assert(versions[4]!.equals(await readOf(packs, ref, "copy", 5)));
 });

@@ -56,7 +56,7 @@ export async function packOf(packs: Packs, files: Record<string, readonly Buffer
       const record = recordOf(path, at + 1, digested(bytes));
       changes.push({
         record,
-        untilMs: 0,
+
         body: await writer.addContent(digested(bytes), () => [bytes]),
         externalBody: [],
       });

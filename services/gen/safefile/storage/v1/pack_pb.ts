@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file safefile/storage/v1/pack.proto.
  */
 export const file_safefile_storage_v1_pack: GenFile = /*@__PURE__*/
-  fileDesc("Ch5zYWZlZmlsZS9zdG9yYWdlL3YxL3BhY2sucHJvdG8SE3NhZmVmaWxlLnN0b3JhZ2UudjEilQEKDVBhY2tEaXJlY3RvcnkSLgoGYmxvY2tzGAEgAygLMh4uc2FmZWZpbGUuc3RvcmFnZS52MS5QYWNrQmxvY2sSLAoFYmFzZXMYAiADKAsyHS5zYWZlZmlsZS5zdG9yYWdlLnYxLlBhY2tCYXNlEhUKDWNvbnRlbnRfYnl0ZXMYAyABKAQSDwoHY2hhbmdlcxgEIAEoBCJuCglQYWNrQmxvY2sSDgoGb2Zmc2V0GAEgASgEEg4KBmxlbmd0aBgCIAEoDRIMCgRraW5kGAMgASgNEg4KBnNoYTI1NhgEIAEoDBIRCglmaXJzdF9rZXkYBSABKAwSEAoIbGFzdF9rZXkYBiABKAwiPAoIUGFja0Jhc2USDAoEbmFtZRgBIAEoCRISCgpzaXplX2J5dGVzGAIgASgEEg4KBnNoYTI1NhgDIAEoDCJMCgpQYWNrZWRQYXRoEgwKBHBhdGgYASABKAkSMAoGcmFuZ2VzGAIgAygLMiAuc2FmZWZpbGUuc3RvcmFnZS52MS5QYWNrZWRSYW5nZSJwCgtQYWNrZWRSYW5nZRINCgVmaXJzdBgBIAEoAxIMCgRsYXN0GAIgASgDEhUKDWZpcnN0X3RpbWVfbXMYAyABKAMSGQoRYmFzZV9vcGVyYXRpb25faWQYBCABKAkSEgoKaXNfcmVtb3ZlZBgFIAEoCCKXAQoMUGFja2VkQ2hhbmdlEg4KBnJlY29yZBgBIAEoDBIQCgh1bnRpbF9tcxgCIAEoAxItCgRib2R5GAMgASgLMh8uc2FmZWZpbGUuc3RvcmFnZS52MS5QYWNrZWRCb2R5EjYKDWV4dGVybmFsX2JvZHkYBCABKAsyHy5zYWZlZmlsZS5zdG9yYWdlLnYxLlBhY2tlZEJvZHkiQQoKUGFja2VkQm9keRIOCgZwaWVjZXMYASADKA0SEgoKaXNfcmVtb3ZlZBgCIAEoCBIPCgdpc19sb3N0GAMgASgIYgZwcm90bzM");
+  fileDesc("Ch5zYWZlZmlsZS9zdG9yYWdlL3YxL3BhY2sucHJvdG8SE3NhZmVmaWxlLnN0b3JhZ2UudjEiPwoNUGFja0RpcmVjdG9yeRIuCgZibG9ja3MYASADKAsyHi5zYWZlZmlsZS5zdG9yYWdlLnYxLlBhY2tCbG9jayJuCglQYWNrQmxvY2sSDgoGb2Zmc2V0GAEgASgEEg4KBmxlbmd0aBgCIAEoDRIMCgRraW5kGAMgASgNEg4KBnNoYTI1NhgEIAEoDBIRCglmaXJzdF9rZXkYBSABKAwSEAoIbGFzdF9rZXkYBiABKAwiTAoKUGFja2VkUGF0aBIMCgRwYXRoGAEgASgJEjAKBnJhbmdlcxgCIAMoCzIgLnNhZmVmaWxlLnN0b3JhZ2UudjEuUGFja2VkUmFuZ2UicAoLUGFja2VkUmFuZ2USDQoFZmlyc3QYASABKAMSDAoEbGFzdBgCIAEoAxIVCg1maXJzdF90aW1lX21zGAMgASgDEhkKEWJhc2Vfb3BlcmF0aW9uX2lkGAQgASgJEhIKCmlzX3JlbW92ZWQYBSABKAgihQEKDFBhY2tlZENoYW5nZRIOCgZyZWNvcmQYASABKAwSLQoEYm9keRgCIAEoCzIfLnNhZmVmaWxlLnN0b3JhZ2UudjEuUGFja2VkQm9keRI2Cg1leHRlcm5hbF9ib2R5GAMgASgLMh8uc2FmZWZpbGUuc3RvcmFnZS52MS5QYWNrZWRCb2R5Ii0KClBhY2tlZEJvZHkSDgoGcGllY2VzGAEgAygNEg8KB2lzX2xvc3QYAiABKAhiBnByb3RvMw");
 
 /**
  * The last block of a pack.
@@ -26,27 +26,6 @@ export type PackDirectory = Message<"safefile.storage.v1.PackDirectory"> & {
    * @generated from field: repeated safefile.storage.v1.PackBlock blocks = 1;
    */
   blocks: PackBlock[];
-
-  /**
-   * The other packs that pieces refer to.
-   *
-   * @generated from field: repeated safefile.storage.v1.PackBase bases = 2;
-   */
-  bases: PackBase[];
-
-  /**
-   * Bytes in all blocks of contents, before compression.
-   *
-   * @generated from field: uint64 content_bytes = 3;
-   */
-  contentBytes: bigint;
-
-  /**
-   * The number of PackedChange entries.
-   *
-   * @generated from field: uint64 changes = 4;
-   */
-  changes: bigint;
 };
 
 /**
@@ -77,7 +56,7 @@ export type PackBlock = Message<"safefile.storage.v1.PackBlock"> & {
   length: number;
 
   /**
-   * 1 for contents, 2 for revisions, 3 for receipts, 4 for chunks.
+   * 1 for contents, 2 for revisions, 3 for receipts.
    *
    * @generated from field: uint32 kind = 3;
    */
@@ -113,41 +92,6 @@ export const PackBlockSchema: GenMessage<PackBlock> = /*@__PURE__*/
   messageDesc(file_safefile_storage_v1_pack, 1);
 
 /**
- * Another pack that holds contents of this one's revisions.
- *
- * @generated from message safefile.storage.v1.PackBase
- */
-export type PackBase = Message<"safefile.storage.v1.PackBase"> & {
-  /**
-   * Its name in `history/packs/`.
-   *
-   * @generated from field: string name = 1;
-   */
-  name: string;
-
-  /**
-   * Its size.
-   *
-   * @generated from field: uint64 size_bytes = 2;
-   */
-  sizeBytes: bigint;
-
-  /**
-   * SHA-256 of its trailer.
-   *
-   * @generated from field: bytes sha256 = 3;
-   */
-  sha256: Uint8Array;
-};
-
-/**
- * Describes the message safefile.storage.v1.PackBase.
- * Use `create(PackBaseSchema)` to create a new message.
- */
-export const PackBaseSchema: GenMessage<PackBase> = /*@__PURE__*/
-  messageDesc(file_safefile_storage_v1_pack, 2);
-
-/**
  * The first entry of a path in the table of revisions.
  *
  * @generated from message safefile.storage.v1.PackedPath
@@ -173,7 +117,7 @@ export type PackedPath = Message<"safefile.storage.v1.PackedPath"> & {
  * Use `create(PackedPathSchema)` to create a new message.
  */
 export const PackedPathSchema: GenMessage<PackedPath> = /*@__PURE__*/
-  messageDesc(file_safefile_storage_v1_pack, 3);
+  messageDesc(file_safefile_storage_v1_pack, 2);
 
 /**
  * Consecutive revisions of a path.
@@ -222,7 +166,7 @@ export type PackedRange = Message<"safefile.storage.v1.PackedRange"> & {
  * Use `create(PackedRangeSchema)` to create a new message.
  */
 export const PackedRangeSchema: GenMessage<PackedRange> = /*@__PURE__*/
-  messageDesc(file_safefile_storage_v1_pack, 4);
+  messageDesc(file_safefile_storage_v1_pack, 3);
 
 /**
  * A kept change of one path.
@@ -238,23 +182,16 @@ export type PackedChange = Message<"safefile.storage.v1.PackedChange"> & {
   record: Uint8Array;
 
   /**
-   * The time of the next revision, in milliseconds since the Unix epoch; 0 while that was not packed.
-   *
-   * @generated from field: int64 until_ms = 2;
-   */
-  untilMs: bigint;
-
-  /**
    * The bytes of the change's own revision.
    *
-   * @generated from field: safefile.storage.v1.PackedBody body = 3;
+   * @generated from field: safefile.storage.v1.PackedBody body = 2;
    */
   body?: PackedBody | undefined;
 
   /**
    * The bytes of the external change before it.
    *
-   * @generated from field: safefile.storage.v1.PackedBody external_body = 4;
+   * @generated from field: safefile.storage.v1.PackedBody external_body = 3;
    */
   externalBody?: PackedBody | undefined;
 };
@@ -264,7 +201,7 @@ export type PackedChange = Message<"safefile.storage.v1.PackedChange"> & {
  * Use `create(PackedChangeSchema)` to create a new message.
  */
 export const PackedChangeSchema: GenMessage<PackedChange> = /*@__PURE__*/
-  messageDesc(file_safefile_storage_v1_pack, 5);
+  messageDesc(file_safefile_storage_v1_pack, 4);
 
 /**
  * Where the bytes of a revision are.
@@ -273,24 +210,17 @@ export const PackedChangeSchema: GenMessage<PackedChange> = /*@__PURE__*/
  */
 export type PackedBody = Message<"safefile.storage.v1.PackedBody"> & {
   /**
-   * Four numbers for each piece: pack, block, offset in the decompressed block, and length. Pack 0 is this one, and
-   * pack n is `bases[n - 1]`. The content is its pieces, one after the other.
+   * Three numbers for each piece: block, offset in the decompressed block, and length. The content is its pieces, one
+   * after the other.
    *
    * @generated from field: repeated uint32 pieces = 1;
    */
   pieces: number[];
 
   /**
-   * True when retention has removed this revision.
-   *
-   * @generated from field: bool is_removed = 2;
-   */
-  isRemoved: boolean;
-
-  /**
    * True when its bytes were damaged before they came here.
    *
-   * @generated from field: bool is_lost = 3;
+   * @generated from field: bool is_lost = 2;
    */
   isLost: boolean;
 };
@@ -300,5 +230,5 @@ export type PackedBody = Message<"safefile.storage.v1.PackedBody"> & {
  * Use `create(PackedBodySchema)` to create a new message.
  */
 export const PackedBodySchema: GenMessage<PackedBody> = /*@__PURE__*/
-  messageDesc(file_safefile_storage_v1_pack, 6);
+  messageDesc(file_safefile_storage_v1_pack, 5);
 
