@@ -44,6 +44,7 @@ import { watchLeases } from "./telemetry/locks.js";
 import { observer, unobserved } from "./telemetry/observer.js";
 import { measuring } from "./telemetry/operations.js";
 import { isMeasured } from "./telemetry/register.js";
+import { Verifier } from "./verify/verifier.js";
 import type { OnDurabilityError } from "./volume/handle.js";
 import { PosixVolume } from "./volume/posix.js";
 import { thisHost } from "./volume/process.js";
@@ -72,6 +73,7 @@ export interface Parts {
   readonly redis: Servers;
   readonly files: NamedFiles;
   readonly audit: Audit;
+  readonly verifier: Verifier;
 }
 
 /** The replica, as far as its parts depend on its state. */
@@ -258,6 +260,10 @@ function serve(
     return notices.lockBroken(broken, traceId);
   };
   const { incidents } = notices;
+  const verifier = new Verifier(engine, config, incidents, {
+    verified: (counts) => log.info(counts, "the store was verified"),
+    warn: (what, error) => log.warn({ error: String(error) }, what),
+  });
   const services: Services = {
     fileOps: fileOpsService({
       mutations,
@@ -280,6 +286,7 @@ function serve(
       exports: new Exports({ ...engine, timeline: new Timeline(revisions, engine.volume), managed: restores.managed }),
       imports,
       limits: config,
+      verifier,
       restores,
       incarnation,
       incidents,
@@ -316,5 +323,5 @@ function serve(
   );
   const server = new Server(calls, services, config, access.tls);
   server.console.onListening = (url) => log.info({ url }, "the console listens");
-  return { audit, restores, imports, watches, server };
+  return { audit, restores, imports, verifier, watches, server };
 }

@@ -170,6 +170,8 @@ export class Replica implements Life {
     this.repeat("the takeover of restores", this.draining.signal, () => this.parts.restores.look());
     this.repeat("cleaning of archives", this.draining.signal, () => this.parts.imports.clean(this.parts.restores));
     this.repeat("cleaning of uploads", this.draining.signal, () => this.cleanUploads(), this.config.uploadCleanMs);
+    const { verifier } = this.parts;
+    this.repeat("verification", this.draining.signal, () => verifier.runIfDue(this.draining.signal), verifier.lookMs);
     this.repeat("cleaning of locks", this.draining.signal, () => this.cleanLocks(), this.config.lockCleanMs);
   }
 

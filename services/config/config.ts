@@ -14,6 +14,7 @@ import { monitoringSettings } from "./monitoring.js";
 import { redisProblems, redisSettings } from "./redis.js";
 import { problemOf, unknownName } from "./value.js";
 import { isMeantForUs, variableOf } from "./variables.js";
+import { verifySettings } from "./verify.js";
 
 export { ConfigError } from "./file.js";
 
@@ -131,6 +132,7 @@ export const schema = z.strictObject({
 
   ...contentSettings,
   ...historySettings,
+  ...verifySettings,
 
   leaseMs: number(
     10_000,

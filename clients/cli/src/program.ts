@@ -9,6 +9,7 @@ import { addLocks } from "./commands/locks.js";
 import { addReads } from "./commands/reads.js";
 import { addRestores } from "./commands/restores.js";
 import { addSetup } from "./commands/setup.js";
+import { addVerify } from "./commands/verify.js";
 import { complete } from "./completion/complete.js";
 import { COMPLETE } from "./completion/scripts.js";
 import { EXIT, EXIT_HELP, type Failure, failureOf, linesOf } from "./failure.js";
@@ -75,6 +76,7 @@ export function programOf(around: Surroundings, isUsageJson = false) {
     addArchives,
     addLocks,
     addAgents,
+    addVerify,
     addAdministration,
     addSetup,
   ])

@@ -7,6 +7,7 @@ import type { Revisions } from "../../query/revisions.js";
 import type { Restores } from "../../restore/restores.js";
 import type { Exports } from "../../tar/exports.js";
 import type { Imports } from "../../tar/imports.js";
+import type { Verifier } from "../../verify/verifier.js";
 import type { Handlers } from "../grpc/call.js";
 import type { Mutations } from "../mutations.js";
 import type { Reading } from "../reading.js";
@@ -24,6 +25,7 @@ export interface RecoveryParts {
   readonly restores: Restores;
   readonly incarnation: Incarnation;
   readonly incidents: Incidents;
+  readonly verifier: Verifier;
 }
 
 /** The handler of one RPC of RecoveryService. */

@@ -16,6 +16,7 @@ import { restoreHandlers } from "./restore-handlers.js";
 import { rollbackFile } from "./rollback-file.js";
 import { setRetention } from "./set-retention.js";
 import { undeleteFile } from "./undelete-file.js";
+import { verifyStore } from "./verify-store.js";
 
 /** The handlers of RecoveryService: one file each, named after the RPC. An RPC without one answers UNIMPLEMENTED. */
 export const recoveryService = (on: RecoveryParts): Handlers<typeof RecoveryService> => ({
@@ -32,6 +33,7 @@ export const recoveryService = (on: RecoveryParts): Handlers<typeof RecoveryServ
   setRetention: setRetention(on),
   exportTree: exportTree(on),
   importTree: importTree(on),
+  verifyStore: verifyStore(on),
   rebuildIndex: rebuildIndex(on),
   listIncidents: listIncidents(on),
 });

@@ -1,0 +1,49 @@
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import { DrainingError, PathNotFoundError } from "../../errors/index.js";
+import { VerifyProblem, type VerifyStoreResponseSchema } from "../../gen/safefile/v1/recovery_service_pb.js";
+import type { VerifyEvent } from "../../verify/verifier.js";
+import { canonicalDirectory } from "../grpc/canonical-path.js";
+import { checkPosition, checkVolume, refuse } from "../grpc/fields.js";
+import { toDuration } from "../grpc/messages.js";
+import type { RecoveryHandler, RecoveryParts } from "./parts.js";
+
+export const verifyStore = ({ mutations, verifier }: RecoveryParts): RecoveryHandler<"verifyStore"> =>
+  async function* (request, { signal }) {
+    const { dryRun, resume } = request;
+    checkVolume(request.volume, mutations.volumeName);
+    const tree = canonicalDirectory(request.path);
+    const bytesPerSecond = checkPosition(request.bytesPerSecond, "bytes_per_second");
+    if (resume && (dryRun || tree !== "")) refuse("resume", "cannot go with path or dry_run");
+    const startMs = performance.now();
+    for await (const event of verifier.verify({ tree, dryRun, resume, bytesPerSecond, signal })) {
+      // A mistyped path must not pass for a sound one.
+      if ("summary" in event && tree !== "" && event.summary.revisions + event.summary.findings === 0)
+        throw new PathNotFoundError({ path: tree });
+      yield toResponse(event, startMs);
+    }
+    if (signal.aborted) throw new DrainingError();
+  };
+
+function toResponse(event: VerifyEvent, startMs: number): MessageInitShape<typeof VerifyStoreResponseSchema> {
+  if ("finding" in event) {
+    const { problem, revision = 0, offset = 0, ...rest } = event.finding;
+    const value = { ...rest, problem: VerifyProblem[problem], revision: BigInt(revision), offset: BigInt(offset) };
+    return { event: { case: "finding", value } };
+  }
+  if ("progress" in event) {
+    const { bytes, bytesTotal, revisions } = event.progress;
+    const value = { bytesDone: BigInt(bytes), bytesTotal: BigInt(bytesTotal), revisionsDone: BigInt(revisions) };
+    return { event: { case: "progress", value } };
+  }
+  const { bytes, revisions, findings, repaired, damaged, resumed } = event.summary;
+  const value = {
+    bytes: BigInt(bytes),
+    revisions: BigInt(revisions),
+    findings: BigInt(findings),
+    repaired: BigInt(repaired),
+    damaged: BigInt(damaged),
+    resumed,
+    duration: toDuration(performance.now() - startMs),
+  };
+  return { event: { case: "summary", value } };
+}

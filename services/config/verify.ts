@@ -1,0 +1,20 @@
+/** The settings of the verification of the store. */
+import { number } from "./fields.js";
+
+const MiB = 1024 * 1024;
+const DAY_MS = 24 * 3_600_000;
+
+export const verifySettings = {
+  verifyMs: number(
+    7 * DAY_MS,
+    0,
+    3650 * DAY_MS,
+    "The time from the end of one [verification](verification.md) of the whole store until a replica begins the next. 0 means never.",
+  ),
+  verifyBytesPerSecond: number(
+    64 * MiB,
+    0,
+    16 * 1024 * MiB,
+    "How fast a verification reads, unless its caller gives a rate. 0 means no limit.",
+  ),
+};

@@ -1,0 +1,17 @@
+import { z } from "zod";
+
+/** One problem, as `VerifyFinding` of the API describes it. */
+export const Finding = z.object({
+  problem: z.enum(["CORRUPT", "MISSING", "LIVE_DIFFERS"]),
+  path: z.string().optional(),
+  revision: z.number().optional(),
+  /** Below `.safefile/`. */
+  storeName: z.string().optional(),
+  offset: z.number().optional(),
+  message: z.string(),
+  repaired: z.boolean().optional(),
+});
+export type Finding = z.infer<typeof Finding>;
+
+/** Ends the message about a stored file that no copy can repair. */
+export const FROM_BACKUP = "Put that file back from a backup of the volume, and verify again.";
