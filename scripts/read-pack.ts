@@ -1,0 +1,176 @@
+/**
+ * Lists packed revisions, or prints one, without the service. It follows docs/internals/pack-format.md and needs only
+ * Node 24:
+ *
+ *     node read-pack.ts [--key-file FILE] VOLUME_OR_PACK [PATH [REVISION]]
+ */
+import { createDecipheriv, createHash, hash, hkdfSync } from "node:crypto";
+import { once } from "node:events";
+import { closeSync, existsSync, fstatSync, openSync, readdirSync, readFileSync, readSync, statSync } from "node:fs";
+import { parseArgs } from "node:util";
+import { zstdDecompressSync } from "node:zlib";
+
+function check(isSo: unknown, otherwise: string): asserts isSo {
+  if (!isSo) throw new Error(otherwise);
+}
+
+function varint(bytes: Buffer, cursor: { at: number }): number {
+  for (let value = 0, scale = 1; ; scale *= 128) {
+    const byte = bytes.readUInt8(cursor.at++);
+    value += (byte & 127) * scale;
+    if (byte < 128) return value;
+  }
+}
+
+/** Decodes a protobuf message. Its fields go by their numbers in pack.proto and storage.proto. */
+function message(bytes: Buffer) {
+  const numbers: number[] = [];
+  const lists: Buffer[][] = [];
+  for (const cursor = { at: 0 }; cursor.at < bytes.length; ) {
+    const [tag, value] = [varint(bytes, cursor), varint(bytes, cursor)];
+    check(tag % 8 === 0 || tag % 8 === 2, "a message has a field of an unknown type");
+    if (tag % 8 === 0) numbers[tag >> 3] = value;
+    else {
+      lists[tag >> 3] ??= [];
+      lists[tag >> 3]?.push(bytes.subarray(cursor.at, cursor.at + value));
+      cursor.at += value;
+    }
+  }
+  return {
+    number: (field: number) => numbers[field] ?? 0,
+    list: (field: number) => lists[field] ?? [],
+    bytes: (field: number) => lists[field]?.[0] ?? Buffer.alloc(0),
+  };
+}
+
+/** The packs that the manifest of a volume names, or the one pack that `place` is. */
+function packsAt(place: string): { file: string; sha256?: string }[] {
+  if (statSync(place).isFile()) return [{ file: place }];
+  const history = `${place}/.safefile/history`;
+  check(existsSync(history), `${place} is no volume, or nothing in it is packed yet`);
+  const name = readdirSync(history)
+    .find((each) => each.startsWith("baton."))
+    ?.slice("baton.".length);
+  for (const copy of [`${history}/manifests/${name}`, `${history}/manifests/${name}.copy`].filter(existsSync)) {
+    const text = readFileSync(copy, "utf8");
+    if (text.slice(0, 64) !== hash("sha256", text.slice(65))) continue;
+    const packs: { name: string; sha256: string }[] = JSON.parse(text.slice(65)).packs;
+    return packs.map(({ name, sha256 }) => ({ file: `${history}/packs/${name}`, sha256 }));
+  }
+  throw new Error(`the manifest is damaged or missing; name a file in ${history}/packs instead`);
+}
+
+/** Returns the kinds of a pack's blocks, and a function that reads the raw bytes of one. */
+function openPack(fd: number, trailerSha256: string | undefined, secrets: Buffer[]) {
+  const read = (position: number, length: number): Buffer => {
+    const bytes = Buffer.alloc(length);
+    return bytes.subarray(0, readSync(fd, bytes, 0, length, position));
+  };
+  const [header, trailer] = [read(0, 64), read(Math.max(0, fstatSync(fd).size - 64), 64)];
+  check(trailer.toString("latin1", 56) === "SFPEND\r\n", "it is no pack, or it is cut off");
+  check(!trailerSha256 || hash("sha256", trailer) === trailerSha256, "its trailer is damaged");
+  const directory = read(Number(trailer.readBigUInt64LE(0)), trailer.readUInt32LE(8));
+  check(hash("sha256", Buffer.concat([header, directory])) === trailer.toString("hex", 16, 48), "it is damaged");
+  check(header.readUInt16LE(8) === 1 && header.readUInt16LE(10) <= 1, "it has a newer format");
+  const derive = (secret: Buffer, salt: Buffer | "", info: string, length: number) =>
+    Buffer.from(hkdfSync("sha256", secret, salt, info, length));
+  const secret = secrets.find((each) => derive(each, "", "safefile key id", 4).equals(header.subarray(12, 16)));
+  check(header[10] === 0 || secret, "it is encrypted; give --key-file with its key");
+  const unseal = (block: Buffer, number: number): Buffer => {
+    let stored = block.subarray(16);
+    if (header[10] === 1 && secret) {
+      const nonce = Buffer.alloc(12);
+      nonce.writeUInt32LE(number);
+      const cipher = createDecipheriv(
+        "aes-256-gcm",
+        derive(secret, header.subarray(16, 56), "safefile pack 1", 32),
+        nonce,
+      );
+      cipher.setAAD(block.subarray(4, 16)).setAuthTag(stored.subarray(-16));
+      stored = Buffer.concat([cipher.update(stored.subarray(0, -16)), cipher.final()]);
+    }
+    check(block.readUInt8(13) <= 1, "it has a newer codec");
+    return block[13] === 1 ? zstdDecompressSync(stored) : stored;
+  };
+  const blocks = message(unseal(directory, trailer.readUInt32LE(12)))
+    .list(1)
+    .map(message);
+  let last: { number: number; raw: Buffer } | undefined;
+  const rawOf = (number: number): Buffer => {
+    if (last?.number === number) return last.raw;
+    const entry = blocks[number]!;
+    const block = read(entry.number(1), entry.number(2));
+    check(hash("sha256", block, "buffer").equals(entry.bytes(4)), `its block ${number} is damaged`);
+    last = { number, raw: unseal(block, number) };
+    return last.raw;
+  };
+  return { kinds: blocks.map((block) => block.number(3)), rawOf };
+}
+type Pack = ReturnType<typeof openPack>;
+
+/** The revisions of a pack that have a content. */
+function* revisionsIn({ kinds, rawOf }: Pack) {
+  for (const [number, kind] of kinds.entries())
+    for (let at = 0, raw = kind === 2 ? rawOf(number) : Buffer.alloc(0); at < raw.length; ) {
+      const valueAt = at + 5 + raw.readUInt8(at);
+      at = valueAt + raw.readUInt32LE(at + 1);
+      const revision = Number(raw.readBigUInt64BE(valueAt - 8));
+      if (revision === 0) continue;
+      const packed = message(raw.subarray(valueAt, at));
+      const record = message(packed.bytes(1));
+      const change = message(record.bytes(5));
+      const [path, timeMs, external] = [change.bytes(1).toString(), record.number(4), message(change.bytes(8))];
+      for (const content of external.list(2).map(message))
+        yield { path, revision: revision - 1, timeMs: external.number(3) || timeMs, content, body: packed.bytes(3) };
+      for (const content of change.list(7).map(message))
+        yield { path, revision, timeMs, content, body: packed.bytes(2) };
+    }
+}
+
+async function print({ rawOf }: Pack, body: Buffer, sha256: Buffer): Promise<void> {
+  check(message(body).number(2) === 0, "that revision was lost to damage before it came to this pack");
+  const pieces = message(body).bytes(1);
+  const digest = createHash("sha256");
+  for (const cursor = { at: 0 }; cursor.at < pieces.length; ) {
+    const [block, offset, length] = [varint(pieces, cursor), varint(pieces, cursor), varint(pieces, cursor)];
+    const bytes = rawOf(block).subarray(offset, offset + length);
+    digest.update(bytes);
+    if (!process.stdout.write(bytes)) await once(process.stdout, "drain");
+  }
+  check(digest.digest().equals(sha256), "that revision does not match its digest");
+}
+
+async function main(): Promise<void> {
+  const { values, positionals } = parseArgs({ options: { "key-file": { type: "string" } }, allowPositionals: true });
+  const [place, wantedPath, wantedRevision, more] = positionals;
+  check(place && !more, "usage: node read-pack.ts [--key-file FILE] VOLUME_OR_PACK [PATH [REVISION]]");
+  const keys = values["key-file"] ? readFileSync(values["key-file"], "utf8").match(/[0-9a-f]{64}/gi) : [];
+  const secrets = (keys ?? []).map((digits) => Buffer.from(digits, "hex"));
+  let [found, failed] = [0, 0];
+  for (const { file, sha256 } of packsAt(place)) {
+    let fd: number | undefined;
+    try {
+      fd = openSync(file, "r");
+      const pack = openPack(fd, sha256, secrets);
+      for (const { path, revision, timeMs, content, body } of revisionsIn(pack)) {
+        if (wantedPath !== undefined && path !== wantedPath.normalize("NFC")) continue;
+        if (revision === Number(wantedRevision)) return await print(pack, body, content.bytes(1));
+        if (wantedRevision !== undefined) continue;
+        console.log([revision, content.number(2), new Date(timeMs).toISOString(), JSON.stringify(path)].join("\t"));
+        found += 1;
+      }
+    } catch (error) {
+      console.error(`${file}: ${(error as Error).message}`);
+      failed += 1;
+    } finally {
+      if (fd !== undefined) closeSync(fd);
+    }
+  }
+  check(failed === 0, "the output is not complete");
+  check(found > 0, "no pack has such a revision: it is not packed yet, was removed, or has no content");
+}
+
+main().catch((error: Error) => {
+  console.error(error.message);
+  process.exitCode = 1;
+});
