@@ -11,9 +11,11 @@ import { callerLimits } from "./figures/caller-limits.js";
 import { type Figure, figuresTable, type Measure } from "./figures/figure.js";
 import { listing } from "./figures/listing.js";
 import { memory } from "./figures/memory.js";
+import { packedHistory } from "./figures/packed-history.js";
 import { replay } from "./figures/replay.js";
 import { revisions } from "./figures/revisions.js";
 import { trees } from "./figures/trees.js";
+import { versions } from "./figures/versions.js";
 import type { Findings } from "./load.js";
 import { drawOverview } from "./overview.js";
 import { LeftOutError, peer } from "./peers.js";
@@ -77,6 +79,8 @@ async function runCase(each: Case, base: string): Promise<Found> {
 const FIGURES: Readonly<Record<string, Measure>> = {
   memory,
   revisions,
+  "packed history": packedHistory,
+  versions,
   replay,
   trees,
   listing,

@@ -69,7 +69,7 @@ export async function run({ command: [file, ...args], cwd, env }: Omit<Job, "syn
   return usage;
 }
 
-async function usageOf(pid: number | undefined): Promise<Usage | undefined> {
+export async function usageOf(pid: number | undefined): Promise<Usage | undefined> {
   try {
     const [stat, status] = await Promise.all([
       readFile(`/proc/${pid}/stat`, "utf8"),

@@ -19,7 +19,7 @@ const INCARNATION = "01ARZ3NDEKTSV4RRFFQ69G5FAV" as IncarnationId;
 const DEEP = 20_000;
 const PAGE_MS_MAX = 3;
 
-async function usedBytes(redis: Redis): Promise<number> {
+export async function usedBytes(redis: Redis): Promise<number> {
   return Number(/used_memory:(\d+)/.exec(await redis.info("memory"))?.[1]);
 }
 

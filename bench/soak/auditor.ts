@@ -6,7 +6,7 @@ import type { Caller } from "./caller.js";
 import { piecesIn, sha256Of } from "./content.js";
 import type { Meter } from "./meter.js";
 import { type OwnPaths, PAGE } from "./own-paths.js";
-import { describe, toldBy } from "./told.js";
+import { describe, hasExpired, toldBy } from "./told.js";
 import { Violation } from "./violation.js";
 
 /** The share of reads that read an uploaded file of several megabytes. */
@@ -24,6 +24,7 @@ export class Auditor {
     private readonly caller: Caller,
     private readonly dice: Dice,
     private readonly meter: Meter,
+    private readonly retentionMs: number,
   ) {}
 
   async read(): Promise<void> {
@@ -62,6 +63,7 @@ export class Auditor {
     const newest = await this.own.newest(account, (_, count) => count < PAGE);
     for (const due of account.recent) {
       const told = newest.find(({ revision }) => revision === due.revision);
+      if (!told && this.mayBeGone(account, due.revision)) continue;
       if (!told || told.id !== due.id || told.sha256 !== due.sha256)
         throw Violation.at(account.path, describe(due), told ? describe(told) : "no such revision");
     }
@@ -83,10 +85,19 @@ export class Auditor {
       if (told.sha256 !== listed.sha256 || (due && (due.id !== told.id || due.sha256 !== told.sha256)))
         throw Violation.at(account.path, describe(due ?? listed), describe(told));
     } catch (error) {
+      if (isReason(error, "BACKUP_VERSION") && this.mayBeGone(account, revision))
+        return this.meter.ended("read of a revision", "removed");
       // The revision of a delete has no content.
       if (!isReason(error, "ARGUMENT_INVALID") || due) throw error;
     }
     this.meter.ended("read of a revision", "answered");
+  }
+
+  /** The verdict checks the age of revisions that are too far back for the account to know. */
+  private mayBeGone(account: Account, revision: number): boolean {
+    if (!Number.isFinite(this.retentionMs) || revision >= account.revision - 1) return false;
+    const next = account.recent.find((each) => each.revision === revision + 1);
+    return !next || hasExpired(next, this.retentionMs);
   }
 
   /** Any file, but mostly one that exists. */

@@ -8,6 +8,7 @@ import { startRedis } from "../../test/cluster/redis.js";
 import type { Dice } from "../../test/leases/dice.js";
 import { Member } from "./member.js";
 import type { Kill, Usage } from "./recording.js";
+import { storeSizeOf } from "./store-size.js";
 
 /** Two replicas are killed again and again. The third one never is, so it shows whether memory stays flat. */
 export const MEMBERS = ["killed-1", "killed-2", "steady"] as const;
@@ -36,14 +37,14 @@ export class Cluster {
   }
 
   /** Keeps the volume and the data of Redis in `base`. */
-  static async start(cleanup: Cleanup, base: string): Promise<Cluster> {
+  static async start(cleanup: Cleanup, base: string, env: Readonly<Record<string, string>>): Promise<Cluster> {
     const [volume, dir] = [path.join(base, "volume"), path.join(base, "redis")];
     for (const directory of [volume, dir]) await mkdir(directory);
     const { url } = await startRedis({ cleanup, appendonly: true, dir });
     const redis = new Redis(url);
     cleanup.defer(() => redis.disconnect());
     const members: Member[] = [];
-    for (const name of MEMBERS) members.push(await Member.start(name, { cleanup, volume, redis: url }));
+    for (const name of MEMBERS) members.push(await Member.start(name, { cleanup, volume, redis: url, env }));
     const cluster = new Cluster(members, redis, volume);
     cleanup.defer(() => cluster.clients.map((client) => client.close()));
     return cluster;
@@ -61,6 +62,7 @@ export class Cluster {
       residentMb: usages.map((usage) => usage && usage.residentBytes / MiB),
       descriptors: usages.map((usage) => usage?.descriptors),
       redisMb: used / MiB,
+      ...(await storeSizeOf(this.volume)),
     };
   }
 

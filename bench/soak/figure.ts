@@ -4,7 +4,7 @@ import { READING_MS, type Recording, type Usage, WINDOW_CALLS_MIN } from "./reco
 
 const MINUTE_MS = 60_000;
 
-/** Draws the p99 latency over time, with the kills marked, and the memory below it. */
+/** Draws the p99 latency over time, with the kills marked, and memory and store below it. */
 export function figureOf({ windows, usages, kills }: Recording): string {
   const endMs = usages.at(-1)?.atMs ?? 0;
   const p99 = (kind: Kind): [number, number][] => [
@@ -45,6 +45,15 @@ export function figureOf({ windows, usages, kills }: Recording): string {
         { name: "killed 1", points: memory(({ residentMb }) => residentMb[0]) },
         { name: "killed 2", points: memory(({ residentMb }) => residentMb[1]) },
         { name: "Redis (used)", points: memory(({ redisMb }) => redisMb) },
+      ],
+    },
+    {
+      ...shared,
+      title: "Size of the store",
+      yLabel: "on disk, MiB",
+      series: [
+        { name: "all of .safefile", points: memory(({ storeMb }) => storeMb) },
+        { name: "packs", points: memory(({ packsMb }) => packsMb) },
       ],
     },
   ]);

@@ -15,8 +15,9 @@ import { describeEnd } from "./evidence.js";
 import { figureOf } from "./figure.js";
 import { KINDS } from "./meter.js";
 import { READING_MS, Recording } from "./recording.js";
-import { sectionOf } from "./section.js";
-import { settingsFrom } from "./settings.js";
+import { figureNameOf, sectionOf } from "./section.js";
+import { environmentOf, settingsFrom } from "./settings.js";
+import { growthOf } from "./store-size.js";
 import { judge } from "./verdict.js";
 import { Watcher } from "./watcher.js";
 import type { Order } from "./worker.js";
@@ -26,7 +27,8 @@ const WORKERS_A_PROCESS = 8;
 const READINGS_A_LINE = 6;
 
 const settings = settingsFrom(process.env);
-const { minutes, killSeconds, seed } = settings;
+const { minutes, killSeconds, seed, retentionMs, callsPerSecond } = settings;
+const hasRetention = Number.isFinite(retentionMs);
 process.stderr.write(`soak: MINUTES=${minutes} KILL_SECONDS=${killSeconds} SEED=${seed}\n`);
 const untilMs = minutes * 60_000;
 
@@ -40,14 +42,16 @@ async function run(cluster: Cluster): Promise<void> {
   const { addresses, clients, volume } = cluster;
   const names = Array.from({ length: PROCESSES * WORKERS_A_PROCESS }, (_, at) => `w${at}`);
   for (const directory of ["shared", ...names.map((name) => `own/${name}`)]) await clients[0]?.makeDirectory(directory);
-  const watcher = await Watcher.start(addresses);
+  if (hasRetention) await clients[0]?.setRetention([{ keepWithin: { seconds: BigInt(retentionMs / 1_000) } }]);
+  const watcher = await Watcher.start(addresses, hasRetention);
   cleanup.defer(() => watcher.end());
 
   const startMs = Date.now();
   const now = (): number => Date.now() - startMs;
   const orders = Array.from({ length: PROCESSES }, (_, at): Order => {
     const workers = names.slice(at * WORKERS_A_PROCESS, (at + 1) * WORKERS_A_PROCESS);
-    return { name: `load-${at}`, workers, addresses, seed, books, startMs, readingMs: READING_MS };
+    const callMs = (1_000 * names.length) / callsPerSecond;
+    return { name: `load-${at}`, workers, addresses, seed, books, startMs, readingMs: READING_MS, retentionMs, callMs };
   });
   const crew = Crew.start(cleanup, orders, (reading, at) => recording.hear(reading, at));
   const failed = Promise.race([crew.failed, watcher.failed, cluster.failed]);
@@ -65,21 +69,27 @@ async function run(cluster: Cluster): Promise<void> {
   await Promise.race([Promise.all([measureAll(), killing, sleep(untilMs)]), failed]);
   const dues = await Promise.race([crew.stop(), failed]);
   process.stderr.write(`${progress(now())}comparing ${dues.length} paths with their histories\n`);
-  const judged = await Promise.race([judge({ clients, volume, dues, watcher, dice: new Dice(seed) }), failed]);
+  const judged = await Promise.race([
+    judge({ clients, volume, dues, watcher, dice: new Dice(seed), retentionMs }),
+    failed,
+  ]);
   process.stderr.write(`${(now() / 60_000).toFixed(1)} min: compared ${judged.revisions} revisions\n`);
-  await writeFile(new URL("../../../bench/soak.svg", import.meta.url), figureOf(recording));
+  await writeFile(new URL(`../../../bench/${figureNameOf(settings)}`, import.meta.url), figureOf(recording));
   await publish(await sectionOf(settings, recording, judged, watcher, volume));
+  if (hasRetention && !growthOf(recording.usages, retentionMs).every(({ isFlat }) => isFlat))
+    throw new Error("the store has grown in spite of its retention");
 }
 
 function progress(atMs: number): string {
   const { all, kills, usages } = recording;
   const calls = KINDS.map((kind) => `${kind} ${all[kind].count} (p99 ${all[kind].percentileMs(99).toFixed(0)} ms)`);
   const memory = usages.at(-1)?.residentMb.map((mb) => mb?.toFixed(0) ?? "–");
-  return `${(atMs / 60_000).toFixed(1)} min: ${calls.join(", ")}; ${kills.length} kills, ${memory?.join(" ")} MiB\n`;
+  const store = `store ${usages.at(-1)?.storeMb.toFixed(1)} MiB, packs ${usages.at(-1)?.packsMb.toFixed(2)} MiB`;
+  return `${(atMs / 60_000).toFixed(1)} min: ${calls.join(", ")}; ${kills.length} kills, ${memory?.join(" ")} MiB; ${store}\n`;
 }
 
 try {
-  const cluster = await Cluster.start(cleanup, base);
+  const cluster = await Cluster.start(cleanup, base, environmentOf(settings));
   // An hour leaves gigabytes behind, so they are removed even if the run is interrupted, after all processes have
   // ended. The data of a failed run stays.
   let isKept = false;

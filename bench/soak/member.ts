@@ -7,6 +7,7 @@ export interface MemberOptions {
   readonly cleanup: Cleanup;
   readonly volume: string;
   readonly redis: string;
+  readonly env: Readonly<Record<string, string>>;
 }
 
 /** A replica's place in the cluster. After each kill, a new replica starts at the same address. */
@@ -39,7 +40,7 @@ export class Member {
   /** Returns when the replica is ready. */
   async start(): Promise<void> {
     const { volume, redis } = this.options;
-    const env = { SAFEFILE_LOG_LEVEL: "info", SAFEFILE_LISTEN: this.address };
+    const env = { ...this.options.env, SAFEFILE_LOG_LEVEL: "info", SAFEFILE_LISTEN: this.address };
     const replica = await startReplica({ cleanup: this.own, volume, redis: [redis], env });
     this.replica = replica;
     void replica.exited.then(({ code, signal }) => {

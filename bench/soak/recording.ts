@@ -13,6 +13,9 @@ export interface Usage {
   readonly residentMb: readonly (number | undefined)[];
   readonly descriptors: readonly (number | undefined)[];
   readonly redisMb: number;
+  /** All of `.safefile/` on disk, and its packs alone. */
+  readonly storeMb: number;
+  readonly packsMb: number;
 }
 
 export interface Kill {

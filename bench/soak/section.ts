@@ -5,7 +5,8 @@ import { machine } from "../results.js";
 import { MEMBERS } from "./cluster.js";
 import { KINDS } from "./meter.js";
 import { READING_MS, type Recording, type Usage, WINDOW_CALLS_MIN } from "./recording.js";
-import type { Settings } from "./settings.js";
+import { environmentOf, type Settings } from "./settings.js";
+import { growthOf, growthTable } from "./store-size.js";
 import type { Judged } from "./verdict.js";
 import type { Watcher } from "./watcher.js";
 
@@ -33,14 +34,21 @@ export function slopeOf(usages: readonly Usage[], read: (usage: Usage) => number
   return over / points.reduce((sum, [hour]) => sum + (hour - hours) ** 2, 0);
 }
 
+export const figureNameOf = ({ retentionMs }: Settings): string =>
+  Number.isFinite(retentionMs) ? "soak-retention.svg" : "soak.svg";
+
 /** The run's section for RESULTS.md. */
 export async function sectionOf(
-  { minutes, killSeconds, seed }: Settings,
+  settings: Settings,
   recording: Recording,
   judged: Judged,
   watcher: Watcher,
   volume: string,
 ): Promise<string> {
+  const { minutes, killSeconds, seed, retentionMs, callsPerSecond } = settings;
+  const hasRetention = Number.isFinite(retentionMs);
+  const rate = Number.isFinite(callsPerSecond) ? `, RATE=${callsPerSecond}` : "";
+  const changed = Object.entries(environmentOf(settings)).map((each) => each.join("="));
   const { windows, usages, kills, outcomes, errors, calls, all } = recording;
   const rates = windows
     .slice(0, -1)
@@ -48,10 +56,10 @@ export async function sectionOf(
   const { stdout } = await promisify(execFile)("du", ["-sm", volume]);
   const downs = kills.map(({ downMs }) => downMs);
   return [
-    "## A soak (`make soak`)",
+    hasRetention ? "## A soak with retention (`make soak RETENTION_MINUTES=…`)" : "## A soak (`make soak`)",
     "",
     `${machine()}. Directory: ${process.env.SAFEFILE_BENCH_WHERE ?? "the system's own"}.`,
-    `${minutes} minutes, SEED=${seed}. 16 workers in two processes call three replicas with default settings and one Redis`,
+    `${minutes} minutes, SEED=${seed}${rate}. 16 workers in two processes call three replicas with ${changed.join(", ") || "default settings"} and one Redis`,
     "(append-only, fsync), all on the same processors. Each worker makes one call after the other, with pauses. Every",
     `${killSeconds} s one of two replicas is killed with SIGKILL at a random moment and started again at once. The third replica is`,
     "never killed, so it shows the memory over the whole run. It gets as many calls, and resolves what the killed ones leave.",
@@ -67,6 +75,13 @@ export async function sectionOf(
       ? `After a kill, a replica was ready again in ${number(median(downs))} ms (at most ${number(Math.max(...downs))}).`
       : "",
     `The volume takes ${number(Number.parseInt(stdout, 10))} MiB.`,
+    ...(hasRetention
+      ? [
+          `With RETENTION_MINUTES=${retentionMs / MINUTE_MS}, ${number(judged.removed)} of the revisions were removed, none too early; the watch had reported them.`,
+          "",
+          ...growthTable(growthOf(usages, retentionMs)),
+        ]
+      : []),
     "",
     "| latency, ms | calls | p50 | p99 | worst 10 s, p99 | longest |",
     "|---|---|---|---|---|---|",
@@ -95,7 +110,7 @@ export async function sectionOf(
     `are part of the load: ${listed(errors) || "none"}.`,
     `Incidents: ${listed(judged.incidents) || "none"}.`,
     "",
-    "![Latency and memory over time](soak.svg)",
+    `![Latency, memory and store over time](${figureNameOf(settings)})`,
     "",
   ].join("\n");
 }

@@ -3,13 +3,31 @@ export interface Settings {
   readonly minutes: number;
   readonly killSeconds: number;
   readonly seed: number;
+  /** How long revisions are kept. Infinite for the default policy, which removes nothing within a day. */
+  readonly retentionMs: number;
+  /** Of all workers together. Infinite for as many as their pauses allow. */
+  readonly callsPerSecond: number;
 }
 
-export function settingsFrom({ MINUTES, KILL_SECONDS, SEED }: NodeJS.ProcessEnv): Settings {
+export function settingsFrom({ MINUTES, KILL_SECONDS, SEED, RETENTION_MINUTES, RATE }: NodeJS.ProcessEnv): Settings {
   const minutes = positive("MINUTES", MINUTES, 60);
   const killSeconds = positive("KILL_SECONDS", KILL_SECONDS, 60);
   const seed = positive("SEED", SEED, 1 + Math.floor(Math.random() * 1_000_000));
-  return { minutes, killSeconds, seed };
+  const retention = positive("RETENTION_MINUTES", RETENTION_MINUTES, Number.POSITIVE_INFINITY);
+  if (Number.isFinite(retention) && (retention < 1 || minutes < 4 * retention))
+    throw new RangeError("RETENTION_MINUTES must be at least 1, and at most a quarter of MINUTES");
+  const callsPerSecond = positive("RATE", RATE, Number.POSITIVE_INFINITY);
+  return { minutes, killSeconds, seed, retentionMs: Math.round(retention * 60) * 1_000, callsPerSecond };
+}
+
+/** The settings of the replicas. With a retention, compaction and request ids follow its scale. */
+export function environmentOf({ retentionMs }: Settings): Record<string, string> {
+  if (!Number.isFinite(retentionMs)) return {};
+  return {
+    SAFEFILE_COMPACT_MS: `${retentionMs / 10}`,
+    SAFEFILE_REQUEST_ID_KEEP_MS: "60000",
+    SAFEFILE_VERIFY_MS: `${retentionMs}`,
+  };
 }
 
 function positive(name: string, text: string | undefined, otherwise: number): number {

@@ -1,3 +1,4 @@
+import { timestampMs } from "@bufbuild/protobuf/wkt";
 import type { Revision } from "@safefile/client";
 
 /** A revision as the service reported it, in the answer to a change or in a history. */
@@ -8,14 +9,20 @@ export interface Told {
   readonly id: string;
   /** In hex. "" if the revision has no content, such as a delete. */
   readonly sha256: string;
+  readonly timeMs?: number;
 }
 
-export const toldBy = ({ path, revision, labels, sha256 }: Revision): Told => ({
+export const toldBy = ({ path, revision, labels, sha256, createTime }: Revision): Told => ({
   path,
   revision: Number(revision),
   id: labels.id ?? "",
   sha256: Buffer.from(sha256).toString("hex"),
+  timeMs: createTime && timestampMs(createTime),
 });
+
+/** Whether retention may have removed this revision by now. */
+export const hasExpired = ({ timeMs = Date.now() }: Told, retentionMs: number): boolean =>
+  timeMs + retentionMs < Date.now();
 
 export const describe = ({ revision, id, sha256 }: Told): string =>
   `revision ${revision} by ${id || "nobody here"}, ${sha256 === "" ? "without content" : `SHA-256 ${sha256}`}`;

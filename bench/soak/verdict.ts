@@ -4,7 +4,7 @@ import type { Dice } from "../../test/leases/dice.js";
 import { piecesIn, sha256Of } from "./content.js";
 import { Fold } from "./fold.js";
 import { increment } from "./meter.js";
-import { describe, type Told, toldBy } from "./told.js";
+import { describe, hasExpired, type Told, toldBy } from "./told.js";
 import { Violation } from "./violation.js";
 import type { Watcher } from "./watcher.js";
 import type { Due } from "./worker.js";
@@ -24,6 +24,8 @@ const NEVER_HAPPENED = ["CORRUPTION", "DURABILITY", "EXTERNAL_CHANGE", "REPLAY",
 export interface Judged {
   paths: number;
   revisions: number;
+  /** Those of them that retention had removed. */
+  removed: number;
   contents: number;
   liveFiles: number;
   /** Changes with an unknown outcome that turned out to be committed. */
@@ -37,27 +39,40 @@ export interface Case {
   readonly dues: readonly Due[];
   readonly watcher: Watcher;
   readonly dice: Dice;
+  readonly retentionMs: number;
 }
 
 /** Compares the final state of the volume with all answers. Throws the first violation. */
-export async function judge({ clients, volume, dues, watcher, dice }: Case): Promise<Judged> {
-  const judged: Judged = { paths: 0, revisions: 0, contents: 0, liveFiles: 0, openFound: 0, incidents: new Map() };
+export async function judge({ clients, volume, dues, watcher, dice, retentionMs }: Case): Promise<Judged> {
+  const judged: Judged = {
+    paths: 0,
+    revisions: 0,
+    removed: 0,
+    contents: 0,
+    liveFiles: 0,
+    openFound: 0,
+    incidents: new Map(),
+  };
   const heads = new Map<string, Told>();
   const queue = [...merged(dues)].entries();
   const work = async (): Promise<void> => {
     for (const [at, due] of queue) {
       const client = clients[at % clients.length] as SafefileClient;
       const history = await historyOf(client, due.path).catch(unreadable(due.path));
-      compare(due, history, judged);
+      const whole = withRemoved(history, watcher, retentionMs);
+      judged.removed += whole.length - history.length;
+      compare(due, whole, judged);
       const newest = history.at(-1);
       if (!newest) continue;
       heads.set(due.path, toldBy(newest));
-      await readSome(client, history, dice, judged).catch(unreadable(due.path));
+      await readSome(client, history, dice, judged, retentionMs).catch(unreadable(due.path));
       await isWatched(watcher, toldBy(newest));
     }
   };
   await Promise.all(Array.from({ length: PARALLEL }, work));
   await compareLive(clients, volume, heads, judged);
+  for await (const { event } of (clients[0] as SafefileClient).verifyStore({ dryRun: true }))
+    if (event.case === "finding") throw Violation.at(event.value.path, "a sound store", event.value.message);
   for await (const { kind, message, path } of (clients[0] as SafefileClient).incidents()) {
     const name = IncidentKind[kind] ?? `${kind}`;
     increment(judged.incidents, name);
@@ -95,6 +110,23 @@ async function historyOf(client: SafefileClient, path: string): Promise<Revision
   return history.reverse();
 }
 
+/** Fills the gaps of a history from the watch. Each removed revision must have been replaced long enough ago. */
+function withRemoved(history: readonly Revision[], watcher: Watcher, retentionMs: number): Revision[] {
+  const newest = history.at(-1);
+  if (!newest || !Number.isFinite(retentionMs)) return [...history];
+  const { path } = newest;
+  const kept = new Map(history.map((each) => [Number(each.revision), each]));
+  const whole = [newest];
+  for (let revision = Number(newest.revision) - 1; revision > 0; revision--) {
+    const mayBeGone = whole.length > 1 && hasExpired(toldBy(whole.at(-1) as Revision), retentionMs);
+    if (!kept.has(revision) && !mayBeGone) throw Violation.at(path, `revision ${revision} is kept`, "it is not listed");
+    const found = kept.get(revision) ?? watcher.revisions.get(path)?.get(revision);
+    if (!found) throw new Error(`revision ${revision} of ${path} cannot be judged: it fell into a gap of the watch`);
+    whole.push(found);
+  }
+  return whole.reverse();
+}
+
 /** The history must contain every acknowledged revision unchanged, and otherwise only open changes (I1, I5, I6). */
 function compare({ path, count, sum, head, open }: Due, history: readonly Revision[], judged: Judged): void {
   const found = new Fold();
@@ -130,13 +162,25 @@ function compare({ path, count, sum, head, open }: Due, history: readonly Revisi
     throw Violation.at(path, `revision ${head.revision}, SHA-256 ${head.sha256}`, describe(told));
 }
 
-async function readSome(client: SafefileClient, history: readonly Revision[], dice: Dice, judged: Judged) {
+async function readSome(
+  client: SafefileClient,
+  history: readonly Revision[],
+  dice: Dice,
+  judged: Judged,
+  retentionMs: number,
+) {
   const withContent = history.filter(({ sha256 }) => sha256.length > 0);
   const newest = withContent.at(-1);
   if (!newest) return;
   const some = Array.from({ length: CONTENTS_A_PATH }, () => dice.of(withContent));
   for (const due of new Set([newest, ...some])) {
-    const { bytes } = await client.readRevision(due.path, due.revision);
+    const found = await client.readRevision(due.path, due.revision).catch((error: unknown) => {
+      // Retention goes on beside the verdict.
+      const mayBeGone = !history.slice(-2).includes(due) && hasExpired(toldBy(due), retentionMs);
+      if (!(mayBeGone && isReason(error, "BACKUP_VERSION"))) throw error;
+    });
+    if (!found) continue;
+    const { bytes } = found;
     piecesIn(due.path, bytes);
     if (sha256Of(bytes) !== toldBy(due).sha256)
       throw Violation.at(due.path, describe(toldBy(due)), `SHA-256 ${sha256Of(bytes)}`);

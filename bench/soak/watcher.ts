@@ -1,4 +1,4 @@
-import { SafefileClient } from "@safefile/client";
+import { type Revision, SafefileClient } from "@safefile/client";
 import { describe, toldBy } from "./told.js";
 import { Violation } from "./violation.js";
 
@@ -13,19 +13,27 @@ export class Watcher {
   repeats = 0;
   gaps = 0;
   private readonly newest = new Map<string, number>();
+  /** With a retention, every reported revision, so that the verdict can judge the removed ones, too. */
+  readonly revisions = new Map<string, Map<number, Revision>>();
   private readonly stop = new AbortController();
   private readonly failing = Promise.withResolvers<never>();
 
   /** Rejects when a revision is missing or the watch ends. */
   readonly failed: Promise<never> = this.failing.promise;
 
-  private constructor(private readonly client: SafefileClient) {
+  private constructor(
+    private readonly client: SafefileClient,
+    private readonly keepsRevisions: boolean,
+  ) {
     this.failed.catch(() => undefined);
   }
 
   /** Returns when the watch is live. It must report every later commit. */
-  static async start(addresses: readonly string[]): Promise<Watcher> {
-    const watcher = new Watcher(new SafefileClient({ address: `ipv4:${addresses.join(",")}`, retry: RETRY }));
+  static async start(addresses: readonly string[], keepsRevisions: boolean): Promise<Watcher> {
+    const watcher = new Watcher(
+      new SafefileClient({ address: `ipv4:${addresses.join(",")}`, retry: RETRY }),
+      keepsRevisions,
+    );
     const live = Promise.withResolvers<void>();
     watcher.follow(live.resolve).catch((error: unknown) => {
       if (!watcher.stop.signal.aborted) watcher.failing.reject(error);
@@ -60,6 +68,10 @@ export class Watcher {
       if (told.revision <= before) this.repeats += 1;
       this.changes += 1;
       this.newest.set(told.path, Math.max(before, told.revision));
+      if (this.keepsRevisions) {
+        const known = this.revisions.get(told.path) ?? new Map<number, Revision>();
+        this.revisions.set(told.path, known.set(told.revision, event.value.revision));
+      }
     }
     throw new Error("the watch ended");
   }

@@ -25,6 +25,9 @@ export interface Order {
   /** Readings are taken every `readingMs` after this time, on the clock that all processes share. */
   readonly startMs: number;
   readonly readingMs: number;
+  readonly retentionMs: number;
+  /** The least time from one call of a worker to its next, on average. */
+  readonly callMs: number;
 }
 
 /** What must be on the volume in the end, for one path. */
@@ -60,7 +63,7 @@ async function work(name: string, order: Order, shared: SharedPaths, meter: Mete
   const caller = new Caller(order.addresses, dice, meter);
   const own = new OwnPaths(name, caller, dice);
   const owner = new Owner(name, own, caller, dice, meter, book);
-  const auditor = new Auditor(own, caller, dice, meter);
+  const auditor = new Auditor(own, caller, dice, meter, order.retentionMs);
   const sharer = new Sharer(name, shared, caller, dice, meter, book);
   // An upload has some hundred times the size of a file, and an append writes the whole log again, so both are rare.
   const mix: Mix = [
@@ -81,7 +84,7 @@ async function work(name: string, order: Order, shared: SharedPaths, meter: Mete
   ];
   while (!stop.aborted) {
     await drawn(mix, dice)();
-    await sleep(dice.below(PAUSE_MS_MAX));
+    await sleep(dice.below(Math.max(PAUSE_MS_MAX, 2 * order.callMs)));
   }
   await own.settle();
   caller.close();

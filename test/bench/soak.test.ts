@@ -4,6 +4,7 @@ import { Account, Change, type Effect } from "../../bench/soak/account.js";
 import { Content, piecesIn, sha256Of } from "../../bench/soak/content.js";
 import { Fold } from "../../bench/soak/fold.js";
 import { Latencies } from "../../bench/soak/latencies.js";
+import { growthOf } from "../../bench/soak/store-size.js";
 import type { Told } from "../../bench/soak/told.js";
 import { Violation } from "../../bench/soak/violation.js";
 import { contentOf } from "../crash/content.js";
@@ -112,4 +113,16 @@ test("percentiles from buckets are off by at most 2 %, also after they were sent
     assert(ms >= percent * 10 && ms <= percent * 10 * 1.02, `${percent}: ${ms}`);
   }
   assert(Number.isNaN(new Latencies().percentileMs(50)));
+});
+
+test("a store counts as flat when it swings, and packs that grow are not hidden by it", () => {
+  const usages = Array.from({ length: 360 }, (_, at) => ({
+    atMs: at * 10_000,
+    storeMb: 50 + 9 * (at % 6),
+    packsMb: at / 100,
+  }));
+  assert.deepEqual(
+    growthOf(usages, 600_000).map(({ isFlat }) => isFlat),
+    [true, false],
+  );
 });
