@@ -32,10 +32,8 @@ export type { AdoptOptions, CopyOptions, MakeDirectoryOptions, Moved, MoveOption
 export { newRequestId } from "./request-id.js";
 export type {
   RestoreOptions,
-  RestoreOptions,
   UndoChanges,
   UndoOptions,
-  WatchOptions,
   WatchOptions,
 } from "./restore.js";
 export type { RetryPolicy } from "./retry.js";
