@@ -1,5 +1,6 @@
 import { createHistogram, type Histogram } from "node:perf_hooks";
 import type { Contender, Workload } from "./contender.js";
+import { processorUs } from "./processor-time.js";
 
 /** `concurrency` callers that each make one operation after the other. */
 export interface Load {
@@ -18,6 +19,8 @@ export interface Findings {
   readonly perSecond: number;
   readonly p50Ms: number;
   readonly p99Ms: number;
+  /** For one operation: callers, replicas and Redis together. */
+  readonly processorUs?: number;
 }
 
 const FILES_A_DIRECTORY = 1_000;
@@ -38,6 +41,7 @@ export class Worker {
     if (!operation) throw new Error(`it cannot ${load.workload}`);
     await this.prepare(load);
     const latencies = createHistogram({ highest: 10 ** 12, figures: 3 });
+    const startUs = processorUs();
     const startMs = performance.now();
     let begun = 0;
     const isOver = (): boolean =>
@@ -52,7 +56,7 @@ export class Worker {
     };
     await Promise.all(Array.from({ length: load.concurrency }, (_, caller) => call(caller)));
     const seconds = (performance.now() - startMs) / 1000;
-    return { perSecond: begun / seconds, ...percentiles(latencies) };
+    return { perSecond: begun / seconds, processorUs: (processorUs() - startUs) / begun, ...percentiles(latencies) };
   }
 
   private pathAt({ paths, sizeBytes, workload }: Load, at: number): string {

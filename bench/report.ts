@@ -33,7 +33,8 @@ export function tableOf(each: Case, found: Found): string {
     const compared = ratios(found, contender, first, column);
     const spread = `${digits(Math.min(...compared))}–${digits(Math.max(...compared))}`;
     const ratio = contender === first ? "" : `**${digits(median(compared))} ×** (${spread})<br>`;
-    return `${ratio}${rate}<br>${digits(p50)} / ${digits(p99)} ms`;
+    const us = median(runs.map(({ processorUs = Number.NaN }) => processorUs));
+    return `${ratio}${rate}<br>${digits(p50)} / ${digits(p99)} ms<br>${digits(us)} µs`;
   };
   const rows = each.contenders.map(
     (contender) => `| ${contender} | ${each.columns.map((_, column) => cell(contender, column)).join(" | ")} |`,
@@ -42,7 +43,7 @@ export function tableOf(each: Case, found: Found): string {
   return [
     `### ${each.title}`,
     "",
-    `Ratio to ${first} in the same round (lowest–highest), ${each.unit}, latency p50 / p99.`,
+    `Ratio to ${first} in the same round (lowest–highest), ${each.unit}, latency p50 / p99, processor time of all processes for one operation.`,
     "",
     `| ${heads.join(" | ")} |`,
     `|${heads.map(() => "---|").join("")}`,

@@ -6,7 +6,7 @@ import { handLoop } from "./hand-loop.js";
 import { leftToTheKernel } from "./left-to-the-kernel.js";
 import { minio } from "./minio.js";
 import { naive } from "./naive.js";
-import { oneByOne, safefile, startSafefile, stream, unary } from "./safefile.js";
+import { oneByOne, safefile, startSafefile, stream, twoTrees, unary } from "./safefile.js";
 import { writeFileAtomic } from "./write-file-atomic.js";
 
 /** Loaded only when needed: a process can load only one build of the engine, and another contender brings its own. */
@@ -20,6 +20,7 @@ export const CONTENDERS = {
   "Safefile, WriteFiles": async (place) => stream(await startSafefile(place, 1), place),
   "Safefile, guarded": async (place) => unary((await startGuarded(place)).clients),
   "Safefile, 2 replicas": safefile(2),
+  "Safefile, 2 replicas, 2 trees": twoTrees,
   "Safefile, one by one": oneByOne,
   "naive pipeline": naive,
   "write-file-atomic": writeFileAtomic,

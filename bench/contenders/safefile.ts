@@ -77,6 +77,17 @@ export const safefile =
   async (place: Place): Promise<Contender> =>
     unary((await startSafefile(place, replicas)).clients);
 
+/** Two replicas, each of which writes half of the files in a tree of its own. */
+export async function twoTrees(place: Place): Promise<Contender> {
+  const { clients } = await startSafefile(place, 2);
+  return {
+    write: (path, sizeBytes) => {
+      const half = Number(path.at(-1)) % 2;
+      return (clients[half] as SafefileClient).write(`tree-${half}/${path}`, contentOf(sizeBytes));
+    },
+  };
+}
+
 /** Writes ten files one after the other, each after the answer for the previous one. */
 export async function oneByOne(place: Place): Promise<Contender> {
   const [client] = (await startSafefile(place, 1)).clients as [SafefileClient];
