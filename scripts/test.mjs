@@ -5,8 +5,8 @@
 // Fails if a test fails, if no test ran, or if a test's source is not compiled. Otherwise a test could silently stop
 // running.
 import { execFileSync } from "node:child_process";
-import { existsSync, globSync, writeFileSync } from "node:fs";
-import { availableParallelism } from "node:os";
+import { existsSync, globSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { availableParallelism, tmpdir } from "node:os";
 import path from "node:path";
 import { run } from "node:test";
 import { spec } from "node:test/reporters";
@@ -57,6 +57,11 @@ if (files.length === 0 || missing.length > 0) {
     encoding: "utf8",
     stdio: ["ignore", "pipe", "inherit"],
   }).trim();
+
+  // The tests start thousands of processes, which would each compile the same modules.
+  const compiled = mkdtempSync(path.join(tmpdir(), "safefile-compiled-"));
+  process.env.NODE_COMPILE_CACHE ??= compiled;
+  process.on("exit", () => rmSync(compiled, { recursive: true, force: true }));
 
   let totals = { passed: 0, failed: 1, skipped: 0 };
   const events = run({
