@@ -22,7 +22,13 @@ export class ByteReader {
     }
   }
 
-  /** The same in one buffer. */
+  /** Takes back the bytes that were read last. */
+  unread(bytes: Uint8Array): void {
+    this.rest = this.rest.length === 0 ? bytes : Buffer.concat([bytes, this.rest]);
+    this.position -= bytes.length;
+  }
+
+  /** Like `pieces`, in one buffer. */
   async read(sizeBytes: number): Promise<Buffer> {
     const pieces: Uint8Array[] = [];
     for await (const piece of this.pieces(sizeBytes)) pieces.push(piece);

@@ -1,5 +1,4 @@
-import { Readable } from "node:stream";
-import { createGunzip, createZstdDecompress } from "node:zlib";
+import { createGunzip, createZstdDecompress, type Gunzip } from "node:zlib";
 import { Header } from "tar";
 import { ByteReader } from "./byte-reader.js";
 import { ArchiveInvalidError } from "./errors.js";
@@ -10,6 +9,8 @@ const CHUNK_BYTES = 256 * 1024;
 const FORMATS = [
   { name: "gzip", start: "1f8b", open: createGunzip },
   { name: "zstd", start: "28b52ffd", open: createZstdDecompress },
+  // pzstd begins with a skippable frame.
+  { name: "zstd", start: "502a4d18", open: createZstdDecompress },
   { name: "xz", start: "fd377a585a00", advice: "pipe it through `xz -d`" },
   { name: "bzip2", start: "425a68", advice: "pipe it through `bzip2 -d`" },
   { name: "zip", start: "504b0304", advice: "unpack it, and use `safefile put -r`" },
@@ -20,28 +21,48 @@ const FORMATS = [
 export async function* decompressed(chunks: AsyncIterator<Uint8Array>): AsyncGenerator<Uint8Array> {
   const reader = new ByteReader(chunks);
   const first = await reader.read(BLOCK_BYTES);
-  let failure: unknown;
-  async function* all(): AsyncGenerator<Uint8Array> {
-    yield first;
-    yield* reader.pieces();
-  }
+  reader.unread(first);
   // A plain archive begins with a name, which may look like any of the marks.
   const isPlain = first.length === BLOCK_BYTES && new Header(first).cksumValid;
   const format = isPlain ? undefined : FORMATS.find(({ start }) => first.toString("hex", 0, 8).startsWith(start));
-  if (!format) return yield* all();
+  if (!format) return yield* reader.pieces();
   if (!format.open) throw new ArchiveInvalidError(`is in the ${format.name} format, not tar`, format.advice);
-  const output = format.open({ chunkSize: CHUNK_BYTES });
-  const input = Readable.from(all(), { objectMode: false }).on("error", (error) => {
-    failure = error;
-    output.destroy(error);
-  });
-  try {
-    yield* input.pipe(output);
-    // A decompressor may end before its input does, as at the zeros with which some programs fill the last block.
-    if (!input.readableEnded) for await (const _ of input.unpipe());
-  } catch (error) {
-    throw failure ?? new ArchiveInvalidError(`is damaged or cut off (${format.name}: ${(error as Error).message})`);
-  } finally {
-    input.destroy();
+  // Node's decompressors end after one frame of zstd, and at the zeros with which some programs fill the last block.
+  do {
+    const output = format.open({ chunkSize: CHUNK_BYTES });
+    let failure: unknown;
+    const fed = feed(output, reader).catch((error: Error) => {
+      failure = error;
+      output.destroy(error);
+    });
+    try {
+      yield* output;
+    } catch (error) {
+      throw failure ?? new ArchiveInvalidError(`is damaged or cut off (${format.name}: ${(error as Error).message})`);
+    }
+    await fed;
+    if (failure) throw failure;
+  } while (await skipZeros(reader));
+}
+
+/** Writes until the input ends, or the decompressor takes no more. */
+async function feed(output: Gunzip, reader: ByteReader): Promise<void> {
+  let fedBytes = 0;
+  for await (const piece of reader.pieces()) {
+    await new Promise((resolve) => output.write(piece, resolve));
+    fedBytes += piece.length;
+    if (output.bytesWritten < fedBytes) return reader.unread(piece.subarray(output.bytesWritten - fedBytes));
   }
+  output.end();
+}
+
+/** False when nothing follows them. */
+async function skipZeros(reader: ByteReader): Promise<boolean> {
+  for await (const piece of reader.pieces()) {
+    const at = piece.findIndex((byte) => byte !== 0);
+    if (at < 0) continue;
+    reader.unread(piece.subarray(at));
+    return true;
+  }
+  return false;
 }

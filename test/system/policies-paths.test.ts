@@ -72,7 +72,6 @@ for (const method of SERVICES.flatMap(({ methods }) => methods))
       // Watches end only by their deadline.
       const permitted = await end(allowed, CLOSED, method.name.startsWith("Watch") ? 500 : undefined);
       assert.doesNotMatch(permitted, /^(PERMISSION_DENIED|UNAUTHENTICATED|INTERNAL)/);
-      if (permitted.startsWith("UNIMPLEMENTED")) return;
       if (!FILTERS.includes(method.name)) assert.match(await end(denied, CLOSED), /^PERMISSION_DENIED/);
       for (const path of SPELLINGS) {
         assert.match(await end(allowed, path), /^INVALID_ARGUMENT The path in/, path);

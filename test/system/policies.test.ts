@@ -105,12 +105,12 @@ test("a caller without a right is refused, and does not learn whether the path i
     for (const path of [PRESENT, DELETED, NEVER]) {
       const { code, text } = await send(none, rpc, call(path));
       ends.push(text.replaceAll(path, "PATH").replace(/"trace_id":"\w*"/, ""));
-      assert.match(code, /^(PERMISSION_DENIED|UNIMPLEMENTED)$/, `${rpc} of ${path}: ${text}`);
+      assert.match(code, /^PERMISSION_DENIED$/, `${rpc} of ${path}: ${text}`);
     }
     assert.equal(new Set(ends).size, 1, `${rpc} tells paths apart: ${ends.join("\n")}`);
   }
   for (const { rpc, call } of ADMINISTRATION)
-    assert.match((await send(none, rpc, call())).code, /^(PERMISSION_DENIED|UNIMPLEMENTED)$/, rpc);
+    assert.match((await send(none, rpc, call())).code, /^PERMISSION_DENIED$/, rpc);
   for (const { rpc, call, code } of OPEN) assert.equal((await send(none, rpc, call())).code, code, rpc);
   assert.deepEqual(await stateOf(guarded.volume), before);
 });

@@ -46,7 +46,7 @@ test("each format of GNU tar, plain or compressed, gives the tree that it was ma
     ustar: halves(gzipSync),
     oldgnu: padded,
     gnu: gzipSync,
-    pax: zstdCompressSync,
+    pax: halves(zstdCompressSync),
   };
   for (const [format, pack] of Object.entries(formats)) {
     const { failures } = await imported(client, format, pack(tar(tree, ["c", `--format=${format}`, "."])));

@@ -1,3 +1,4 @@
+import { once } from "node:events";
 import { open, stat } from "node:fs/promises";
 import { Readable } from "node:stream";
 import { createGzip } from "node:zlib";
@@ -78,6 +79,8 @@ export async function importTree(
   if (stats?.isDirectory())
     throw new CliError(`${shownName(local)} is a directory: use \`safefile put -r\``, EXIT.usage);
   const source = stats ? (await open(local)).createReadStream() : process.stdin;
+  // The service ends a call that pauses, and an export at the other end of a pipe may take long to begin.
+  await once(source, "readable", { signal });
   const chunks = counted(context, "send", source, stats?.size ?? 0);
   const { restoreId, requestId, warnings } = await client
     .importTree(volumePath(typed), chunks, { ...options, labels: options.label, signal })

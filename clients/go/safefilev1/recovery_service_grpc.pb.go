@@ -90,7 +90,8 @@ type RecoveryServiceClient interface {
 	// restore is not known or has ended.
 	CancelRestore(ctx context.Context, in *CancelRestoreRequest, opts ...grpc.CallOption) (*CancelRestoreResponse, error)
 	// Compares journals, objects, packs and live files with their digests. Repairs stored contents of which a sound copy
-	// exists, and records an incident for other damage. Never changes a live file. Ends with a summary.
+	// exists, and records an incident for other damage. Never changes a live file. Ends with a summary. PATH_NOT_FOUND
+	// when the path has no revisions; LIMIT_EXCEEDED while another verification runs.
 	VerifyStore(ctx context.Context, in *VerifyStoreRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[VerifyStoreResponse], error)
 	// Removes the revisions that the retention policies do not keep. The newest revision, the one before it and
 	// pinned ones always stay.
@@ -412,7 +413,8 @@ type RecoveryServiceServer interface {
 	// restore is not known or has ended.
 	CancelRestore(context.Context, *CancelRestoreRequest) (*CancelRestoreResponse, error)
 	// Compares journals, objects, packs and live files with their digests. Repairs stored contents of which a sound copy
-	// exists, and records an incident for other damage. Never changes a live file. Ends with a summary.
+	// exists, and records an incident for other damage. Never changes a live file. Ends with a summary. PATH_NOT_FOUND
+	// when the path has no revisions; LIMIT_EXCEEDED while another verification runs.
 	VerifyStore(*VerifyStoreRequest, grpc.ServerStreamingServer[VerifyStoreResponse]) error
 	// Removes the revisions that the retention policies do not keep. The newest revision, the one before it and
 	// pinned ones always stay.

@@ -7,16 +7,10 @@ from typing import ClassVar as _ClassVar, Optional as _Optional, Union as _Union
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class PackDirectory(_message.Message):
-    __slots__ = ("blocks", "bases", "content_bytes", "changes")
+    __slots__ = ("blocks",)
     BLOCKS_FIELD_NUMBER: _ClassVar[int]
-    BASES_FIELD_NUMBER: _ClassVar[int]
-    CONTENT_BYTES_FIELD_NUMBER: _ClassVar[int]
-    CHANGES_FIELD_NUMBER: _ClassVar[int]
     blocks: _containers.RepeatedCompositeFieldContainer[PackBlock]
-    bases: _containers.RepeatedCompositeFieldContainer[PackBase]
-    content_bytes: int
-    changes: int
-    def __init__(self, blocks: _Optional[_Iterable[_Union[PackBlock, _Mapping]]] = ..., bases: _Optional[_Iterable[_Union[PackBase, _Mapping]]] = ..., content_bytes: _Optional[int] = ..., changes: _Optional[int] = ...) -> None: ...
+    def __init__(self, blocks: _Optional[_Iterable[_Union[PackBlock, _Mapping]]] = ...) -> None: ...
 
 class PackBlock(_message.Message):
     __slots__ = ("offset", "length", "kind", "sha256", "first_key", "last_key")
@@ -33,16 +27,6 @@ class PackBlock(_message.Message):
     first_key: bytes
     last_key: bytes
     def __init__(self, offset: _Optional[int] = ..., length: _Optional[int] = ..., kind: _Optional[int] = ..., sha256: _Optional[bytes] = ..., first_key: _Optional[bytes] = ..., last_key: _Optional[bytes] = ...) -> None: ...
-
-class PackBase(_message.Message):
-    __slots__ = ("name", "size_bytes", "sha256")
-    NAME_FIELD_NUMBER: _ClassVar[int]
-    SIZE_BYTES_FIELD_NUMBER: _ClassVar[int]
-    SHA256_FIELD_NUMBER: _ClassVar[int]
-    name: str
-    size_bytes: int
-    sha256: bytes
-    def __init__(self, name: _Optional[str] = ..., size_bytes: _Optional[int] = ..., sha256: _Optional[bytes] = ...) -> None: ...
 
 class PackedPath(_message.Message):
     __slots__ = ("path", "ranges")
@@ -67,23 +51,19 @@ class PackedRange(_message.Message):
     def __init__(self, first: _Optional[int] = ..., last: _Optional[int] = ..., first_time_ms: _Optional[int] = ..., base_operation_id: _Optional[str] = ..., is_removed: _Optional[bool] = ...) -> None: ...
 
 class PackedChange(_message.Message):
-    __slots__ = ("record", "until_ms", "body", "external_body")
+    __slots__ = ("record", "body", "external_body")
     RECORD_FIELD_NUMBER: _ClassVar[int]
-    UNTIL_MS_FIELD_NUMBER: _ClassVar[int]
     BODY_FIELD_NUMBER: _ClassVar[int]
     EXTERNAL_BODY_FIELD_NUMBER: _ClassVar[int]
     record: bytes
-    until_ms: int
     body: PackedBody
     external_body: PackedBody
-    def __init__(self, record: _Optional[bytes] = ..., until_ms: _Optional[int] = ..., body: _Optional[_Union[PackedBody, _Mapping]] = ..., external_body: _Optional[_Union[PackedBody, _Mapping]] = ...) -> None: ...
+    def __init__(self, record: _Optional[bytes] = ..., body: _Optional[_Union[PackedBody, _Mapping]] = ..., external_body: _Optional[_Union[PackedBody, _Mapping]] = ...) -> None: ...
 
 class PackedBody(_message.Message):
-    __slots__ = ("pieces", "is_removed", "is_lost")
+    __slots__ = ("pieces", "is_lost")
     PIECES_FIELD_NUMBER: _ClassVar[int]
-    IS_REMOVED_FIELD_NUMBER: _ClassVar[int]
     IS_LOST_FIELD_NUMBER: _ClassVar[int]
     pieces: _containers.RepeatedScalarFieldContainer[int]
-    is_removed: bool
     is_lost: bool
-    def __init__(self, pieces: _Optional[_Iterable[int]] = ..., is_removed: _Optional[bool] = ..., is_lost: _Optional[bool] = ...) -> None: ...
+    def __init__(self, pieces: _Optional[_Iterable[int]] = ..., is_lost: _Optional[bool] = ...) -> None: ...

@@ -248,7 +248,8 @@ class RecoveryServiceServicer:
 
     def VerifyStore(self, request, context):
         """Compares journals, objects, packs and live files with their digests. Repairs stored contents of which a sound copy
-        exists, and records an incident for other damage. Never changes a live file. Ends with a summary.
+        exists, and records an incident for other damage. Never changes a live file. Ends with a summary. PATH_NOT_FOUND
+        when the path has no revisions; LIMIT_EXCEEDED while another verification runs.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

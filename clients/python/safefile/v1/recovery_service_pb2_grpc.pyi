@@ -84,7 +84,8 @@ class RecoveryServiceStub:
     """
     VerifyStore: _grpc.UnaryStreamMultiCallable[_recovery_service_pb2.VerifyStoreRequest, _recovery_service_pb2.VerifyStoreResponse]
     """Compares journals, objects, packs and live files with their digests. Repairs stored contents of which a sound copy
-    exists, and records an incident for other damage. Never changes a live file. Ends with a summary.
+    exists, and records an incident for other damage. Never changes a live file. Ends with a summary. PATH_NOT_FOUND
+    when the path has no revisions; LIMIT_EXCEEDED while another verification runs.
     """
     ApplyRetention: _grpc.UnaryUnaryMultiCallable[_recovery_service_pb2.ApplyRetentionRequest, _recovery_service_pb2.ApplyRetentionResponse]
     """Removes the revisions that the retention policies do not keep. The newest revision, the one before it and
@@ -171,7 +172,8 @@ class RecoveryServiceAsyncStub(RecoveryServiceStub):
     """
     VerifyStore: _aio.UnaryStreamMultiCallable[_recovery_service_pb2.VerifyStoreRequest, _recovery_service_pb2.VerifyStoreResponse]  # type: ignore[assignment]
     """Compares journals, objects, packs and live files with their digests. Repairs stored contents of which a sound copy
-    exists, and records an incident for other damage. Never changes a live file. Ends with a summary.
+    exists, and records an incident for other damage. Never changes a live file. Ends with a summary. PATH_NOT_FOUND
+    when the path has no revisions; LIMIT_EXCEEDED while another verification runs.
     """
     ApplyRetention: _aio.UnaryUnaryMultiCallable[_recovery_service_pb2.ApplyRetentionRequest, _recovery_service_pb2.ApplyRetentionResponse]  # type: ignore[assignment]
     """Removes the revisions that the retention policies do not keep. The newest revision, the one before it and
@@ -333,7 +335,8 @@ class RecoveryServiceServicer(metaclass=_abc_1.ABCMeta):
         context: _ServicerContext,
     ) -> _typing.Union[_abc.Iterator[_recovery_service_pb2.VerifyStoreResponse], _abc.AsyncIterator[_recovery_service_pb2.VerifyStoreResponse]]:
         """Compares journals, objects, packs and live files with their digests. Repairs stored contents of which a sound copy
-        exists, and records an incident for other damage. Never changes a live file. Ends with a summary.
+        exists, and records an incident for other damage. Never changes a live file. Ends with a summary. PATH_NOT_FOUND
+        when the path has no revisions; LIMIT_EXCEEDED while another verification runs.
         """
 
     @_abc_1.abstractmethod

@@ -27,13 +27,7 @@ const (
 type PackDirectory struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// All other blocks, in the order of the file. A block's number is its index here.
-	Blocks []*PackBlock `protobuf:"bytes,1,rep,name=blocks,proto3" json:"blocks,omitempty"`
-	// The other packs that pieces refer to.
-	Bases []*PackBase `protobuf:"bytes,2,rep,name=bases,proto3" json:"bases,omitempty"`
-	// Bytes in all blocks of contents, before compression.
-	ContentBytes uint64 `protobuf:"varint,3,opt,name=content_bytes,json=contentBytes,proto3" json:"content_bytes,omitempty"`
-	// The number of PackedChange entries.
-	Changes       uint64 `protobuf:"varint,4,opt,name=changes,proto3" json:"changes,omitempty"`
+	Blocks        []*PackBlock `protobuf:"bytes,1,rep,name=blocks,proto3" json:"blocks,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -75,27 +69,6 @@ func (x *PackDirectory) GetBlocks() []*PackBlock {
 	return nil
 }
 
-func (x *PackDirectory) GetBases() []*PackBase {
-	if x != nil {
-		return x.Bases
-	}
-	return nil
-}
-
-func (x *PackDirectory) GetContentBytes() uint64 {
-	if x != nil {
-		return x.ContentBytes
-	}
-	return 0
-}
-
-func (x *PackDirectory) GetChanges() uint64 {
-	if x != nil {
-		return x.Changes
-	}
-	return 0
-}
-
 // Where a block is, and its digest.
 type PackBlock struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -103,7 +76,7 @@ type PackBlock struct {
 	Offset uint64 `protobuf:"varint,1,opt,name=offset,proto3" json:"offset,omitempty"`
 	// Its length in the file, with its header.
 	Length uint32 `protobuf:"varint,2,opt,name=length,proto3" json:"length,omitempty"`
-	// 1 for contents, 2 for revisions, 3 for receipts, 4 for chunks.
+	// 1 for contents, 2 for revisions, 3 for receipts.
 	Kind uint32 `protobuf:"varint,3,opt,name=kind,proto3" json:"kind,omitempty"`
 	// SHA-256 of those bytes of the file.
 	Sha256 []byte `protobuf:"bytes,4,opt,name=sha256,proto3" json:"sha256,omitempty"`
@@ -187,70 +160,6 @@ func (x *PackBlock) GetLastKey() []byte {
 	return nil
 }
 
-// Another pack that holds contents of this one's revisions.
-type PackBase struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// Its name in `history/packs/`.
-	Name string `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	// Its size.
-	SizeBytes uint64 `protobuf:"varint,2,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
-	// SHA-256 of its trailer.
-	Sha256        []byte `protobuf:"bytes,3,opt,name=sha256,proto3" json:"sha256,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *PackBase) Reset() {
-	*x = PackBase{}
-	mi := &file_safefile_storage_v1_pack_proto_msgTypes[2]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *PackBase) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*PackBase) ProtoMessage() {}
-
-func (x *PackBase) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_storage_v1_pack_proto_msgTypes[2]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use PackBase.ProtoReflect.Descriptor instead.
-func (*PackBase) Descriptor() ([]byte, []int) {
-	return file_safefile_storage_v1_pack_proto_rawDescGZIP(), []int{2}
-}
-
-func (x *PackBase) GetName() string {
-	if x != nil {
-		return x.Name
-	}
-	return ""
-}
-
-func (x *PackBase) GetSizeBytes() uint64 {
-	if x != nil {
-		return x.SizeBytes
-	}
-	return 0
-}
-
-func (x *PackBase) GetSha256() []byte {
-	if x != nil {
-		return x.Sha256
-	}
-	return nil
-}
-
 // The first entry of a path in the table of revisions.
 type PackedPath struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -264,7 +173,7 @@ type PackedPath struct {
 
 func (x *PackedPath) Reset() {
 	*x = PackedPath{}
-	mi := &file_safefile_storage_v1_pack_proto_msgTypes[3]
+	mi := &file_safefile_storage_v1_pack_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -276,7 +185,7 @@ func (x *PackedPath) String() string {
 func (*PackedPath) ProtoMessage() {}
 
 func (x *PackedPath) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_storage_v1_pack_proto_msgTypes[3]
+	mi := &file_safefile_storage_v1_pack_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -289,7 +198,7 @@ func (x *PackedPath) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PackedPath.ProtoReflect.Descriptor instead.
 func (*PackedPath) Descriptor() ([]byte, []int) {
-	return file_safefile_storage_v1_pack_proto_rawDescGZIP(), []int{3}
+	return file_safefile_storage_v1_pack_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *PackedPath) GetPath() string {
@@ -325,7 +234,7 @@ type PackedRange struct {
 
 func (x *PackedRange) Reset() {
 	*x = PackedRange{}
-	mi := &file_safefile_storage_v1_pack_proto_msgTypes[4]
+	mi := &file_safefile_storage_v1_pack_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -337,7 +246,7 @@ func (x *PackedRange) String() string {
 func (*PackedRange) ProtoMessage() {}
 
 func (x *PackedRange) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_storage_v1_pack_proto_msgTypes[4]
+	mi := &file_safefile_storage_v1_pack_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -350,7 +259,7 @@ func (x *PackedRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PackedRange.ProtoReflect.Descriptor instead.
 func (*PackedRange) Descriptor() ([]byte, []int) {
-	return file_safefile_storage_v1_pack_proto_rawDescGZIP(), []int{4}
+	return file_safefile_storage_v1_pack_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *PackedRange) GetFirst() int64 {
@@ -393,19 +302,17 @@ type PackedChange struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// An encoded OperationRecord with this one change. The bodies of its contents are empty.
 	Record []byte `protobuf:"bytes,1,opt,name=record,proto3" json:"record,omitempty"`
-	// The time of the next revision, in milliseconds since the Unix epoch; 0 while that was not packed.
-	UntilMs int64 `protobuf:"varint,2,opt,name=until_ms,json=untilMs,proto3" json:"until_ms,omitempty"`
 	// The bytes of the change's own revision.
-	Body *PackedBody `protobuf:"bytes,3,opt,name=body,proto3" json:"body,omitempty"`
+	Body *PackedBody `protobuf:"bytes,2,opt,name=body,proto3" json:"body,omitempty"`
 	// The bytes of the external change before it.
-	ExternalBody  *PackedBody `protobuf:"bytes,4,opt,name=external_body,json=externalBody,proto3" json:"external_body,omitempty"`
+	ExternalBody  *PackedBody `protobuf:"bytes,3,opt,name=external_body,json=externalBody,proto3" json:"external_body,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PackedChange) Reset() {
 	*x = PackedChange{}
-	mi := &file_safefile_storage_v1_pack_proto_msgTypes[5]
+	mi := &file_safefile_storage_v1_pack_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -417,7 +324,7 @@ func (x *PackedChange) String() string {
 func (*PackedChange) ProtoMessage() {}
 
 func (x *PackedChange) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_storage_v1_pack_proto_msgTypes[5]
+	mi := &file_safefile_storage_v1_pack_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -430,7 +337,7 @@ func (x *PackedChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PackedChange.ProtoReflect.Descriptor instead.
 func (*PackedChange) Descriptor() ([]byte, []int) {
-	return file_safefile_storage_v1_pack_proto_rawDescGZIP(), []int{5}
+	return file_safefile_storage_v1_pack_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *PackedChange) GetRecord() []byte {
@@ -438,13 +345,6 @@ func (x *PackedChange) GetRecord() []byte {
 		return x.Record
 	}
 	return nil
-}
-
-func (x *PackedChange) GetUntilMs() int64 {
-	if x != nil {
-		return x.UntilMs
-	}
-	return 0
 }
 
 func (x *PackedChange) GetBody() *PackedBody {
@@ -464,20 +364,18 @@ func (x *PackedChange) GetExternalBody() *PackedBody {
 // Where the bytes of a revision are.
 type PackedBody struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Four numbers for each piece: pack, block, offset in the decompressed block, and length. Pack 0 is this one, and
-	// pack n is `bases[n - 1]`. The content is its pieces, one after the other.
+	// Three numbers for each piece: block, offset in the decompressed block, and length. The content is its pieces, one
+	// after the other.
 	Pieces []uint32 `protobuf:"varint,1,rep,packed,name=pieces,proto3" json:"pieces,omitempty"`
-	// True when retention has removed this revision.
-	IsRemoved bool `protobuf:"varint,2,opt,name=is_removed,json=isRemoved,proto3" json:"is_removed,omitempty"`
 	// True when its bytes were damaged before they came here.
-	IsLost        bool `protobuf:"varint,3,opt,name=is_lost,json=isLost,proto3" json:"is_lost,omitempty"`
+	IsLost        bool `protobuf:"varint,2,opt,name=is_lost,json=isLost,proto3" json:"is_lost,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PackedBody) Reset() {
 	*x = PackedBody{}
-	mi := &file_safefile_storage_v1_pack_proto_msgTypes[6]
+	mi := &file_safefile_storage_v1_pack_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -489,7 +387,7 @@ func (x *PackedBody) String() string {
 func (*PackedBody) ProtoMessage() {}
 
 func (x *PackedBody) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_storage_v1_pack_proto_msgTypes[6]
+	mi := &file_safefile_storage_v1_pack_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -502,7 +400,7 @@ func (x *PackedBody) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PackedBody.ProtoReflect.Descriptor instead.
 func (*PackedBody) Descriptor() ([]byte, []int) {
-	return file_safefile_storage_v1_pack_proto_rawDescGZIP(), []int{6}
+	return file_safefile_storage_v1_pack_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *PackedBody) GetPieces() []uint32 {
@@ -510,13 +408,6 @@ func (x *PackedBody) GetPieces() []uint32 {
 		return x.Pieces
 	}
 	return nil
-}
-
-func (x *PackedBody) GetIsRemoved() bool {
-	if x != nil {
-		return x.IsRemoved
-	}
-	return false
 }
 
 func (x *PackedBody) GetIsLost() bool {
@@ -530,24 +421,16 @@ var File_safefile_storage_v1_pack_proto protoreflect.FileDescriptor
 
 const file_safefile_storage_v1_pack_proto_rawDesc = "" +
 	"\n" +
-	"\x1esafefile/storage/v1/pack.proto\x12\x13safefile.storage.v1\"\xbb\x01\n" +
+	"\x1esafefile/storage/v1/pack.proto\x12\x13safefile.storage.v1\"G\n" +
 	"\rPackDirectory\x126\n" +
-	"\x06blocks\x18\x01 \x03(\v2\x1e.safefile.storage.v1.PackBlockR\x06blocks\x123\n" +
-	"\x05bases\x18\x02 \x03(\v2\x1d.safefile.storage.v1.PackBaseR\x05bases\x12#\n" +
-	"\rcontent_bytes\x18\x03 \x01(\x04R\fcontentBytes\x12\x18\n" +
-	"\achanges\x18\x04 \x01(\x04R\achanges\"\x9f\x01\n" +
+	"\x06blocks\x18\x01 \x03(\v2\x1e.safefile.storage.v1.PackBlockR\x06blocks\"\x9f\x01\n" +
 	"\tPackBlock\x12\x16\n" +
 	"\x06offset\x18\x01 \x01(\x04R\x06offset\x12\x16\n" +
 	"\x06length\x18\x02 \x01(\rR\x06length\x12\x12\n" +
 	"\x04kind\x18\x03 \x01(\rR\x04kind\x12\x16\n" +
 	"\x06sha256\x18\x04 \x01(\fR\x06sha256\x12\x1b\n" +
 	"\tfirst_key\x18\x05 \x01(\fR\bfirstKey\x12\x19\n" +
-	"\blast_key\x18\x06 \x01(\fR\alastKey\"U\n" +
-	"\bPackBase\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1d\n" +
-	"\n" +
-	"size_bytes\x18\x02 \x01(\x04R\tsizeBytes\x12\x16\n" +
-	"\x06sha256\x18\x03 \x01(\fR\x06sha256\"Z\n" +
+	"\blast_key\x18\x06 \x01(\fR\alastKey\"Z\n" +
 	"\n" +
 	"PackedPath\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x128\n" +
@@ -558,18 +441,15 @@ const file_safefile_storage_v1_pack_proto_rawDesc = "" +
 	"\rfirst_time_ms\x18\x03 \x01(\x03R\vfirstTimeMs\x12*\n" +
 	"\x11base_operation_id\x18\x04 \x01(\tR\x0fbaseOperationId\x12\x1d\n" +
 	"\n" +
-	"is_removed\x18\x05 \x01(\bR\tisRemoved\"\xbc\x01\n" +
+	"is_removed\x18\x05 \x01(\bR\tisRemoved\"\xa1\x01\n" +
 	"\fPackedChange\x12\x16\n" +
-	"\x06record\x18\x01 \x01(\fR\x06record\x12\x19\n" +
-	"\buntil_ms\x18\x02 \x01(\x03R\auntilMs\x123\n" +
-	"\x04body\x18\x03 \x01(\v2\x1f.safefile.storage.v1.PackedBodyR\x04body\x12D\n" +
-	"\rexternal_body\x18\x04 \x01(\v2\x1f.safefile.storage.v1.PackedBodyR\fexternalBody\"\\\n" +
+	"\x06record\x18\x01 \x01(\fR\x06record\x123\n" +
+	"\x04body\x18\x02 \x01(\v2\x1f.safefile.storage.v1.PackedBodyR\x04body\x12D\n" +
+	"\rexternal_body\x18\x03 \x01(\v2\x1f.safefile.storage.v1.PackedBodyR\fexternalBody\"=\n" +
 	"\n" +
 	"PackedBody\x12\x16\n" +
-	"\x06pieces\x18\x01 \x03(\rR\x06pieces\x12\x1d\n" +
-	"\n" +
-	"is_removed\x18\x02 \x01(\bR\tisRemoved\x12\x17\n" +
-	"\ais_lost\x18\x03 \x01(\bR\x06isLostB\xe4\x01\n" +
+	"\x06pieces\x18\x01 \x03(\rR\x06pieces\x12\x17\n" +
+	"\ais_lost\x18\x02 \x01(\bR\x06isLostB\xe4\x01\n" +
 	"\x17com.safefile.storage.v1B\tPackProtoP\x01ZPgithub.com/safefile/safefile/clients/go/internal/conformance/storagev1;storagev1\xa2\x02\x03SSX\xaa\x02\x13Safefile.Storage.V1\xca\x02\x13Safefile\\Storage\\V1\xe2\x02\x1fSafefile\\Storage\\V1\\GPBMetadata\xea\x02\x15Safefile::Storage::V1b\x06proto3"
 
 var (
@@ -584,27 +464,25 @@ func file_safefile_storage_v1_pack_proto_rawDescGZIP() []byte {
 	return file_safefile_storage_v1_pack_proto_rawDescData
 }
 
-var file_safefile_storage_v1_pack_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_safefile_storage_v1_pack_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_safefile_storage_v1_pack_proto_goTypes = []any{
 	(*PackDirectory)(nil), // 0: safefile.storage.v1.PackDirectory
 	(*PackBlock)(nil),     // 1: safefile.storage.v1.PackBlock
-	(*PackBase)(nil),      // 2: safefile.storage.v1.PackBase
-	(*PackedPath)(nil),    // 3: safefile.storage.v1.PackedPath
-	(*PackedRange)(nil),   // 4: safefile.storage.v1.PackedRange
-	(*PackedChange)(nil),  // 5: safefile.storage.v1.PackedChange
-	(*PackedBody)(nil),    // 6: safefile.storage.v1.PackedBody
+	(*PackedPath)(nil),    // 2: safefile.storage.v1.PackedPath
+	(*PackedRange)(nil),   // 3: safefile.storage.v1.PackedRange
+	(*PackedChange)(nil),  // 4: safefile.storage.v1.PackedChange
+	(*PackedBody)(nil),    // 5: safefile.storage.v1.PackedBody
 }
 var file_safefile_storage_v1_pack_proto_depIdxs = []int32{
 	1, // 0: safefile.storage.v1.PackDirectory.blocks:type_name -> safefile.storage.v1.PackBlock
-	2, // 1: safefile.storage.v1.PackDirectory.bases:type_name -> safefile.storage.v1.PackBase
-	4, // 2: safefile.storage.v1.PackedPath.ranges:type_name -> safefile.storage.v1.PackedRange
-	6, // 3: safefile.storage.v1.PackedChange.body:type_name -> safefile.storage.v1.PackedBody
-	6, // 4: safefile.storage.v1.PackedChange.external_body:type_name -> safefile.storage.v1.PackedBody
-	5, // [5:5] is the sub-list for method output_type
-	5, // [5:5] is the sub-list for method input_type
-	5, // [5:5] is the sub-list for extension type_name
-	5, // [5:5] is the sub-list for extension extendee
-	0, // [0:5] is the sub-list for field type_name
+	3, // 1: safefile.storage.v1.PackedPath.ranges:type_name -> safefile.storage.v1.PackedRange
+	5, // 2: safefile.storage.v1.PackedChange.body:type_name -> safefile.storage.v1.PackedBody
+	5, // 3: safefile.storage.v1.PackedChange.external_body:type_name -> safefile.storage.v1.PackedBody
+	4, // [4:4] is the sub-list for method output_type
+	4, // [4:4] is the sub-list for method input_type
+	4, // [4:4] is the sub-list for extension type_name
+	4, // [4:4] is the sub-list for extension extendee
+	0, // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_safefile_storage_v1_pack_proto_init() }
@@ -618,7 +496,7 @@ func file_safefile_storage_v1_pack_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_safefile_storage_v1_pack_proto_rawDesc), len(file_safefile_storage_v1_pack_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   7,
+			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

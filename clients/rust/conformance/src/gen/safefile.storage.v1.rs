@@ -6,15 +6,6 @@ pub struct PackDirectory {
     /// All other blocks, in the order of the file. A block's number is its index here.
     #[prost(message, repeated, tag="1")]
     pub blocks: ::prost::alloc::vec::Vec<PackBlock>,
-    /// The other packs that pieces refer to.
-    #[prost(message, repeated, tag="2")]
-    pub bases: ::prost::alloc::vec::Vec<PackBase>,
-    /// Bytes in all blocks of contents, before compression.
-    #[prost(uint64, tag="3")]
-    pub content_bytes: u64,
-    /// The number of PackedChange entries.
-    #[prost(uint64, tag="4")]
-    pub changes: u64,
 }
 /// Where a block is, and its digest.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -25,7 +16,7 @@ pub struct PackBlock {
     /// Its length in the file, with its header.
     #[prost(uint32, tag="2")]
     pub length: u32,
-    /// 1 for contents, 2 for revisions, 3 for receipts, 4 for chunks.
+    /// 1 for contents, 2 for revisions, 3 for receipts.
     #[prost(uint32, tag="3")]
     pub kind: u32,
     /// SHA-256 of those bytes of the file.
@@ -37,19 +28,6 @@ pub struct PackBlock {
     /// The key of its last entry. Empty for contents.
     #[prost(bytes="bytes", tag="6")]
     pub last_key: ::prost::bytes::Bytes,
-}
-/// Another pack that holds contents of this one's revisions.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
-pub struct PackBase {
-    /// Its name in `history/packs/`.
-    #[prost(string, tag="1")]
-    pub name: ::prost::alloc::string::String,
-    /// Its size.
-    #[prost(uint64, tag="2")]
-    pub size_bytes: u64,
-    /// SHA-256 of its trailer.
-    #[prost(bytes="bytes", tag="3")]
-    pub sha256: ::prost::bytes::Bytes,
 }
 /// The first entry of a path in the table of revisions.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -86,28 +64,22 @@ pub struct PackedChange {
     /// An encoded OperationRecord with this one change. The bodies of its contents are empty.
     #[prost(bytes="bytes", tag="1")]
     pub record: ::prost::bytes::Bytes,
-    /// The time of the next revision, in milliseconds since the Unix epoch; 0 while that was not packed.
-    #[prost(int64, tag="2")]
-    pub until_ms: i64,
     /// The bytes of the change's own revision.
-    #[prost(message, optional, tag="3")]
+    #[prost(message, optional, tag="2")]
     pub body: ::core::option::Option<PackedBody>,
     /// The bytes of the external change before it.
-    #[prost(message, optional, tag="4")]
+    #[prost(message, optional, tag="3")]
     pub external_body: ::core::option::Option<PackedBody>,
 }
 /// Where the bytes of a revision are.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct PackedBody {
-    /// Four numbers for each piece: pack, block, offset in the decompressed block, and length. Pack 0 is this one, and
-    /// pack n is `bases\[n - 1\]`. The content is its pieces, one after the other.
+    /// Three numbers for each piece: block, offset in the decompressed block, and length. The content is its pieces, one
+    /// after the other.
     #[prost(uint32, repeated, tag="1")]
     pub pieces: ::prost::alloc::vec::Vec<u32>,
-    /// True when retention has removed this revision.
-    #[prost(bool, tag="2")]
-    pub is_removed: bool,
     /// True when its bytes were damaged before they came here.
-    #[prost(bool, tag="3")]
+    #[prost(bool, tag="2")]
     pub is_lost: bool,
 }
 /// The payload of an OPERATION frame of the journal. It has everything to publish the operation again, and to decide

@@ -2743,7 +2743,8 @@ export const RecoveryService: GenService<{
   },
   /**
    * Compares journals, objects, packs and live files with their digests. Repairs stored contents of which a sound copy
-   * exists, and records an incident for other damage. Never changes a live file. Ends with a summary.
+   * exists, and records an incident for other damage. Never changes a live file. Ends with a summary. PATH_NOT_FOUND
+   * when the path has no revisions; LIMIT_EXCEEDED while another verification runs.
    *
    * @generated from rpc safefile.v1.RecoveryService.VerifyStore
    */
