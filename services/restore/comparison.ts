@@ -1,7 +1,7 @@
 import { NO_ACL } from "../model/acl.js";
 import { sameAcl, sameBytes, sameXattrs } from "../model/content.js";
 import type { FileInfo } from "../model/file-info.js";
-import type { FilePath } from "../model/path.js";
+import { type FilePath, parentOf } from "../model/path.js";
 import { outsideSinceMs } from "../protocol/heads.js";
 import { digestOf } from "../store/store.js";
 import type { Intents } from "./intents.js";
@@ -19,6 +19,8 @@ const SINCE_START =
 
 /** Compares what a path should hold with what it holds, and applies the overwrite policy. Changes nothing. */
 export class Comparison {
+  private readonly directories = new Map<FilePath, Promise<FileInfo | undefined>>();
+
   constructor(
     private readonly means: Means,
     private readonly job: Job,
@@ -31,7 +33,7 @@ export class Comparison {
     const idle: Step = { path, type, action: "UNCHANGED", revision: 0, sourceRevision, sizeBytes, note };
     if (problem) return failed(idle, problem);
     try {
-      const live = await this.means.files.peek(path);
+      const live = await this.liveAt(path);
       const step = await this.decide(selected, live, { ...idle, revision: live?.revision ?? 0, seen: stateOf(live) });
       if (step.change && (await this.isChangedSinceStart(path, live))) return left(step, SINCE_START);
       // Before anything is removed or made for a file that is then rejected. An archive is read only once, later.
@@ -40,6 +42,14 @@ export class Comparison {
     } catch (error) {
       return failed(idle, error);
     }
+  }
+
+  /** One look at a lost directory answers for all files in it. */
+  private async liveAt(path: FilePath): Promise<FileInfo | undefined> {
+    const { files } = this.means;
+    const parent = parentOf(path) as FilePath;
+    if (parent !== "" && !this.directories.has(parent)) this.directories.set(parent, files.peekAnyway(parent));
+    return parent === "" || (await this.directories.get(parent)) ? await files.peekAnyway(path) : undefined;
   }
 
   private async decide(selected: Selected, live: FileInfo | undefined, idle: Step): Promise<Step> {

@@ -55,7 +55,7 @@ export class Layout {
       const inner = await this.emptying(path, path);
       return inner ? [...inner, step] : [left(step, NOT_EMPTY)];
     }
-    if (seen === "") return [...(await this.parents(path)), step];
+    if (seen === "") return await this.withParents(step);
     return step.type === "file" && isFileState(seen) ? [step] : await this.replacing(step);
   }
 
@@ -96,7 +96,9 @@ export class Layout {
     return step;
   }
 
-  private async parents(serves: FilePath): Promise<Step[]> {
+  private async withParents(step: Step): Promise<Step[]> {
+    const serves = step.path;
+    let makesParent = false;
     const steps: Step[] = [];
     for (const path of directoriesOver(serves).reverse()) {
       const type = this.types.get(path) ?? (await this.typeOf(path));
@@ -107,9 +109,10 @@ export class Layout {
       const change = { kind: "MAKE_DIRECTORY" as const, mode, rights };
       if (mode !== undefined)
         steps.push({ ...blank, path, type: "directory", action: "RESTORED", seen: "", change, serves });
+      makesParent = mode === undefined;
       this.types.set(path, "directory");
     }
-    return steps;
+    return [...steps, makesParent ? { ...step, makesParent } : step];
   }
 
   private async typeOf(path: FilePath): Promise<string> {

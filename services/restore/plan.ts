@@ -23,6 +23,7 @@ export interface RestorePlan {
   readonly after: readonly DirectoryState[];
 }
 
+type Compared = Selected & { readonly step: Step };
 type Draft = Omit<RestorePlan, "before">;
 
 /** Makes the plan of one job. Changes nothing. */
@@ -62,7 +63,7 @@ export class Planner {
     const { request, createTimeMs } = this.job;
     const point = () => pointOf(this.means, request, createTimeMs);
     const selection = new Selection(managed, files, listing, revisions, request, timeline, point);
-    const selected = withoutCovered(await collected(selection.run(this.onPath)));
+    const compared = withoutCovered(await this.compare(selection.run(this.onPath)));
     const { path, target } = request;
     const parentOf = async (directory: FilePath) => {
       if (target === undefined) return await selection.directoryAt(directory);
@@ -71,7 +72,7 @@ export class Planner {
         ? undefined
         : await selection.directoryAt(`${path}${directory.slice(target.length)}` as FilePath);
     };
-    return { steps: await this.stepsOf(selected, { mayReplace: request.deleteExtra, parentOf }), after: [] };
+    return { steps: await this.arrange(compared, { mayReplace: request.deleteExtra, parentOf }), after: [] };
   }
 
   private async ofArchive(): Promise<Draft> {
@@ -83,18 +84,23 @@ export class Planner {
       this.onPath();
       selected.push({ target, source: { ...entry, sha256, path: target, revision: 0, timeMs: 0 } });
     }
-    const steps = await this.stepsOf(selected, { mayReplace: false });
+    const steps = await this.arrange(await this.compare(selected), { mayReplace: false });
     const made = new Set(steps.flatMap(({ path, change }) => (change?.kind === "MAKE_DIRECTORY" ? path : [])));
     const dated = selected.filter(({ target }) => request.keepTimes && made.has(target));
     return { steps, after: dated.map(({ target, source }) => ({ path: target, mtimeNs: String(source?.mtimeNs) })) };
   }
 
-  private async stepsOf(selected: readonly Selected[], rules: LayoutRules): Promise<Step[]> {
+  /** Compares each batch as it is selected, while the records of its paths are in the cache. */
+  private compare(selected: Iterable<Selected> | AsyncIterable<Selected>): Promise<Compared[]> {
     const comparison = new Comparison(this.means, this.job, this.intents);
-    const steps = inBatches(selected, async (each) => {
+    const compared = inBatches(selected, async (each) => {
       this.stop.throwIfAborted();
-      return await comparison.stepOf(each);
+      return { ...each, step: await comparison.stepOf(each) };
     });
-    return await new Layout(this.means, this.intents, rules).arrange(await collected(steps));
+    return collected(compared);
+  }
+
+  private arrange(compared: readonly Compared[], rules: LayoutRules): Promise<Step[]> {
+    return new Layout(this.means, this.intents, rules).arrange(compared.map(({ step }) => step));
   }
 }

@@ -26,6 +26,8 @@ export interface Step extends RestoreItem {
   readonly change?: Change | undefined;
   /** The path for which this step clears the way or makes a parent. Such a step is no item of its own. */
   readonly serves?: FilePath;
+  /** The first entry of a missing directory, which is made together with it. */
+  readonly makesParent?: boolean;
 }
 
 export interface Change {
@@ -47,7 +49,13 @@ export const stateOf = (live: FileInfo | undefined): string => (live ? live.etag
 export const isFileState = (state: string | undefined): state is string => state?.startsWith('"') === true;
 
 export const blank = { revision: 0, sourceRevision: 0, sizeBytes: 0 };
-export const itemOf = ({ seen: _seen, change: _change, serves: _serves, ...item }: Step): RestoreItem => item;
+export const itemOf = ({
+  seen: _seen,
+  change: _change,
+  serves: _serves,
+  makesParent: _makesParent,
+  ...item
+}: Step): RestoreItem => item;
 export const left = (step: Step, note: string): Step => ({ ...itemOf(step), action: "LEFT", note });
 export const failed = (step: Step, error: unknown): Step => ({
   ...itemOf(step),

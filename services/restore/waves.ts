@@ -12,7 +12,7 @@ const DEPTHS = 10_000;
  * before the rest, since a file may stand where a directory must be, or the reverse. Directories are removed from the
  * leaves up, and made from the root down, so that each gets its own mode.
  */
-export function waveOf({ path, change, sizeBytes }: Step): number {
+export function waveOf({ path, change, sizeBytes, makesParent }: Step): number {
   switch (change?.kind) {
     case undefined:
       return 0;
@@ -23,7 +23,8 @@ export function waveOf({ path, change, sizeBytes }: Step): number {
     case "MAKE_DIRECTORY":
       return DEPTHS + path.split("/").length;
     case "RESTORE":
-      return 2 * DEPTHS + Number(sizeBytes > SMALL_BYTES_MAX);
+      // A file takes fewer trips to the volume when its directory is there.
+      return 2 * DEPTHS + (makesParent ? 0 : 2) + Number(sizeBytes > SMALL_BYTES_MAX);
   }
 }
 
@@ -31,7 +32,7 @@ export function waveOf({ path, change, sizeBytes }: Step): number {
  * Resolves a contradiction: a path was a file at the point, and others below it existed, too. Another program changed
  * one of the two unnoticed. Only the newer one is restored.
  */
-export function withoutCovered(selected: readonly Selected[]): Selected[] {
+export function withoutCovered<Each extends Selected>(selected: readonly Each[]): Each[] {
   const newestBelow = new Map<string, number>();
   for (const { target, source } of selected)
     if (source)
