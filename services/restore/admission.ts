@@ -3,10 +3,10 @@ import { ArgumentInvalidError, IndexUnavailableError, PathNotFoundError } from "
 import { isOperationId } from "../model/operation.js";
 import type { FilePath } from "../model/path.js";
 import type { OperationRecord } from "../model/record.js";
-import { isDamage } from "../protocol/heads.js";
 import type { Point } from "../query/timeline.js";
 import type { Means } from "./means.js";
 import type { RestoreRequest } from "./request.js";
+import { ignoreUnknown } from "./selection.js";
 
 export async function recordOf({ journals }: Means, operation: string): Promise<OperationRecord | undefined> {
   return isOperationId(operation) ? await journals.find(operation) : undefined;
@@ -26,7 +26,8 @@ export async function checkPath(means: Means, request: RestoreRequest): Promise<
   if (path === "") return;
   const live = await means.files.peekAnyway(path);
   if (tree && live) return;
-  const then = await means.timeline.at(path, await pointOf(means, request, Date.now())).catch(ignoreDamage);
+  // A damaged or removed record does not refuse the request: the job reports it.
+  const then = await means.timeline.at(path, await pointOf(means, request, Date.now())).catch(ignoreUnknown);
   if (!then || then.revision?.content) return;
   const kinds = [then.revision?.kind, then.next?.kind];
   const wasDirectory = kinds.some((kind) => kind?.endsWith("_DIRECTORY"));
@@ -45,10 +46,4 @@ async function hasBelow(means: Means, path: FilePath): Promise<boolean> {
     if (error instanceof IndexUnavailableError) return true;
     throw error;
   }
-}
-
-/** A damaged record does not refuse the request: the job reports it for the path in question. */
-function ignoreDamage(error: unknown): undefined {
-  if (!isDamage(error)) throw error;
-  return undefined;
 }

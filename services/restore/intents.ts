@@ -50,7 +50,7 @@ export class Intents {
 
   /** Reads a revision from the record of `operation`, which spares the baton and the index. The search reports failures. */
   async revision(path: FilePath, revision: number, operation: OperationId | undefined): Promise<RevisionInfo> {
-    const made = operation && (await this.means.heads.headAt(path, operation).catch(() => undefined));
+    const made = operation && (await this.means.heads.headAt(path, operation, revision).catch(() => undefined));
     const found = made && revisionsOf(path, made).find((each) => each.revision === revision);
     return found?.content ? found : await this.means.revisions.find(path, revision);
   }

@@ -32,6 +32,11 @@ export interface Means {
   /** Undefined without content rules. */
   readonly contents: Contents | undefined;
   readonly archives?: Archives;
+  /** A hold keeps retention from removing what a file or tree has held since `timeMs`. */
+  readonly history: {
+    hold(id: string, path: FilePath | "", timeMs: number): Promise<void>;
+    release(id: string): Promise<void>;
+  };
   readonly limits: Readonly<Record<"restoresMax" | "restoreParallel" | "operationsMax" | "lockWaitMs", number>>;
   /** Aborted when changes that have not reached the journal must stop. */
   readonly aborting: AbortSignal;

@@ -80,22 +80,20 @@ export class Restores {
     const job: Job = { ...order, id: this.nextId(), createTimeMs: Date.now(), creator: incarnation.id, key };
     const view = { job, status: firstStatus(job) };
     const runner = this.runnerOf(view, false);
+    let first: Job | undefined;
     try {
-      await jobs.create(job).catch(async (error: unknown) => {
-        await jobs.remove(job.id);
-        throw error;
-      });
-      const first = await jobs.claimKey(job);
-      if (first.id === job.id) {
-        void this.run(runner);
-        return view;
-      }
-      this.runners.delete(job.id);
-      return await this.repeated(order, first);
+      await jobs.create(job);
+      first = await jobs.claimKey(job);
     } catch (error) {
-      this.runners.delete(job.id);
+      // The caller hears that nothing was started, so no replica may take the job up.
+      await jobs.remove(job.id);
       throw error;
+    } finally {
+      if (first?.id !== job.id) this.runners.delete(job.id);
     }
+    if (first.id !== job.id) return await this.repeated(order, first);
+    void this.run(runner);
+    return view;
   }
 
   /** A job that failed before it had a plan, as during a rebuild of the index, does not count: the next key follows from it. */
@@ -103,6 +101,7 @@ export class Restores {
     if (requestId === "") return {};
     for (let key = hash("sha256", ownedId(request.identity, requestId)); ; key = hash("sha256", `/${key}`)) {
       const earlier = await this.means.jobs.byKey(key);
+      if (earlier && !(await this.means.jobs.find(earlier.id))) continue;
       const status = earlier && (await this.means.jobs.status(earlier));
       if (!status?.error || status.plan) return { key, earlier };
     }
@@ -146,6 +145,7 @@ export class Restores {
 
   private async retire({ id, request }: Job): Promise<void> {
     if (request.archive) await this.means.archives?.remove(request);
+    await this.means.history.release(id);
     await this.means.jobs.retire(id);
   }
 

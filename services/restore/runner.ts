@@ -80,6 +80,8 @@ export class Runner {
       over.abort();
       await ticking;
     }
+    // Before callers see the end. `Restores` repeats it until it works.
+    await this.means.history.release(this.job.id).catch(() => undefined);
     const error = state === "FAILED" ? storedError(failure) : undefined;
     await recorder.flush(
       { endTimeMs: Date.now(), error },
@@ -137,6 +139,7 @@ export class Runner {
     }
     if (recorder.status.plan) await this.readPlan();
     this.stop.throwIfAborted();
+    await this.hold();
     using lease = await this.claim();
     const { after } = this.plan ?? (await this.makePlan());
     if (job.request.dryRun) {
@@ -145,6 +148,16 @@ export class Runner {
     }
     await this.carryOut(new Restoring(means, job, lease, this.isResumed));
     await dateDirectories(means, after);
+  }
+
+  /** Without the hold, a file fails if retention removes its revision meanwhile. That is no reason to restore none. */
+  private async hold(): Promise<void> {
+    const { id, request } = this.job;
+    const { history, warn } = this.means;
+    if (request.dryRun || request.archive) return;
+    await history
+      .hold(id, request.path, request.asOfMs)
+      .catch((error: unknown) => warn("a restore goes on without a hold on its revisions", id, error));
   }
 
   /** With a lease on the tree, other changes in it come before the whole restore or after it. */

@@ -4,6 +4,7 @@ import { type FilePath, problemOfPath } from "../model/path.js";
 import { isDamage, outsideSinceMs } from "../protocol/heads.js";
 import type { Files } from "../query/files.js";
 import type { Listing } from "../query/listing.js";
+import { RevisionRemovedError } from "../query/removed.js";
 import type { Revisions } from "../query/revisions.js";
 import { type Point, type Then, Timeline } from "../query/timeline.js";
 import { inBatches } from "./batches.js";
@@ -70,7 +71,7 @@ export class Selection {
 
   /** The directory `path` at the point, when a restored file lay in it; undefined when not known. */
   async directoryAt(path: FilePath): Promise<Source | undefined> {
-    const then = await this.timeline.at(path, this.point).catch(ignoreDamage);
+    const then = await this.timeline.at(path, this.point).catch(ignoreUnknown);
     return then && directoryThen(then, this.point, true);
   }
 
@@ -100,8 +101,8 @@ export class Selection {
       const isLeft = !then.next && live?.externallyChanged === true;
       return live?.type === "file" ? { target, source: undefined, isLeft } : undefined;
     } catch (problem) {
-      // A damaged record fails this one file and not the whole restore.
-      if (isDamage(problem)) return { target, source: undefined, problem };
+      // A damaged or removed record fails this one file and not the whole restore.
+      if (isUnknown(problem)) return { target, source: undefined, problem };
       throw problem;
     }
   }
@@ -129,7 +130,7 @@ export class Selection {
     if (tree !== "" && (await this.files.peek(tree))?.type !== "directory") return;
     yield* inBatches(this.listing.walk(tree, true, ""), async (path) => {
       if (this.known.has(path) || !this.targetOf(path)) return undefined;
-      const live = await this.files.peek(path).catch(ignoreDamage);
+      const live = await this.files.peek(path).catch(ignoreUnknown);
       if (live?.type !== "file" || sinceMs(live) <= asOfMs) return undefined;
       return (await this.revisions.head(path)) ? undefined : { target: path, source: undefined, isLeft: true };
     });
@@ -150,8 +151,10 @@ export class Selection {
 const sinceMs = ({ inode = 0n, mtimeNs, ctimeNs = mtimeNs }: FileInfo): number =>
   outsideSinceMs({ inode, mtimeNs, ctimeNs }, undefined);
 
-/** Passes over a path with a damaged record: its mode is unknown, and it has a history, so it is not unmanaged. */
-function ignoreDamage(error: unknown): undefined {
-  if (!isDamage(error)) throw error;
+const isUnknown = (error: unknown): boolean => isDamage(error) || error instanceof RevisionRemovedError;
+
+/** Passes over a path with a damaged or removed record: its mode is unknown, and it has a history, so it is not unmanaged. */
+export function ignoreUnknown(error: unknown): undefined {
+  if (!isUnknown(error)) throw error;
   return undefined;
 }

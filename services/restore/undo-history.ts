@@ -73,11 +73,6 @@ function pastOf(info: RevisionInfo, cause: Cause): Past {
   };
 }
 
-async function* back(revisions: Revisions, path: FilePath): AsyncGenerator<RevisionInfo> {
-  const head = await revisions.head(path);
-  if (head) for await (const some of revisions.newest(path, 0, head.change.revision)) yield* some;
-}
-
 /** The revisions of one path, back to the one before the oldest that a cause can have made. */
 export class UndoHistory {
   private constructor(private readonly revisions: ReadonlyMap<number, Past>) {}
@@ -86,7 +81,7 @@ export class UndoHistory {
     const found = new Map<number, Past>();
     let expected = 0;
     let hasSelected = false;
-    for await (const info of back(revisions, path)) {
+    for await (const info of revisions.back(path, await revisions.head(path))) {
       const past = pastOf(info, cause);
       if (past.revision < expected) found.set(expected, removed(expected));
       found.set(past.revision, past);

@@ -3,8 +3,9 @@ import { chmod, mkdir, readdir, readFile, rename, rm, utimes, writeFile } from "
 import path from "node:path";
 import { after, before, test } from "node:test";
 import { RestoreAction, type RestoreOptions, RestoreState, RevisionKind, SafefileError } from "@safefile/client";
+import { Redis } from "ioredis";
 import { Cleanup } from "../cluster/cleanup.js";
-import { flush, startWorld, type World } from "./world.js";
+import { startWorld, type World } from "./world.js";
 
 const cleanup = new Cleanup();
 let world: World;
@@ -167,8 +168,13 @@ test('with overwrite "never", a restore keeps a file that was made while the res
 test("a restore that failed for lack of an index starts again with the same request id", async () => {
   await write("again/a", "x");
   const options = { asOf: new Date(), tree: true, dryRun: true, requestId: "the-same" };
-  await flush(world.redis);
+  const redis = new Redis(world.redis.url);
+  cleanup.defer(() => redis.disconnect());
+  // With this key, the replica leaves the rebuild to another one.
+  const rebuilding = String((await redis.keys("*}:ready"))[0]).replace(/ready$/, "rebuilding");
+  await redis.multi().flushall().set(rebuilding, "another").exec();
   assert.deepEqual(await restore("again", options), ["FAILED"]);
+  await redis.del(rebuilding);
   let items = ["FAILED"];
   for (let attempt = 0; attempt < 200 && items[0] === "FAILED"; attempt++) {
     await new Promise((resolve) => setTimeout(resolve, 50));
