@@ -14,6 +14,8 @@ export const NODE_ARGUMENTS: readonly string[] = [
   // The heap, with its buffers, may double before V8 collects it. By default it may grow several times as large, which
   // is 200 MiB with 64 uploads. With growth by half, each write would take a fifth more CPU time.
   "--heap-growing-percent=100",
+  // By default the young generation grows to 128 MiB under load, which saves a write hardly any CPU time.
+  "--max-semi-space-size=16",
   // Lets transfers collect their spent buffers (api/spent-buffers.ts).
   "--expose-gc",
   // Puts Node's own code on large pages, where the kernel has them. A small change runs through much of that code, and
