@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { OverloadedError } from "../errors/index.js";
 import { PackDamagedError, PackMissingError } from "../packs/pack.js";
 import { Throttle } from "../packs/throttle.js";
@@ -104,7 +103,7 @@ export class Maintenance {
   async persistently<T>(work: () => Promise<T>, mapped: (error: unknown) => unknown = fromPack): Promise<T> {
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
       this.signal?.throwIfAborted();
-      if (attempt > 1) await sleep(attempt * RETRY_MS);
+      if (attempt > 1) await new Promise((resolve) => setTimeout(resolve, attempt * RETRY_MS));
       try {
         return await work();
       } catch (error) {

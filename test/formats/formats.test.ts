@@ -1,14 +1,18 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { readFile } from "node:fs/promises";
+import { readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { test } from "node:test";
+import type { FilePath } from "../../services/model/path.js";
 import { Cleanup } from "../cluster/cleanup.js";
 import { startRedis } from "../cluster/redis.js";
 import { startReplica } from "../cluster/replica.js";
 import { tempVolume } from "../cluster/volume.js";
+import { policy, prune, read } from "../history/kept.js";
 import { firstVersion } from "../redis/first-version.js";
+import { World } from "../regress/core.js";
 import { connect } from "../system/world.js";
+import { compacted } from "./compacted.js";
 import { CONTENTS } from "./contents.js";
 
 async function unpacked(cleanup: Cleanup, name: string) {
@@ -17,7 +21,7 @@ async function unpacked(cleanup: Cleanup, name: string) {
   return { cleanup, volume, redis: [(await startRedis({ cleanup })).url] };
 }
 
-for (const name of ["1", "1-spread-staging"])
+for (const name of ["1", "1-spread-staging", "2"])
   for (const volumeKind of ["local", "network"])
     test(`a volume of format ${name} opens whole as a ${volumeKind} volume, and keeps its format`, async (t) => {
       const site = await unpacked(Cleanup.of(t), name);
@@ -38,4 +42,63 @@ test("I3: version 0.1 refuses a volume whose staged names it would not find", as
   const main = await firstVersion(site.cleanup);
   if (!main) return t.skip("this needs the git history");
   await assert.rejects(startReplica({ ...site, main }), /spread-staging/);
+});
+
+for (const [name, volumeKind] of [
+  ["1", "local"],
+  ["1-spread-staging", "network"],
+] as const)
+  test(`a volume of format ${name} is upgraded and compacted in the background, and loses nothing`, async (t) => {
+    const site = await unpacked(Cleanup.of(t), name);
+    const packKeyFile = path.join(await tempVolume(site.cleanup), "key");
+    await writeFile(packKeyFile, `${"5a".repeat(32)}\n`);
+    const config = { volumeKind, leaseMs: 1_000, heartbeatMs: 200, incarnationDeadMs: 1_000 };
+    const first = await startReplica({
+      ...site,
+      config: { ...config, packKeyFile, compactMs: 200, upgradeAfterMs: 0 },
+    });
+    await compacted(site.volume);
+    await first.stop();
+    const redis = [(await startRedis(site)).url];
+    await assert.rejects(startReplica({ ...site, redis, config }), /packKeyFile/);
+    const { client } = connect(
+      site.cleanup,
+      await startReplica({ ...site, redis, config: { ...config, packKeyFile } }),
+    );
+    for (const [file, texts] of Object.entries(CONTENTS))
+      for (const [at, text] of texts.entries())
+        if (text) assert.equal(Buffer.from((await client.readRevision(file, at + 1)).bytes).toString(), text);
+  });
+
+test("format 2 waits for version 0.1 to leave, keeps the objects that it shared, and shuts it out", async (t) => {
+  const world = await World.start(t);
+  const main = await firstVersion(world.cleanup);
+  if (!main) return t.skip("this needs the git history");
+  const site = { cleanup: world.cleanup, volume: world.root, redis: [world.redis.url], main };
+  const old = await startReplica(site);
+  const { client } = connect(world.cleanup, old);
+  const large = "large\n".repeat(20_000);
+  const file = path.join(world.root, ".safefile/format");
+  const format = await readFile(file, "utf8");
+  const core = await world.core({ config: { upgradeAfterMs: 0 } });
+  for (const text of [large, "2", "3"]) await core.write("a", text);
+  await client.rollback("a", 1);
+  await core.history.tend();
+  await assert.rejects(core.history.compact(), new RegExp(`the replica ${old.incarnation} runs a version`));
+  assert.equal(await readFile(file, "utf8"), format);
+
+  await old.stop();
+  await core.survivor.look();
+  await core.history.tend();
+  await compacted(world.root);
+  assert.deepEqual(await core.history.policies(), []);
+  assert.equal((await prune(core)).revisionsRemoved, 0);
+  await core.history.setPolicies(() => [policy({ last: 1 })]);
+  assert.equal((await prune(core)).revisionsRemoved, 2);
+  assert.equal(await read(core, (await core.revisions.find("a" as FilePath, 4)).content), large);
+
+  await assert.rejects(startReplica(site), /the volume has format 2/);
+  // As for a replica that had read the format right before it changed.
+  await writeFile(file, format);
+  await assert.rejects(startReplica(site), /generations/);
 });

@@ -10,6 +10,7 @@ import { startReplica } from "../cluster/replica.js";
 import { tempVolume } from "../cluster/volume.js";
 import { firstVersion } from "../redis/first-version.js";
 import { connect } from "../system/world.js";
+import { compacted } from "./compacted.js";
 import { CONTENTS } from "./contents.js";
 
 /** Gives the replica a host name and a boot id that no machine has. */
@@ -24,10 +25,12 @@ try {
   const main = version && ((await firstVersion(cleanup)) ?? assert.fail("this needs the git history"));
   const under = ["unshare", "--uts", "--mount", "sh", "-c", ELSEWHERE, "sh"];
   const redis = [(await startRedis({ cleanup })).url];
-  const replica = await startReplica({ cleanup, volume, redis, under, config: { volumeKind }, ...(main && { main }) });
+  const config = main ? { volumeKind } : { volumeKind, compactMs: 1000 };
+  const replica = await startReplica({ cleanup, volume, redis, under, config, ...(main && { main }) });
   const { client } = connect(cleanup, replica);
   for (const [path, texts] of Object.entries(CONTENTS))
     for (const text of texts) await (text === undefined ? client.remove(path) : client.write(path, Buffer.from(text)));
+  if (!main) await compacted(volume);
   await replica.kill();
   execFileSync("tar", ["--format=posix", "--numeric-owner", "-czf", archive, "-C", volume, "."]);
 } finally {

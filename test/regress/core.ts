@@ -79,7 +79,7 @@ export const toRemove = (path: string, kind: "DELETE" | "REMOVE_DIRECTORY" = "DE
 
 export type Core = Awaited<ReturnType<typeof startCore>>;
 
-async function startCore(root: string, redisUrl: string, options: CoreOptions) {
+export async function startCore(root: string, redisUrl: string, options: CoreOptions) {
   const { deadMs = 600_000 } = options;
   const config: Config = {
     ...schema.parse({}),

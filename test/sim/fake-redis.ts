@@ -254,6 +254,8 @@ export class FakeRedisClient extends EventEmitter {
         return server.hget(key, rest[0] as string);
       case "hset":
         return server.hset(key, rest[0] as string, rest[1] as string);
+      case "hdel":
+        return rest.filter((field) => (server.hash(key) as Map<string, Buffer> | undefined)?.delete(field)).length;
       case "hmgetBuffer":
         return rest.map((field) => server.hash(key)?.get(field) ?? null);
       case "del":
@@ -299,6 +301,7 @@ export class FakeRedisClient extends EventEmitter {
   info = (...args: unknown[]) => this.one("info", ...args);
   set = (...args: unknown[]) => this.one("set", ...args);
   hget = (...args: unknown[]) => this.one("hget", ...args);
+  hdel = (...args: unknown[]) => this.one("hdel", ...args);
   hmgetBuffer = (...args: unknown[]) => this.one("hmgetBuffer", ...args);
   del = (...args: unknown[]) => this.one("del", ...args);
   unlink = (...args: unknown[]) => this.one("unlink", ...args);

@@ -1,6 +1,6 @@
 /**
  * `make sim`: runs many seeds and prints what happened in them. SEEDS is their number, FROM the first one, FLAVOUR
- * loose or ordered.
+ * loose or ordered. With COMPACT=1, all replicas compact the history meanwhile.
  */
 import { laneCounts } from "../../services/volume/lane/lane.js";
 import type { Flavour } from "./fake-disk.js";
@@ -20,7 +20,7 @@ let steps = 0;
 const bad: number[] = [];
 let ran = 0;
 for (let seed = from; seed < from + seeds && bad.length < violationsMax; seed++) {
-  const result = await runSeed(seed, flavour);
+  const result = await runSeed(seed, flavour, process.env.COMPACT === "1");
   ran += 1;
   steps += result.steps;
   for (const [what, count] of result.happened) happened.set(what, (happened.get(what) ?? 0) + count);

@@ -2,6 +2,7 @@ import type { Config } from "../../services/config/config.js";
 import { buildEngine, type Engine } from "../../services/engine.js";
 import { Index } from "../../services/index/index.js";
 import { Leases } from "../../services/leases/leases.js";
+import { inline } from "../../services/packs/work.js";
 import { openFormat } from "../../services/protocol/format.js";
 import { isAlone } from "../../services/protocol/incarnation.js";
 import type { Host, ProcessIdentity } from "../../services/volume/process.js";
@@ -18,6 +19,8 @@ export interface Ground {
   readonly redis: FakeRedis;
   readonly redisMeddling: RedisMeddling;
   readonly config: Config;
+  /** Whether it compacts the history, also while other replicas do. */
+  readonly compacts?: boolean;
   readonly identity: ProcessIdentity;
   isProvenDead(other: ProcessIdentity): boolean;
   /** Ends the process. */
@@ -82,7 +85,7 @@ export class Replica {
     const host: Host = { identity, isProvenDead, isProvenAlive: () => false };
     const observer = { stage: <T>(_stage: unknown, _operation: unknown, call: () => Promise<T>) => call() };
     const told = { leave, warn, stuck: (dead: string, error: unknown) => warn(`stuck with ${dead}`, error) };
-    const engine = await buildEngine({ volume, host, index, leases, observer }, config, told);
+    const engine = await buildEngine({ volume, host, index, leases, observer, packs: { work: inline } }, config, told);
     this.engine = engine;
     this.repeat(() => this.beat(engine));
     this.replayed = await engine.replay.runIfNeeded();
@@ -92,6 +95,7 @@ export class Replica {
     this.repeat(async () => {
       if (Math.random() < CHECKPOINT_CHANCE) await engine.checkpointer.run();
     });
+    if (this.ground.compacts) this.repeat(() => engine.history.compact({ mergeAll: Math.random() < 0.5 }));
     this.isServing = true;
   }
 

@@ -22,8 +22,8 @@ export interface Result {
 }
 
 /** Runs one seed: replicas, callers and mishaps, and at the end a check of everything. */
-export async function runSeed(seed: number, flavour?: Flavour): Promise<Result> {
-  const world = new World(seed, flavour);
+export async function runSeed(seed: number, flavour?: Flavour, compacts = false): Promise<Result> {
+  const world = new World(seed, flavour, compacts);
   const restore = world.scheduler.install();
   let violation: string | undefined;
   try {

@@ -71,6 +71,7 @@ export class World {
   constructor(
     readonly seed: number,
     flavour?: Flavour,
+    private readonly compacts = false,
   ) {
     this.random = randomFrom(seed);
     this.scheduler = new Scheduler(this.random);
@@ -157,6 +158,7 @@ export class World {
       turn: async (call, name) => {
         if (!this.isQuick) await actor.turn();
         this.note(`${actor.name} ${call} ${name}`);
+        if (call === "create" && name.includes("history/packs")) this.count("pack begun");
         if ((call === "read" || call === "open") && this.mishaps.strikes("read", "read failed"))
           throw failure("EIO", `${call} ${name}`);
       },
@@ -186,6 +188,7 @@ export class World {
         fatal: (error) => this.fail(error),
       },
       config: CONFIG,
+      compacts: this.compacts,
       identity,
       isProvenDead: (other) =>
         other.bootId === bootId && other.pidNamespace === identity.pidNamespace && this.dead.has(other.pid),
@@ -282,7 +285,8 @@ export class World {
     await this.scheduler.settle();
     while (!isDone()) {
       if (this.failure) throw this.failure;
-      if (this.scheduler.steps > STEPS_MAX) throw new Violation(`${what} does not come to an end`);
+      if (this.scheduler.steps > STEPS_MAX * (this.compacts ? 5 : 1))
+        throw new Violation(`${what} does not come to an end`);
       this.mishaps.disturb();
       if (!(await this.scheduler.step()) && !isDone()) throw new Violation(`nobody can go on: ${what}`);
     }
