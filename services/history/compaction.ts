@@ -107,6 +107,7 @@ export class Compaction {
     await eachOf(paths, PARALLEL, (path) => this.verdicts.walkOf(path));
     const foreignAborts = [...from.foreignAborts];
     for (const scanned of read) {
+      await this.throttle.spend(0);
       if (scanned.type === "operation") {
         const hasCommitted = await this.verdicts.hasCommitted(scanned.record, known).catch(stop);
         if (hasCommitted === undefined) {
@@ -169,6 +170,7 @@ export class Compaction {
       });
     for (const each of committed) {
       const { incarnation, sequence } = partsOf(each.record.operation);
+      await this.throttle.spend(0);
       pack.addReceipt(each);
       pack.addSpan(incarnation, { first: sequence, last: sequence, record: each.sequence });
     }

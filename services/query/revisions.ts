@@ -45,7 +45,14 @@ export class Revisions {
       if (now && batonName(now) === batonName(baton)) break;
       baton = now;
     }
-    return baton && this.heads.headAt(path, baton.last);
+    try {
+      return baton && (await this.heads.headAt(path, baton.last));
+    } catch (error) {
+      // Since the look, the path may have changed and retention may have removed what was its head (H6).
+      const now = error instanceof MissingRecordError && (await this.batons.look(hash));
+      if (!now || now.last === baton?.last) throw error;
+      return await this.head(path);
+    }
   }
 
   /** The change of `path` by `owner`; undefined when it has not committed, or does not change this path. */

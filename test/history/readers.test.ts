@@ -11,6 +11,7 @@ import { Timeline } from "../../services/query/timeline.js";
 import { objectNameOf } from "../../services/store/store.js";
 import { Chains } from "../../services/watch/chains.js";
 import { type Core, type CoreOptions, toWrite, World } from "../regress/core.js";
+import { pruneWhileBusy } from "./busy.js";
 import { assertTidy, INLINE, keptOf, policy, prune, read, textOf, upTo } from "./kept.js";
 
 const A = "a" as FilePath;
@@ -206,4 +207,9 @@ test("I9: damage to a segment, a pack or a manifest removes nothing", async (t) 
   await assert.rejects(prune(other), { name: "HistoryDamagedError" });
   await mendPack();
   assert.deepEqual(await keptOf(other, A), upTo(6));
+});
+
+test("H6: readers meet no damage while two replicas write, pin and prune at once", async (t) => {
+  const { one, other } = await start(t);
+  await pruneWhileBusy([one, other], process.env.SAFEFILE_TEST_HISTORY_STEPS === "all" ? 300 : 40);
 });
