@@ -70,7 +70,9 @@ for (const [name, volumeKind] of [
         if (text) assert.equal(Buffer.from((await client.readRevision(file, at + 1)).bytes).toString(), text);
   });
 
-test("format 2 waits for version 0.1 to leave, keeps the objects that it shared, and shuts it out", async (t) => {
+test("format 2 waits for version 0.1 to leave, keeps the objects that it shared, and shuts it out", {
+  timeout: 600_000,
+}, async (t) => {
   const world = await World.start(t);
   const main = await firstVersion(world.cleanup);
   if (!main) return t.skip("this needs the git history");

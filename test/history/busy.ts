@@ -39,7 +39,9 @@ export async function pruneWhileBusy(cores: readonly [Core, Core], revisions: nu
       isDone = true;
     }
   };
-  await allOf([write, ...cores.flatMap((core) => [() => prune(core).catch(ignoreOvertaken), () => read(core)])].map(repeat));
+  await allOf(
+    [write, ...cores.flatMap((core) => [() => prune(core).catch(ignoreOvertaken), () => read(core)])].map(repeat),
+  );
   for (const core of cores) await prune(core);
   for (const core of cores) {
     assert.deepEqual(new Set(await keptOf(core, "a")), new Set([...pinned, revisions - 1, revisions]));

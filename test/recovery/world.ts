@@ -1,5 +1,6 @@
 import type { Checkpoints } from "../../services/checkpoint/checkpoints.js";
 import type { Journals } from "../../services/journal/journals.js";
+import { NOTHING_PACKED } from "../../services/journal/packed.js";
 import type { Checkpoint } from "../../services/journal/record.js";
 import {
   type IncarnationId,
@@ -73,7 +74,7 @@ export class History {
       const seen = this.baton(at);
       const taken = { ...seen, epoch: seen.epoch + 1, owner: operation };
       this.names[at]?.push(taken);
-      return { path: PATHS[at] as FilePath, epoch: taken.epoch, baseOperation: taken.last };
+      return { path: PATHS[at] as FilePath, epoch: taken.epoch, baseOperation: taken.last, baseRevision: 0 };
     });
     const passOn = (last?: OperationId): void => {
       for (const at of paths) {
@@ -178,6 +179,7 @@ export class Remains {
 
   read(extent: Extent): Promise<Past> {
     const journals = {
+      packed: NOTHING_PACKED,
       incarnations: async () => this.lives.filter(({ journal }) => journal.length > 0).map(({ id }) => id),
       find: async (operation: OperationId) => {
         this.found += 1;
