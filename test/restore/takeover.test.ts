@@ -35,6 +35,7 @@ async function cluster(t: TestContext) {
     const client = new SafefileClient({
       addresses: replicas.map(({ address }) => address),
       token,
+      deadlineMs: 600_000,
       retry: { attemptsMax: 50 },
     });
     cleanup.defer(() => client.close());

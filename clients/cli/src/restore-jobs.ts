@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { RecoveryService, type Restore, RestoreState } from "@safefile/client";
+import { type Restore, RestoreState } from "@safefile/client";
 import type { CommandContext } from "./command-context.js";
 import { shownName } from "./names.js";
 import { paceText } from "./progress.js";
@@ -7,7 +7,6 @@ import { failureLine, summary } from "./restore.js";
 import { countsOf } from "./restore-watch.js";
 import { itemDocument, nameOf, progressDocument, timeText } from "./shown.js";
 
-const { getRestore, listRestores, cancelRestore: cancel } = RecoveryService.method;
 const KINDS = { asOfTime: "restore", asOfOperation: "restore", undo: "undo", planId: "apply-plan" };
 const POLL_MS = 200;
 
@@ -17,30 +16,25 @@ export async function restores(
   restoreId: string | undefined,
   { active = false }: { readonly active?: boolean },
 ): Promise<void> {
-  const { client, output, volume, signal } = context;
-  if (restoreId !== undefined)
-    return await show(context, (await client.call(getRestore, { restoreId }, { signal })).restore);
-  let pageToken = "";
-  do {
-    const page = await client.call(listRestores, { volume, activeOnly: active, pageToken }, { signal });
-    for (const each of page.restores) await output.item(documentOf(each), lineOf(each));
-    pageToken = page.nextPageToken;
-  } while (pageToken !== "");
+  const { client, output, signal } = context;
+  if (restoreId !== undefined) return await show(context, await client.getRestore(restoreId, { signal }));
+  for await (const each of client.restores({ activeOnly: active, signal }))
+    await output.item(documentOf(each), lineOf(each));
 }
 
 /** `cancel-restore RESTORE_ID`. It returns when the job has ended, so that an undo can follow. */
 export async function cancelRestore(context: CommandContext, restoreId: string): Promise<void> {
   const { client, signal } = context;
-  let { restore } = await client.call(cancel, { restoreId }, { signal });
-  while (restore?.progress?.state === RestoreState.RUNNING) {
+  let restore = await client.cancelRestore(restoreId, { signal });
+  while (restore.progress?.state === RestoreState.RUNNING) {
     await sleep(POLL_MS);
-    ({ restore } = await client.call(getRestore, { restoreId }, { signal }));
+    restore = await client.getRestore(restoreId, { signal });
   }
   await show(context, restore);
 }
 
-async function show({ output }: CommandContext, restore: Restore | undefined): Promise<void> {
-  if (!restore?.progress) return;
+async function show({ output }: CommandContext, restore: Restore): Promise<void> {
+  if (!restore.progress) return;
   const { progress, request, error, failures } = restore;
   const sums = `${summary(progress, request?.dryRun ?? false)}${paceText(countsOf(progress))}`;
   await output.result(

@@ -1,4 +1,4 @@
-import { RecoveryService, type RestoreItem, type RestoreProgress, RestoreState, SafefileError } from "@safefile/client";
+import { type RestoreItem, type RestoreProgress, RestoreState, SafefileError } from "@safefile/client";
 import type { CommandContext } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
 import { type Counts, Progress } from "./progress.js";
@@ -45,11 +45,8 @@ export async function checkComplete(
   const rest = "files it had not reached are as they were.";
   if (state === RestoreState.CANCELLED) throw new CliError(`The restore was cancelled; ${rest}`, EXIT.failed);
   // An older replica does not tell the cause.
-  const found = await client.call(RecoveryService.method.getRestore, { restoreId }, { signal }).catch(() => undefined);
-  throw new CliError(
-    `The restore could not go on; ${rest} ${found?.restore?.error?.message ?? ""}`.trim(),
-    EXIT.failed,
-  );
+  const found = await client.getRestore(restoreId, { signal }).catch(() => undefined);
+  throw new CliError(`The restore could not go on; ${rest} ${found?.error?.message ?? ""}`.trim(), EXIT.failed);
 }
 
 export const countsOf = (progress: RestoreProgress): Counts => ({

@@ -1,9 +1,7 @@
-import { randomUUID } from "node:crypto";
 import {
-  OverwritePolicy,
-  RecoveryService,
   RestoreAction,
   type RestoreItem,
+  type RestoreOptions,
   type RestoreProgress,
   RestoreState,
   SafefileError,
@@ -15,13 +13,6 @@ import { shownName } from "./names.js";
 import { checkComplete, followJob } from "./restore-watch.js";
 import { itemDocument, nameOf, progressDocument, sizeText } from "./shown.js";
 
-export const POLICIES = {
-  always: OverwritePolicy.ALWAYS,
-  never: OverwritePolicy.NEVER,
-  "if-changed": OverwritePolicy.IF_CHANGED,
-  "if-newer": OverwritePolicy.IF_NEWER,
-};
-
 export interface RestoreFlags {
   readonly asOf?: Date;
   readonly asOfOperation?: string;
@@ -31,7 +22,7 @@ export interface RestoreFlags {
   readonly exclude?: string[];
   readonly deleteExtra?: boolean;
   readonly keepTimes?: boolean;
-  readonly overwrite: keyof typeof POLICIES;
+  readonly overwrite: RestoreOptions["overwrite"];
   readonly allowWriters?: boolean;
   readonly dryRun?: boolean;
   readonly requestId?: string;
@@ -49,31 +40,13 @@ const VERBS: Readonly<Partial<Record<RestoreAction, readonly [done: string, plan
 
 /** `restore PATH` */
 export async function restore(context: CommandContext, typed: string, flags: RestoreFlags): Promise<void> {
-  const { client, volume, signal } = context;
-  const { tree, include, exclude, deleteExtra, keepTimes, allowWriters, dryRun, requestId = randomUUID() } = flags;
-  const request = {
-    volume,
-    path: volumePath(typed),
-    point: pointOf(flags),
-    overwritePolicy: POLICIES[flags.overwrite],
-    targetPath: flags.to === undefined ? "" : volumePath(flags.to),
-    tree,
-    include,
-    exclude,
-    deleteExtra,
-    keepTimes,
-    allowWriters,
-    dryRun,
-    requestId,
-  };
-  const started = await client
-    .call(RecoveryService.method.startRestore, request, { signal })
-    .catch((error: unknown) => {
-      const isDirectory = error instanceof SafefileError && error.metadata.field === "tree";
-      throw isDirectory
-        ? new CliError(`${typed} is a directory: --tree restores all that is in it.`, EXIT.usage)
-        : error;
-    });
+  const { client, signal } = context;
+  const targetPath = flags.to === undefined ? "" : volumePath(flags.to);
+  const options = { ...flags, asOf: pointOf(flags), targetPath, signal };
+  const started = await client.startRestore(volumePath(typed), options).catch((error: unknown) => {
+    const isDirectory = error instanceof SafefileError && error.metadata.field === "tree";
+    throw isDirectory ? new CliError(`${typed} is a directory: --tree restores all that is in it.`, EXIT.usage) : error;
+  });
   await showStarted(context, started, flags);
 }
 
@@ -83,13 +56,8 @@ export async function applyPlan(
   planId: string,
   flags: Pick<RestoreFlags, "requestId" | "watch">,
 ): Promise<void> {
-  const { client, volume, signal } = context;
-  const request = {
-    volume,
-    point: { case: "planId" as const, value: planId },
-    requestId: flags.requestId ?? randomUUID(),
-  };
-  await showStarted(context, await client.call(RecoveryService.method.startRestore, request, { signal }), flags);
+  const { client, signal } = context;
+  await showStarted(context, await client.startPlan(planId, { requestId: flags.requestId, signal }), flags);
 }
 
 async function showStarted(
@@ -146,8 +114,8 @@ export async function watchRestore(
 
 /** False when the replica does not tell: an older one cannot, and the watch reports any other failure. */
 async function isDryRun({ client, signal }: CommandContext, restoreId: string): Promise<boolean> {
-  const found = await client.call(RecoveryService.method.getRestore, { restoreId }, { signal }).catch(() => undefined);
-  return found?.restore?.request?.dryRun ?? false;
+  const found = await client.getRestore(restoreId, { signal }).catch(() => undefined);
+  return found?.request?.dryRun ?? false;
 }
 
 const NOTHING =
@@ -155,15 +123,9 @@ const NOTHING =
   "`safefile log` shows since when a file has revisions; --include takes names relative to the path.";
 
 function pointOf({ asOf, asOfOperation }: RestoreFlags) {
-  if (asOf !== undefined && asOfOperation === undefined) return { case: "asOfTime" as const, value: wireTime(asOf) };
-  if (asOfOperation !== undefined && asOf === undefined)
-    return { case: "asOfOperation" as const, value: asOfOperation };
+  if (asOf !== undefined && asOfOperation === undefined) return asOf;
+  if (asOfOperation !== undefined && asOf === undefined) return { operation: asOfOperation };
   throw new CliError("Give the point to go back to with either --as-of or --as-of-operation.", EXIT.usage);
-}
-
-export function wireTime(time: Date) {
-  const seconds = Math.floor(time.getTime() / 1_000);
-  return { seconds: BigInt(seconds), nanos: (time.getTime() - seconds * 1_000) * 1e6 };
 }
 
 function itemLine(item: RestoreItem, dryRun: boolean): string {

@@ -1,6 +1,6 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
 import type { Invocation } from "../invocation.js";
-import { applyPlan, POLICIES, restore, watchRestore } from "../restore.js";
+import { applyPlan, restore, watchRestore } from "../restore.js";
 import { cancelRestore, restores } from "../restore-jobs.js";
 import { undo } from "../undo/undo.js";
 import { parseWhen } from "../when.js";
@@ -25,7 +25,7 @@ export function addRestores(program: Command, { connected, around }: Invocation)
     .option("-t, --keep-times", "give files the modification times that they had then")
     .addOption(
       new Option("--overwrite <policy>", "what to do with files that exist")
-        .choices(Object.keys(POLICIES))
+        .choices(["always", "never", "if-changed", "if-newer"])
         .default("always"),
     )
     .option("--allow-writers", "do not lock the tree; files that others change meanwhile are left alone")

@@ -2,7 +2,6 @@ import { randomUUID } from "node:crypto";
 import { RecoveryService, type RestoreItem, SafefileError } from "@safefile/client";
 import { type CommandContext, volumePath } from "../command-context.js";
 import { CliError, EXIT } from "../failure.js";
-import { wireTime } from "../restore.js";
 import { checkComplete, followJob } from "../restore-watch.js";
 import { serverVersion } from "../version.js";
 import { Report } from "./report.js";
@@ -24,38 +23,19 @@ const TOO_OLD = "This replica is too old for undo. Nothing was changed; upgrade 
 
 /** `undo [PATH]` */
 export async function undo(context: CommandContext, typed: string | undefined, flags: UndoFlags): Promise<void> {
-  const { client, volume, signal } = context;
-  const {
-    label: labels,
-    restore: restoreId,
-    operation: operationId,
-    since,
-    include,
-    exclude,
-    keepTimes,
-    dryRun = false,
-  } = flags;
-  if ([labels, restoreId, operationId].filter(Boolean).length !== 1)
+  const { client, signal } = context;
+  const { label: labels, restore: restoreId, operation: operationId, since, dryRun = false } = flags;
+  const [changes, ...more] = [
+    labels && { labels, since },
+    restoreId && { restoreId },
+    operationId && { operationId },
+  ].filter((each) => each !== undefined);
+  if (!changes || more.length > 0)
     throw new CliError("Say what to take back with one of --label, --restore and --operation.", EXIT.usage);
   if (since && !labels) throw new CliError("--since goes only with --label.", EXIT.usage);
   if ((await serverVersion(context)) === undefined) throw new CliError(TOO_OLD);
-  const point = {
-    case: "undo" as const,
-    value: { labels, restoreId, operationId, sinceTime: since && wireTime(since) },
-  };
-  const request = {
-    volume,
-    path: volumePath(typed ?? ""),
-    tree: true,
-    point,
-    include,
-    exclude,
-    keepTimes,
-    dryRun,
-    requestId: randomUUID(),
-  };
   const { restoreId: undoId } = await client
-    .call(RecoveryService.method.startRestore, request, { signal })
+    .undo(volumePath(typed ?? ""), changes, { ...flags, signal })
     .catch(asTooOld);
   const report = new Report(context.output, dryRun);
   await checkComplete(
