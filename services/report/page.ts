@@ -8,6 +8,10 @@ export const WINDOW_MS_MAX = 7 * 24 * HOUR_MS;
 
 const amount = z.number().min(0).max(Number.MAX_SAFE_INTEGER);
 const count = z.int().min(0);
+/** A week has millions of buckets, for which `z.record` would take seconds. */
+const buckets = z.custom<Record<string, number>>(
+  (value) => typeof value === "object" && value !== null && Object.values(value).every(Number.isSafeInteger),
+);
 
 /** A replica at one moment. */
 const Status = z.object({
@@ -43,10 +47,7 @@ export const Page = z.object({
       z.object({
         sums: z.record(z.string(), count),
         peaks: z.record(z.string(), amount),
-        durations: z.record(
-          z.string(),
-          z.object({ sumMs: amount, maxMs: amount, buckets: z.record(z.string(), count) }),
-        ),
+        durations: z.record(z.string(), z.object({ sumMs: amount, maxMs: amount, buckets })),
       }),
     ]),
   ),
