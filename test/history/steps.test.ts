@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Config, schema } from "../../services/config/config.js";
 import { buildEngine, type Engine } from "../../services/engine.js";
+import { Sweep } from "../../services/history/sweep.js";
 import { Index } from "../../services/index/index.js";
 import { Leases } from "../../services/leases/leases.js";
 import type { FilePath } from "../../services/model/path.js";
@@ -243,4 +244,11 @@ test("H11: a replay leaves out a stopped record whose neighbours were removed", 
   site.cut(1);
   await checkAgain(await site.survivor(), 6);
   assert.deepEqual(site.warned, []);
+});
+
+atEachStep("H1: a sweep by another replica spares what is about to count", PRUNING, 3, async ({ site, resume }) => {
+  const other = await site.start();
+  await new Sweep(Reflect.get(other.history, "parts")).run(Date.now());
+  assert.equal(await resume(), undefined);
+  assert.deepEqual(await keptOf(other, "a"), [5, 6]);
 });
