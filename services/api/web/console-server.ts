@@ -1,5 +1,5 @@
 import { once } from "node:events";
-import * as http from "node:http";
+import type * as http from "node:http";
 import * as https from "node:https";
 import type { AddressInfo, Socket } from "node:net";
 import { buffer } from "node:stream/consumers";
@@ -104,7 +104,8 @@ export class ConsoleServer {
 
   private createServer(): http.Server {
     const options = { requestTimeout: REQUEST_MS_MAX, keepAlive: true, keepAliveInitialDelay: REQUEST_MS_MAX };
-    if (!this.tls) return http.createServer(options);
+    // An import of node:http would load all of its lazy exports, at every start of a replica.
+    if (!this.tls) return process.getBuiltinModule("node:http").createServer(options);
     const { value } = this.tls;
     const secure = { ...clientCertificates(value), ...contextOf(value), handshakeTimeout: REQUEST_MS_MAX };
     const server = https.createServer({ ...options, ...secure });
