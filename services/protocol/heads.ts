@@ -171,6 +171,11 @@ export class MissingRecordError extends Error {
 export const isDamage = (error: unknown): boolean =>
   error instanceof JournalCorruptError || error instanceof MissingRecordError || error instanceof HistoryDamagedError;
 
+export function ignoreMissing(error: unknown): undefined {
+  if (!(error instanceof MissingRecordError)) throw error;
+  return undefined;
+}
+
 function ignoreNotPlain(error: unknown): undefined {
   if (!(error instanceof NotPlainError)) throw error;
   return undefined;

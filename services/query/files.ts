@@ -4,7 +4,7 @@ import { eachOf } from "../model/each.js";
 import type { FileInfo } from "../model/file-info.js";
 import { type FilePath, pathHash } from "../model/path.js";
 import type { Batons } from "../protocol/baton.js";
-import { etagOf, type Head, type Heads, isDamage, outsideEtagOf } from "../protocol/heads.js";
+import { etagOf, type Head, type Heads, ignoreMissing, isDamage, outsideEtagOf } from "../protocol/heads.js";
 import { isStale } from "../volume/steady.js";
 import {
   type Handle,
@@ -93,7 +93,7 @@ export class Files {
   /** The revision that this replica has seen the file to be. Undefined for all other files. */
   private async seenBefore(path: FilePath, { stat, names }: Surveyed): Promise<FileInfo | undefined> {
     const baton = newestBaton(pathHash(path), names);
-    const head = baton && (await this.heads.headAt(path, baton.last));
+    const head = baton && (await this.heads.headAt(path, baton.last).catch(ignoreMissing));
     return head && this.heads.hasSeen(head, stat) ? { ...plainOf(path, stat), ...revisionOf(head) } : undefined;
   }
 
@@ -133,7 +133,7 @@ export class Files {
     const [found, baton] = await Promise.all([this.volume.glance(path, bytesMax), this.batons.see(pathHash(path))]);
     if (!found || !baton) return undefined;
     const { stat, xattrs, bytes } = found;
-    const head = await this.heads.headAt(path, baton.last);
+    const head = await this.heads.headAt(path, baton.last).catch(ignoreMissing);
     if (!head || !this.heads.hasSeen(head, stat)) return undefined;
     return { info: { ...plainOf(path, stat), ...revisionOf(head), xattrs }, bytes };
   }

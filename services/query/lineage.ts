@@ -2,7 +2,7 @@ import type { Journals } from "../journal/journals.js";
 import { pathHash } from "../model/path.js";
 import { changeOf } from "../model/record.js";
 import { type Baton, type Batons, isFinished } from "../protocol/baton.js";
-import { type Head, type Heads, sameRights } from "../protocol/heads.js";
+import { type Head, type Heads, MissingRecordError, sameRights } from "../protocol/heads.js";
 import type { LiveName, Stat, Volume } from "../volume/volume.js";
 
 /** How many changes back a file is searched for that was replaced while a reader looked at it. */
@@ -35,7 +35,12 @@ export class Lineage {
     // The baton is read after the file was found. So the change that made the file owns the baton, or owned it before.
     const baton = await this.batons.see(pathHash(live.path));
     if (!baton) return { by: "OUTSIDE", isManaged: false };
-    const newest = await this.newest(baton, live);
+    const newest = await this.newest(baton, live).catch(async (error: unknown) => {
+      // Since the look, the path may have changed and retention may have removed what was its head (H6).
+      const now = error instanceof MissingRecordError && (await this.batons.look(baton.hash));
+      if (!now || now.last === baton.last) throw error;
+    });
+    if (!newest) return { by: "OVERTAKEN" };
     // The owner may have written the same bytes again. Then only the inode tells its file from the one before.
     for (const head of newest[1]?.change.inode === stats.inode ? newest.toReversed() : newest)
       if (head.change.content && (await this.heads.isLive(head, live, stats)))

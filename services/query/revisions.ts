@@ -8,7 +8,7 @@ import type { OperationId } from "../model/operation.js";
 import { type FilePath, pathHash } from "../model/path.js";
 import { changeOf, type OperationRecord, type PathChange } from "../model/record.js";
 import { type Batons, batonName, isFinished } from "../protocol/baton.js";
-import { type Head, type Heads, isDamage, MissingRecordError } from "../protocol/heads.js";
+import { type Head, type Heads, ignoreMissing, isDamage, MissingRecordError } from "../protocol/heads.js";
 import type { Resolver } from "../protocol/resolver.js";
 import type { Files } from "./files.js";
 import { RevisionRemovedError } from "./removed.js";
@@ -221,11 +221,6 @@ export const revisionsOf = (path: FilePath, { record, change }: Head): RevisionI
 function contentOf(change: PathChange, revision: number): Content | undefined {
   if (revision === change.revision) return change.content;
   return change.external?.deleted === false ? change.external.content : undefined;
-}
-
-function ignoreMissing(error: unknown): undefined {
-  if (!(error instanceof MissingRecordError)) throw error;
-  return undefined;
 }
 
 /** A damaged pack need not be the one that is asked for. If it is, the walk along the chain meets it again. */

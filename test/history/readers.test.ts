@@ -213,3 +213,18 @@ test("H6: readers meet no damage while two replicas write, pin and prune at once
   const { one, other } = await start(t);
   await pruneWhileBusy([one, other], process.env.SAFEFILE_TEST_HISTORY_STEPS === "all" ? 300 : 40);
 });
+
+for (const look of ["stat", "peek"] as const)
+  test(`H6: a ${look} that stalls until its revision is removed reports the newest one`, async (t) => {
+    const { one, other } = await start(t);
+    await write(one, [1]);
+    const see = other.batons.see.bind(other.batons);
+    const stalling: typeof see = async (hash) => {
+      const baton = await see(hash);
+      await write(one, [2, 3, 4]);
+      await prune(one);
+      return baton;
+    };
+    t.mock.method(other.batons, "see", stalling, { times: 1 });
+    assert.equal((await other.files[look](A))?.revision, 4);
+  });
