@@ -123,6 +123,7 @@ export const packedHistory: Measure = async (cleanup, directory) => {
 
   const page = async (what: string, pageSize: number, pathOf: (round: number) => string): Promise<Figure> => {
     const times: number[] = [];
+    const began = (await usageOf(replica.pid))!.processorSeconds;
     for (let round = 0; round < 500; round++) {
       const startMs = performance.now();
       let listed = 0;
@@ -131,9 +132,10 @@ export const packedHistory: Measure = async (cleanup, directory) => {
       assert.equal(listed, pageSize);
     }
     const ms = median(times);
+    const processorMs = (1_000 * ((await usageOf(replica.pid))!.processorSeconds - began)) / times.length;
     return {
-      what: `${what}, p50`,
-      value: `${ms.toFixed(2)} ms`,
+      what: `${what}: p50, the replica's processor time`,
+      value: `${ms.toFixed(2)} ms, ${processorMs.toFixed(1)} ms`,
       goal: `≤ ${PAGE_MS_MAX} ms`,
       isMet: ms <= PAGE_MS_MAX,
     };

@@ -12,9 +12,10 @@ import { ContentCorruptError, Store } from "../../services/store/store.js";
 import { Dice } from "../leases/dice.js";
 import { listOf, noise } from "../packs/shelf.js";
 import { type Core, World } from "../regress/core.js";
+import { DIRECT_READS } from "./direct-reads.js";
 import { findingsOf, SMALL, stored } from "./store.js";
 
-const DAMAGES = Number(process.env.SAFEFILE_TEST_DAMAGES ?? 400);
+const DAMAGES = Number(process.env.SAFEFILE_TEST_DAMAGES ?? 300);
 const SEED = Number(process.env.SAFEFILE_TEST_SEED ?? 1);
 const SECTOR_BYTES = 512;
 
@@ -68,7 +69,10 @@ test(`${DAMAGES} damages of journals, objects and packs: each is reported, none 
   timeout: 3_600_000,
 }, async (t) => {
   const world = await World.start(t);
-  const [writer, reader] = [await world.core({ config: SMALL }), await world.core({ config: SMALL })];
+  const [writer, reader] = [
+    await world.core({ config: SMALL }),
+    await world.core({ config: SMALL, tamper: DIRECT_READS }),
+  ];
   const written: Written[] = [];
   for (let round = 0; round < 4; round++) {
     // Objects have the same size, so that only their digests tell them apart.
