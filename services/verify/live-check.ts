@@ -1,5 +1,5 @@
 import { isRepair, NO_OPERATION } from "../model/operation.js";
-import { type FilePath, pathHash } from "../model/path.js";
+import { type FilePath, type PathHash, pathHash } from "../model/path.js";
 import type { PathChange } from "../model/record.js";
 import { type Baton, batonName, isFinished, parseBaton } from "../protocol/baton.js";
 import { isDamage } from "../protocol/heads.js";
@@ -11,12 +11,16 @@ import { bytesOf, GONE, isUnreadable, matches, type Scope } from "./scope.js";
 const PATH_BYTES = 32 * 1024;
 
 /** Checks the live files of the paths whose batons are below `directory`. Batons also show a journal that is gone. */
-export async function* checkBatons(scope: Scope, directory: string): AsyncGenerator<Finding> {
+export async function* checkBatons(
+  scope: Scope,
+  directory: string,
+  known: ReadonlyMap<PathHash, FilePath>,
+): AsyncGenerator<Finding> {
   const { volume } = scope;
   for (const inner of await shardsIn(scope, directory))
     for (const baton of ((await volume.list(volume.control(inner))) ?? []).flatMap((name) => parseBaton(name) ?? [])) {
       if (baton.last === NO_OPERATION || (isRepair(baton.owner) && !isFinished(baton))) continue;
-      const path = await pathOf(scope, baton);
+      const path = known.get(baton.hash) ?? (await pathOf(scope, baton));
       if (path) yield* checkLive(scope, path);
       else if (await volume.isThere(volume.control(batonName(baton)))) {
         const message = `The record of operation ${baton.last} is damaged or missing. It made the newest revision of a file, which was not compared.`;

@@ -1,7 +1,7 @@
 import { fromPack } from "../history/archive.js";
 import { HistoryDamagedError } from "../journal/packed.js";
 import { journalDirectory } from "../journal/position.js";
-import type { FilePath } from "../model/path.js";
+import { type FilePath, type PathHash, pathHash } from "../model/path.js";
 import { PACKS_DIRECTORY, PackRefusedError } from "../packs/pack.js";
 import { Throttle } from "../packs/throttle.js";
 import type { Counts, Place } from "./bookmark.js";
@@ -14,6 +14,8 @@ import type { Scope, VerifyParts } from "./scope.js";
 
 /** A place remembers this many findings. A step that would exceed them is made again after a resume. */
 const FINDINGS_KEPT_MAX = 1000;
+/** A run of the whole store remembers this many paths. For each further one, it reads the record that its baton names. */
+const PATHS_KEPT_MAX = 200_000;
 
 export interface Wanted extends Pick<Scope, "tree" | "dryRun" | "signal" | "recordBytesMax"> {
   readonly bytesPerSecond: number;
@@ -28,8 +30,8 @@ const NO_COUNTS: Counts = { bytes: 0, revisions: 0, findings: 0, repaired: 0, da
 export class Verification {
   readonly counts: Counts;
   private readonly scope: Scope;
-  /** The paths of a tree, which spare the walk over all batons. */
-  private readonly paths = new Set<FilePath>();
+  /** The paths met in records. Those of a tree spare the walk over all batons. */
+  private readonly paths = new Map<PathHash, FilePath>();
   private expectedBytes = 0;
 
   constructor(
@@ -52,7 +54,7 @@ export class Verification {
       },
       takes: ({ path, external }) => {
         if (tree !== "" && path !== tree && !path.startsWith(`${tree}/`)) return false;
-        if (tree !== "") this.paths.add(path);
+        if (tree !== "" || this.paths.size < PATHS_KEPT_MAX) this.paths.set(pathHash(path), path);
         this.counts.revisions += external ? 2 : 1;
         return true;
       },
@@ -73,8 +75,9 @@ export class Verification {
       for (const id of await journalsOf(scope.volume)) yield* this.step(journalDirectory(id), checkJournal(scope, id));
       for (const pack of (await scope.manifest()).packs)
         yield* this.step(`${PACKS_DIRECTORY}/${pack.name}`, checkPack(scope, pack));
-      for (const path of this.paths) for await (const finding of checkLive(scope, path)) yield this.counted(finding);
-      if (scope.tree === "") yield* this.checkAllLive();
+      if (scope.tree === "") return yield* this.checkAllLive();
+      for (const path of this.paths.values())
+        for await (const finding of checkLive(scope, path)) yield this.counted(finding);
     } catch (error) {
       if (!(error instanceof HistoryDamagedError)) throw error instanceof PackRefusedError ? fromPack(error) : error;
       const message = `The verification cannot go on: ${error.message}. Restore the volume from a backup.`;
@@ -94,7 +97,7 @@ export class Verification {
     const shards = (await shardsIn(this.scope, "batons")).filter((name) => !this.place.done.includes(name));
     const before = this.counts.bytes;
     for (const [at, shard] of shards.entries()) {
-      yield* this.step(shard, checkBatons(this.scope, shard));
+      yield* this.step(shard, checkBatons(this.scope, shard, this.paths));
       // Hashes spread the paths evenly.
       this.expectedBytes = before + ((this.counts.bytes - before) * shards.length) / (at + 1);
     }
