@@ -16,14 +16,13 @@ import { figureOf } from "./figure.js";
 import { KINDS } from "./meter.js";
 import { READING_MS, Recording } from "./recording.js";
 import { figureNameOf, sectionOf } from "./section.js";
-import { environmentOf, settingsFrom } from "./settings.js";
+import { environmentOf, settingsFrom, workersOf } from "./settings.js";
 import { growthOf } from "./store-size.js";
 import { judge } from "./verdict.js";
 import { Watcher } from "./watcher.js";
 import type { Order } from "./worker.js";
 
 const PROCESSES = 2;
-const WORKERS_A_PROCESS = 8;
 const READINGS_A_LINE = 6;
 
 const settings = settingsFrom(process.env);
@@ -40,7 +39,7 @@ const recording = new Recording();
 
 async function run(cluster: Cluster): Promise<void> {
   const { addresses, clients, volume } = cluster;
-  const names = Array.from({ length: PROCESSES * WORKERS_A_PROCESS }, (_, at) => `w${at}`);
+  const names = Array.from({ length: workersOf(settings) }, (_, at) => `w${at}`);
   for (const directory of ["shared", ...names.map((name) => `own/${name}`)]) await clients[0]?.makeDirectory(directory);
   if (hasRetention) await clients[0]?.setRetention([{ keepWithin: { seconds: BigInt(retentionMs / 1_000) } }]);
   const watcher = await Watcher.start(addresses, hasRetention);
@@ -49,7 +48,7 @@ async function run(cluster: Cluster): Promise<void> {
   const startMs = Date.now();
   const now = (): number => Date.now() - startMs;
   const orders = Array.from({ length: PROCESSES }, (_, at): Order => {
-    const workers = names.slice(at * WORKERS_A_PROCESS, (at + 1) * WORKERS_A_PROCESS);
+    const workers = names.filter((_, index) => index % PROCESSES === at);
     const callMs = (1_000 * names.length) / callsPerSecond;
     return { name: `load-${at}`, workers, addresses, seed, books, startMs, readingMs: READING_MS, retentionMs, callMs };
   });

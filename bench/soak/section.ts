@@ -5,7 +5,7 @@ import { machine } from "../results.js";
 import { MEMBERS } from "./cluster.js";
 import { KINDS } from "./meter.js";
 import { READING_MS, type Recording, type Usage, WINDOW_CALLS_MIN } from "./recording.js";
-import { environmentOf, type Settings } from "./settings.js";
+import { environmentOf, type Settings, workersOf } from "./settings.js";
 import { growthOf, growthTable } from "./store-size.js";
 import type { Judged } from "./verdict.js";
 import type { Watcher } from "./watcher.js";
@@ -59,7 +59,7 @@ export async function sectionOf(
     hasRetention ? "## A soak with retention (`make soak RETENTION_MINUTES=…`)" : "## A soak (`make soak`)",
     "",
     `${machine()}. Directory: ${process.env.SAFEFILE_BENCH_WHERE ?? "the system's own"}.`,
-    `${minutes} minutes, SEED=${seed}${rate}. 16 workers in two processes call three replicas with ${changed.join(", ") || "default settings"} and one Redis`,
+    `${minutes} minutes, SEED=${seed}${rate}. ${workersOf(settings)} workers in two processes call three replicas with ${changed.join(", ") || "default settings"} and one Redis`,
     "(append-only, fsync), all on the same processors. Each worker makes one call after the other, with pauses. Every",
     `${killSeconds} s one of two replicas is killed with SIGKILL at a random moment and started again at once. The third replica is`,
     "never killed, so it shows the memory over the whole run. It gets as many calls, and resolves what the killed ones leave.",

@@ -20,6 +20,12 @@ export function settingsFrom({ MINUTES, KILL_SECONDS, SEED, RETENTION_MINUTES, R
   return { minutes, killSeconds, seed, retentionMs: Math.round(retention * 60) * 1_000, callsPerSecond };
 }
 
+/**
+ * A low rate has fewer workers, and so fewer paths. Retention keeps two revisions of each path, so the store grows until
+ * all paths have them.
+ */
+export const workersOf = ({ callsPerSecond }: Settings): number => 2 * Math.min(8, Math.ceil(callsPerSecond / 8));
+
 /** The settings of the replicas. With a retention, compaction and request ids follow its scale. */
 export function environmentOf({ retentionMs }: Settings): Record<string, string> {
   if (!Number.isFinite(retentionMs)) return {};
