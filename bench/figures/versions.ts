@@ -16,6 +16,8 @@ const VERSIONS =
     /\s+/,
   );
 const SHARE_MAX = 1 / 3;
+/** Compaction runs once, at the end, where it is timed. */
+const SETTINGS = { SAFEFILE_COMPACT_MS: "86400000" };
 
 const inRepository = (name: string): string => fileURLToPath(new URL(`../../../${name}`, import.meta.url));
 const mb = (bytes: number): string => `${(bytes / 1e6).toFixed(2)} MB`;
@@ -60,7 +62,7 @@ async function other(
 }
 
 export const versions: Measure = async (cleanup, directory) => {
-  const { clients, replicas, volume } = await startSafefile({ cleanup, directory }, 1);
+  const { clients, replicas, volume } = await startSafefile({ cleanup, directory }, 1, SETTINGS);
   const [client, replica] = [clients[0]!, replicas[0]!];
   const startSeconds = (await usageOf(replica.pid))!.processorSeconds;
   const put: Job = {
