@@ -11,15 +11,33 @@ const ITEM_BYTES = 6;
 export const sizeOf = <Desc extends DescMessage>(schema: Desc, message: MessageShape<Desc>): number =>
   toBinary(schema, message).length;
 
+/** No encoding of `value` is larger. Each field or entry takes at most 24 bytes beside its name and content. */
+function boundOf(value: unknown): number {
+  if (typeof value === "string") return 3 * value.length;
+  if (typeof value !== "object" || value === null) return 0;
+  if (value instanceof Uint8Array) return value.length;
+  let bytes = 0;
+  for (const name in value) bytes += 24 + 3 * name.length + boundOf((value as Record<string, unknown>)[name]);
+  return bytes;
+}
+
 /** Counts the space that is left in one answer while items are added. */
 export class Room {
   private isEmpty = true;
+  /** Items that fit even by their bounds. Most answers are far from full, and need not be encoded twice. */
+  private readonly unmeasured: (() => number)[] = [];
+  private boundBytes = 0;
 
   constructor(private leftBytes = ANSWER_BYTES_MAX - BESIDE_BYTES) {}
 
   /** Whether `message` still fits. The first always does, or a listing could never get past it. */
   takes<Desc extends DescMessage>(schema: Desc, message: MessageShape<Desc>): boolean {
-    this.leftBytes -= sizeOf(schema, message) + ITEM_BYTES;
+    this.unmeasured.push(() => sizeOf(schema, message) + ITEM_BYTES);
+    this.boundBytes += boundOf(message) + ITEM_BYTES;
+    if (this.boundBytes > this.leftBytes) {
+      for (const measure of this.unmeasured.splice(0)) this.leftBytes -= measure();
+      this.boundBytes = 0;
+    }
     const fits = this.leftBytes >= 0 || this.isEmpty;
     this.isEmpty = false;
     return fits;
