@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { LimitExceededError } from "../errors/index.js";
+import { ArgumentInvalidError, LimitExceededError } from "../errors/index.js";
 import { gapAt } from "../journal/packed.js";
 import type { FilePath } from "../model/path.js";
 import type { Packs } from "../packs/packs.js";
@@ -125,8 +125,13 @@ export class History {
 
   /** Packs all that is resolved, then removes what the policies do not keep, or only says what that is. */
   async applyRetention({ path, dryRun, policies, signal }: RetentionRequest): Promise<Retained> {
-    // Nothing would go, and a look must not upgrade the volume.
-    if (dryRun && !policies && (await openFormat(this.parts.volume)).version === 1) return retained(0, [], 0);
+    // A look must not upgrade the volume, which cannot be undone.
+    if (dryRun && (await openFormat(this.parts.volume)).version === 1) {
+      if (!policies) return retained(0, [], 0);
+      const problem =
+        "cannot be tried on a volume of format 1. `safefile prune` without a policy removes nothing and upgrades the volume, which version 0.1 then refuses";
+      throw new ArgumentInvalidError({ field: "policies", problem });
+    }
     return await this.maintain(signal, async (run) => {
       await this.seal();
       await run.compact();

@@ -91,6 +91,9 @@ test("format 2 waits for version 0.1 to leave, keeps the objects that it shared,
 
   await old.stop();
   await core.survivor.look();
+  const tried = { path: "", dryRun: true, policies: [policy({ last: 1 })] } as const;
+  await assert.rejects(core.history.applyRetention(tried), /cannot be tried on a volume of format 1/);
+  assert.equal(await readFile(file, "utf8"), format);
   await core.history.tend();
   await compacted(world.root);
   assert.deepEqual(await core.history.policies(), []);
