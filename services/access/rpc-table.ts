@@ -137,7 +137,8 @@ export const RPC_TABLE = {
     readFile: row(at("read")),
     writeFile: row(at("write"), CHANGE),
     writeFiles: row(
-      ({ write }: { readonly write?: At | undefined }) => (write ? [need("write", write.path, "write.path")] : []),
+      ({ write, writes = [] }: { readonly write?: At | undefined; readonly writes?: readonly At[] }) =>
+        [write ?? [], writes].flat().map(({ path }) => need("write", path, "write.path")),
       CHANGE,
     ),
     // The chunks after the header name nothing.
