@@ -158,7 +158,12 @@ test("the console's port", async (t) => {
   await t.test("takes a renewed certificate, as gRPC's port does", async () => {
     const renewed = site.authority.issueForServer();
     for (const part of ["key", "cert"] as const) copyFileSync(renewed[part], site.certificate[part]);
-    // The replica reads the files within 10 s. These two checks use that time.
+    // The replica reads the files within 10 s. The checks of other settings use that time.
+    const plain = await site.start(redis, { tlsCertFile: undefined, tlsKeyFile: undefined, connectionAgeMsMax: 1_000 });
+    const nameless = createClient(FileOpsService, createGrpcWebTransport({ baseUrl: plain.url }));
+    await assert.rejects(nameless.listFiles({}), { code: Code.PermissionDenied });
+    assert.equal((await nameless.listFiles({}, bearer("ops"))).files[0]?.path, "docs");
+    await eventually(async () => assert.equal((await fetch(plain.url)).headers.get("connection"), "close"));
     await assert.rejects(
       site.start(redis, { consoleListen: new URL(url).host }),
       /another program listens on \S+ \(consoleListen\)/,

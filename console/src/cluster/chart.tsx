@@ -107,9 +107,9 @@ function optionsOf({ lines, format }: ChartProps, element: HTMLElement): uPlot.O
           [1, "{HH}:{mm}"],
         ],
       },
-      { ...axis, size: 64, grid: { stroke: borderTopColor, width: 1 }, values: (_, ticks) => ticks.map(format) },
+      { ...axis, size: 72, grid: { stroke: borderTopColor, width: 1 }, values: (_, ticks) => ticks.map(format) },
     ],
-    series: [{ label: " ", value: (_, ms) => (ms == null ? "" : moment(ms)) }, ...Object.keys(lines).map(seriesOf)],
+    series: [{ label: "Time", value: (_, ms) => (ms == null ? "" : moment(ms)) }, ...Object.keys(lines).map(seriesOf)],
   };
 }
 

@@ -45,7 +45,7 @@ export function RollbackDialog({ path, revision, onDone, onClose }: RollbackProp
         <Loaded query={preview}>
           {({ diff }) =>
             diff ? (
-              <Difference answer={diff} titles={["Now", "After the restore"]} isReversed />
+              <Difference answer={diff} titles={["Now", "Afterwards"]} isReversed />
             ) : (
               <Content path={path} revision={revision} />
             )

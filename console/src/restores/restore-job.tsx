@@ -18,6 +18,7 @@ import { useRedraw } from "../parts/redraw.js";
 import { ActionProblem, Loaded, Notice, Problem } from "../parts/status.js";
 import { Table } from "../parts/table.js";
 import { Badge, PathLink, type Tone } from "../parts/text.js";
+import { withPoint } from "./plan.js";
 import { hasEnded, Point, State, titleOf } from "./summary.js";
 
 /** Of each action, so that many restored files hide no failed or deleted one. */
@@ -41,7 +42,9 @@ interface Seen {
 
 /** A restore or its preview, while it runs and afterwards. */
 export function RestoreJob({ restoreId }: { restoreId: string }) {
-  const query = useQuery(restoreId, async (signal) => (await recovery.getRestore({ restoreId }, { signal })).restore!);
+  const query = useQuery(restoreId, async (signal) =>
+    withPoint((await recovery.getRestore({ restoreId }, { signal })).restore!, [], signal),
+  );
   return (
     <>
       {!query.data && <PageHead title="Restore" />}
@@ -88,7 +91,7 @@ function Job({ started, onEnd }: { started: Restore; onEnd(): void }) {
         <span role="status">
           <State restore={restore} />
         </span>{" "}
-        Back to <Point restore={restore} />
+        Back to: <Point restore={restore} />
         {request?.targetPath && ` · into ${visible(request.targetPath)}`} · by {callerName(identity)}
       </PageHead>
       <ActionProblem action={action} />

@@ -6,6 +6,7 @@ import { PageHead } from "../parts/layout.js";
 import { Loaded } from "../parts/status.js";
 import { Table } from "../parts/table.js";
 import { Time } from "../parts/text.js";
+import { withPoint } from "./plan.js";
 import { RestoreForm } from "./restore-form.js";
 import { RestoreJob } from "./restore-job.js";
 import { Point, State, titleOf } from "./summary.js";
@@ -15,10 +16,13 @@ export function Restores({ args }: { args: Arguments }) {
   return args.view === "new" ? <RestoreForm args={args} /> : <List />;
 }
 
+async function readPage(pageToken: string, signal: AbortSignal) {
+  const { restores, nextPageToken } = await recovery.listRestores({ pageToken, pageSize: 25 }, { signal });
+  return { restores: await Promise.all(restores.map((each) => withPoint(each, restores, signal))), nextPageToken };
+}
+
 function List() {
-  const query = usePages("", (pageToken, signal) => recovery.listRestores({ pageToken, pageSize: 25 }, { signal }), {
-    everyMs: 3_000,
-  });
+  const query = usePages("", readPage, { everyMs: 3_000 });
   const start = (
     <a class="button primary" href={linkTo("restores", { view: "new" })}>
       Restore a tree…

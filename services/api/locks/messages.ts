@@ -125,7 +125,7 @@ export function toLock(
       target: toTarget(target),
       fencingToken: BigInt(record?.tokens[at] ?? 0),
     })),
-    owner: toOwner(owner, operation ?? owner.operation),
+    owner: { ...toOwner(owner, operation ?? owner.operation), identity: record?.identity ?? "" },
     clientLock: owner.isClientLock,
     priority: owner.priority,
     acquireTime: timestampFromMs(record?.acquireTimeMs ?? owner.sinceMs),

@@ -1,0 +1,112 @@
+import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
+import path from "node:path";
+import axe from "axe-core";
+import { chromium, type Locator, type Page } from "playwright-core";
+import type { Cleanup } from "../cluster/cleanup.js";
+
+const CHROMIUM = (process.env.PATH ?? "")
+  .split(":")
+  .flatMap((directory) => ["chromium", "chromium-browser", "google-chrome"].map((name) => path.join(directory, name)))
+  .find((file) => existsSync(file));
+export const whyNoBrowser = CHROMIUM ? false : "Chromium is not installed";
+
+/** The directory for the pictures of the docs. Without it, none are made. SAFEFILE_TEST_LOOKS=all makes every one. */
+export const PICTURES = process.env.SAFEFILE_TEST_PICTURES;
+
+const DESKTOP = { width: 1280, height: 760 };
+const LOOKS = {
+  phone: { colorScheme: "light", viewport: { width: 375, height: 760 } },
+  dark: { colorScheme: "dark", viewport: DESKTOP },
+  light: { colorScheme: "light", viewport: DESKTOP },
+} as const;
+
+/** The browser lives where it is about noon, so that "yesterday" does not change during a test. */
+export const HOURS_AHEAD = 12 - new Date().getUTCHours();
+
+/** A tab of headless Chromium. Controls are found by role and name, as a screen reader finds them. */
+export class Tab {
+  /** Errors of scripts, breaches of the content security policy, and requests to other servers. */
+  readonly faults: string[] = [];
+
+  private constructor(
+    readonly page: Page,
+    private readonly url: string,
+  ) {
+    page.setDefaultTimeout(60_000);
+    page.on("pageerror", (error) => this.faults.push(String(error.stack)));
+    page.on("console", (line) => /Security Policy|Trusted/.test(line.text()) && this.faults.push(line.text()));
+    page.on("request", (sent) => sent.url().replace("blob:", "").startsWith(url) || this.faults.push(sent.url()));
+  }
+
+  static async open(cleanup: Cleanup, url: string): Promise<Tab> {
+    const args = ["--disable-gpu", "--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"];
+    const browser = await chromium.launch({
+      executablePath: CHROMIUM,
+      args: [...args, "--font-render-hinting=none", "--disable-lcd-text"],
+    });
+    cleanup.defer(() => browser.close());
+    // The signs in these names are the other way round.
+    const timezoneId = `Etc/GMT${HOURS_AHEAD > 0 ? "-" : "+"}${Math.abs(HOURS_AHEAD)}`;
+    return new Tab(
+      await browser.newPage({ ...LOOKS.light, ignoreHTTPSErrors: true, timezoneId, locale: "en-GB" }),
+      url,
+    );
+  }
+
+  async visit(route: string): Promise<void> {
+    await this.page.goto(`${this.url}#/${route}`);
+  }
+
+  follow(name: string): Promise<void> {
+    return this.page.getByRole("link", { name, exact: true }).click();
+  }
+
+  press(name: string): Promise<void> {
+    return this.page.getByRole("button", { name, exact: true }).click();
+  }
+
+  sees(text: string | RegExp, within: Locator | Page = this.page): Promise<void> {
+    return within.getByText(text).filter({ visible: true }).first().waitFor();
+  }
+
+  row(hasText: string | RegExp): Locator {
+    return this.page.getByRole("row").filter({ hasText });
+  }
+
+  private async photograph(file: string, isWhole: boolean): Promise<void> {
+    const bottom =
+      'Math.ceil(scrollY + [...document.querySelectorAll("main .card")].at(-1).getBoundingClientRect().bottom)';
+    if (isWhole)
+      await this.page.setViewportSize({
+        ...DESKTOP,
+        height: Math.max(440, 24 + (await this.page.evaluate<number>(bottom))),
+      });
+    await this.page.screenshot({ path: file, caret: "initial" });
+  }
+
+  /** Checks accessibility and width in both themes and on a phone. The docs show the looks in `pictured`. */
+  async inspect(name: string, ...pictured: (keyof typeof LOOKS)[]): Promise<void> {
+    const { page } = this;
+    await page.locator(".loading").first().waitFor({ state: "detached" });
+    await page.mouse.move(0, 0);
+    if (await page.evaluate("!window.axe")) await page.evaluate(axe.source);
+    for (const [look, { colorScheme, viewport }] of Object.entries(LOOKS)) {
+      await page.emulateMedia({ colorScheme });
+      await page.setViewportSize(viewport);
+      // Charts take their new size in the next frames.
+      for (let frame = 0; frame < 3; frame += 1) await page.evaluate("new Promise(requestAnimationFrame)");
+      if (PICTURES && (process.env.SAFEFILE_TEST_LOOKS === "all" || pictured.some((each) => each === look)))
+        await this.photograph(path.join(PICTURES, `${name}-${look}.png`), viewport === DESKTOP);
+      const options = JSON.stringify({ preload: false, ...(look === "dark" && { runOnly: ["color-contrast"] }) });
+      const found = await page.evaluate<axe.Result[]>(`axe.run(${options}).then((result) => result.violations)`);
+      const problems = found.flatMap(({ id, nodes }) =>
+        nodes.map((node) => `${id}: ${node.html} ${node.failureSummary}`),
+      );
+      assert.deepEqual(problems, [], `${name}, ${look}`);
+      const tooWide = `[...document.querySelectorAll("html, .card:not(:has(.plot)), dialog")]
+        .filter((each) => each.scrollWidth > each.clientWidth).map((each) => each.outerHTML.slice(0, 200))`;
+      assert.deepEqual(await page.evaluate(tooWide), [], `${name}, ${look}: too wide`);
+    }
+  }
+}
