@@ -126,6 +126,22 @@ test("the console's port", async (t) => {
     assert.deepEqual(named, ["cn:büro"]);
   });
 
+  await t.test("refuses a second handshake, as gRPC's port does", async () => {
+    for (const address of [url, `https://${replica.address}`]) {
+      const options = {
+        ...trust,
+        maxVersion: "TLSv1.2",
+        ALPNProtocols: ["h2", "http/1.1"],
+      } satisfies tls.ConnectionOptions;
+      const socket = tls.connect(Number(new URL(address).port), "127.0.0.1", options).resume();
+      // HTTP/2 begins with the server's settings, which must not cross the handshake.
+      await once(socket, address === url ? "secureConnect" : "data");
+      const error = await new Promise((resolve) => socket.on("error", resolve).renegotiate({}, resolve));
+      socket.destroy();
+      assert.match(String(error), /no renegotiation/, address);
+    }
+  });
+
   await t.test("applies the policies, and records changes and refusals in the audit trail", async () => {
     const rollback = (name: Name) => recovery.rollbackFile({ path: "docs/a", revision: 1n }, bearer(name));
     await assert.rejects(rollback("reader"), { code: Code.PermissionDenied });

@@ -36,5 +36,6 @@ export const contextOf = ({ cert, key, ca }: TlsFiles): SecureContextOptions => 
   key,
   ...(ca ? { ca } : {}),
   // A resumed session would keep the trust in a client whose authority was removed.
-  secureOptions: constants.SSL_OP_NO_TICKET,
+  // Node verifies a client at the first handshake only, so a second one could bring an unverified certificate.
+  secureOptions: constants.SSL_OP_NO_TICKET | constants.SSL_OP_NO_RENEGOTIATION,
 });
