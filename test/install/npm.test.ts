@@ -28,6 +28,18 @@ test("a new user installs", SLOW, async (t) => {
   const address = await serve(shared, host);
   await t.test("the server from its package", SLOW, () => quickStart(host, address));
 
+  await t.test("with the threads and libraries for differences, packs and archives", SLOW, async () => {
+    await shell("for last in 100000 100001 100002; do seq $last | safefile put - long/numbers; done", host);
+    assert.match(await shell("safefile diff long/numbers", host), /^\+100002$/m);
+    await shell("safefile retention long --keep-last 2; safefile prune; safefile verify; safefile report", host);
+    await assert.rejects(
+      shell("safefile cat long/numbers --revision 1", host),
+      /BACKUP_VERSION|retention|no revision/i,
+    );
+    await shell("safefile cat long/numbers --revision 2 | cmp - <(seq 100001)", host);
+    await shell("safefile export long | safefile import - copy; cmp data/{,copy/}long/numbers", host);
+  });
+
   await t.test("the server from git", SLOW, async (t) => {
     const cleanup = Cleanup.of(t);
     assert.equal(codeOf("docs/install.md", "git+").trim(), FROM_GIT);
