@@ -1,3 +1,5 @@
+import { errnoName } from "../../services/errors/errno.js";
+
 /** What happens at the n-th file-system call of an operation. */
 export type Fault = { readonly at: number } & (
   | { readonly do: "count" }
@@ -94,7 +96,8 @@ function mayLose(call: Call, calls: readonly Call[]): boolean {
 /**
  * A failed write of records may leave some of them behind. After an error for lack of room the journal removes them.
  */
-const mayLeaveRecord = (code: Code, call: Call): boolean => isRecord(call) && code !== "ENOSPC" && code !== "EDQUOT";
+const mayLeaveRecord = (code: Code, call: Call): boolean =>
+  isRecord(call) && !["ENOSPC", "EDQUOT"].includes(errnoName(code));
 
 const isRecord = ({ name, at }: Call): boolean => name === "writev" && at.includes("/journal/");
 
