@@ -1,4 +1,5 @@
 /** The program of a replica. With the argument `recover` it recovers a volume after a power cut, and ends. */
+
 import { setMaxListeners } from "node:events";
 import { pino } from "pino";
 import { NamedFileError } from "./access/named-files.js";
@@ -12,6 +13,7 @@ import { runRecover } from "./recover-command.js";
 import { RedisSettingError } from "./redis/examination.js";
 import { Replica } from "./replica.js";
 import { shutdownTelemetry } from "./telemetry/register.js";
+import { keepTrimming } from "./volume/allocator.js";
 import { pulse } from "./volume/pulse.js";
 import { VolumeRefusedError } from "./volume/volume.js";
 
@@ -51,6 +53,7 @@ function exit(code: number): never {
 
 async function serve(config: Config): Promise<void> {
   const log = pino({ level: config.logLevel });
+  keepTrimming();
 
   const leave = (reason: string): void => {
     log.fatal({ reason }, "leaving at once; start again to recover");

@@ -6,6 +6,7 @@ import { type FilePath, type PathHash, pathHash } from "../model/path.js";
 import type { OperationRecord } from "../model/record.js";
 import type { Volume } from "../volume/volume.js";
 import { BlockKind } from "./block.js";
+import { joined } from "./bytes.js";
 import { Cache } from "./cache.js";
 import { decodeChange, decodePath, hashPartOf, isPathKey, revisionKey, signatureOf } from "./entries.js";
 import type { PackKey } from "./keys.js";
@@ -85,7 +86,8 @@ export class Packs implements PackParts {
       for (const { key, value } of entriesIn(raw, keys.firstKey)) {
         if (key > keys.lastKey) break;
         if (signature && !value.includes(signature)) continue;
-        const found = decodeChange(value, ref);
+        // A copy: the record points into its bytes, and in a cache it would keep the whole block.
+        const found = decodeChange(joined([value]), ref);
         const change = found.record.changes[0]!;
         if (operation !== undefined && found.record.operation !== operation) continue;
         if (revision === undefined || change.revision === revision || change.external) return found;

@@ -16,7 +16,7 @@ import { codeOf } from "./volume.js";
  */
 const CALLS_MAX = 4096;
 koffi.config({ max_async_calls: CALLS_MAX });
-const libc = koffi.load("libc.so.6");
+export const libc = koffi.load("libc.so.6");
 koffi.struct("open_how", { flags: "uint64_t", mode: "uint64_t", resolve: "uint64_t" });
 const syscall = libc.func("long syscall(long number, int at, const char *path, const open_how *how, size_t size)");
 const syncFileRange = libc.func("int sync_file_range(int fd, int64_t offset, int64_t length, unsigned int flags)");
