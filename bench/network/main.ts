@@ -3,6 +3,7 @@
  * people write by hand, in alternating rounds on the same mount. ROUNDS (5) is their number. Then it counts
  * requests to the server, and what programs get that read past the service.
  */
+
 import { schema } from "../../services/config/config.js";
 import { Cleanup } from "../../test/cluster/cleanup.js";
 import { Cluster } from "../../test/crash/cluster.js";
@@ -10,6 +11,7 @@ import { CephFs } from "../../test/network/cephfs.js";
 import { GlusterFs } from "../../test/network/glusterfs.js";
 import { mountOnTwoHosts, newDirectory, type Start } from "../../test/network/shared-volume.js";
 import { HandLoop } from "../contenders/hand-loop.js";
+import { bareProtocol } from "./bare-protocol.js";
 import { plainReaders } from "./plain-readers.js";
 import { requests } from "./requests.js";
 
@@ -49,18 +51,24 @@ async function measure(name: string, start: Start): Promise<void> {
     const loop = new HandLoop(`${mount}/by-hand`);
     const hand: Write = (file) => loop.write(file, BYTES);
     const safefile: Write = async (file) => running[0]?.client.write(file, BYTES);
+    const bare = bareProtocol(`${mount}/bare`, BYTES);
     // The second time replaces files.
-    for (const write of [hand, safefile, hand, safefile])
+    for (const write of [hand, safefile, bare, hand, safefile, bare])
       await Promise.all(Array.from({ length: PATHS }, (_, at) => write(`d/${at}`)));
     for (const write of [hand, safefile]) await rate(write, 16, WARM_MS);
     for (const callers of CALLERS) {
-      const rounds: { readonly hand: number; readonly safefile: number }[] = [];
+      const rounds: Record<"hand" | "safefile" | "bare", number>[] = [];
       for (let round = 0; round < ROUNDS; round++)
-        rounds.push({ hand: await rate(hand, callers), safefile: await rate(safefile, callers) });
+        rounds.push({
+          hand: await rate(hand, callers),
+          safefile: await rate(safefile, callers),
+          bare: await rate(bare, callers),
+        });
       const ratio = median(rounds.map((each) => each.safefile / each.hand));
+      const bound = median(rounds.map((each) => each.bare / each.hand));
       const [byHand, bySafefile] = [rounds.map((each) => each.hand), rounds.map((each) => each.safefile)];
       process.stdout.write(
-        `${name}, ${callers} callers: Safefile ${median(bySafefile).toFixed(0)} a second, by hand ${median(byHand).toFixed(0)}: ${ratio.toFixed(2)} times\n`,
+        `${name}, ${callers} callers: Safefile ${median(bySafefile).toFixed(0)} a second, by hand ${median(byHand).toFixed(0)}: ${ratio.toFixed(2)} times; the protocol's calls alone ${bound.toFixed(2)} times\n`,
       );
     }
     await running[0]?.replica.stop();
