@@ -1,3 +1,4 @@
+import { randomInt } from "node:crypto";
 import { ulid } from "ulid";
 import type { Incident, IncidentKind, Noticed } from "./incident.js";
 import type { Ledger } from "./ledger.js";
@@ -60,7 +61,7 @@ export class Incidents {
   }
 
   /** Records an event that is over already. The same `key` is recorded once within a minute. */
-  report(noticed: Noticed, key: string = ulid()): void {
+  report(noticed: Noticed, key: string = newId()): void {
     const window = this.windowOf(noticed.kind);
     if (window.seen.has(key)) return;
     if (window.left === 0) {
@@ -145,7 +146,7 @@ export class Incidents {
       revision: 0,
       traceId: "",
       ...noticed,
-      id: ulid(),
+      id: newId(),
       incarnation: this.incarnation,
     };
   }
@@ -200,3 +201,6 @@ export class Incidents {
     }
   }
 }
+
+/** By itself, `ulid` asks the system for each random character, which takes longer than a small change. */
+const newId = (): string => ulid(undefined, () => randomInt(32) / 32);
