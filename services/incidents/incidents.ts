@@ -1,4 +1,3 @@
-import { randomInt } from "node:crypto";
 import { ulid } from "ulid";
 import type { Incident, IncidentKind, Noticed } from "./incident.js";
 import type { Ledger } from "./ledger.js";
@@ -61,15 +60,15 @@ export class Incidents {
   }
 
   /** Records an event that is over already. The same `key` is recorded once within a minute. */
-  report(noticed: Noticed, key: string = newId()): void {
+  report(noticed: Noticed, key?: string): void {
     const window = this.windowOf(noticed.kind);
-    if (window.seen.has(key)) return;
+    if (key !== undefined && window.seen.has(key)) return;
     if (window.left === 0) {
       window.more += 1;
       return;
     }
     window.left -= 1;
-    window.seen.add(key);
+    if (key !== undefined) window.seen.add(key);
     this.enqueue(this.complete({ resolveTimeMs: Date.now(), ...noticed }));
   }
 
@@ -146,7 +145,7 @@ export class Incidents {
       revision: 0,
       traceId: "",
       ...noticed,
-      id: newId(),
+      id: ulid(),
       incarnation: this.incarnation,
     };
   }
@@ -201,6 +200,3 @@ export class Incidents {
     }
   }
 }
-
-/** By itself, `ulid` asks the system for each random character, which takes longer than a small change. */
-const newId = (): string => ulid(undefined, () => randomInt(32) / 32);
