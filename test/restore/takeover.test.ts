@@ -30,7 +30,13 @@ async function cluster(t: TestContext) {
   const cleanup = Cleanup.of(t);
   const site = await Guarded.prepare(cleanup, RULES, { amy: ["team"], bob: ["team"] });
   const replica = (more = {}) =>
-    site.start({ heartbeatMs: 200, leaseMs: 2_000, volumeLeaseMs: 0, lockTtlMsMax: HOUR_MS, ...more });
+    site.start({
+      heartbeatMs: 200,
+      leaseMs: FILES < 10_000 ? 4_000 : 10_000,
+      volumeLeaseMs: 0,
+      lockTtlMsMax: HOUR_MS,
+      ...more,
+    });
   const connect = (replicas: readonly Replica[], token = "amy") => {
     const client = new SafefileClient({
       addresses: replicas.map(({ address }) => address),
