@@ -27,7 +27,7 @@ export interface CliOptions {
 /** Runs the compiled command in its own process. */
 export async function safefile(args: readonly string[], options: CliOptions): Promise<CliRun> {
   const { SAFEFILE_ADDRESS: _own, ...env } = process.env;
-  const child = spawn(NODE, ["--enable-source-maps", MAIN, ...args], {
+  const child = spawn(NODE, [MAIN, ...args], {
     cwd: options.cwd,
     env: { ...env, SAFEFILE_ADDRESS: options.address, ...options.env },
     stdio: ["pipe", "pipe", "pipe"],

@@ -9,6 +9,9 @@ import { fileURLToPath } from "node:url";
 import { NODE_ARGUMENTS, REPLICA_MAIN } from "../../services/node-arguments.js";
 import { type Cleanup, endWithParent } from "./cleanup.js";
 
+/** Source maps take a tenth of a start. NODE_OPTIONS=--enable-source-maps brings them back. */
+const ARGUMENTS = NODE_ARGUMENTS.filter((each) => each !== "--enable-source-maps");
+
 export interface ReplicaOptions {
   readonly cleanup: Cleanup;
   /** The directory that the replica serves. */
@@ -76,7 +79,7 @@ export async function startReplica(options: ReplicaOptions): Promise<Replica> {
   if (options.config !== undefined) await writeFile(path.join(cwd, "safefile.yaml"), JSON.stringify(options.config));
 
   const main = options.main ? path.join(dist, options.main) : REPLICA_MAIN;
-  const [program, ...values] = [...(options.under ?? []), process.execPath, ...NODE_ARGUMENTS, main] as [string];
+  const [program, ...values] = [...(options.under ?? []), process.execPath, ...ARGUMENTS, main] as [string];
   const child = spawn(program, values, {
     cwd,
     env: environment(options),
