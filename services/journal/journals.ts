@@ -104,7 +104,7 @@ export class Journals {
    * `Packed.find` describes. Throws JournalCorruptError or HistoryDamagedError.
    */
   async find(operation: OperationId, path?: FilePath, revision?: number): Promise<OperationRecord | undefined> {
-    const cached = this.cache.get(operation) ?? (path && this.cache.get(`${operation} ${path}`));
+    const cached = this.cached(operation, path);
     if (cached) return cached;
     const { incarnation } = partsOf(operation);
     for (;;) {
@@ -119,6 +119,11 @@ export class Journals {
         if (!(await this.hasMoved(incarnation, mark))) throw error;
       }
     }
+  }
+
+  /** As `find`, but only in memory. */
+  cached(operation: OperationId, path?: FilePath): OperationRecord | undefined {
+    return this.cache.get(operation) ?? (path && this.cache.get(`${operation} ${path}`));
   }
 
   /** The whole record of a committed operation, to answer a repeated request. "expired": packs keep it no longer. */

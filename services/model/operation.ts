@@ -57,10 +57,13 @@ export function incarnationBytes(incarnation: IncarnationId): Buffer {
 
 /** The inverse of `incarnationBytes`. */
 export function incarnationOf(bytes: Buffer): IncarnationId {
-  let value = (bytes.readBigUInt64BE(0) << 64n) | bytes.readBigUInt64BE(8);
-  let letters = "";
-  for (let at = 0; at < INCARNATION_LETTERS; at++, value >>= 5n) letters = ALPHABET[Number(value & 31n)] + letters;
-  return letters as IncarnationId;
+  const letters: number[] = [];
+  // The 26 letters have 130 bits, of which the first two are zero.
+  for (let at = 0, value = 0, bits = 2; at < 16; at++) {
+    value = (value << 8) | bytes.readUInt8(at);
+    for (bits += 8; bits >= 5; bits -= 5) letters.push(ALPHABET.charCodeAt((value >> (bits - 5)) & 31));
+  }
+  return String.fromCharCode(...letters) as IncarnationId;
 }
 
 /** Names one entry of the lock table, while it waits and while it holds its lease. Never reused. */

@@ -56,6 +56,17 @@ export class Heads {
     return { record, change };
   }
 
+  /** `head` and the changes before it, newest first, as far as their records are in memory. */
+  *cachedFrom(head: Head): Generator<Head> {
+    for (let at: Head | undefined = head; at; ) {
+      yield at;
+      const { baseOperation, path }: PathChange = at.change;
+      const record = this.journals.cached(baseOperation, path);
+      const change = record && changeOf(record, path);
+      at = record && change && { record, change };
+    }
+  }
+
   /** The change before `change`; if retention has removed its record, the newest one before that gap. */
   async before(change: Pick<PathChange, "path" | "baseOperation" | "baseRevision">): Promise<Head | undefined> {
     const { path, baseOperation, baseRevision } = change;

@@ -112,6 +112,8 @@ export class Revisions {
   private async *below(head: Head, before: number, count: number): AsyncGenerator<RevisionInfo[]> {
     const { path } = head.change;
     const wanted = keptBelow(await this.heads.gapsOf(path), before, count);
+    const cached = this.cached(head, wanted);
+    if (cached) return yield cached;
     const [newest = 0] = wanted;
     const known =
       wanted.length > 1 ? await this.index.revisions(path, newest, count).catch(() => undefined) : undefined;
@@ -128,6 +130,17 @@ export class Revisions {
       if (last) from = headOf(last);
     }
     if (missed > 0) yield* this.below(from, wanted.at(-1) ?? 0, missed);
+  }
+
+  /** The `wanted` revisions if they are the newest ones and all in memory, as those of a busy path are. */
+  private cached(head: Head, wanted: readonly number[]): RevisionInfo[] | undefined {
+    const found: RevisionInfo[] = [];
+    for (const at of this.heads.cachedFrom(head))
+      for (const info of revisionsOf(head.change.path, at).reverse()) {
+        if (info.revision !== wanted[found.length]) return undefined;
+        if (found.push(info) === wanted.length) return found;
+      }
+    return undefined;
   }
 
   /** Reads one revision from its record. `hint` is the operation that the index names for it, which may be wrong. */

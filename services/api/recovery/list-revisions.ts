@@ -32,11 +32,11 @@ export const listRevisions =
       revisions.push(...fit);
       if (fit.length < some.length) break;
     }
-    await markPinned(parts.history, revisions);
     const last = revisions.at(-1)?.revision ?? 1n;
+    const [hasOlder] = await Promise.all([history.hasOlder(path, Number(last)), markPinned(parts.history, revisions)]);
     return create(ListRevisionsResponseSchema, {
       revisions,
-      nextPageToken: (await history.hasOlder(path, Number(last))) ? toPageToken(String(last)) : "",
+      nextPageToken: hasOlder ? toPageToken(String(last)) : "",
     });
   };
 
