@@ -58,11 +58,11 @@ export class Heads {
 
   /** `head` and the changes before it, newest first, as far as their records are in memory. */
   *cachedFrom(head: Head): Generator<Head> {
+    const { path } = head.change;
     for (let at: Head | undefined = head; at; ) {
       yield at;
-      const { baseOperation, path }: PathChange = at.change;
-      const record = this.journals.cached(baseOperation, path);
-      const change = record && changeOf(record, path);
+      const record: OperationRecord | undefined = this.journals.cached(at.change.baseOperation, path);
+      const change: PathChange | undefined = record && changeOf(record, path);
       at = record && change && { record, change };
     }
   }
