@@ -253,10 +253,10 @@ export class FakeDisk {
       for (const { directory } of this.log.flat()) left.set(directory, (left.get(directory) ?? 0) + 1);
       for (const [directory, count] of left) left.set(directory, Math.round(share() * count));
       this.settle((entries) =>
-        entries.filter(({ directory }) => {
+        entries.filter(({ directory }, at) => {
           const rest = left.get(directory) ?? 0;
           left.set(directory, rest - 1);
-          return rest > 0;
+          return rest > 0 || (rest === 0 && at === 1 && isMoveOfHistory(entries));
         }),
       );
     }
@@ -287,6 +287,9 @@ export class FakeDisk {
     return after;
   }
 }
+
+/** Replay makes the batons of paths anew, but that of the history needs a rename that no power cut tears (docs/history.md). */
+const isMoveOfHistory = (entries: readonly Entry[]): boolean => entries.every(({ name }) => name.startsWith("baton."));
 
 function survivorOf(inode: Inode, random: () => number): Inode {
   const rights = random() < 0.5 ? inode.rights : inode.durableRights;
