@@ -25,6 +25,7 @@ export const SUITES = {
   "kept batons": { file: "test/protocol/kept-batons.test.js", env: {}, only: "survivor|cache" },
   drafts: { file: "test/pipeline/lane.test.js", env: {}, only: "wrong draft" },
   "request ids": { file: "test/pipeline/recent-requests.test.js", env: {} },
+  checkpoints: { file: "test/recovery/checkpoint-order.test.js", env: {} },
   "stale guess": { file: "test/protocol/stale-guess.test.js", env: {} },
   interleavings: { file: "test/protocol/interleaving.test.js", env: { SAFEFILE_TEST_INTERLEAVINGS: "40" } },
   contended: {
@@ -159,7 +160,7 @@ export const PLANTS: readonly Plant[] = [
     text: "await this.handle.truncate(0);",
     planted: "",
     suite: "drafts",
-    says: /the staged file has another size/,
+    says: /failed by a fault of its own. Nothing was changed/,
   },
   {
     name: "a request id counts as new although the index has a later one",
@@ -260,8 +261,8 @@ export const PLANTS: readonly Plant[] = [
     file: "services/checkpoint/checkpointer.js",
     text: "await this.checkpoints.syncNames();",
     planted: "",
-    suite: "simulation",
-    says: /I1|I4|acknowledged/,
+    suite: "checkpoints",
+    says: /I1: the checkpoint does not follow a flush/,
   },
   {
     name: "a failed flush is tried again",
