@@ -256,7 +256,8 @@ export class FakeDisk {
         entries.filter(({ directory }, at) => {
           const rest = left.get(directory) ?? 0;
           left.set(directory, rest - 1);
-          return rest > 0 || (rest === 0 && at === 1 && isMoveOfHistory(entries));
+          // A rename within one directory has two entries, and survives whole.
+          return rest > 0 || (rest === 0 && at === 1 && entries[0]?.directory === directory);
         }),
       );
     }
@@ -287,9 +288,6 @@ export class FakeDisk {
     return after;
   }
 }
-
-/** Replay makes the batons of paths anew, but that of the history needs a rename that no power cut tears (docs/history.md). */
-const isMoveOfHistory = (entries: readonly Entry[]): boolean => entries.every(({ name }) => name.startsWith("baton."));
 
 function survivorOf(inode: Inode, random: () => number): Inode {
   const rights = random() < 0.5 ? inode.rights : inode.durableRights;
