@@ -106,9 +106,9 @@ test("a directory that cannot be served is refused with a clear message", async 
   await writeFile(`${directory}/file`, "");
   assert.match(await refused(`${directory}/file`), /file is not a directory/);
   await mkdir(`${directory}/.safefile`);
-  const format = { volumeId: ulid(), version: 2, features: [] };
+  const format = { volumeId: ulid(), version: 99, features: [] };
   await writeFile(`${directory}/.safefile/format`, JSON.stringify(format));
-  assert.match(await refused(directory), /the volume has format 2 .* start a newer version/);
+  assert.match(await refused(directory), /the volume has format 99 .* start a newer version/);
 });
 
 const asRoot = { skip: process.getuid?.() !== 0 && "starting as another user needs root" };
