@@ -26,7 +26,9 @@ before(async () => {
   const sdk = new NodeSDK({ serviceName: "caller", instrumentations: [] });
   sdk.start();
   cleanup.defer(() => sdk.shutdown());
-  const replica = await startReplica({ cleanup, volume, redis: [redis.url], env: { ...sink.env } });
+  // A change under a kept lease may not ask Redis at all.
+  const env = { ...sink.env, SAFEFILE_LEASE_KEEP_MS: "0" };
+  const replica = await startReplica({ cleanup, volume, redis: [redis.url], env });
   world = connect(cleanup, replica);
 });
 after(() => cleanup.end());
