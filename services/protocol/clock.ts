@@ -7,7 +7,7 @@ import { type Name, unless, type Volume } from "../volume/volume.js";
 export const DIFFERENCE_MS_MAX = 10_000;
 /** How long a clock that agreed with the volume's is trusted until the next comparison. */
 const LOOK_AGAIN_MS = 60_000;
-/** The shortest time between two comparisons while the clocks differ: each costs a change two calls to the volume. */
+/** The shortest time between two comparisons while the clocks differ. */
 const LOOKS_APART_MS = 1_000;
 /** How far ahead of the clock a base may be dated for the next revision to be dated after it. */
 const SKEW_MS_MAX = 1_000;
@@ -54,7 +54,11 @@ export class Clock {
     const ageMs = performance.now() - (this.seen?.atMs ?? Number.NEGATIVE_INFINITY);
     const isDue = this.isRight() && !this.differed ? ageMs > LOOK_AGAIN_MS : ageMs > LOOKS_APART_MS;
     if (isDue) await this.look();
-    return this.isRight() || !this.seen ? Date.now() : this.expectedMs(this.seen);
+    const { seen } = this;
+    if (this.isRight() || !seen) return Date.now();
+    // The last comparison lags by the time that its answer took, and would date a change before its request.
+    const volumeMs = this.volume.kind === "local" ? await this.volumeMs().catch(() => undefined) : undefined;
+    return Math.max(this.expectedMs(seen), volumeMs ?? 0);
   }
 
   /** Reports the revision that a change is about to replace, if it is dated in the future. */
