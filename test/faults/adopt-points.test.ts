@@ -6,7 +6,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { type AdoptFileResponse, FileOpsService, isReason, type SafefileClient } from "@safefile/client";
 import { Cleanup } from "../cluster/cleanup.js";
 import { contentOf } from "../crash/content.js";
-import { type Call, describe, type Fault, killsAt } from "./fault.js";
 import { Site, type Victim } from "./site.js";
 
 const OLD = "cafe\u0301";
@@ -23,11 +22,16 @@ const adopt = (client: SafefileClient, directory: string, requestId: string): Pr
     { deadlineMs: SETTLE_MS_MAX },
   );
 
-/**
- * Whether a call changes the entry, its new name or the bytes kept of it. Only these calls are special to AdoptFile.
- */
-const isOurs = ({ at, changes }: Call): boolean =>
-  changes && (!at.startsWith("/.safefile") || at.includes("/uploads/"));
+/** The calls that are special to AdoptFile, each with the names that the file has before and after it. */
+const STEPS = [
+  { name: "link", control: "uploads", before: [OLD], after: [OLD] },
+  { name: "link", before: [OLD], after: [OLD, NEW] },
+  { name: "unlink", control: "staging", before: [OLD, NEW], after: [OLD, NEW] },
+  { name: "unlink", before: [OLD, NEW], after: [NEW] },
+  { name: "fsync", before: [NEW], after: [NEW] },
+  { name: "unlink", control: "uploads", before: [NEW], after: [NEW] },
+];
+const POINTS = STEPS.flatMap((step) => (["before", "after"] as const).map((when) => ({ step, when })));
 
 async function held(site: Site, directory: string): Promise<string[]> {
   const names = await readdir(path.join(site.volume, directory));
@@ -50,44 +54,28 @@ test("I1/I2/I5: a replica killed at any step of AdoptFile leaves the whole file,
     await mkdir(path.join(site.volume, directory));
     await writeFile(path.join(site.volume, directory, OLD), CONTENT);
   };
-  const undisturbed = await start();
-  await put("p0");
-  await undisturbed.arm({ at: Number.POSITIVE_INFINITY, do: "count" });
-  await adopt(undisturbed.client, "p0", "r0");
-  const { calls } = await undisturbed.disarm();
-  await undisturbed.end();
-  assert.deepEqual(await held(site, "p0"), [NEW]);
-  const faults = killsAt(calls).filter((fault) => isOurs(calls[fault.at - 1] as Call));
-  assert.ok(faults.length >= 8, `only ${faults.length} steps were seen`);
-  const seen = new Set<string>();
-  for (const [index, fault] of faults.entries()) {
+  for (const [index, { step, when }] of POINTS.entries()) {
     const directory = `p${index + 1}`;
+    const like = { name: step.name, at: step.control ? `/.safefile/${step.control}/` : `/${directory}` };
+    const point = `killed ${when} ${like.name} ${like.at}`;
     await put(directory);
     const victim = await start();
-    await victim.arm(fault);
-    const isAnswered = await adopt(victim.client, directory, `r${index + 1}`).then(
-      () => true,
-      () => false,
-    );
-    // The first run creates directories, so later runs make a few calls less and may end before the kill.
-    if (isAnswered) await victim.replica.kill();
+    await victim.arm({ do: "kill", at: 1, when, like });
+    await assert.rejects(adopt(victim.client, directory, `r${index + 1}`), point);
     await victim.replica.exited;
-    const names = await held(site, directory);
-    seen.add(names.join(" "));
-    assert.ok(names.length > 0, `${describe(fault, calls)}: the file has no name`);
+    assert.deepEqual(await held(site, directory), step[when], point);
     await site.endLeases();
     // The process that made the first call may be gone, and its request id with it, so some repeats have none.
-    await finish(site, directory, index % 2 === 0 ? `r${index + 1}` : "", fault, calls);
-    assert.deepEqual(await held(site, directory), [NEW], describe(fault, calls));
+    await finish(site, directory, index % 2 === 0 ? `r${index + 1}` : "", point);
+    assert.deepEqual(await held(site, directory), [NEW], point);
     const revisions: bigint[] = [];
     for await (const { revision } of site.survivor.revisions(`${directory}/${NEW}`)) revisions.push(revision);
-    assert.deepEqual(revisions, [1n], describe(fault, calls));
+    assert.deepEqual(revisions, [1n], point);
     await victim.end();
   }
-  assert.ok(seen.has(OLD) && seen.has(NEW), "kills before and after");
 });
 
-async function finish(site: Site, directory: string, requestId: string, fault: Fault, calls: readonly Call[]) {
+async function finish(site: Site, directory: string, requestId: string, point: string) {
   const untilMs = performance.now() + SETTLE_MS_MAX;
   for (;;) {
     try {
@@ -97,7 +85,7 @@ async function finish(site: Site, directory: string, requestId: string, fault: F
       const isDone = requestId === "" && isReason(error, "PATH_NOT_FOUND");
       if (isDone && (await held(site, directory)).join() === NEW) return;
       const isSoon = SOON.some((reason) => isReason(error, reason));
-      assert.ok(isSoon && performance.now() < untilMs, `${describe(fault, calls)}: ${String(error)}`);
+      assert.ok(isSoon && performance.now() < untilMs, `${point}: ${String(error)}`);
       await sleep(50);
     }
   }

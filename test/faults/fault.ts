@@ -3,7 +3,12 @@ import { errnoName } from "../../services/errors/errno.js";
 /** What happens at the n-th file-system call of an operation. */
 export type Fault = { readonly at: number } & (
   | { readonly do: "count" }
-  | { readonly do: "kill"; readonly when: "before" | "after" }
+  | {
+      readonly do: "kill";
+      readonly when: "before" | "after";
+      /** Waits for a call with this name whose path begins so. Background work shifts the numbers of calls. */
+      readonly like?: Pick<Call, "name" | "at">;
+    }
   | {
       readonly do: "fail";
       readonly code: Code;
@@ -56,7 +61,10 @@ const REPEATED: Readonly<Record<string, Code>> = {
 /** Whether a real file system could cause `fault` at `call`. */
 export function suits(fault: Fault, call: Call): boolean {
   if (fault.do === "count") return false;
-  if (fault.do === "kill") return fault.when === "before" || call.changes;
+  if (fault.do === "kill") {
+    const { like = call, when } = fault;
+    return like.name === call.name && call.at.startsWith(like.at) && (when === "before" || call.changes);
+  }
   const { code, carriedOut, only } = fault;
   if (only && only !== call.name) return false;
   if (carriedOut && !call.changes) return false;
