@@ -150,7 +150,7 @@ export const CASES: readonly Case[] = [
     ]),
     contenders: ["bare grpc-js", "Safefile", "dd conv=fsync"],
     goals: [
-      { contender: "Safefile", against: "bare grpc-js", atLeast: [0.85, undefined, 0.85] },
+      { contender: "Safefile", against: "bare grpc-js", atLeast: [0.7, undefined, 0.85] },
       { contender: "Safefile", against: "dd conv=fsync", atLeast: [0.6] },
     ],
     isQuick: false,

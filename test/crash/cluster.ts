@@ -10,6 +10,8 @@ const SETTINGS = { heartbeatMs: 250, incarnationDeadMs: 20_000, leaseMs: 1_000, 
 /** Callers that load a small machine leave little time for a replica that starts. */
 const READY_MS_MAX = 90_000 * Number(process.env.SLOWNESS || 1);
 
+const NODE_OPTIONS = `${process.env.NODE_OPTIONS ?? ""} --import ${new URL("./lane-counter.js", import.meta.url)}`;
+
 export interface Running {
   readonly replica: Replica;
   readonly client: SafefileClient;
@@ -28,6 +30,7 @@ export interface Place {
 /** Replicas over one volume and one Redis, with a client for each. */
 export class Cluster {
   readonly running: Running[] = [];
+  private readonly started: Replica[] = [];
 
   private constructor(
     private readonly cleanup: Cleanup,
@@ -64,6 +67,12 @@ export class Cluster {
     return this.running.map(({ client }) => client);
   }
 
+  /** How many changes the lane's thread has finished at least, in all replicas so far. */
+  get onLane(): number {
+    const countOf = (replica: Replica) => Number([...replica.logs().matchAll(/"onLane":(\d+)/g)].at(-1)?.[1] ?? 0);
+    return this.started.reduce((sum, replica) => sum + countOf(replica), 0);
+  }
+
   /** Begins to start a replica that may be killed before it is ready. */
   start(): { kill(): Promise<unknown> } {
     const kill = new AbortController();
@@ -93,9 +102,10 @@ export class Cluster {
       ...place,
       redis: [sockets?.redis ?? redis.url],
       config,
-      env: { SAFEFILE_LOG_LEVEL: "info", ...(sockets && { SAFEFILE_LISTEN: `unix:${sockets.own}` }) },
+      env: { NODE_OPTIONS, SAFEFILE_LOG_LEVEL: "info", ...(sockets && { SAFEFILE_LISTEN: `unix:${sockets.own}` }) },
       readyMsMax: READY_MS_MAX,
     });
+    this.started.push(replica);
     // The client makes no repeats, because the test must see every answer.
     const client = new SafefileClient({ address: replica.address, retry: { attemptsMax: 1 } });
     this.cleanup.defer(() => client.close());

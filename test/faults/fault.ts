@@ -43,6 +43,8 @@ export interface State {
   readonly calls: readonly Call[];
   /** How often the fault happened. */
   readonly hits: number;
+  /** How many changes the lane's thread has finished since the process began. */
+  readonly onLane: number;
 }
 
 const ROOM = ["open", "write", "writev", "mkdir", "link", "rename", "copyFile"];

@@ -8,6 +8,7 @@ import { createServer } from "node:net";
 import { createInterface } from "node:readline";
 import { promisify } from "node:util";
 import { isMainThread } from "node:worker_threads";
+import { laneCounts } from "../../services/volume/lane/lane.js";
 import { type Call, type Fault, type State, suits } from "./fault.js";
 import { Shared } from "./shared.js";
 
@@ -165,7 +166,7 @@ const server = createServer((connection) => {
   createInterface({ input: connection }).on("line", (line) => {
     const asked = JSON.parse(line) as { arm?: Fault; disarm?: true };
     if (asked.disarm) shared.disarm();
-    const state: State = { calls: shared.calls, hits: shared.hits };
+    const state: State = { calls: shared.calls, hits: shared.hits, onLane: laneCounts.onThread };
     if (asked.arm) shared.arm(asked.arm);
     connection.write(`${JSON.stringify(state)}\n`);
   });

@@ -12,6 +12,7 @@ const LANES = 2;
 const MISSED_MAX = 5;
 /** Unless points are asked for, one in this many is run, with a different offset for each operation. */
 const SAMPLE = 9;
+const ON_LANE = ["overwrite", "create", "create only", "delete", "rollback", "append"];
 const isSample = process.env.SAFEFILE_TEST_POINTS === undefined;
 
 describe("killed at every call", { concurrency: LANES, timeout: 3_600_000 }, () => {
@@ -31,6 +32,7 @@ describe("killed at every call", { concurrency: LANES, timeout: 3_600_000 }, () 
       const undisturbed = await next;
       const { calls } = await runPoint(site, undisturbed, "p0", operation, COUNTED, []);
       assert(calls.length > 10, `only ${calls.length} calls were seen`);
+      if (ON_LANE.includes(operation.name)) assert((await undisturbed.disarm()).onLane > 0, "it left the lane");
       const wanted = killsAt(calls).filter((fault) => isWanted(fault, calls));
       const faults = isSample ? wanted.filter((_fault, index) => index % SAMPLE === at % SAMPLE) : wanted;
       assert(faults.length > 0, "there is no such point");
