@@ -109,7 +109,7 @@ export async function buildEngine(outside: Outside, config: Config, told: Told) 
   const archive = new Archive(manifests, new Packs(volume, outside.packs ?? {}));
   await archive.refresh();
   const journals = new Journals(volume, incarnation.id, writer, config, archive);
-  const batons = new Batons(volume, config.headsCachedMax, volume.kind === "network" ? config.batonKeepMs : 0);
+  const batons = new Batons(volume, config.headsCachedMax, config.batonKeepMs);
   const resolver = new Resolver(volume, journals);
   const heads = new Heads(volume, journals, config.headsCachedMax);
   const store = new Store(volume, archive);

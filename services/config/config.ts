@@ -357,7 +357,7 @@ export const schema = z.strictObject({
     2_000,
     0,
     10_000,
-    "On a network volume, how long a replica that has changed a file twice in a row keeps its baton. Its next change then takes one rename less. Other replicas do not wait for it. 0 keeps none.",
+    "How long a replica that has changed a file twice in a row keeps its baton; on a local volume only under load. Its next change then takes one rename less. Other replicas do not wait for it. 0 keeps none.",
   ),
   baseSettleMs: number(
     5_000,

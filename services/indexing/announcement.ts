@@ -16,11 +16,10 @@ import type { Appended } from "../journal/writer.js";
  * An operation whose outcome is unknown stays begun: its record is looked at again when the index is repaired.
  */
 export class Announcement {
-  private isCommitted = false;
-
   constructor(
     private readonly open: OpenOperation,
-    private readonly send: () => void,
+    /** Dropped once it has run, with the records that it holds: a kept baton keeps this object for a while. */
+    private send: (() => void) | undefined,
   ) {}
 
   /** The record is durable, at this place of the journal. */
@@ -29,9 +28,9 @@ export class Announcement {
   }
 
   committed(): void {
-    if (this.isCommitted) return;
-    this.isCommitted = true;
-    this.send();
+    const { send } = this;
+    this.send = undefined;
+    send?.();
   }
 
   finished(): void {

@@ -22,6 +22,9 @@ import type { Verified } from "./verify.js";
  * record is durable before the change can be seen (I1).
  */
 export class Commit {
+  /** How many operations wait for the journal. */
+  private journaling = 0;
+
   constructor(
     private readonly journals: Journals,
     private readonly heads: Heads,
@@ -42,6 +45,9 @@ export class Commit {
     const announcement = this.announcer.begin([...base.notIndexed, record]);
     locked.announcement = announcement;
     attempt.record = record;
+    // BreakLock would report the owner of a kept baton.
+    if (operation.underLock === undefined) this.planToKeep(locked, base, record);
+    this.journaling += 1;
     try {
       announcement.journaled(await this.journals.append(record));
     } catch (error) {
@@ -50,10 +56,12 @@ export class Commit {
       if (!(error instanceof DurabilityError)) attempt.record = undefined;
       if (error instanceof RangeError) throw new LimitExceededError({ field: "operations", limit: error.message });
       throw error;
+    } finally {
+      this.journaling -= 1;
     }
     await this.passCommitPoint(locked, base, verified);
-    // The operation has committed, whatever fails from here on. BreakLock would report the owner of a kept baton.
-    const isKept = operation.underLock === undefined && attempt.keepBaton(() => announcement.finished());
+    // The operation has committed, whatever fails from here on.
+    const isKept = attempt.keepBaton(() => announcement.finished());
     try {
       await attempt.finish();
     } catch (error) {
@@ -66,6 +74,15 @@ export class Commit {
     for (const [part, file] of verified.files.entries())
       if (file) this.remember(file, operation.id, attempt.published[part]);
     return { operation: operation.id, requestId: operation.requestId, record, replayed: false };
+  }
+
+  /**
+   * On a local volume the lane passes a baton on in the trip that publishes, and a kept one may need a trip of its own. So
+   * it is kept only while changes queue, and only for a path that changes often.
+   */
+  private planToKeep({ attempt }: LockedOperation, { paths }: Base, { timeMs }: OperationRecord): void {
+    if (this.kind === "network") attempt.planToKeep();
+    else if (this.journaling > 0) attempt.planToKeep(timeMs - (paths[0]?.head?.record.timeMs ?? 0));
   }
 
   /** Remembers how the published file looks, unless another program has changed it, which must be noticed. */

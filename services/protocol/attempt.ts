@@ -66,6 +66,7 @@ export class Attempt implements AsyncDisposable {
   private found: (Look | undefined)[] = [];
   private isPublished = false;
   private isPassedOn = false;
+  private willKeep = false;
   private staged = false;
   /** A single file commits by its own rename. Several changes are staged in one directory, and commit by the rename of that. */
   private readonly asDirectory: boolean;
@@ -255,7 +256,7 @@ export class Attempt implements AsyncDisposable {
 
   /** Commits and finishes in one trip. Where the lane ends after the commit point, `finish` does the rest. */
   private async publishOnLane(target: Target<LiveName>): Promise<void> {
-    const moves = [...this.batons].map(([path, baton]) => [baton, this.passedOn(path)] as const);
+    const moves = this.willKeep ? [] : [...this.batons].map(([path, baton]) => [baton, this.passedOn(path)] as const);
     const { reached, stats, error } = await laneOf(this.volume).publish({
       staged: this.stagedAt,
       files: this.files.filter((file) => file !== undefined),
@@ -266,7 +267,7 @@ export class Attempt implements AsyncDisposable {
     this.isPublished = reached !== "committed";
     for (const file of this.files) this.published.push(file && stats.shift());
     if (reached !== "finished") return;
-    this.isPassedOn = true;
+    this.isPassedOn = !this.willKeep;
     laneCounts.finished += 1;
     for (const [, finished] of moves) this.allBatons.note(finished);
   }
@@ -309,15 +310,17 @@ export class Attempt implements AsyncDisposable {
     return fateOf(this.volume, this.operation, this.stagedAt);
   }
 
-  /**
-   * After the commit point of a single file: leaves its baton to the path's next change (see `KeptBatons`), if this replica
-   * also made the change before. False when `finish` passes the baton on.
-   */
+  /** Before the commit point: plans to keep the baton of a single file, if this replica also made the change before. */
+  planToKeep(periodMs?: number): void {
+    if (this.asDirectory || this.checks.length > 0 || !this.allBatons.kept.pays(periodMs)) return;
+    this.willKeep = this.batonOf(this.path).last.startsWith(partsOf(this.operation).incarnation);
+  }
+
+  /** After the commit point: leaves the baton to the path's next change. False when `finish` passes it on. */
   keepBaton(onMoved: () => void): boolean {
-    if (this.isPassedOn || this.asDirectory || this.checks.length > 0) return false;
-    const baton = this.batonOf(this.path);
-    const isInARow = baton.last.startsWith(partsOf(this.operation).incarnation);
-    this.isPassedOn = isInARow && this.allBatons.kept.keep(baton, onMoved);
+    if (!this.willKeep) return false;
+    this.isPassedOn = this.allBatons.kept.keep(this.batonOf(this.path), onMoved);
+    laneCounts.kept += Number(this.isPassedOn && this.isPublished);
     return this.isPassedOn;
   }
 

@@ -23,7 +23,7 @@ export class Batons {
     keepMs = 0,
   ) {
     this.left = new LRUCache({ max: leftMax });
-    this.kept = new KeptBatons((seen, next) => this.move(seen, next), keepMs);
+    this.kept = new KeptBatons((seen, next) => this.move(seen, next), keepMs, volume.kind);
   }
 
   /**
@@ -62,7 +62,7 @@ export class Batons {
    */
   async see(hash: PathHash, likely = this.guess(hash)): Promise<Baton | undefined> {
     // Another host's cache may show a name that is gone.
-    if (this.volume.kind === "network") return this.look(hash);
+    if (this.volume.kind === "network" || this.kept.get(hash)) return this.look(hash);
     const isThere = likely && (await this.volume.stat(this.volume.control(batonName(likely))));
     const baton = isThere ? likely : await this.look(hash);
     if (baton && isFinished(baton)) this.left.set(hash, baton);

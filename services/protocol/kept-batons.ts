@@ -1,10 +1,11 @@
 import { eachOf } from "../model/each.js";
 import type { PathHash } from "../model/path.js";
+import type { VolumeKind } from "../volume/kind.js";
 import { codeOf } from "../volume/volume.js";
 import type { Baton } from "./baton.js";
 
 /** A replica that drains has to pass all of them on. */
-const KEPT_MAX = 256;
+const KEPT_MAX: Record<VolumeKind, number> = { local: 4_096, network: 256 };
 const PARALLEL = 16;
 
 interface Kept {
@@ -26,11 +27,17 @@ export class KeptBatons {
   constructor(
     private readonly move: (seen: Baton, next: Baton) => Promise<boolean>,
     private readonly keepMs: number,
+    private readonly kind: VolumeKind,
   ) {}
+
+  /** Whether there is room for the baton of a path that changes every `periodMs`, and its next change would find it. */
+  pays(periodMs = 0): boolean {
+    return Math.abs(periodMs) < this.keepMs && this.kept.size < KEPT_MAX[this.kind];
+  }
 
   /** Keeps the baton of an operation that is published. False when the operation has to pass it on itself. */
   keep(baton: Baton, onMoved: () => void): boolean {
-    if (this.keepMs === 0 || this.kept.size >= KEPT_MAX || this.kept.has(baton.hash)) return false;
+    if (!this.pays() || this.kept.has(baton.hash)) return false;
     const kept = { baton, onMoved };
     this.kept.set(baton.hash, kept);
     this.passOnLater(kept);

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { type FilePath, pathHash } from "../../services/model/path.js";
 import { isFinished } from "../../services/protocol/baton.js";
+import { laneCounts } from "../../services/volume/lane/lane.js";
 import { ioError, type Tamper, World } from "../regress/core.js";
 
 const FILE = "f" as FilePath;
@@ -90,4 +91,30 @@ test("a baton is passed on after batonKeepMs, and again if that fails", async (t
   await one.write(FILE, "second");
   await passed.promise;
   assert.deepEqual([attempts, one.logged], [2, []]);
+});
+
+test("on a local volume the lane keeps batons only under load, and their changes count for every replica", async (t) => {
+  const world = await World.start(t);
+  const one = await world.core({ config: { batonKeepMs: config.batonKeepMs }, isUnwrapped: true });
+  const other = await world.core();
+  const paths = Array.from({ length: 64 }, (_, at) => `f${at}` as FilePath);
+  const kept = () => paths.filter((path) => one.batons.kept.get(pathHash(path)));
+  const writeAll = () => Promise.all(paths.map((path) => one.write(path, "same")));
+  await writeAll();
+  for (const path of paths) await one.write(path, "same");
+  assert.deepEqual(kept(), []);
+  const before = laneCounts.onThread;
+  await writeAll();
+  await writeAll();
+  assert.equal(laneCounts.onThread - before, 2 * paths.length);
+  const [read, taken, left] = kept();
+  assert(read && taken && left, "no batons are kept");
+  for (const core of [other, one]) assert.equal((await core.files.stat(read)).revision, 4);
+  assert(!kept().includes(read));
+  await other.write(taken, "fifth", "", { ifRevision: 4 });
+  await one.write(taken, "sixth", "", { ifRevision: 5 });
+  await one.announced();
+  await one.checkpointer.run();
+  await other.survivor.end(one.incarnation.id);
+  await other.write(left, "fifth", "", { ifRevision: 4 });
 });

@@ -29,6 +29,7 @@ for (let seed = from; seed < from + seeds && bad.length < violationsMax; seed++)
   process.stdout.write(`${result.violation}\n\n`);
 }
 happened.set("finished on the lane", laneCounts.finished);
+happened.set("finished on the lane, with a kept baton", laneCounts.kept);
 const seconds = (Date.now() - startMs) / 1000;
 const { user, system } = process.cpuUsage();
 const cpuSeconds = (user + system) / 1e6;

@@ -12,5 +12,5 @@ export const laneOf = (volume: Volume): Lane =>
     publish: (publication) => publish(volume, publication),
   };
 
-/** How many operations of this process the lane has finished, and how many of them on the volume's thread. */
-export const laneCounts = { finished: 0, onThread: 0 };
+/** How many operations of this process the lane has finished, how many on the volume's thread, and with a kept baton. */
+export const laneCounts = { finished: 0, onThread: 0, kept: 0 };
