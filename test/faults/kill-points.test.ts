@@ -32,7 +32,7 @@ describe("killed at every call", { concurrency: LANES, timeout: 3_600_000 }, () 
       const undisturbed = await next;
       const { calls } = await runPoint(site, undisturbed, "p0", operation, COUNTED, []);
       assert(calls.length > 10, `only ${calls.length} calls were seen`);
-      if (ON_LANE.includes(operation.name)) assert((await undisturbed.disarm()).onLane > 0, "it left the lane");
+      const { onLane } = await undisturbed.disarm();
       const wanted = killsAt(calls).filter((fault) => isWanted(fault, calls));
       const faults = isSample ? wanted.filter((_fault, index) => index % SAMPLE === at % SAMPLE) : wanted;
       assert(faults.length > 0, "there is no such point");
@@ -51,6 +51,7 @@ describe("killed at every call", { concurrency: LANES, timeout: 3_600_000 }, () 
       }
       // The first run creates directories for batons, so later runs make a few calls less and may end before the kill.
       assert(missed <= MISSED_MAX, `${missed} of ${faults.length} kills did not happen`);
+      assert(onLane > 0 || !ON_LANE.includes(operation.name), "the change did not go through the lane");
       t.diagnostic(`${calls.length} calls, ${faults.length - missed} kills, callers were told ${JSON.stringify(told)}`);
     });
   }
