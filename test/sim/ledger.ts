@@ -54,6 +54,8 @@ export class Ledger {
   private readonly outside = new Map<string, Set<string | undefined>>();
   /** Paths whose live file was last changed by another program. */
   readonly touched = new Set<string>();
+  /** Operations that made a single new file on a network volume. They publish by a link, as a create does. */
+  readonly linked = new Set<string>();
   /** For each path the operations in the order in which they were published. A power cut begins a new list. */
   private readonly published = new Map<string, string[][]>();
 
@@ -173,7 +175,8 @@ export class Ledger {
     const request = this.byOperation.get(operation);
     const asked = request?.asked.find((each) => each.path === path);
     const isAcknowledged = request?.acknowledged?.operation === operation;
-    return asked?.ifRevision === 0 && !isAcknowledged && (this.outside.get(path)?.size ?? 0) > 0;
+    const isCreate = asked?.ifRevision === 0 || this.linked.has(operation);
+    return isCreate && !isAcknowledged && (this.outside.get(path)?.size ?? 0) > 0;
   }
 
   /** Compares every request with the operations in the histories of the paths. */

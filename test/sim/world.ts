@@ -251,7 +251,7 @@ export class World {
     };
   }
 
-  private check({ path, after, source }: LiveChange): void {
+  private check({ path, before, after, source }: LiveChange): void {
     if (!PATHS.includes(path as (typeof PATHS)[number])) return;
     if (!after) {
       const isAllowed = this.ledger.wasDeleted(path);
@@ -263,6 +263,8 @@ export class World {
     this.note(`live ${path} is ${content.slice(0, 20)} from ${source}`);
     assert(this.ledger.isWhole(path, content), `I2: ${path} holds what nobody asked for: ${content.slice(0, 60)}`);
     const operation = (source ?? "").split("/").find(isOperationId);
+    if (operation && !before && this.kind === "network" && source?.includes("/staging/"))
+      this.ledger.linked.add(operation);
     if (operation && !isRepair(operation as OperationId)) this.ledger.publish(path, operation);
     else if (operation) this.ledger.touched.delete(path);
   }
