@@ -56,10 +56,12 @@ test("I1/I2/I5: a replica killed at any step of AdoptFile leaves the whole file,
   };
   for (const [index, { step, when }] of POINTS.entries()) {
     const directory = `p${index + 1}`;
-    const like = { name: step.name, at: step.control ? `/.safefile/${step.control}/` : `/${directory}` };
-    const point = `killed ${when} ${like.name} ${like.at}`;
     await put(directory);
     const victim = await start();
+    // Only its own names: it may clean up after an earlier victim meanwhile.
+    const at = step.control ? `/.safefile/${step.control}/${victim.replica.incarnation}` : `/${directory}`;
+    const like = { name: step.name, at };
+    const point = `killed ${when} ${like.name} ${like.at}`;
     await victim.arm({ do: "kill", at: 1, when, like });
     await assert.rejects(adopt(victim.client, directory, `r${index + 1}`), point);
     await victim.replica.exited;

@@ -93,7 +93,7 @@ test("a baton is passed on after batonKeepMs, and again if that fails", async (t
   assert.deepEqual([attempts, one.logged], [2, []]);
 });
 
-test("on a local volume the lane keeps batons only under load, and their changes count for every replica", async (t) => {
+test("I1/I3: on a local volume the lane keeps batons only under load, and their changes count for every replica", async (t) => {
   const world = await World.start(t);
   const one = await world.core({ config: { batonKeepMs: config.batonKeepMs }, isUnwrapped: true });
   const other = await world.core();
@@ -109,6 +109,7 @@ test("on a local volume the lane keeps batons only under load, and their changes
   assert.equal(laneCounts.onThread - before, 2 * paths.length);
   const [read, taken, left] = kept();
   assert(read && taken && left, "no batons are kept");
+  assert.deepEqual(await other.batons.look(pathHash(left)), one.batons.kept.get(pathHash(left)));
   for (const core of [other, one]) assert.equal((await core.files.stat(read)).revision, 4);
   assert(!kept().includes(read));
   await other.write(taken, "fifth", "", { ifRevision: 4 });
