@@ -108,7 +108,7 @@ export class Execute {
     const xattrs = { ...attributes?.xattrs, ...intent.xattrs?.set };
     for (const name of intent.xattrs?.remove ?? []) delete xattrs[name];
     const mtimeNs = this.mtimeOf(base, bases, timeMs);
-    const wanted = { mode, owner: intent.owner ?? owner, acl, xattrs, mtimeNs };
+    const wanted = { mode, owner: intent.owner ?? owner, acl, xattrs, mtimeNs, isNow: intent.mtimeNs === undefined };
     const filled = held && (await draft.fill(held, wanted));
     if (!held) await handle.setAttributes(wanted);
     // Only on a local volume, and only for contents in the journal, does the record make the change durable. All other

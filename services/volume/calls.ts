@@ -10,6 +10,8 @@ export interface Filling {
   readonly mode: number;
   /** Access and modification time, as `futimes` takes them. */
   readonly seconds: number;
+  /** See `Attributes`. */
+  readonly isNow?: boolean | undefined;
 }
 
 export interface Found {

@@ -107,9 +107,9 @@ export class PosixHandle implements Handle {
 
   async fill(bytes: Uint8Array, attributes: Attributes): Promise<Inspected> {
     await this.setXattrs(attributes);
-    const { owner, mode } = attributes;
+    const { owner, mode, isNow } = attributes;
     return this.writing(
-      this.calls.fill(this.fd, { bytes, owner, mode: mode & 0o777, seconds: secondsOf(attributes.mtimeNs) }),
+      this.calls.fill(this.fd, { bytes, owner, mode: mode & 0o777, seconds: secondsOf(attributes.mtimeNs), isNow }),
     );
   }
 

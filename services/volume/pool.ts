@@ -90,17 +90,26 @@ export const pool: Calls = {
 /** `Calls.fill`, with `afterWrite` in the place of the start of the write-back. */
 export async function fill(
   fd: number,
-  { bytes, owner, mode, seconds }: Filling,
+  filling: Filling,
   afterWrite?: (fd: number) => Promise<void>,
 ): Promise<Inspected> {
+  const { bytes, seconds } = filling;
+  await writeContent(fd, bytes);
+  await afterWrite?.(fd);
+  await pool.futimes(fd, seconds, seconds);
+  return await giveRights(fd, filling, await pool.inspect(fd, bytes.length));
+}
+
+/** Writes the content of an empty file. Blocks of zeros become holes. */
+export async function writeContent(fd: number, bytes: Uint8Array): Promise<void> {
   let end = 0;
   for (const [from, to] of dataIn(bytes, 0))
     for (end = from; end < to; ) end += some(await pool.write(fd, bytes.subarray(end, to), end));
   if (end < bytes.length) await ftruncate(fd, bytes.length);
-  await afterWrite?.(fd);
-  await pool.futimes(fd, seconds, seconds);
-  const inspected = await pool.inspect(fd, bytes.length);
-  // Most files have their mode and owner from the start, and on a network volume each call is one more trip.
+}
+
+/** Sets mode and owner where they differ. Most files have both from the start, and on a network volume each call is a trip. */
+export async function giveRights(fd: number, { owner, mode }: Filling, inspected: Inspected): Promise<Inspected> {
   const { stat } = inspected;
   const isGiven = owner !== undefined && (owner.uid !== stat.owner.uid || owner.gid !== stat.owner.gid);
   if (stat.mode === mode && !isGiven) return inspected;

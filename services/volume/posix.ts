@@ -5,6 +5,7 @@ import { allOf } from "../model/each.js";
 import { baseNameOf, type FilePath, parentOf } from "../model/path.js";
 import { Caches } from "./caches.js";
 import type { Calls } from "./calls.js";
+import { cephCalls, isOnCephFs } from "./cephfs.js";
 import { DirectHandle } from "./direct.js";
 import { dryRun } from "./dry-run.js";
 import { failed, type OnDurabilityError, PosixHandle, release } from "./handle.js";
@@ -113,7 +114,7 @@ export class PosixVolume implements Volume {
     const judged = judge(kind, type);
     // This id changes with every start of the kernel.
     const bootId = readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
-    const calls = judged.kind === "local" ? thread : steady;
+    const calls = judged.kind === "local" ? thread : isOnCephFs(root) ? cephCalls : steady;
     const caches = judged.kind === "local" ? undefined : new Caches(type);
     const volume = new PosixVolume(
       calls,

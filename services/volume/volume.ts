@@ -35,6 +35,8 @@ export const XATTR_BYTES_MAX = 64 * 1024;
 export interface Attributes {
   readonly mode: number;
   readonly mtimeNs: bigint;
+  /** Whether `mtimeNs` only stands for the present. `Handle.fill` may then keep the time of its write, if that is no earlier. */
+  readonly isNow?: boolean | undefined;
   /** Set as far as this process has the right to. */
   readonly owner?: Owner | undefined;
   /** Set on a file that has none yet. */

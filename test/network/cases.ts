@@ -2,11 +2,12 @@
 
 import assert from "node:assert/strict";
 import { open, readdir, readFile } from "node:fs/promises";
+import type { Intent } from "../../services/model/operation-request.js";
 import type { FilePath } from "../../services/model/path.js";
 import { isStale } from "../../services/volume/steady.js";
 import { Cleanup } from "../cluster/cleanup.js";
 import { startRedis } from "../cluster/redis.js";
-import { type Core, refusal, type Tamper, World } from "../regress/core.js";
+import { type Core, refusal, type Tamper, toWrite, World } from "../regress/core.js";
 import { newDirectory, type SharedVolume } from "./shared-volume.js";
 
 /** The cores of two replicas, each with its own mount of an empty volume. */
@@ -89,6 +90,33 @@ export const CASES: Readonly<Record<string, (pair: Pair) => Promise<void>>> = {
     await assert.rejects(late(), { reason: "PATH_NOT_FOUND" });
     await one.write("late/file", "new");
     assert.equal((await late()).files.length, 1);
+  },
+
+  async "a file has the time of its change on both hosts, or the one that was asked for"({ one, other }) {
+    const timesOf = async (intent: Intent): Promise<bigint[]> => {
+      const recorded = (await one.changeAll([intent])).record?.changes[0]?.mtimeNs;
+      await other.volume.refresh(FILE);
+      const found = await Promise.all([one, other].map(({ volume }) => volume.peek(FILE)));
+      return [...new Set([recorded, ...found.map((stats) => stats?.mtimeNs)])] as bigint[];
+    };
+    for (const text of ["new", "replaced", ""]) {
+      const beforeMs = Date.now();
+      const [mtimeNs = 0n, ...others] = await timesOf(toWrite(FILE, text));
+      const timeMs = Math.round(Number(mtimeNs / 1_000n) / 1_000);
+      assert.deepEqual(others, []);
+      assert(beforeMs <= timeMs && timeMs <= Date.now() + 1, `${timeMs} after ${beforeMs}`);
+    }
+    const mtimeNs = 1_000_000_000n * 1_000_000_000n;
+    assert.deepEqual(await timesOf({ ...toWrite(FILE, "dated"), mtimeNs }), [mtimeNs]);
+  },
+
+  async "a file is never older than the change before it, whose replica had a clock that was ahead"({
+    one: { volume },
+  }) {
+    const mtimeNs = BigInt(Math.ceil(Date.now() / 1000) + 3_600) * 1_000_000_000n;
+    await using staged = await volume.create(volume.control("uploads/ahead"));
+    const { stat } = await staged.fill(Buffer.from("text"), { mode: 0o640, mtimeNs, isNow: true });
+    assert.deepEqual([stat.mtimeNs, stat.mode], [mtimeNs, 0o640]);
   },
 
   "I2: a fenced writer leaves the file alone that its replica reads": (pair) =>
