@@ -5,9 +5,9 @@ import path from "node:path";
  * Only those calls of an overwrite that the commit protocol cannot do without: stage, take the baton, write, flush and
  * publish. There is no RPC, lease, journal or verification, so this shows what the file system allows.
  */
-export function bareProtocol(root: string, bytes: Uint8Array): (file: string) => Promise<void> {
+export function bareProtocol(root: string): (file: string, bytes: Uint8Array) => Promise<void> {
   const epochs = new Map<string, number>();
-  return async (file) => {
+  return async (file, bytes) => {
     const [own, live] = [path.join(root, "own", file), path.join(root, "live", file)];
     const epoch = epochs.get(file) ?? 0;
     epochs.set(file, epoch + 1);

@@ -12,6 +12,7 @@ import { GlusterFs } from "../../test/network/glusterfs.js";
 import { mountOnTwoHosts, newDirectory, type Start } from "../../test/network/shared-volume.js";
 import { HandLoop } from "../contenders/hand-loop.js";
 import { bareProtocol } from "./bare-protocol.js";
+import { bareService } from "./bare-service.js";
 import { plainReaders } from "./plain-readers.js";
 import { requests } from "./requests.js";
 
@@ -24,6 +25,7 @@ const CALLERS = [1, 16];
 const BYTES = Buffer.alloc(4096, "x");
 
 type Write = (file: string) => Promise<unknown>;
+type Round = Record<"hand" | "safefile" | "bare" | "served", number>;
 
 /** Overwrites a second by `callers`, each of which has files of its own. */
 async function rate(write: Write, callers: number, ms = ROUND_MS): Promise<number> {
@@ -40,6 +42,15 @@ async function rate(write: Write, callers: number, ms = ROUND_MS): Promise<numbe
 const median = (numbers: readonly number[]): number =>
   numbers.toSorted((left, right) => left - right)[numbers.length >> 1] as number;
 
+function summary(rounds: readonly Round[]): string {
+  const perSecond = (name: keyof Round): string => median(rounds.map((each) => each[name])).toFixed(0);
+  const times = (name: keyof Round): string => {
+    const ratios = rounds.map((each) => each[name] / each.hand);
+    return `${median(ratios).toFixed(2)} times (${Math.min(...ratios).toFixed(2)} to ${Math.max(...ratios).toFixed(2)})`;
+  };
+  return `Safefile ${perSecond("safefile")} a second, by hand ${perSecond("hand")}: ${times("safefile")}; the protocol's calls alone ${times("bare")}, behind gRPC ${times("served")}`;
+}
+
 async function measure(name: string, start: Start): Promise<void> {
   const cleanup = new Cleanup();
   try {
@@ -51,25 +62,23 @@ async function measure(name: string, start: Start): Promise<void> {
     const loop = new HandLoop(`${mount}/by-hand`);
     const hand: Write = (file) => loop.write(file, BYTES);
     const safefile: Write = async (file) => running[0]?.client.write(file, BYTES);
-    const bare = bareProtocol(`${mount}/bare`, BYTES);
+    const [overwrite, call] = [bareProtocol(`${mount}/bare`), await bareService(cleanup, `${mount}/served`)];
+    const bare: Write = (file) => overwrite(file, BYTES);
+    const served: Write = (file) => call(file, BYTES);
     // The second time replaces files.
-    for (const write of [hand, safefile, bare, hand, safefile, bare])
+    for (const write of [hand, safefile, bare, served, hand, safefile, bare, served])
       await Promise.all(Array.from({ length: PATHS }, (_, at) => write(`d/${at}`)));
-    for (const write of [hand, safefile]) await rate(write, 16, WARM_MS);
+    for (const write of [hand, served, safefile]) await rate(write, 16, WARM_MS);
     for (const callers of CALLERS) {
-      const rounds: Record<"hand" | "safefile" | "bare", number>[] = [];
+      const rounds: Round[] = [];
       for (let round = 0; round < ROUNDS; round++)
         rounds.push({
           hand: await rate(hand, callers),
           safefile: await rate(safefile, callers),
           bare: await rate(bare, callers),
+          served: await rate(served, callers),
         });
-      const ratio = median(rounds.map((each) => each.safefile / each.hand));
-      const bound = median(rounds.map((each) => each.bare / each.hand));
-      const [byHand, bySafefile] = [rounds.map((each) => each.hand), rounds.map((each) => each.safefile)];
-      process.stdout.write(
-        `${name}, ${callers} callers: Safefile ${median(bySafefile).toFixed(0)} a second, by hand ${median(byHand).toFixed(0)}: ${ratio.toFixed(2)} times; the protocol's calls alone ${bound.toFixed(2)} times\n`,
-      );
+      process.stdout.write(`${name}, ${callers} callers: ${summary(rounds)}\n`);
     }
     await running[0]?.replica.stop();
     for (const line of [await requests(volume), ...(await plainReaders(volume))])
