@@ -6,8 +6,9 @@ import type { OperationRecord } from "../model/record.js";
 import type { Volume } from "../volume/volume.js";
 import { Followed } from "./followed.js";
 import { FRAME_HEADER_BYTES, FrameType } from "./frame.js";
+import { FrameReads } from "./frame-reads.js";
 import { NOTHING_PACKED, type Packed, type PackedReceipt } from "./packed.js";
-import { incarnationName, JOURNAL_START, journalDirectory, type Mark, segmentOf } from "./position.js";
+import { incarnationName, JOURNAL_START, journalDirectory, type Mark, type Position, segmentOf } from "./position.js";
 import { JournalCorruptError, JournalReader, type Reading, readFrameAt, type Span } from "./reader.js";
 import { type Checkpoint, decodeAbort, decodeOperation, encodeAbort, encodeOperation } from "./record.js";
 import { Table } from "./table.js";
@@ -34,6 +35,8 @@ export class Journals {
   private readonly followed = new Map<IncarnationId, Followed>();
   private readonly aborts = new Set<OperationId>();
   private readonly cache: LRUCache<string, OperationRecord>;
+  private readonly frames: FrameReads;
+  private readonly reading = new Map<OperationId, Promise<OperationRecord>>();
   /** The sequence of the record that `seal` wrote last. */
   private sealed = 0;
 
@@ -44,6 +47,7 @@ export class Journals {
     private readonly limits: JournalsLimits,
     readonly packed: Packed = NOTHING_PACKED,
   ) {
+    this.frames = new FrameReads(volume, limits.recordBytesMax);
     this.cache = new LRUCache({
       maxSize: limits.recordsCachedBytesMax,
       sizeCalculation: (record) => 512 + inlineBytes(record),
@@ -137,14 +141,28 @@ export class Journals {
     const isOwn = incarnation === this.incarnation;
     const place = isOwn ? this.own.get(sequence) : await this.follow(incarnation).find(sequence);
     if (!place || place.segment < this.firstSegmentOf(incarnation)) return undefined;
-    const at = { incarnation, ...place };
-    const frame = await readFrameAt(this.volume, at, this.limits.recordBytesMax);
+    // The paths of a transaction are often asked for at the same time.
+    let reading = this.reading.get(operation);
+    if (!reading) {
+      reading = this.readRecord(operation, { incarnation, ...place }).finally(() => this.reading.delete(operation));
+      this.reading.set(operation, reading);
+    }
+    return await reading;
+  }
+
+  private async readRecord(operation: OperationId, at: Position): Promise<OperationRecord> {
+    const frame = await this.frames.at(at);
     // A copy: a decoded record points into its payload, and in the cache it would keep the whole buffer that was read.
     const record = decodeOperation(new Uint8Array(frame.payload));
     if (record.operation !== operation)
       throw new JournalCorruptError(at, `${record.operation} instead of ${operation}`);
     this.cache.set(operation, record);
     return record;
+  }
+
+  /** Whether `incarnation` is this one, and its journal has no durable record after `sequence`. */
+  endsAt(incarnation: IncarnationId, sequence: number): boolean {
+    return incarnation === this.incarnation && this.writer.end.sequence <= sequence;
   }
 
   /** The incarnations that have a journal on the volume or in packs, oldest first. */
@@ -167,15 +185,19 @@ export class Journals {
   }
 
   /**
-   * As `scan`, for every record after `sequence`. It begins with the segment that holds that record, so it yields
-   * earlier records, too. Then come the receipts of those that are packed, which may repeat some.
+   * As `scan`, for every record after `sequence`; damage before that record is passed over. Then come the receipts of
+   * those that are packed, which may repeat some.
    */
   async *scanSince(incarnation: IncarnationId, sequence: number): AsyncGenerator<Scanned | PackedReceipt> {
     const names = (await this.volume.list(this.volume.control(journalDirectory(incarnation)))) ?? [];
     let segment = Math.max(1, ...names.flatMap((name) => segmentOf(name) ?? []));
     while (segment > this.firstSegmentOf(incarnation) && !(await this.beginsBy(incarnation, segment, sequence)))
       segment -= 1;
-    const from = segment === 1 ? JOURNAL_START : { sequence: undefined, segment, offset: 0 };
+    let from: Span["from"] = segment === 1 ? JOURNAL_START : { sequence: undefined, segment, offset: 0 };
+    for await (const scanned of this.read(incarnation, "salvaging", { from })) {
+      if (scanned.sequence > sequence) break;
+      from = scanned.next;
+    }
     yield* this.read(incarnation, "strict", { from });
     yield* this.packed.since(incarnation, sequence);
   }

@@ -112,6 +112,9 @@ export class JournalReader {
         if (this.reading === "strict" && !(await this.isTornTail(open, this.offset + at, before)))
           return await this.readWindow(windowBytes); // the writer has completed it meanwhile
         const next = this.reading === "strict" ? undefined : this.behindDamage(bytes, at, before);
+        // The record that vouches for a damaged one follows its whole group, which may be larger than the window.
+        const isOpen = this.reading !== "strict" && !next && at === 0 && bytes.length === windowBytes;
+        if (isOpen && this.seemsWritten(bytes)) return await this.readWindow(windowBytes * 2);
         this.isBlocked = next !== undefined;
         if (!next || this.reading === "following") break;
         [at, sequence] = next;
@@ -160,15 +163,24 @@ export class JournalReader {
   }
 
   /**
-   * Where records go on behind damage: at the first later one that says that the record due at `at` was durable. So a
-   * search for one record is not stopped by damage to another.
+   * Where records go on behind damage, if a later one says that the record due at `at` was durable. Then so were the others
+   * of its group. So a search for one record is not stopped by damage to another.
    */
   private behindDamage(bytes: Buffer, at: number, sequence: number): [at: number, sequence: number] | undefined {
+    let first: [at: number, sequence: number] | undefined;
     for (let found = bytes.indexOf(this.id, at); found !== -1; found = bytes.indexOf(this.id, found + 1)) {
       const frame = found - 24 > at && decodeFrame(bytes, found - 24, this.id, this.recordBytesMax);
-      if (typeof frame === "object" && frame.durableSequence > sequence) return [found - 24, frame.sequence - 1];
+      // An earlier frame is part of a content: a copy of this journal.
+      if (typeof frame !== "object" || frame.sequence <= sequence) continue;
+      first ??= [found - 24, frame.sequence - 1];
+      if (frame.durableSequence > sequence) return first;
     }
     return undefined;
+  }
+
+  /** Whether `bytes` are more than the zeros that are written ahead: they begin with something, or hold a header. */
+  private seemsWritten(bytes: Buffer): boolean {
+    return bytes.subarray(0, FRAME_HEADER_BYTES).some((byte) => byte !== 0) || bytes.includes(this.id);
   }
 
   /** Whether the record due at `from` is there after all: another process may be writing this journal. */

@@ -172,7 +172,7 @@ test("I9: damage before a final checkpoint does not matter, and before any other
   assert.equal(textOf(await scan(true, second)), "r3");
 });
 
-test("a scan from a record on reads its segment, or also the one before when its beginning is damaged", async (t) => {
+test("a scan begins behind a record, and meets damage from that record on", async (t) => {
   const { ours, theirs, fileOf, reads } = await start(t);
   const places: Appended[] = [];
   await writeFile(path.join(path.dirname(fileOf(1)), "notes"), "no segment");
@@ -184,12 +184,9 @@ test("a scan from a record on reads its segment, or also the one before when its
     const scanned = await all(ours.journals.scanSince(theirs.incarnation, sequence));
     return [scanned[0]?.sequence, scanned.at(-1)?.sequence];
   };
-  assert.deepEqual(await since(0), [1, 24]);
-  assert.deepEqual(await since(1), [1, 24]);
-  assert.deepEqual(await since(firstOf(2)), [firstOf(2), 24]);
-  assert.deepEqual(await since(firstOf(3) - 1), [firstOf(2), 24]);
-  assert.deepEqual(await since(firstOf(3)), [firstOf(3), 24]);
-  assert.deepEqual(await since(1_000), [firstOf(4), 24]);
+  for (const sequence of [0, 1, firstOf(2), firstOf(3) - 1, firstOf(3)])
+    assert.deepEqual(await since(sequence), [sequence + 1, 24]);
+  assert.deepEqual(await since(1_000), [undefined, undefined]);
   assert.deepEqual(await all(ours.journals.scanSince(ulid() as IncarnationId, 1)), []);
   reads.failure = ioError("EIO");
   await assert.rejects(since(firstOf(3)), { code: "EIO" });
@@ -198,7 +195,7 @@ test("a scan from a record on reads its segment, or also the one before when its
   await file.write(Buffer.alloc(10), 0, 10, 5);
   await file.close();
   await assert.rejects(since(firstOf(3)), JournalCorruptError);
-  assert.deepEqual(await since(firstOf(4)), [firstOf(4), 24]);
+  assert.deepEqual(await since(firstOf(4)), [firstOf(4) + 1, 24]);
 });
 
 test("a record that a scan has read is found without reading the journal again", async (t) => {

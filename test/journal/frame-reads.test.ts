@@ -1,0 +1,60 @@
+import assert from "node:assert/strict";
+import { readFileSync, writeFileSync } from "node:fs";
+import path from "node:path";
+import { type TestContext, test } from "node:test";
+import { FrameType } from "../../services/journal/frame.js";
+import { FrameReads } from "../../services/journal/frame-reads.js";
+import { type Position, segmentName } from "../../services/journal/position.js";
+import { JournalCorruptError } from "../../services/journal/reader.js";
+import { type Tamper, toWrite, World } from "../regress/core.js";
+
+const RECORD_BYTES_MAX = 8 * 1024 * 1024;
+
+/** A journal with a frame of each size, filled with its number. */
+async function journalOf(t: TestContext, sizes: readonly number[]) {
+  const world = await World.start(t);
+  const reads: number[] = [];
+  const tamper: Tamper = {
+    readPiece: (real, name, sizeBytes, position) => {
+      reads.push(sizeBytes);
+      return real.readPiece(name, sizeBytes, position);
+    },
+  };
+  const core = await world.core({ tamper, config: { recordsCachedBytesMax: 1 } });
+  const payloads = sizes.map((sizeBytes, number) => Buffer.alloc(sizeBytes, number + 1));
+  const places = await Promise.all(payloads.map((payload) => core.writer.append(FrameType.abort, payload)));
+  const frames = new FrameReads(core.volume, RECORD_BYTES_MAX);
+  const read = async (at: Position) => Buffer.from((await frames.at(at)).payload);
+  return { world, core, reads, payloads, places, read };
+}
+
+test("neighbours that are asked for together share a read, in any order", async (t) => {
+  const { reads, payloads, places, read } = await journalOf(t, Array(20).fill(16_384));
+  assert.deepEqual(await Promise.all(places.toReversed().map(read)), payloads.toReversed());
+  assert.equal(reads.length, 1);
+});
+
+test("frames of any sizes read back whole, and what lies far between them is not read", async (t) => {
+  const { reads, payloads, places, read } = await journalOf(t, [1, 0, 70_000, 3_000_000, 5, 5, 900_000]);
+  const wanted = <Each>(all: readonly Each[]) => all.toSpliced(3, 1);
+  assert.deepEqual(await Promise.all(wanted(places).map(read)), wanted(payloads));
+  assert.ok(reads.reduce((sum, sizeBytes) => sum + sizeBytes) < 1_100_000, String(reads));
+});
+
+test("I9: a damaged frame is reported, and its neighbours are read", async (t) => {
+  const { world, payloads, places, read } = await journalOf(t, [100, 100, 100]);
+  const { incarnation, segment, offset } = places[1] as Position;
+  const file = path.join(world.root, ".safefile", segmentName(incarnation, segment));
+  writeFileSync(file, readFileSync(file).fill(9, offset + 60, offset + 61));
+  const found = await Promise.all(places.map((at) => read(at).catch((error) => error instanceof JournalCorruptError)));
+  assert.deepEqual(found, [payloads[0], true, payloads[2]]);
+});
+
+test("the paths of one record that are asked for together share its read", async (t) => {
+  const { core, reads } = await journalOf(t, []);
+  const intents = ["a", "b", "c"].map((name) => toWrite(name, name));
+  const { operation } = await core.changeAll(intents);
+  reads.length = 0;
+  const found = await Promise.all(intents.map(({ path }) => core.journals.find(operation, path)));
+  assert.deepEqual([new Set(found).size, found[0]?.operation, reads.length], [1, operation, 1]);
+});
