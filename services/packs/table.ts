@@ -25,14 +25,36 @@ export interface KeyRange {
 
 export const asKey = (bytes: Uint8Array): string => asBuffer(bytes).toString("latin1");
 
+/** Where the entries begin in the blocks that were searched. */
+const starts = new WeakMap<Buffer, readonly number[]>();
+
+const valueAt = (raw: Buffer, at: number): number => at + ENTRY_HEADER_BYTES + raw.readUInt8(at);
+const keyAt = (raw: Buffer, at: number): string => raw.toString("latin1", at + ENTRY_HEADER_BYTES, valueAt(raw, at));
+const endAt = (raw: Buffer, at: number): number => valueAt(raw, at) + raw.readUInt32LE(at + 1);
+
 /** The entries of a block, from the first whose key is not below `fromKey`. */
 export function* entriesIn(raw: Buffer, fromKey = ""): Generator<Entry> {
-  for (let at = 0; at < raw.length; ) {
-    const valueAt = at + ENTRY_HEADER_BYTES + raw.readUInt8(at);
-    const key = raw.toString("latin1", at + ENTRY_HEADER_BYTES, valueAt);
-    at = valueAt + raw.readUInt32LE(at + 1);
-    if (key >= fromKey) yield { key, value: raw.subarray(valueAt, at) };
+  for (let at = fromKey === "" ? 0 : search(raw, fromKey); at < raw.length; at = endAt(raw, at))
+    yield { key: keyAt(raw, at), value: raw.subarray(valueAt(raw, at), endAt(raw, at)) };
+}
+
+/** Where the first entry begins whose key is not below `key`; the end of the block if there is none. */
+function search(raw: Buffer, key: string): number {
+  const known = starts.get(raw) ?? startsIn(raw);
+  let low = 0;
+  for (let high = known.length; low < high; ) {
+    const middle = (low + high) >>> 1;
+    if (keyAt(raw, known[middle]!) < key) low = middle + 1;
+    else high = middle;
   }
+  return known[low] ?? raw.length;
+}
+
+function startsIn(raw: Buffer): number[] {
+  const found: number[] = [];
+  for (let at = 0; at < raw.length; at = endAt(raw, at)) found.push(at);
+  starts.set(raw, found);
+  return found;
 }
 
 /** Those of the sorted `blocks` that may have keys of `wanted`. */
