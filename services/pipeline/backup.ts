@@ -91,7 +91,7 @@ export class Backup {
     // outcome (I5), and not fail because of what its first run left.
     await eachOf([...intents, ...checks], PARALLEL, async ({ path }) => {
       const head = await this.heads.headAt(path, locked.attempt.batonOf(path).last);
-      heads.set(path, head && alone(head));
+      heads.set(path, head && intents.length + checks.length > PARALLEL ? alone(head) : head);
       // Only this path of the record: the others may have earlier changes that must be indexed first.
       for (const record of await this.chainNotIndexed(path, head, locked, known))
         notIndexed.set(`${record.operation} ${path}`, onlyPath(record, path));
@@ -141,7 +141,10 @@ export class Backup {
 
   private async base(intent: Intent, part: number, head: Head | undefined, locked: LockedOperation): Promise<PathBase> {
     const { path } = intent;
-    const found = await this.find(path, head, locked.attempt.takeFound(part));
+    const look = locked.attempt.takeFound(part);
+    const proven = look && locked.attempt.wasStagedAtLooks && this.provenBy(look.stat, head);
+    if (proven) return await this.baseAt(intent, part, undefined, proven, head, locked);
+    const found = await this.find(path, head, look?.live && { live: look.live, stat: look.stat });
     const live = found?.live;
     const isOnly = locked.plan.operation.intents.length === 1;
     if (live && isOnly) locked.held.use(live);
@@ -153,6 +156,12 @@ export class Backup {
       // A transaction may have too many files to keep them open. Publishing locates them again.
       if (!isOnly) await live?.[Symbol.asyncDispose]();
     }
+  }
+
+  /** What a look proves by itself while no rival has published. Undefined when the file has to be located and compared. */
+  private provenBy(found: Stat | undefined, head: Head | undefined): Found | undefined {
+    if (!found) return { found, isHead: !head || leavesNothing(head.change) };
+    return head && found.type === "file" && this.heads.hasSeen(head, found) ? { found, isHead: true } : undefined;
   }
 
   /**
@@ -188,7 +197,8 @@ export class Backup {
     if (stats.found) checkType(intent, stats.found);
     // A single file commits when it gets its live name. All other operations commit first and change live names later,
     // which must not fail then, so it is tried here.
-    if (!intent.source || locked.plan.operation.intents.length > 1) await this.volume.dryRun(path);
+    const commitsFirst = !intent.source || locked.plan.operation.intents.length > 1;
+    if (commitsFirst && !locked.attempt.looks[part]?.isChangeable) await this.volume.dryRun(path);
     let external: ExternalChange | undefined;
     let content: Content | undefined = head?.change.content;
     if (!stats.isHead) {

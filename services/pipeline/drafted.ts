@@ -1,4 +1,4 @@
-import { sameBytes } from "../model/content.js";
+import { type Content, sameBytes } from "../model/content.js";
 import type { Draft } from "../volume/lane/jobs.js";
 import type { Attributes, Handle, Inspected } from "../volume/volume.js";
 import { isPlain } from "./drafts.js";
@@ -21,6 +21,12 @@ export class Drafted {
     /** Set if the whole draft is in the file. */
     private readonly filled: Inspected | undefined,
   ) {}
+
+  /** The bytes of `content`, if they are the draft and have read back with its digest. */
+  holding({ body, sha256 }: Content): Uint8Array | undefined {
+    const isDraft = "inline" in body && body.inline === this.draft?.bytes;
+    return isDraft && this.filled && sameBytes(this.filled.sha256, sha256) ? body.inline : undefined;
+  }
 
   /** `Handle.fill`, which has nothing left to do if the draft was right. */
   async fill(bytes: Uint8Array, wanted: Attributes): Promise<Inspected> {

@@ -158,6 +158,12 @@ export class Execute {
       const { sha256, bytes } = source;
       return { sha256, sizeBytes: bytes.length, body: { inline: bytes }, attributes: base.content, held: bytes };
     }
+    const stored = source.from === "revision" ? await source.find() : undefined;
+    const held =
+      stored && stored.sizeBytes <= Math.min(inlineBytesMax, this.limits.uploadBytesMax) && draft.holding(stored);
+    // The stage `verify` applies the content rules.
+    if (held)
+      return { sha256: stored.sha256, sizeBytes: held.length, body: { inline: held }, attributes: stored, held };
     const given = await give(source, base, bases, this.store);
     const written = await this.pour(given, draft, inlineBytesMax, base.intent);
     if (source.from === "patch" && source.sha256 && !sameBytes(source.sha256, written.sha256))

@@ -62,6 +62,8 @@ export class Attempt implements AsyncDisposable {
   readonly published: (Stat | undefined)[] = [];
   /** What the lane saw and wrote right after the batons were taken, by index of the part. */
   looks: readonly Omit<Look, "live">[] = [];
+  /** Whether the lane found the operation still staged after those looks. */
+  wasStagedAtLooks = false;
   /** The looks whose live names were not handed over yet. */
   private found: (Look | undefined)[] = [];
   private isPublished = false;
@@ -105,7 +107,7 @@ export class Attempt implements AsyncDisposable {
   private async enterLane(paths: readonly FilePath[], drafts: readonly (Draft | undefined)[]): Promise<void> {
     this.staged = true;
     const known = paths.map(pathHash).map((hash) => this.allBatons.takeGuess(hash) ?? hash);
-    const { files, batons, looks, error } = await laneOf(this.volume).enter({
+    const { files, batons, looks, isStillStaged, error } = await laneOf(this.volume).enter({
       operation: this.operation,
       directory: this.asDirectory ? this.stagedAt : undefined,
       parts: this.parts.map((part, at) => [this.nameOf(part, at), part.path, part.makes === "file", drafts[at]]),
@@ -113,6 +115,7 @@ export class Attempt implements AsyncDisposable {
     });
     this.files.push(...files);
     this.looks = looks;
+    this.wasStagedAtLooks = isStillStaged === true;
     this.found = [...looks];
     for (const [at, baton] of batons.entries()) {
       this.allBatons.note(baton);
@@ -122,7 +125,7 @@ export class Attempt implements AsyncDisposable {
   }
 
   /** The live file that `enter` found. It is handed over once; the caller disposes of it. */
-  takeFound(part = 0): Pick<Look, "live" | "stat"> | undefined {
+  takeFound(part = 0): Look | undefined {
     const found = this.found[part];
     this.found[part] = undefined;
     return found;

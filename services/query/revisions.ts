@@ -35,7 +35,7 @@ export class Revisions {
   /** The newest committed change of `path`; undefined when the service never changed it. */
   async head(path: FilePath): Promise<Head | undefined> {
     const hash = pathHash(path);
-    let baton = await this.batons.look(hash);
+    let baton = await this.batons.see(hash);
     for (let looks = 1; baton && !isFinished(baton) && looks < LOOKS_MAX; looks++) {
       const decided = await this.decidedBy(baton.owner, path);
       if (decided) return decided;

@@ -67,6 +67,8 @@ export interface Calls {
   rightsBeneath(root: number, path: string): Promise<DirectoryRights | undefined>;
   /** True if `dryRun` finds nothing. False also where this is no faster than the single calls. */
   isChangeable(root: number, path: string, control: number): Promise<boolean>;
+  /** True if a file has neither extended attributes nor an ACL. False also where this is no faster than reading them. */
+  isBare(path: string): Promise<boolean>;
   /** Opens a plain file, reads and closes it. Undefined where the caller has to make these calls one by one. */
   readPiece(path: string, sizeBytes: number, position: number): Promise<Uint8Array | undefined>;
   fstat(fd: number): Promise<Stat>;

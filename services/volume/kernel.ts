@@ -9,7 +9,7 @@ import { baseNameOf, type FilePath, parentOf } from "../model/path.js";
 import type { Calls, Examined } from "./calls.js";
 import { isChangeableNow } from "./dry-run.js";
 import { JOBS } from "./lane/on-thread.js";
-import { hasXattrsNow, openBeneathNow, openFileNow, readXattrsNow, writeBackNow } from "./native.js";
+import { hasXattrsNow, isBareNow, openBeneathNow, openFileNow, readXattrsNow, writeBackNow } from "./native.js";
 import { fillNow, inspectNow, lookNow, plainNow, readNow, releaseNow, rightsNow, statNow } from "./now.js";
 import { type PackedFound, packInspected, packStat, toStat } from "./stat.js";
 import { surveyNow } from "./survey.js";
@@ -103,6 +103,7 @@ const KERNEL: Implementations = {
     }
   },
   rightsBeneath: rightsNow,
+  isBare: isBareNow,
   isChangeable(root: number, path: FilePath, control: number) {
     const directory = openBeneathNow(root, parentOf(path) || ".");
     if (directory === undefined) return false;

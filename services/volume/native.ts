@@ -251,6 +251,9 @@ export async function syncFileSystem(fd: number): Promise<void> {
 /** Whether an open file has extended attributes, on this thread. True as well if that cannot be told. */
 export const hasXattrsNow = (fd: number): boolean => Number(flistxattr(fd, null, 0)) !== 0;
 
+/** Whether what is at `path` certainly has no extended attributes, on this thread. A symlink is not followed. */
+export const isBareNow = (path: string): boolean => Number(llistxattr(path, null, 0)) === 0;
+
 export async function setXattr(fd: number, name: string, value: Uint8Array): Promise<void> {
   await callInPool(fsetxattr, fd, name, value, value.length, 0);
 }

@@ -105,9 +105,13 @@ export function rightsNow(root: number, path: string) {
   const directory = openBeneathNow(root, path);
   if (directory === undefined) return undefined;
   try {
-    const acls = readXattrsNow(directory, ACL, XATTR_BYTES_MAX);
-    return acls && toRights(fs.fstatSync(directory), acls);
+    return rightsOfOpenNow(directory);
   } finally {
     releaseNow(directory);
   }
+}
+
+export function rightsOfOpenNow(directory: number) {
+  const acls = readXattrsNow(directory, ACL, XATTR_BYTES_MAX);
+  return acls && toRights(fs.fstatSync(directory), acls);
 }

@@ -4,7 +4,7 @@ import fs from "node:fs";
 import { promisify } from "node:util";
 import type { Calls, Filling } from "./calls.js";
 import { dataIn } from "./holes.js";
-import { beginWriteBack, openBeneath, writeBack } from "./native.js";
+import { beginWriteBack, OPEN_PLAIN, openBeneath, writeBack } from "./native.js";
 import { counted, pulse } from "./pulse.js";
 import { toStat } from "./stat.js";
 import { codeOf, type Inspected, type Owner, type Stat, unless } from "./volume.js";
@@ -60,6 +60,7 @@ export const pool: Calls = {
   examineBeneath: async () => undefined,
   rightsBeneath: async () => undefined,
   isChangeable: async () => false,
+  isBare: async () => false,
   readPiece: async () => undefined,
   inspect: async (fd, sizeBytes) => {
     const digest = createHash("sha256");
@@ -86,6 +87,20 @@ export const pool: Calls = {
   rmdir: counted(promisify(fs.rmdir)),
   readdir: counted((path) => readDirectory(path)),
 };
+
+/** `Calls.readPiece` for a local volume, whose reads need not get past a cache. */
+export async function readInPool(path: string, sizeBytes: number, position: number): Promise<Uint8Array | undefined> {
+  const fd = await pool.open(path, OPEN_PLAIN).catch(() => undefined);
+  if (fd === undefined) return undefined;
+  try {
+    const stat = await pool.fstat(fd);
+    if (stat.type !== "file") return undefined;
+    const piece = Buffer.allocUnsafe(Math.max(0, Math.min(sizeBytes, stat.sizeBytes - position)));
+    return (await pool.read(fd, piece, position)) === piece.length ? piece : undefined;
+  } finally {
+    await pool.close(fd).catch(() => undefined); // nothing was written
+  }
+}
 
 /** `Calls.fill`, with `afterWrite` in the place of the start of the write-back. */
 export async function fill(

@@ -412,12 +412,12 @@ export class PosixVolume implements Volume {
     return this.calls === thread ? (inOrder(calls) as Promise<Ended<Each>>) : oneByOne(calls);
   }
 
-  xattrs(name: Name): Promise<Xattrs> {
-    return xattrsAt(name.at);
+  async xattrs(name: Name): Promise<Xattrs> {
+    return (await this.calls.isBare(name.at)) ? {} : await xattrsAt(name.at);
   }
 
-  acl(name: Name): Promise<Uint8Array> {
-    return readAcl(name.at);
+  async acl(name: Name): Promise<Uint8Array> {
+    return (await this.calls.isBare(name.at)) ? NO_ACL : await readAcl(name.at);
   }
 
   async rights(directory: FilePath | ""): Promise<DirectoryRights | undefined> {

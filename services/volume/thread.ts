@@ -3,7 +3,7 @@ import { Worker } from "node:worker_threads";
 import type { Calls, Filling } from "./calls.js";
 import type { Answer, CallName, JobName, Sent } from "./kernel.js";
 import { Slots } from "./lane/slots.js";
-import { pool } from "./pool.js";
+import { pool, readInPool } from "./pool.js";
 import { pulse } from "./pulse.js";
 import { type PackedFound, unpackFound, unpackInspected, unpackStat } from "./stat.js";
 import { unpackSurvey } from "./survey.js";
@@ -17,8 +17,9 @@ const PIECE_BYTES_MAX = 64 * 1024;
  * callers that it has answered do. In one large message, the thread and all callers would wait for each other in turn.
  */
 const CALLS_MAX = 8;
-/** The most messages under way. Calls that come meanwhile travel together. */
+/** The most messages under way. Calls that come meanwhile travel together, up to this weight. */
 const MESSAGES_MAX = 8;
+const WEIGHT_MAX = 32;
 
 /** Calls that each replace several trips through the pool. */
 const SEVERAL: ReadonlySet<Sent[0]> = new Set([
@@ -33,6 +34,7 @@ const SEVERAL: ReadonlySet<Sent[0]> = new Set([
   "inspect",
   "inOrder",
   "isChangeable",
+  "isBare",
   "enter",
   "publish",
 ]);
@@ -83,6 +85,16 @@ class Order implements Waiting {
   };
 }
 
+/** Calls that wait to be sent together. */
+class Message {
+  readonly calls: Sent[] = [];
+  readonly callers: Waiting[] = [];
+  /** The buffers of the calls, which are transferred. */
+  readonly bytes: ArrayBuffer[] = [];
+  /** How many calls it is worth: each path of a job counts as one. */
+  weight = 0;
+}
+
 /**
  * Makes the short calls of all volumes of this process, on one thread. A synchronous call costs a fifth of a trip
  * through Node's pool, whose threads wake each other for every one. Here the calls of one turn of the event loop travel
@@ -90,25 +102,35 @@ class Order implements Waiting {
  */
 class CallThread {
   private worker: Worker | undefined;
-  private calls: Sent[] = [];
-  private callers: Waiting[] = [];
-  private bytes: ArrayBuffer[] = [];
+  /** The messages that are not sent yet, the oldest first. */
+  private readonly waiting: Message[] = [];
+  /** The buffers of the next call. */
+  private readonly bytes: ArrayBuffer[] = [];
   /** Where calls go while `inOrder` gathers them. */
   private order: Order | undefined;
   /** The callers of each message under way, the oldest first. */
   private readonly sent: Waiting[][] = [];
 
   call<T>(...sent: Sent): Promise<T> {
+    return this.weighed(1, sent);
+  }
+
+  /** As `call`, for a job that takes as long as `weight` calls. */
+  weighed<T>(weight: number, sent: Sent): Promise<T> {
     return new Promise<T>((resolve, reject) =>
-      (this.order ?? this).push(sent, { name: sent[0], resolve: resolve as Waiting["resolve"], reject }),
+      (this.order ?? this).push(sent, { name: sent[0], resolve: resolve as Waiting["resolve"], reject }, weight),
     );
   }
 
-  push(sent: Sent, caller: Waiting): void {
-    if (this.calls.length === 0) this.sendSoon();
-    this.calls.push(sent);
-    this.callers.push(caller);
-    if (this.calls.length === CALLS_MAX) this.send();
+  push(sent: Sent, caller: Waiting, weight = 1): void {
+    if (this.waiting.length === 0) this.sendSoon();
+    if ((this.waiting.at(-1)?.weight ?? WEIGHT_MAX) >= WEIGHT_MAX) this.waiting.push(new Message());
+    const message = this.waiting.at(-1) as Message;
+    message.calls.push(sent);
+    message.callers.push(caller);
+    if (this.bytes.length > 0) message.bytes.push(...this.bytes.splice(0));
+    message.weight += weight;
+    if (message.weight >= CALLS_MAX) this.send();
   }
 
   /** `Volume.inOrder`: the calls travel as one, which ends with the first that fails. */
@@ -147,32 +169,33 @@ class CallThread {
   }
 
   private send(): void {
-    if (this.calls.length === 0 || this.sent.length >= MESSAGES_MAX) return;
-    if (this.calls.length === 1 && this.sent.length === 0 && this.sendAlone()) return;
-    this.worker ??= this.start();
-    if (this.sent.length === 0) this.worker.ref();
-    pulse.begin();
-    this.sent.push(this.callers);
-    this.worker.postMessage(this.calls, this.bytes);
-    [this.calls, this.callers, this.bytes] = [[], [], []];
+    while (this.sent.length < MESSAGES_MAX) {
+      const message = this.waiting.shift();
+      if (!message) return;
+      if (message.calls.length === 1 && this.sent.length === 0 && this.sendAlone(message)) continue;
+      this.worker ??= this.start();
+      if (this.sent.length === 0) this.worker.ref();
+      pulse.begin();
+      this.sent.push(message.callers);
+      this.worker.postMessage(message.calls, message.bytes);
+    }
   }
 
   /** Makes a single call through the pool, unless it replaces several trips: a message would take longer. */
-  private sendAlone(): boolean {
-    const [[name, ...values], caller] = [this.calls[0] as Sent, this.callers[0] as Waiting];
+  private sendAlone({ calls, callers }: Message): boolean {
+    const [[name, ...values], caller] = [calls[0] as Sent, callers[0] as Waiting];
     if (SEVERAL.has(name) || name === "read") return false;
     (pool[name as CallName] as (...given: unknown[]) => Promise<unknown>)(...values).then(
       caller.resolve,
       caller.reject,
     );
-    [this.calls, this.callers, this.bytes] = [[], [], []];
     return true;
   }
 
   private answered(answers: readonly Answer[]): void {
     pulse.end();
     const callers = this.sent.shift() ?? [];
-    if (this.calls.length > 0) this.sendSoon();
+    if (this.waiting.length > 0) this.sendSoon();
     // Only calls under way keep the process from ending.
     if (this.sent.length === 0) this.worker?.unref();
     for (const [at, answer] of answers.entries()) deliver(callers[at], answer);
@@ -197,8 +220,9 @@ const calls = new CallThread();
 
 export const slots = new Slots();
 
-export const sendJob = <T>(name: JobName, root: number, control: number, job: object): Promise<T> =>
-  calls.call(name, root, control, job);
+/** Each of the job's paths counts as a call of its message. */
+export const sendJob = <T>(name: JobName, root: number, control: number, job: object, paths: number): Promise<T> =>
+  calls.weighed(paths, [name, root, control, job]);
 
 export const inOrder = calls.inOrder.bind(calls);
 
@@ -230,10 +254,11 @@ export const thread: Calls = {
       ? pool.examineBeneath(root, path, name, sizeBytes)
       : calls.call("examineBeneath", root, path, name, sizeBytes),
   isChangeable: on("isChangeable"),
+  isBare: on("isBare"),
   rightsBeneath: on("rightsBeneath"),
   readPiece: (path, sizeBytes, position) =>
     sizeBytes > PIECE_BYTES_MAX
-      ? pool.readPiece(path, sizeBytes, position)
+      ? readInPool(path, sizeBytes, position)
       : calls.call("readPiece", path, sizeBytes, position),
   inspect: (fd, sizeBytes) =>
     sizeBytes > PIECE_BYTES_MAX ? pool.inspect(fd, sizeBytes) : calls.call("inspect", fd, sizeBytes),

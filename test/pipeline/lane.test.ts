@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
 import { readdirSync, readFileSync, readlinkSync, statSync } from "node:fs";
-import { chmod, mkdir, rm, writeFile } from "node:fs/promises";
+import { chmod, chown, mkdir, rm, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { test } from "node:test";
 import type { Intent } from "../../services/model/operation-request.js";
@@ -75,4 +76,39 @@ test("I2: nothing of a wrong draft is published", async (t) => {
   }
   assert.equal((await refusal(core.write("f", "refused", "", { ifRevision: 1 }))).outcome, "NOT_COMMITTED");
   assert.equal(readFileSync(file, "utf8"), "+");
+});
+
+test("each path of a transaction gets the rights of its own directory, and no directory stays open", async (t) => {
+  const world = await World.start(t);
+  const core = await world.core({ isUnwrapped: true });
+  const at = (name: string) => path.join(world.root, "d", name);
+  await mkdir(at("m"), { recursive: true });
+  const isRoot = process.geteuid?.() === 0;
+  if (isRoot) await chown(at("m"), 0, 34);
+  await chmod(at("m"), 0o2755);
+  const names = ["a", "b", "m/a", "m/b", "z"];
+  const before = laneCounts.onThread;
+  await core.changeAll(names.map((name) => toWrite(`d/${name}`, name)));
+  assert.equal(laneCounts.onThread, before + 1);
+  for (const name of names) {
+    assert.equal(readFileSync(at(name), "utf8"), name);
+    assert.equal(statSync(at(name)).gid, isRoot && name.startsWith("m/") ? 34 : process.getegid?.());
+  }
+  assert.deepEqual(openBelow(at("")), []);
+});
+
+test("a transaction is refused for an immutable file among new ones", {
+  skip: process.geteuid?.() !== 0 && "needs root",
+}, async (t) => {
+  const world = await World.start(t);
+  const core = await world.core({ isUnwrapped: true });
+  await core.write("d/b", "frozen");
+  const file = path.join(world.root, "d/b");
+  if (spawnSync("chattr", ["+i", file]).status !== 0) return t.skip("this file system has no immutable files");
+  try {
+    const { outcome } = await refusal(core.changeAll(["a", "b", "c"].map((name) => toWrite(`d/${name}`, name))));
+    assert.deepEqual([outcome, readdirSync(path.dirname(file))], ["NOT_COMMITTED", ["b"]]);
+  } finally {
+    spawnSync("chattr", ["-i", file]);
+  }
 });

@@ -86,7 +86,7 @@ async function write(
   try {
     await attempt.enter(NEVER);
     const held = attempt.takeFound();
-    if (held) {
+    if (held?.live) {
       await using live = held.live;
       const now = await volume.stat(live);
       // A file that differs is allowed only when a rival operation has fenced this one and published since.

@@ -1,7 +1,9 @@
 import fs from "node:fs";
+import type { DirectoryRights } from "../../model/acl.js";
 import { baseNameOf, type FilePath, parentOf } from "../../model/path.js";
+import { isChangeableNow } from "../dry-run.js";
 import { CREATE, openBeneathNow, writeBackNow } from "../native.js";
-import { fillNow, lookNow, releaseNow, rightsNow, statNow, unlessCode, writeNow } from "../now.js";
+import { fillNow, lookNow, releaseNow, rightsOfOpenNow, statNow, unlessCode, writeNow } from "../now.js";
 import { secondsOf, toStat } from "../stat.js";
 import { DurabilityError, type Inspected, type Name, type Stat } from "../volume.js";
 import type { Disk, DiskFile, DiskLive } from "./disk.js";
@@ -42,37 +44,70 @@ export class DirectLive implements DiskLive {
   constructor(
     readonly directory: number,
     name: string,
+    private readonly ownsDirectory = true,
   ) {
     this.at = `/proc/self/fd/${directory}/${name}`;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    releaseNow(this.directory);
+    if (this.ownsDirectory) releaseNow(this.directory);
   }
 }
 
-/** A local volume by synchronous calls, for the volume's thread. */
-export class DirectDisk implements Disk<DirectFile, DirectLive> {
+/** The live directory that a job used last, with what the job has found out about it. */
+interface Parent {
+  readonly path: string;
+  readonly directory: number;
+  rights?: DirectoryRights | undefined;
+  isChangeable?: boolean;
+  /** The name that `peek` found missing last. */
+  missing?: FilePath | undefined;
+}
+
+/**
+ * A local volume by synchronous calls, for one job of the volume's thread. The paths of a job are sorted, so it opens and
+ * examines each of their directories about once.
+ */
+export class DirectDisk implements Disk<DirectFile, DirectLive>, Disposable {
   readonly kind = "local";
+  private parent: Parent | undefined;
 
   constructor(
     private readonly root: number,
     private readonly controlDirectory: number,
   ) {}
 
+  [Symbol.dispose](): void {
+    if (this.parent) releaseNow(this.parent.directory);
+    this.parent = undefined;
+  }
+
   control(name: string): Name {
     return { at: `/proc/self/fd/${this.controlDirectory}/${name}` };
   }
 
   /** The error does not say what is in the way. `Volume.locate` finds that out when the call is made again. */
-  locate(path: FilePath): DirectLive {
-    const directory = openBeneathNow(this.root, parentOf(path) || ".");
+  private open(path: string): number {
+    const directory = openBeneathNow(this.root, path || ".");
     if (directory === undefined) throw new Error("the directory cannot be opened");
-    return new DirectLive(directory, baseNameOf(path));
+    return directory;
   }
 
+  private enter(path: string): Parent {
+    if (this.parent?.path === path) return this.parent;
+    this[Symbol.dispose]();
+    this.parent = { path, directory: this.open(path) };
+    return this.parent;
+  }
+
+  /** The name is good until the next call for another directory. */
+  locate(path: FilePath): DirectLive {
+    return new DirectLive(this.enter(parentOf(path)).directory, baseNameOf(path), false);
+  }
+
+  /** The name may outlive the job. */
   find(path: FilePath) {
-    const live = this.locate(path);
+    const live = new DirectLive(this.open(parentOf(path)), baseNameOf(path));
     try {
       return { live, stat: this.stat(live) };
     } catch (error) {
@@ -81,8 +116,24 @@ export class DirectDisk implements Disk<DirectFile, DirectLive> {
     }
   }
 
+  peek(path: FilePath): Stat | undefined {
+    const stat = this.stat(this.locate(path));
+    this.enter(parentOf(path)).missing = stat ? undefined : path;
+    return stat;
+  }
+
+  dryRun(path: FilePath): void {
+    const parent = this.enter(parentOf(path));
+    // Only the directory can stand in the way of a missing name.
+    if (parent.isChangeable && parent.missing === path) return;
+    parent.isChangeable = isChangeableNow(path, parent.directory, baseNameOf(path), this.controlDirectory);
+    if (!parent.isChangeable) throw new Error("the path cannot be changed");
+  }
+
   rights(directory: FilePath | "") {
-    return rightsNow(this.root, directory || ".");
+    const parent = this.enter(directory);
+    parent.rights ??= rightsOfOpenNow(parent.directory);
+    return parent.rights;
   }
 
   create({ at }: Name, mode: number): DirectFile {

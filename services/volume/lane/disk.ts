@@ -23,6 +23,8 @@ export interface Disk<File extends DiskFile = DiskFile, Live extends DiskLive = 
   control(name: string): Name;
   locate(path: FilePath): Soon<Live>;
   find(path: FilePath): Soon<{ live: Live; stat: Stat | undefined }>;
+  peek(path: FilePath): Soon<Stat | undefined>;
+  dryRun(path: FilePath): Soon<void>;
   rights(directory: FilePath | ""): Soon<DirectoryRights | undefined>;
   create(name: Name, mode: number): Soon<File>;
   createWith(name: Name, content: string, sync: false): Soon<void>;

@@ -44,18 +44,30 @@ export async function enter<File extends DiskFile, Live extends DiskLive>(
   return entered;
 }
 
-async function lookAndFill(disk: Disk, { parts }: Entry, { files, looks }: Entered<DiskFile, DiskLive>): Promise<void> {
+async function lookAndFill(
+  disk: Disk,
+  { directory, parts }: Entry,
+  entered: Entered<DiskFile, DiskLive>,
+): Promise<void> {
+  const { files, looks } = entered;
+  // On a network volume a look may come from a cache, so the stage `backup` needs the name to look again.
+  const holdsNames = directory === undefined || disk.kind === "network";
   try {
     for (const [, path, , draft] of parts) {
       const file = files[looks.length];
-      const { live, stat } = await disk.find(path);
-      const look: Look<DiskLive> = { live, stat, inheritsNothing: false, filled: undefined };
+      const { live, stat } = holdsNames ? await disk.find(path) : { live: undefined, stat: await disk.peek(path) };
+      const look: Look<DiskLive> = { live, stat, isChangeable: false, inheritsNothing: false, filled: undefined };
       looks.push(look);
+      if (!holdsNames) {
+        await disk.dryRun(path);
+        look.isChangeable = true;
+      }
       if (!draft || !file) continue;
       const parent = stat ? undefined : await disk.rights(parentOf(path) as FilePath);
       look.inheritsNothing = parent !== undefined && !parent.setgid && !hasEntries(parent.defaultAcl);
       if (takesDraft(look)) look.filled = await file.fill(draft.bytes, draft);
     }
+    if (!holdsNames) entered.isStillStaged = (await disk.stat(disk.control(directory))) !== undefined;
   } catch {
     // A repeated request must still get its first outcome (I5). The stage that needs the call makes it again.
   }

@@ -25,8 +25,11 @@ export interface Entry<Content = Draft> {
 
 /** A live path as it was after all batons were taken. */
 export interface Look<Live = LiveName> {
-  readonly live: Live;
+  /** Undefined for a staged directory on a local volume, whose paths are located again when they are published. */
+  readonly live: Live | undefined;
   readonly stat: Stat | undefined;
+  /** True if `Volume.dryRun` has found nothing. It is tried where `live` is undefined. */
+  isChangeable: boolean;
   /** True if nothing is there, and a new file would inherit neither a group nor an ACL. */
   inheritsNothing: boolean;
   /** The staged file as it read back, if its draft was written whole. */
@@ -42,6 +45,8 @@ export interface Entered<File = Handle, Live = LiveName> {
   readonly files: (File | undefined)[];
   readonly batons: Baton[];
   readonly looks: Look<Live>[];
+  /** True if the staged directory was still there after all looks. Then no rival has published at their paths. */
+  isStillStaged?: boolean;
   /** Why a name could not be staged or a baton taken. */
   error?: unknown;
 }

@@ -28,16 +28,19 @@ export const JOBS = {
     const parts = entry.parts.map(
       ([name, path, isFile, draft]) => [name, path, isFile, draft && draftOf(draft)] as const,
     );
-    const { files, batons, looks, error } = await enter(new DirectDisk(root, control), { ...entry, parts });
+    using disk = new DirectDisk(root, control);
+    const { files, batons, looks, isStillStaged = false, error } = await enter(disk, { ...entry, parts });
     return [
       files.map((file) => file?.fd),
       batons.map(({ epoch, last }) => [epoch, last]),
-      looks.map(({ live, stat, inheritsNothing, filled }) => [
-        live.directory,
+      looks.map(({ live, stat, isChangeable, inheritsNothing, filled }) => [
+        live?.directory,
         stat && packStat(stat),
+        isChangeable,
         inheritsNothing,
         filled && packInspected(filled),
       ]),
+      isStillStaged,
       sentError(error),
     ];
   },
@@ -46,7 +49,8 @@ export const JOBS = {
     const files = sent.files.map((fd) => new DirectFile(fd));
     const target =
       sent.target.by === "directory" ? sent.target : { by: sent.target.by, live: new DirectLive(...sent.target.live) };
-    let { reached, stats, error } = await publish(new DirectDisk(root, control), { ...sent, files, target });
+    using disk = new DirectDisk(root, control);
+    let { reached, stats, error } = await publish(disk, { ...sent, files, target });
     if (reached === "finished") {
       if (target.by !== "directory") releaseNow(target.live.directory);
       for (const file of files)

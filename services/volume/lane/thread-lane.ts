@@ -29,7 +29,13 @@ export class ThreadLane implements Lane {
       ([name, path, isFile, draft]) => [name, path, isFile, draft && sentDraft(draft)] as const,
     );
     const sent: Entry<SentDraft> = { ...entry, parts };
-    const [files, batons, looks, error] = await sendJob<SentEntered>("enter", this.root, this.control, sent);
+    const [files, batons, looks, isStillStaged, error] = await sendJob<SentEntered>(
+      "enter",
+      this.root,
+      this.control,
+      sent,
+      entry.batons.length,
+    );
     for (const [, , , draft] of parts) if (draft) slots.release(draft[0]);
     return {
       files: files.map((fd) =>
@@ -44,12 +50,14 @@ export class ThreadLane implements Lane {
           last,
         };
       }),
-      looks: looks.map(([directory, stat, inheritsNothing, filled], at) => ({
-        live: new HeldName(parts[at]?.[1] as FilePath, thread, directory),
+      looks: looks.map(([directory, stat, isChangeable, inheritsNothing, filled], at) => ({
+        live: directory === undefined ? undefined : new HeldName(parts[at]?.[1] as FilePath, thread, directory),
         stat: stat && unpackStat(stat),
+        isChangeable,
         inheritsNothing,
         filled: filled && unpackInspected(filled),
       })),
+      isStillStaged,
       error: error && this.errorOf(error),
     };
   }
@@ -65,7 +73,13 @@ export class ThreadLane implements Lane {
           : { by: target.by, live: [target.live.directory, baseNameOf(target.live.path)] },
       batons,
     };
-    const [reached, stats, error] = await sendJob<SentPublished>("publish", this.root, this.control, sent);
+    const [reached, stats, error] = await sendJob<SentPublished>(
+      "publish",
+      this.root,
+      this.control,
+      sent,
+      Math.max(1, files.length),
+    );
     if (reached !== "finished") return { reached, stats: stats.map(unpackStat), error: error && this.errorOf(error) };
     laneCounts.onThread += 1;
     if (target.by !== "directory") target.live.closed();

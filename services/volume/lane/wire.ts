@@ -21,11 +21,13 @@ export type SentEntered = readonly [
   files: readonly (number | undefined)[],
   batons: readonly (readonly [epoch: number, last: OperationId])[],
   looks: readonly (readonly [
-    directory: number,
+    directory: number | undefined,
     stat: PackedStat | undefined,
+    isChangeable: boolean,
     inheritsNothing: boolean,
     filled: PackedInspected | undefined,
   ])[],
+  isStillStaged: boolean,
   error: SentError | undefined,
 ];
 
