@@ -99,5 +99,5 @@ export const firstStatus = ({ creator }: Job): Status => ({
 
 export const hasEnded = ({ progress }: Status): boolean => progress.state !== "RUNNING";
 
-/** The request ids of a job's changes begin with this. The place of the step in the plan follows. */
+/** The request ids of a job's changes begin with this. The place of the step or group in the plan follows. */
 export const requestPrefixOf = (id: string): string => `${id}:`;

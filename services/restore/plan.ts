@@ -3,6 +3,7 @@ import { pointOf } from "./admission.js";
 import { collected, inBatches } from "./batches.js";
 import { Comparison } from "./comparison.js";
 import { type DirectoryState, statesBefore } from "./directory-states.js";
+import { withGroups } from "./groups.js";
 import { Intents } from "./intents.js";
 import type { Job } from "./job.js";
 import { Layout, type LayoutRules } from "./layout.js";
@@ -43,7 +44,8 @@ export class Planner {
   async run(): Promise<RestorePlan> {
     const { dryRun, tree } = this.job.request;
     const { steps, after } = await this.draft();
-    return { steps, after, before: dryRun ? [] : await statesBefore(this.means, steps, tree) };
+    if (dryRun) return { steps, after, before: [] };
+    return { steps: withGroups(steps), after, before: await statesBefore(this.means, steps, tree) };
   }
 
   private draft(): Promise<Draft> {

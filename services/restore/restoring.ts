@@ -1,13 +1,14 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { BackupStorageError, SafeOperationError } from "../errors/index.js";
+import { allOf } from "../model/each.js";
 import type { Intent, Lease } from "../model/operation-request.js";
 import type { FilePath } from "../model/path.js";
-import type { OperationRecord } from "../model/record.js";
+import { changeOf, type OperationRecord } from "../model/record.js";
 import { Intents } from "./intents.js";
 import { type Job, requestPrefixOf } from "./job.js";
 import { NOT_EMPTY } from "./layout.js";
 import type { Means } from "./means.js";
-import { failed, isFileState, left, type Step, stateOf } from "./step.js";
+import { type Change, failed, isFileState, left, type Step, stateOf } from "./step.js";
 import { UNDO_TO } from "./undo-history.js";
 
 /** How long changes are repeated while every one is refused for a reason that may pass, such as a silent Redis. */
@@ -16,7 +17,7 @@ const CONFLICTS = ["PRECONDITION_FAILED", "ALREADY_EXISTS", "PATH_NOT_FOUND"];
 const SINCE_PLAN =
   "It was changed after the plan was made, and was left as it is. Restore it again to replace that change.";
 
-/** Carries out single steps, each by an ordinary operation. So each file is as it was or as it should become (I16). */
+/** Carries out steps by ordinary operations. So each file is as it was or as it should become (I16). */
 export class Restoring {
   private readonly intents: Intents;
   /** Since when every change has been refused; undefined after one that was not. */
@@ -41,7 +42,7 @@ export class Restoring {
   async carryOut(step: Step, place: number, signal: AbortSignal): Promise<Step> {
     const obstacle = this.blocked.get(step.serves ?? step.path);
     if (obstacle) return { ...step, action: obstacle.action, error: obstacle.error, note: obstacle.note };
-    const result = await this.patiently(step, place, signal).catch((error: unknown) => {
+    const result = await this.patiently(() => this.attempt(step, place, signal), signal).catch((error: unknown) => {
       if (signal.aborted || this.standing?.lost.aborted) throw error;
       if (error instanceof SafeOperationError && CONFLICTS.includes(error.reason)) return this.conflict(step);
       const failure = failed(step, error);
@@ -53,6 +54,29 @@ export class Restoring {
     return result;
   }
 
+  /**
+   * Carries out a group by one operation. Undefined when none of its files was changed: then each step has to be carried
+   * out by itself, so that an obstacle costs only its own file. Throws as `carryOut` does.
+   */
+  async carryOutGroup(group: number, steps: readonly Step[], signal: AbortSignal): Promise<Step[] | undefined> {
+    // Only a single file is published so that it replaces nothing that another program has just made.
+    const isSingle = ({ path, seen }: Step) => this.blocked.has(path) || (this.isGuarded && !isFileState(seen));
+    if (steps.some(isSingle)) return undefined;
+    const intentOf = async (step: Step): Promise<Intent> => {
+      this.intents.permit(step);
+      return this.guarded(await this.intents.of(step, step.change as Change), step.seen);
+    };
+    const attempt = async () =>
+      await this.submit(groupIdOf(this.job, group), steps, await allOf(steps.map(intentOf)), this.standing, signal);
+    try {
+      return await this.patiently(attempt, signal);
+    } catch (error) {
+      if (signal.aborted || this.standing?.lost.aborted) throw error;
+      const isInDoubt = error instanceof SafeOperationError && error.outcome === "UNKNOWN";
+      return isInDoubt ? steps.map((step) => failed(step, error)) : undefined;
+    }
+  }
+
   private async conflict(step: Step): Promise<Step> {
     const { overwrite, planId, undo } = this.job.request;
     const now = stateOf(await this.means.files.peekAnyway(step.path));
@@ -61,11 +85,11 @@ export class Restoring {
     return left(step, undo ? "it was changed after the undo was planned" : SINCE_PLAN);
   }
 
-  /** Repeats a step after refusals that may pass, so that a short failure, as of Redis, does not leave files out. */
-  private async patiently(step: Step, place: number, signal: AbortSignal): Promise<Step> {
+  /** Repeats an attempt after refusals that may pass, so that a short failure, as of Redis, does not leave files out. */
+  private async patiently<Result>(attempt: () => Promise<Result>, signal: AbortSignal): Promise<Result> {
     for (;;) {
       try {
-        const result = await this.attempt(step, place, signal);
+        const result = await attempt();
         this.refusedSinceMs = undefined;
         return result;
       } catch (error) {
@@ -89,14 +113,15 @@ export class Restoring {
     }
     this.intents.permit(step);
     const intent = await this.intents.of(step, change);
-    if (change.kind !== "REMOVE_DIRECTORY")
-      return await this.submit(step, place, this.guarded(intent, seen), this.standing, signal);
+    const submit = async (only: Intent, standing: Lease | undefined) =>
+      (await this.submit(requestIdOf(job, place), [step], [only], standing, signal))[0] as Step;
+    if (change.kind !== "REMOVE_DIRECTORY") return await submit(this.guarded(intent, seen), this.standing);
     // No precondition says "empty", so a lease keeps writers out between the look and the removal.
     using lease = this.standing ? undefined : await means.claim(job, path, signal);
     const live = await means.files.peek(path);
     if (live && live.type !== "directory") return await this.conflict(step);
     if (live && (await means.volume.listLive(path)).length > 0) return left(step, NOT_EMPTY);
-    return await this.submit(step, place, { ...intent, mode: live?.mode }, this.standing ?? lease, signal);
+    return await submit({ ...intent, mode: live?.mode }, this.standing ?? lease);
   }
 
   private guarded(intent: Intent, seen: string | undefined): Intent {
@@ -107,21 +132,20 @@ export class Restoring {
   }
 
   private async submit(
-    step: Step,
-    place: number,
-    intent: Intent,
+    requestId: string,
+    steps: readonly Step[],
+    intents: readonly Intent[],
     standing: Lease | undefined,
     signal: AbortSignal,
-  ): Promise<Step> {
+  ): Promise<Step[]> {
     const { id, request, traceId } = this.job;
     const { identity, priority, labels, undo } = request;
-    const requestId = requestIdOf(this.job, place);
     const { receipt } = await this.means.submit({
-      intents: [intent],
+      intents,
       requestId,
       // The same for each runner, so that no step is made twice (I5).
-      asked: [requestId, step.path],
-      labels: undo ? { ...labels, undo: id, [UNDO_TO]: String(step.change?.undoTo) } : labels,
+      asked: [requestId, ...steps.map(({ path }) => path)],
+      labels: undo ? { ...labels, undo: id, [UNDO_TO]: String(steps[0]?.change?.undoTo) } : labels,
       identity,
       priority,
       traceId,
@@ -130,15 +154,20 @@ export class Restoring {
       validateOnly: false,
       lockWaitMs: this.means.limits.lockWaitMs,
     });
-    return doneBy(step, receipt.record);
+    return steps.map((step) => doneBy(step, receipt.record));
   }
 }
 
-export const requestIdOf = ({ id }: Job, place: number): string => `${requestPrefixOf(id)}${place}`;
+const requestIdOf = ({ id }: Job, place: number): string => `${requestPrefixOf(id)}${place}`;
+const groupIdOf = (job: Job, group: number): string => `${requestIdOf(job, group)}+`;
+
+/** The request ids of the operations that may have carried out a step. */
+export const requestIdsOf = (job: Job, place: number, { change, group }: Step): string[] =>
+  change ? [requestIdOf(job, place), ...(group === undefined ? [] : [groupIdOf(job, group)])] : [];
 
 export const doneBy = (step: Step, record: OperationRecord | undefined): Step => ({
   ...step,
-  revision: record?.changes[0]?.revision ?? 0,
+  revision: (record && changeOf(record, step.path))?.revision ?? 0,
 });
 
 /**

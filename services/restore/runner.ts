@@ -1,15 +1,16 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { RestoreError } from "../errors/index.js";
 import type { TreeLease } from "../leases/tree-lease.js";
-import { eachOf } from "../model/each.js";
+import { allOf, eachOf } from "../model/each.js";
 import { BATCH } from "./batches.js";
 import { dateDirectories } from "./directory-states.js";
+import { GROUP_STEPS_MAX, isWholeGroup, type Placed } from "./groups.js";
 import type { Job, JobView, RestoreState } from "./job.js";
 import { JobDamagedError } from "./job-files.js";
 import type { Means } from "./means.js";
 import { Planner, type RestorePlan } from "./plan.js";
 import { Recorder, UNLOGGED_MAX } from "./recorder.js";
-import { doneBy, mayPassAfterMs, Restoring, requestIdOf } from "./restoring.js";
+import { doneBy, mayPassAfterMs, Restoring, requestIdsOf } from "./restoring.js";
 import { type Step, storedError } from "./step.js";
 import { SMALL_BYTES_MAX, waveOf } from "./waves.js";
 
@@ -146,7 +147,10 @@ export class Runner {
       for (const [place, step] of this.open) await this.note(place, step, step);
       return;
     }
-    await this.carryOut(new Restoring(means, job, lease, this.isResumed));
+    // Without the lease, a group would hold up the writers of its other files while it waits for one. On a network volume
+    // it takes more requests than its single files.
+    const usesGroups = lease !== undefined && means.volume.kind === "local";
+    await this.carryOut(new Restoring(means, job, lease, this.isResumed), usesGroups);
     await dateDirectories(means, after);
   }
 
@@ -191,14 +195,15 @@ export class Runner {
   private async reconcile(): Promise<void> {
     const { identity } = this.job.request;
     await eachOf([...this.open].slice(0, UNLOGGED_MAX + PARALLEL_MAX), BATCH, async ([place, step]) => {
-      const request = { identity, requestId: requestIdOf(this.job, place) };
-      // A step with a damaged record stays open, and fails by itself.
-      const record = step.change && (await this.means.outcomes.find(request, step.path).catch(unlessPassing));
-      if (record) await this.note(place, step, doneBy(step, record));
+      for (const requestId of requestIdsOf(this.job, place, step)) {
+        // A step with a damaged record stays open, and fails by itself.
+        const record = await this.means.outcomes.find({ identity, requestId }, step.path).catch(unlessPassing);
+        if (record) return await this.note(place, step, doneBy(step, record));
+      }
     });
   }
 
-  private async carryOut(restoring: Restoring): Promise<void> {
+  private async carryOut(restoring: Restoring, usesGroups: boolean): Promise<void> {
     const { restoreParallel } = this.means.limits;
     // A drain lets the changes under way finish.
     const signal = AbortSignal.any([this.means.aborting, this.cancelled.signal]);
@@ -206,12 +211,25 @@ export class Runner {
     for (const wave of Map.groupBy(this.open, ([, step]) => waveOf(step)).values()) {
       const isSmall = wave.every(([, { change, sizeBytes }]) => !change || sizeBytes <= SMALL_BYTES_MAX);
       const parallel = Math.min(restoreParallel * (isSmall ? SMALL_FILES : 1), this.share(), PARALLEL_MAX);
-      await eachOf(wave, parallel, async ([place, step]) => {
-        this.stop.throwIfAborted();
-        this.recorder.progress.currentPath = step.path;
-        await this.note(place, step, await restoring.carryOut(step, place, signal));
-      });
+      const groups = usesGroups && wave[0]?.[1].group !== undefined ? Math.floor(parallel / GROUP_STEPS_MAX) : 0;
+      const together = Map.groupBy(wave, ([place, { group = place }]) => (groups > 0 ? group : place));
+      await eachOf(together.values(), groups || parallel, (some) => this.carryOutSome(restoring, some, signal));
     }
+  }
+
+  /** Carries out a single step, or the open steps of a group. */
+  private async carryOutSome(restoring: Restoring, some: readonly Placed[], signal: AbortSignal): Promise<void> {
+    this.stop.throwIfAborted();
+    const [first, { path }] = some[0] as Placed;
+    this.recorder.progress.currentPath = path;
+    const steps = some.map(([, step]) => step);
+    const isWhole = isWholeGroup(some, this.plan?.steps ?? []);
+    const results = isWhole ? await restoring.carryOutGroup(first, steps, signal) : undefined;
+    await allOf(
+      some.map(async ([place, step], at) =>
+        this.note(place, step, results?.[at] ?? (await restoring.carryOut(step, place, signal))),
+      ),
+    );
   }
 
   /** A cancelled job still fills the paths that it has cleared for an entry of another type (I16). */

@@ -28,6 +28,8 @@ export interface Step extends RestoreItem {
   readonly serves?: FilePath;
   /** The first entry of a missing directory, which is made together with it. */
   readonly makesParent?: boolean;
+  /** The place in the plan of the first of some steps that one operation may carry out together. */
+  readonly group?: number;
 }
 
 export interface Change {
@@ -54,6 +56,7 @@ export const itemOf = ({
   change: _change,
   serves: _serves,
   makesParent: _makesParent,
+  group: _group,
   ...item
 }: Step): RestoreItem => item;
 export const left = (step: Step, note: string): Step => ({ ...itemOf(step), action: "LEFT", note });

@@ -75,7 +75,7 @@ type RecoveryServiceClient interface {
 	PinRevision(ctx context.Context, in *PinRevisionRequest, opts ...grpc.CallOption) (*PinRevisionResponse, error)
 	// Starts a job that restores a file or a tree to an earlier point, takes changes back, or carries out a dry run. It
 	// returns once the job is on the volume; when its replica dies or drains, another one goes on. Each file is restored
-	// by its own change. So a restore that is cancelled or fails leaves each file either as it was or completely
+	// by one atomic change. So a restore that is cancelled or fails leaves each file either as it was or completely
 	// restored. PATH_NOT_FOUND when the path neither exists nor has revisions; INVALID_ARGUMENT when it is a directory
 	// and `tree` is not set; RECOVERY_RESTORE when the request names a restore that is not known or cannot be used.
 	StartRestore(ctx context.Context, in *StartRestoreRequest, opts ...grpc.CallOption) (*StartRestoreResponse, error)
@@ -398,7 +398,7 @@ type RecoveryServiceServer interface {
 	PinRevision(context.Context, *PinRevisionRequest) (*PinRevisionResponse, error)
 	// Starts a job that restores a file or a tree to an earlier point, takes changes back, or carries out a dry run. It
 	// returns once the job is on the volume; when its replica dies or drains, another one goes on. Each file is restored
-	// by its own change. So a restore that is cancelled or fails leaves each file either as it was or completely
+	// by one atomic change. So a restore that is cancelled or fails leaves each file either as it was or completely
 	// restored. PATH_NOT_FOUND when the path neither exists nor has revisions; INVALID_ARGUMENT when it is a directory
 	// and `tree` is not set; RECOVERY_RESTORE when the request names a restore that is not known or cannot be used.
 	StartRestore(context.Context, *StartRestoreRequest) (*StartRestoreResponse, error)

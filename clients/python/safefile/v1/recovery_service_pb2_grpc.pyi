@@ -66,7 +66,7 @@ class RecoveryServiceStub:
     StartRestore: _grpc.UnaryUnaryMultiCallable[_recovery_service_pb2.StartRestoreRequest, _recovery_service_pb2.StartRestoreResponse]
     """Starts a job that restores a file or a tree to an earlier point, takes changes back, or carries out a dry run. It
     returns once the job is on the volume; when its replica dies or drains, another one goes on. Each file is restored
-    by its own change. So a restore that is cancelled or fails leaves each file either as it was or completely
+    by one atomic change. So a restore that is cancelled or fails leaves each file either as it was or completely
     restored. PATH_NOT_FOUND when the path neither exists nor has revisions; INVALID_ARGUMENT when it is a directory
     and `tree` is not set; RECOVERY_RESTORE when the request names a restore that is not known or cannot be used.
     """
@@ -154,7 +154,7 @@ class RecoveryServiceAsyncStub(RecoveryServiceStub):
     StartRestore: _aio.UnaryUnaryMultiCallable[_recovery_service_pb2.StartRestoreRequest, _recovery_service_pb2.StartRestoreResponse]  # type: ignore[assignment]
     """Starts a job that restores a file or a tree to an earlier point, takes changes back, or carries out a dry run. It
     returns once the job is on the volume; when its replica dies or drains, another one goes on. Each file is restored
-    by its own change. So a restore that is cancelled or fails leaves each file either as it was or completely
+    by one atomic change. So a restore that is cancelled or fails leaves each file either as it was or completely
     restored. PATH_NOT_FOUND when the path neither exists nor has revisions; INVALID_ARGUMENT when it is a directory
     and `tree` is not set; RECOVERY_RESTORE when the request names a restore that is not known or cannot be used.
     """
@@ -287,7 +287,7 @@ class RecoveryServiceServicer(metaclass=_abc_1.ABCMeta):
     ) -> _typing.Union[_recovery_service_pb2.StartRestoreResponse, _abc.Awaitable[_recovery_service_pb2.StartRestoreResponse]]:
         """Starts a job that restores a file or a tree to an earlier point, takes changes back, or carries out a dry run. It
         returns once the job is on the volume; when its replica dies or drains, another one goes on. Each file is restored
-        by its own change. So a restore that is cancelled or fails leaves each file either as it was or completely
+        by one atomic change. So a restore that is cancelled or fails leaves each file either as it was or completely
         restored. PATH_NOT_FOUND when the path neither exists nor has revisions; INVALID_ARGUMENT when it is a directory
         and `tree` is not set; RECOVERY_RESTORE when the request names a restore that is not known or cannot be used.
         """

@@ -2688,7 +2688,7 @@ export const RecoveryService: GenService<{
   /**
    * Starts a job that restores a file or a tree to an earlier point, takes changes back, or carries out a dry run. It
    * returns once the job is on the volume; when its replica dies or drains, another one goes on. Each file is restored
-   * by its own change. So a restore that is cancelled or fails leaves each file either as it was or completely
+   * by one atomic change. So a restore that is cancelled or fails leaves each file either as it was or completely
    * restored. PATH_NOT_FOUND when the path neither exists nor has revisions; INVALID_ARGUMENT when it is a directory
    * and `tree` is not set; RECOVERY_RESTORE when the request names a restore that is not known or cannot be used.
    *
