@@ -91,7 +91,7 @@ export class Backup {
     // outcome (I5), and not fail because of what its first run left.
     await eachOf([...intents, ...checks], PARALLEL, async ({ path }) => {
       const head = await this.heads.headAt(path, locked.attempt.batonOf(path).last);
-      heads.set(path, head && intents.length + checks.length > PARALLEL ? alone(head) : head);
+      heads.set(path, head && alone(head));
       // Only this path of the record: the others may have earlier changes that must be indexed first.
       for (const record of await this.chainNotIndexed(path, head, locked, known))
         notIndexed.set(`${record.operation} ${path}`, onlyPath(record, path));
