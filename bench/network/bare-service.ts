@@ -1,4 +1,4 @@
-/** The protocol's calls behind one gRPC call to another process: the most that a service with this protocol can reach. */
+/** The protocol's calls behind one gRPC call to another process: about the most that a service in Node can reach. */
 import * as grpc from "@grpc/grpc-js";
 import type { Cleanup } from "../../test/cluster/cleanup.js";
 import { rawMethod, serve, startServer } from "../contenders/serving.js";
