@@ -10,6 +10,7 @@ const SPAN_BYTES_MAX = 1024 * 1024;
 
 interface Wanted {
   readonly at: Position;
+  readonly mayShare: boolean;
   readonly resolve: (frame: Frame | Promise<Frame>) => void;
 }
 
@@ -25,11 +26,14 @@ export class FrameReads {
     private readonly recordBytesMax: number,
   ) {}
 
-  /** As `readFrameAt`. The payload may be a view into a much larger buffer. */
-  at(at: Position): Promise<Frame> {
+  /**
+   * As `readFrameAt`, with a payload that has a buffer of its own. With `mayShare` it may lie in one with its neighbours, if
+   * they fill at least half of that.
+   */
+  at(at: Position, mayShare = false): Promise<Frame> {
     // A tick that a promise job asks for comes after all other promise jobs.
     if (this.wanted.length === 0) process.nextTick(() => this.readAll());
-    return new Promise((resolve) => this.wanted.push({ at, resolve }));
+    return new Promise((resolve) => this.wanted.push({ at, mayShare, resolve }));
   }
 
   private readAll(): void {
@@ -48,12 +52,19 @@ export class FrameReads {
     const sizeBytes = spanBytes + Math.ceil((2 * spanBytes) / run.length);
     const piece = spanBytes > 0 ? await volume.readPiece(name, sizeBytes, from).catch(() => undefined) : undefined;
     const bytes = piece && Buffer.from(piece.buffer, piece.byteOffset, piece.length);
-    for (const { at, resolve } of run) {
-      const frame = bytes && decodeFrame(bytes, at.offset - from, incarnationBytes(incarnation), recordBytesMax);
-      resolve(typeof frame === "object" ? frame : readFrameAt(volume, at, recordBytesMax));
+    const id = incarnationBytes(incarnation);
+    const frames = run.map(({ at }) => bytes && decodeFrame(bytes, at.offset - from, id, recordBytesMax));
+    const usedBytes = frames.reduce((sum, frame) => sum + (typeof frame === "object" ? frame.payload.length : 0), 0);
+    const isDense = bytes !== undefined && 2 * usedBytes >= bytes.buffer.byteLength;
+    for (const [index, { at, mayShare, resolve }] of run.entries()) {
+      const frame = frames[index];
+      if (typeof frame !== "object") resolve(readFrameAt(volume, at, recordBytesMax).then(copied));
+      else resolve(mayShare && isDense ? frame : copied(frame));
     }
   }
 }
+
+const copied = (frame: Frame): Frame => ({ ...frame, payload: new Uint8Array(frame.payload) });
 
 /** Sorts the frames of one segment into runs of neighbours. */
 function runsOf(some: Wanted[]): Wanted[][] {

@@ -34,18 +34,24 @@ export interface Frame {
   readonly payload: Uint8Array;
 }
 
+/** A payload as it is written: whole, or in pieces that follow each other. */
+export type Payload = Uint8Array | readonly Uint8Array[];
+
+export const piecesOf = (payload: Payload): readonly Uint8Array[] =>
+  payload instanceof Uint8Array ? [payload] : payload;
+export const bytesIn = (payload: Payload): number => piecesOf(payload).reduce((sum, { length }) => sum + length, 0);
+
 /** The frame's header, to be written right before its payload. */
-export function encodeHeader(
-  frame: { type: FrameType; sequence: number; durableSequence: number; payload: Uint8Array },
-  incarnation: Buffer,
-): Buffer {
+export function encodeHeader(frame: Omit<Frame, "payload"> & { payload: Payload }, incarnation: Buffer): Buffer {
   const header = Buffer.allocUnsafe(FRAME_HEADER_BYTES);
-  header.writeUInt32LE(frame.payload.length, 4);
+  header.writeUInt32LE(bytesIn(frame.payload), 4);
   header.writeBigUInt64LE(BigInt(frame.sequence), 8);
   header.writeBigUInt64LE(BigInt(frame.durableSequence), 16);
   incarnation.copy(header, 24);
   header.writeUInt8(frame.type, 40);
-  header.writeUInt32LE(crc32c(frame.payload, crc32c(header.subarray(4))), 0);
+  let crc = crc32c(header.subarray(4));
+  for (const piece of piecesOf(frame.payload)) crc = crc32c(piece, crc);
+  header.writeUInt32LE(crc, 0);
   return header;
 }
 

@@ -8,13 +8,22 @@ import { Followed } from "./followed.js";
 import { FRAME_HEADER_BYTES, FrameType } from "./frame.js";
 import { FrameReads } from "./frame-reads.js";
 import { NOTHING_PACKED, type Packed, type PackedReceipt } from "./packed.js";
+import { Passing } from "./passing.js";
 import { incarnationName, JOURNAL_START, journalDirectory, type Mark, type Position, segmentOf } from "./position.js";
 import { JournalCorruptError, JournalReader, type Reading, readFrameAt, type Span } from "./reader.js";
-import { type Checkpoint, decodeAbort, decodeOperation, encodeAbort, encodeOperation } from "./record.js";
+import { type Checkpoint, decodeAbort, decodeOperation, encodeAbort } from "./record.js";
+import { encodeInPieces } from "./record-pieces.js";
 import { Table } from "./table.js";
 import type { Appended, JournalWriter } from "./writer.js";
 
 const FINAL_WINDOW_BYTES = 64 * 1024;
+
+/** The change of a path by an operation. A known `revision` spares a search in packs. */
+export interface Wanted {
+  readonly operation: OperationId;
+  readonly path: FilePath;
+  readonly revision?: number;
+}
 
 export interface JournalsLimits {
   readonly recordBytesMax: number;
@@ -35,6 +44,7 @@ export class Journals {
   private readonly followed = new Map<IncarnationId, Followed>();
   private readonly aborts = new Set<OperationId>();
   private readonly cache: LRUCache<string, OperationRecord>;
+  private readonly passing: Passing;
   private readonly frames: FrameReads;
   private readonly reading = new Map<OperationId, Promise<OperationRecord>>();
   /** The sequence of the record that `seal` wrote last. */
@@ -48,6 +58,7 @@ export class Journals {
     readonly packed: Packed = NOTHING_PACKED,
   ) {
     this.frames = new FrameReads(volume, limits.recordBytesMax);
+    this.passing = new Passing(limits.recordsCachedBytesMax);
     this.cache = new LRUCache({
       maxSize: limits.recordsCachedBytesMax,
       sizeCalculation: (record) => 512 + inlineBytes(record),
@@ -56,9 +67,10 @@ export class Journals {
 
   /** Resolves when the record is durable. Rejects as JournalWriter.append does. */
   async append(record: OperationRecord): Promise<Appended> {
-    const appended = await this.writer.append(FrameType.operation, encodeOperation(record));
+    const appended = await this.writer.append(FrameType.operation, encodeInPieces(record));
     this.own.set(partsOf(record.operation).sequence, appended);
-    this.cache.set(record.operation, record);
+    // The groups of a restore would push all else out, and their contents may lie in buffers of `findAll`.
+    if (record.changes[1]?.kind !== "RESTORE") this.cache.set(record.operation, record);
     return appended;
   }
 
@@ -125,9 +137,42 @@ export class Journals {
     }
   }
 
+  /**
+   * As `find`, for a pass over many paths. What it reads from journals stays only in `Passing`, so a caller must not keep
+   * these records. Undefined also where a record cannot be read: `find` then reports the cause.
+   */
+  async findAll(wanted: readonly Wanted[]): Promise<(OperationRecord | undefined)[]> {
+    const reads = new Map<OperationId, Promise<OperationRecord | undefined>>();
+    const records = wanted.map(({ operation, path, revision }) => {
+      const known = this.cached(operation, path) ?? reads.get(operation);
+      if (known) return known;
+      if (this.packed.mayHave(operation)) return this.find(operation, path, revision).catch(() => undefined);
+      const read = this.readPassing(operation);
+      reads.set(operation, read);
+      return read;
+    });
+    return await Promise.all(records).finally(() => this.passing.trim());
+  }
+
+  private async readPassing(operation: OperationId): Promise<OperationRecord | undefined> {
+    try {
+      const { incarnation, sequence } = partsOf(operation);
+      const isOwn = incarnation === this.incarnation;
+      const place = isOwn ? this.own.get(sequence) : await this.follow(incarnation).find(sequence);
+      if (!place || place.segment < this.firstSegmentOf(incarnation)) return undefined;
+      const { payload } = await this.frames.at({ incarnation, segment: place.segment, offset: place.offset }, true);
+      const record = decodeOperation(payload);
+      if (record.operation !== operation) return undefined;
+      this.passing.add(record, payload.length);
+      return record;
+    } catch {
+      return undefined;
+    }
+  }
+
   /** As `find`, but only in memory. */
   cached(operation: OperationId, path?: FilePath): OperationRecord | undefined {
-    return this.cache.get(operation) ?? (path && this.cache.get(`${operation} ${path}`));
+    return this.cache.get(operation) ?? this.passing.get(operation) ?? (path && this.cache.get(`${operation} ${path}`));
   }
 
   /** The whole record of a committed operation, to answer a repeated request. "expired": packs keep it no longer. */
@@ -151,9 +196,7 @@ export class Journals {
   }
 
   private async readRecord(operation: OperationId, at: Position): Promise<OperationRecord> {
-    const frame = await this.frames.at(at);
-    // A copy: a decoded record points into its payload, and in the cache it would keep the whole buffer that was read.
-    const record = decodeOperation(new Uint8Array(frame.payload));
+    const record = decodeOperation((await this.frames.at(at)).payload);
     if (record.operation !== operation)
       throw new JournalCorruptError(at, `${record.operation} instead of ${operation}`);
     this.cache.set(operation, record);

@@ -36,7 +36,7 @@ const kindOf = (kind: stored.ChangeKind): ChangeKind => {
 
 const NO_BYTES = new Uint8Array();
 
-function encodeContent(content: Content): stored.Content {
+export function encodeContent(content: Content): stored.Content {
   const body: stored.Content["body"] =
     "inline" in content.body
       ? { case: "inline", value: content.body.inline }
@@ -122,7 +122,7 @@ const encodeRights = ({ owner, setgid, acl, defaultAcl }: DirectoryRights): stor
   defaultAcl,
 });
 
-const encodeChange = (change: PathChange): stored.PathChange => ({
+export const encodeChange = (change: PathChange): stored.PathChange => ({
   $typeName: "safefile.storage.v1.PathChange",
   path: change.path,
   kind: KINDS[change.kind],

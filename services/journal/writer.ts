@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { isRefusal, meaningOf } from "../errors/index.js";
 import { type IncarnationId, incarnationBytes } from "../model/operation.js";
 import { codeOf, DurabilityError, type Handle, type Volume } from "../volume/volume.js";
-import { encodeHeader, FRAME_HEADER_BYTES, FrameType } from "./frame.js";
+import { bytesIn, encodeHeader, FRAME_HEADER_BYTES, FrameType, type Payload, piecesOf } from "./frame.js";
 import { incarnationName, journalDirectory, type Mark, type Position, segmentName } from "./position.js";
 
 export interface JournalLimits {
@@ -33,7 +33,9 @@ type Space = "ordinary" | "reserve";
 
 interface Waiting {
   readonly type: FrameType;
-  readonly payload: Uint8Array;
+  readonly payload: Payload;
+  /** Of the whole frame. */
+  readonly sizeBytes: number;
   readonly space: Space;
   readonly done: (appended: Appended) => void;
   readonly failed: (error: unknown) => void;
@@ -117,13 +119,14 @@ export class JournalWriter {
    * Resolves when the record is durable (I1). Rejects with ENOSPC, EDQUOT or EROFS when nothing of it was written.
    * Rejects with DurabilityError when that is uncertain, and from then on for every record.
    */
-  append(type: FrameType, payload: Uint8Array, space: Space = "ordinary"): Promise<Appended> {
+  append(type: FrameType, payload: Payload, space: Space = "ordinary"): Promise<Appended> {
     if (this.failure) return Promise.reject(this.failure);
     if (this.closing) return Promise.reject(new DurabilityError(new Error("the journal is closed")));
-    if (payload.length > this.limits.recordBytesMax)
+    const payloadBytes = bytesIn(payload);
+    if (payloadBytes > this.limits.recordBytesMax)
       return Promise.reject(new RangeError(`${this.limits.recordBytesMax} bytes in one journal record`));
     return new Promise((done, failed) => {
-      this.waiting.push({ type, payload, space, done, failed });
+      this.waiting.push({ type, payload, sizeBytes: FRAME_HEADER_BYTES + payloadBytes, space, done, failed });
       this.flushing ??= this.flush();
     });
   }
@@ -195,10 +198,10 @@ export class JournalWriter {
     for (const each of group) {
       sequence += 1;
       const frame = { ...each, sequence, durableSequence: this.durableSequence };
-      buffers.push(encodeHeader(frame, this.id), each.payload);
+      buffers.push(encodeHeader(frame, this.id), ...piecesOf(each.payload));
       appended.push({ incarnation: this.incarnation, segment: this.segment, offset, sequence, bytesBefore: bytes });
-      offset += FRAME_HEADER_BYTES + each.payload.length;
-      bytes += FRAME_HEADER_BYTES + each.payload.length;
+      offset += each.sizeBytes;
+      bytes += each.sizeBytes;
     }
     try {
       await this.open.writeAll(buffers, this.offset);
@@ -290,5 +293,4 @@ export class JournalWriter {
 
 const isFull = (error: unknown): boolean => ["full", "quota"].includes(meaningOf(codeOf(error) ?? "") ?? "");
 
-const sizeOf = (group: readonly Waiting[]): number =>
-  group.reduce((sum, each) => sum + FRAME_HEADER_BYTES + each.payload.length, 0);
+const sizeOf = (group: readonly Waiting[]): number => group.reduce((sum, each) => sum + each.sizeBytes, 0);

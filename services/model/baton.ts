@@ -58,8 +58,14 @@ export const firstBaton = (hash: PathHash): Baton => ({ hash, epoch: 0, owner: N
 
 /** The baton of a path in a listing. One that ran beside a rename may hold both names; then the later one counts. */
 export function newestBaton(hash: PathHash, names: readonly string[]): Baton | undefined {
-  const batons = names.filter((name) => name.startsWith(hash)).flatMap((name) => parseBaton(name) ?? []);
-  return batons.sort(
-    (left, right) => right.epoch - left.epoch || Number(isFinished(right)) - Number(isFinished(left)),
-  )[0];
+  let newest: Baton | undefined;
+  for (const name of names) {
+    const baton = name.startsWith(hash) ? parseBaton(name) : undefined;
+    if (baton && (!newest || isLater(baton, newest))) newest = baton;
+  }
+  return newest;
+}
+
+function isLater(one: Baton, other: Baton): boolean {
+  return one.epoch === other.epoch ? isFinished(one) && !isFinished(other) : one.epoch > other.epoch;
 }

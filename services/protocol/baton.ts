@@ -70,6 +70,17 @@ export class Batons {
     return baton;
   }
 
+  /** Those batons that one trip to the volume finds finished. For the others, `see` has the answer. */
+  async seeFinished(hashes: readonly PathHash[]): Promise<(Baton | undefined)[]> {
+    const lists = await this.volume.listAll?.(hashes.map(batonDirectory));
+    return hashes.map((hash, at) => {
+      const baton = newestBaton(hash, lists?.[at] ?? []);
+      if (!baton || !isFinished(baton)) return undefined;
+      this.left.set(hash, baton);
+      return baton;
+    });
+  }
+
   /** The compare-and-swap. False when `seen` is gone: another operation has moved the baton, so look again. */
   async move(seen: Baton, next: Baton): Promise<boolean> {
     const [renamed] = await Promise.allSettled([this.rename(seen, next)]);

@@ -1,5 +1,5 @@
 import { LRUCache } from "lru-cache";
-import type { Journals } from "../journal/journals.js";
+import type { Journals, Wanted } from "../journal/journals.js";
 import { type Gap, gapAt, HistoryDamagedError } from "../journal/packed.js";
 import { JournalCorruptError } from "../journal/reader.js";
 import { type Content, sameAcl, sameBytes, sameXattrs } from "../model/content.js";
@@ -56,6 +56,18 @@ export class Heads {
     return { record, change };
   }
 
+  /** `headAt` by `Journals.findAll`. Where an answer is missing, `headAt` has it, or the cause. */
+  async headsAt(wanted: readonly (Wanted | undefined)[]): Promise<(Head | undefined)[]> {
+    const asked = wanted.filter((each): each is Wanted => each !== undefined && each.operation !== NO_OPERATION);
+    const records = await this.journals.findAll(asked);
+    let next = 0;
+    return wanted.map((each) => {
+      const record = each && each === asked[next] ? records[next++] : undefined;
+      const change = each && record && changeOf(record, each.path);
+      return record && change && { record, change };
+    });
+  }
+
   /** `head` and the changes before it, newest first, as far as their records are in memory. */
   *cachedFrom(head: Head): Generator<Head> {
     const { path } = head.change;
@@ -95,6 +107,13 @@ export class Heads {
   /** The revisions of `path` that retention has removed, oldest first. Their records may still be found for a while. */
   gapsOf(path: FilePath): Promise<readonly Gap[]> {
     return this.journals.packed.gapsOf(path);
+  }
+
+  /** `gapsOf` for each path, with one look at the manifest. */
+  async gapsOfAll(paths: readonly FilePath[]): Promise<(readonly Gap[])[]> {
+    const { packed } = this.journals;
+    await packed.refresh();
+    return await Promise.all(paths.map((path) => packed.gapsOf(path, "known")));
   }
 
   /** Whether a look that found `stats`, or nothing, found what was there before `head`, as a cache may show it. */

@@ -55,6 +55,22 @@ export class Revisions {
     }
   }
 
+  /** The heads of many paths, by few trips. Where an answer is missing, `head` has it. See `Journals.findAll`. */
+  async headsOf(paths: readonly FilePath[]): Promise<(Head | undefined)[]> {
+    const batons = await this.batons.seeFinished(paths.map(pathHash));
+    return await this.heads.headsAt(batons.map((baton, at) => baton && { operation: baton.last, path: paths[at]! }));
+  }
+
+  /** As `headsOf`, for the change right before each of `changes`. Undefined also where retention has removed it. */
+  async basesOf(changes: readonly PathChange[]): Promise<(Head | undefined)[]> {
+    const gaps = await this.heads.gapsOfAll(changes.map(({ path }) => path));
+    return await this.heads.headsAt(
+      changes.map(({ path, baseOperation: operation, baseRevision: revision }, at) =>
+        gaps[at]?.some(({ last }) => last >= revision - 1) ? undefined : { operation, path, revision },
+      ),
+    );
+  }
+
   /** The change of `path` by `owner`; undefined when it has not committed, or does not change this path. */
   private async decidedBy(owner: OperationId, path: FilePath): Promise<Head | undefined> {
     if (!(await this.resolver.hasCommitted(owner))) return undefined;

@@ -103,5 +103,5 @@ export class Timeline {
 }
 
 /** Whether a date can be right. A file that another program wrote may be older than Safefile. */
-const isPossible = ({ timeMs, kind }: RevisionInfo, nowMs: number): boolean =>
+export const isPossible = ({ timeMs, kind }: RevisionInfo, nowMs: number): boolean =>
   timeMs <= nowMs + DIFFERENCE_MS_MAX && (timeMs >= FIRST_MS || kind === "EXTERNAL");

@@ -3,37 +3,43 @@ import { allOf } from "../model/each.js";
 /** Enough paths at once that their calls share trips to the volume and to Redis. */
 export const BATCH = 64;
 
+type Items<Item> = Iterable<Item> | AsyncIterable<Item>;
+
 /**
- * Maps batches of items, and yields the results that are defined, in order. The next batch has begun while one is awaited,
- * so that the event loop and the volume work at the same time.
+ * Maps batches, and yields the results that are defined, in order. The next batch has begun while one is awaited, so that
+ * the event loop and the volume work at the same time.
  */
-export async function* inBatches<Item, Result>(
-  items: Iterable<Item> | AsyncIterable<Item>,
-  map: (item: Item) => Promise<Result | undefined>,
-): AsyncGenerator<Result> {
-  const batch: Item[] = [];
+export async function* mapBatches<Item, Result>(
+  batches: Items<readonly Item[]>,
+  map: (batch: readonly Item[]) => Promise<(Result | undefined)[]>,
+): AsyncGenerator<Result[]> {
   const begun: Promise<Result[]>[] = [];
-  const begin = (): void => {
-    const all = allOf<(Result | undefined)[]>(batch.splice(0).map(map));
-    const results = all.then((mapped) => mapped.filter((each) => each !== undefined));
-    results.catch(() => undefined); // reported when its turn comes
-    begun.push(results);
-  };
   try {
-    for await (const item of items) {
-      if (batch.push(item) < BATCH) continue;
-      begin();
-      if (begun.length > 1) yield* await (begun.shift() as Promise<Result[]>);
+    for await (const batch of batches) {
+      const results = map(batch).then((mapped) => mapped.filter((each) => each !== undefined));
+      results.catch(() => undefined); // reported when its turn comes
+      if (begun.push(results) > 1) yield await (begun.shift() as Promise<Result[]>);
     }
-    begin();
-    for (const results of begun) yield* await results;
+    for (const results of begun) yield await results;
   } finally {
     await Promise.allSettled(begun);
   }
 }
 
-export async function collected<Item>(items: AsyncIterable<Item>): Promise<Item[]> {
+/** As `mapBatches`, with a call for each item. */
+export const inBatches = <Item, Result>(
+  items: Items<Item>,
+  map: (item: Item) => Promise<Result | undefined>,
+): AsyncGenerator<Result[]> => mapBatches(batchesOf(items), (batch) => allOf<(Result | undefined)[]>(batch.map(map)));
+
+export async function* batchesOf<Item>(items: Items<Item>): AsyncGenerator<Item[]> {
+  const batch: Item[] = [];
+  for await (const item of items) if (batch.push(item) === BATCH) yield batch.splice(0);
+  if (batch.length > 0) yield batch;
+}
+
+export async function collected<Item>(batches: AsyncIterable<readonly Item[]>): Promise<Item[]> {
   const all: Item[] = [];
-  for await (const item of items) all.push(item);
+  for await (const batch of batches) all.push(...batch);
   return all;
 }

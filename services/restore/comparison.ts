@@ -1,9 +1,11 @@
 import { NO_ACL } from "../model/acl.js";
 import { sameAcl, sameBytes, sameXattrs } from "../model/content.js";
+import { allOf } from "../model/each.js";
 import type { FileInfo } from "../model/file-info.js";
 import { type FilePath, parentOf } from "../model/path.js";
 import { outsideSinceMs } from "../protocol/heads.js";
 import { digestOf } from "../store/store.js";
+import type { FoundDirectories } from "./found-directories.js";
 import type { Intents } from "./intents.js";
 import type { Job } from "./job.js";
 import type { Means } from "./means.js";
@@ -19,21 +21,26 @@ const SINCE_START =
 
 /** Compares what a path should hold with what it holds, and applies the overwrite policy. Changes nothing. */
 export class Comparison {
-  private readonly directories = new Map<FilePath, Promise<FileInfo | undefined>>();
-
   constructor(
     private readonly means: Means,
     private readonly job: Job,
     private readonly intents: Intents,
+    private readonly directories: FoundDirectories,
   ) {}
 
-  async stepOf(selected: Selected): Promise<Step> {
+  async stepsOf(batch: readonly Selected[]): Promise<Step[]> {
+    // After a failure each path has a look of its own, so that it fails only that one.
+    const lives = await this.livesAt(batch.map(({ target }) => target)).catch(() => undefined);
+    return await allOf(batch.map((selected) => this.stepOf(selected, lives)));
+  }
+
+  private async stepOf(selected: Selected, lives: Map<FilePath, FileInfo | undefined> | undefined): Promise<Step> {
     const { target: path, source, problem, note } = selected;
     const { type = "file", revision: sourceRevision = 0, sizeBytes = 0 } = source ?? {};
     const idle: Step = { path, type, action: "UNCHANGED", revision: 0, sourceRevision, sizeBytes, note };
     if (problem) return failed(idle, problem);
     try {
-      const live = await this.liveAt(path);
+      const live = (lives ?? (await this.livesAt([path]))).get(path);
       const step = await this.decide(selected, live, { ...idle, revision: live?.revision ?? 0, seen: stateOf(live) });
       if (step.change && (await this.isChangedSinceStart(path, live))) return left(step, SINCE_START);
       // Before anything is removed or made for a file that is then rejected. An archive is read only once, later.
@@ -45,11 +52,12 @@ export class Comparison {
   }
 
   /** One look at a lost directory answers for all files in it. */
-  private async liveAt(path: FilePath): Promise<FileInfo | undefined> {
-    const { files } = this.means;
-    const parent = parentOf(path) as FilePath;
-    if (parent !== "" && !this.directories.has(parent)) this.directories.set(parent, files.peekAnyway(parent));
-    return parent === "" || (await this.directories.get(parent)) ? await files.peekAnyway(path) : undefined;
+  private async livesAt(paths: readonly FilePath[]): Promise<Map<FilePath, FileInfo | undefined>> {
+    const byParent = [...Map.groupBy(paths, parentOf)];
+    const found = await allOf(byParent.map(([parent]) => this.directories.isThere(parent)));
+    const possible = byParent.flatMap(([, inside], at) => (found[at] ? inside : []));
+    const lives = await this.means.files.peekAll(possible);
+    return new Map(possible.map((path, at) => [path, lives[at]]));
   }
 
   private async decide(selected: Selected, live: FileInfo | undefined, idle: Step): Promise<Step> {

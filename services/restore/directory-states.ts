@@ -2,7 +2,8 @@ import { hash } from "node:crypto";
 import { eachOf } from "../model/each.js";
 import { type FilePath, parentOf } from "../model/path.js";
 import { NotPlainError, unless } from "../volume/volume.js";
-import { BATCH, inBatches } from "./batches.js";
+import { BATCH, collected, inBatches } from "./batches.js";
+import type { FoundDirectories } from "./found-directories.js";
 import type { Means } from "./means.js";
 import type { Step } from "./step.js";
 
@@ -21,6 +22,7 @@ const OUT_OF_REACH = ["ENOENT", "ENOTDIR", "EACCES", "EPERM"];
 /** The present states of the directories whose entries `steps` change. Without `withTimes`, only of the missing ones. */
 export async function statesBefore(
   means: Means,
+  directories: FoundDirectories,
   steps: readonly Step[],
   withTimes: boolean,
 ): Promise<DirectoryState[]> {
@@ -30,7 +32,12 @@ export async function statesBefore(
   while (paths.size > 0) {
     const fresh = [...paths].filter((path) => !seen.has(path)) as FilePath[];
     paths = new Set();
-    for await (const state of inBatches(fresh, (path) => stateAt(means, path, withTimes))) {
+    const found = inBatches(
+      fresh,
+      async (path): Promise<DirectoryState | undefined> =>
+        (await directories.isThere(parentOf(path))) ? await stateAt(means, path, withTimes) : { path },
+    );
+    for (const state of await collected(found)) {
       states.push(state);
       seen.add(state.path);
       if (state.mtimeNs === undefined) paths.add(parentOf(state.path));

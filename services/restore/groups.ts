@@ -11,8 +11,8 @@ const GROUP_BYTES_MAX = 240 * 1024;
 export type Placed = readonly [place: number, step: Step];
 
 /** An undo labels each of its changes differently, and labels belong to a whole operation. */
-const mayJoin = ({ change, sizeBytes, makesParent }: Step): boolean =>
-  change?.kind === "RESTORE" && change.undoTo === undefined && sizeBytes <= SMALL_BYTES_MAX && !makesParent;
+const mayJoin = ({ change, sizeBytes }: Step): boolean =>
+  change?.kind === "RESTORE" && change.undoTo === undefined && sizeBytes <= SMALL_BYTES_MAX;
 
 /** Puts small files that follow each other in a plan into groups. All of them are in the same wave. */
 export function withGroups(steps: readonly Step[]): Step[] {
@@ -24,7 +24,8 @@ export function withGroups(steps: readonly Step[]): Step[] {
       return step;
     }
     bytes += step.sizeBytes;
-    if (group === undefined || place - group === GROUP_STEPS_MAX || bytes > GROUP_BYTES_MAX)
+    const isOtherWave = step.makesParent !== steps[place - 1]?.makesParent;
+    if (group === undefined || place - group === GROUP_STEPS_MAX || bytes > GROUP_BYTES_MAX || isOtherWave)
       [group, bytes] = [place, step.sizeBytes];
     return { ...step, group };
   });

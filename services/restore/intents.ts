@@ -1,8 +1,10 @@
 import { BackupVersionError } from "../errors/index.js";
+import { allOf } from "../model/each.js";
 import type { RevisionInfo } from "../model/file-info.js";
 import type { OperationId } from "../model/operation.js";
 import type { Intent } from "../model/operation-request.js";
 import type { FilePath } from "../model/path.js";
+import type { Head } from "../protocol/heads.js";
 import { revisionsOf } from "../query/revisions.js";
 import type { Job } from "./job.js";
 import type { Means } from "./means.js";
@@ -28,15 +30,26 @@ export class Intents {
     else means.demand(job, isWrite ? "write" : "restore", serves);
   }
 
-  /** The intent of a step, without a precondition. */
-  async of({ path, sourceRevision: revision }: Step, change: Change): Promise<Intent> {
+  /** `of` for the steps of a group, whose sources are read together. */
+  async ofAll(steps: readonly Step[]): Promise<Intent[]> {
+    const made = await this.means.heads.headsAt(
+      steps.map(
+        ({ path, sourceRevision: revision, change }) =>
+          change?.operation && { operation: change.operation, path: change.from ?? path, revision },
+      ),
+    );
+    return await allOf(steps.map((step, at) => this.of(step, step.change as Change, made[at])));
+  }
+
+  /** The intent of a step, without a precondition. `made` is the change that made its source, if that is at hand. */
+  async of({ path, sourceRevision: revision }: Step, change: Change, made?: Head): Promise<Intent> {
     const { request } = this.job;
     const { archives } = this.means;
     const { kind, mode, from = path } = change;
     if (archives && change.at !== undefined) return await archives.intent(request, path, change.at);
     if (kind !== "RESTORE")
       return { path, kind, mode, rights: rightsOf(change.rights), source: undefined, precondition };
-    const { content, mtimeNs } = await this.revision(from, revision, change.operation);
+    const { content, mtimeNs } = revisionIn(made, revision) ?? (await this.revision(from, revision, change.operation));
     if (!content) throw new BackupVersionError({ path: from, revision });
     const source = {
       from: "revision" as const,
@@ -51,7 +64,9 @@ export class Intents {
   /** Reads a revision from the record of `operation`, which spares the baton and the index. The search reports failures. */
   async revision(path: FilePath, revision: number, operation: OperationId | undefined): Promise<RevisionInfo> {
     const made = operation && (await this.means.heads.headAt(path, operation, revision).catch(() => undefined));
-    const found = made && revisionsOf(path, made).find((each) => each.revision === revision);
-    return found?.content ? found : await this.means.revisions.find(path, revision);
+    return revisionIn(made, revision) ?? (await this.means.revisions.find(path, revision));
   }
 }
+
+const revisionIn = (made: Head | undefined, revision: number): RevisionInfo | undefined =>
+  made && revisionsOf(made.change.path, made).find((each) => each.revision === revision && each.content);

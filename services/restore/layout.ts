@@ -1,6 +1,9 @@
 import { AlreadyExistsError, PathNotPlainError } from "../errors/index.js";
-import type { FilePath } from "../model/path.js";
+import { eachOf } from "../model/each.js";
+import { type FilePath, parentOf } from "../model/path.js";
 import { isLeftOut } from "../query/listing.js";
+import { BATCH } from "./batches.js";
+import { FoundDirectories } from "./found-directories.js";
 import type { Intents } from "./intents.js";
 import type { Means } from "./means.js";
 import { blank, type Change, failed, isFileState, left, type Step } from "./step.js";
@@ -17,8 +20,10 @@ export interface LayoutRules {
   /** Whether an empty directory stays, although the job would remove the one around it. */
   mustStay?(directory: FilePath): Promise<boolean>;
   /** Mode and rights for a missing parent. Without them, it is made together with its first entry. */
-  parentOf?(directory: FilePath): Promise<Pick<Change, "mode" | "rights"> | undefined>;
+  parentOf?(directory: FilePath): Promise<Parent | undefined>;
 }
+
+type Parent = Pick<Change, "mode" | "rights">;
 
 /**
  * Fits the steps for single paths into one tree. It adds the steps that clear the way and make parents, and finds those
@@ -28,15 +33,19 @@ export class Layout {
   /** The type that a path has after the steps so far; "" for nothing. */
   private readonly types = new Map<FilePath, string>();
   private readonly steps: Step[] = [];
+  /** What the rules say of the missing parents, where that could be found out beforehand. */
+  private readonly parents = new Map<FilePath, Parent>();
 
   constructor(
     private readonly means: Means,
     private readonly intents: Intents,
     private readonly rules: LayoutRules,
+    private readonly directories = new FoundDirectories(means.files),
   ) {}
 
   /** Returns all steps, in the order of their waves. */
   async arrange(wanted: readonly Step[]): Promise<Step[]> {
+    await this.lookAhead(wanted);
     for (const step of wanted.toSorted(byWave)) {
       const steps = await this.fit(step).catch((error: unknown) => [failed(step, error)]);
       for (const each of steps) {
@@ -47,6 +56,20 @@ export class Layout {
     return this.steps.sort(byWave);
   }
 
+  /** Looks at the parents of new entries side by side, since the steps are fitted one after the other. */
+  private async lookAhead(wanted: readonly Step[]): Promise<void> {
+    const over = new Set<FilePath>();
+    for (const { path, change, seen } of wanted)
+      if (change && seen === "")
+        for (let at = parentOf(path) as FilePath; at !== "" && !over.has(at); at = parentOf(at) as FilePath)
+          over.add(at);
+    const look = async (path: FilePath): Promise<void> => {
+      if (!(await this.directories.at(path))) this.parents.set(path, (await this.rules.parentOf?.(path)) ?? {});
+    };
+    // The step that needs an answer meets the same error, and reports it.
+    await eachOf(over, BATCH, (path) => look(path).catch(() => undefined));
+  }
+
   private async fit(step: Step): Promise<Step[]> {
     const { path, change, seen } = step;
     this.intents.permit(step);
@@ -55,7 +78,8 @@ export class Layout {
       const inner = await this.emptying(path, path);
       return inner ? [...inner, step] : [left(step, NOT_EMPTY)];
     }
-    if (seen === "") return await this.withParents(step);
+    if (seen === "")
+      return this.types.get(parentOf(path) as FilePath) === "directory" ? [step] : await this.withParents(step);
     return step.type === "file" && isFileState(seen) ? [step] : await this.replacing(step);
   }
 
@@ -101,11 +125,12 @@ export class Layout {
     let makesParent = false;
     const steps: Step[] = [];
     for (const path of directoriesOver(serves).reverse()) {
-      const type = this.types.get(path) ?? (await this.typeOf(path));
+      const type = this.types.get(path) ?? (await this.directories.at(path))?.type ?? "";
+      this.types.set(path, type);
       if (type === "directory") continue;
       if (type !== "")
         throw new PathNotPlainError({ path: serves, what: type === "symlink" ? type : "not-a-directory" });
-      const { mode, rights } = (await this.rules.parentOf?.(path)) ?? {};
+      const { mode, rights } = this.parents.get(path) ?? (await this.rules.parentOf?.(path)) ?? {};
       const change = { kind: "MAKE_DIRECTORY" as const, mode, rights };
       if (mode !== undefined)
         steps.push({ ...blank, path, type: "directory", action: "RESTORED", seen: "", change, serves });

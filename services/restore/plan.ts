@@ -1,8 +1,9 @@
 import type { FilePath } from "../model/path.js";
 import { pointOf } from "./admission.js";
-import { collected, inBatches } from "./batches.js";
+import { batchesOf, collected, mapBatches } from "./batches.js";
 import { Comparison } from "./comparison.js";
 import { type DirectoryState, statesBefore } from "./directory-states.js";
+import { FoundDirectories } from "./found-directories.js";
 import { withGroups } from "./groups.js";
 import { Intents } from "./intents.js";
 import type { Job } from "./job.js";
@@ -32,6 +33,7 @@ export class Planner {
   /** How many paths it has looked at. */
   examined = 0;
   private readonly intents: Intents;
+  private readonly directories: FoundDirectories;
 
   constructor(
     private readonly means: Means,
@@ -39,13 +41,14 @@ export class Planner {
     private readonly stop: AbortSignal,
   ) {
     this.intents = new Intents(means, job);
+    this.directories = new FoundDirectories(means.files);
   }
 
   async run(): Promise<RestorePlan> {
     const { dryRun, tree } = this.job.request;
     const { steps, after } = await this.draft();
     if (dryRun) return { steps, after, before: [] };
-    return { steps: withGroups(steps), after, before: await statesBefore(this.means, steps, tree) };
+    return { steps: withGroups(steps), after, before: await statesBefore(this.means, this.directories, steps, tree) };
   }
 
   private draft(): Promise<Draft> {
@@ -86,23 +89,24 @@ export class Planner {
       this.onPath();
       selected.push({ target, source: { ...entry, sha256, path: target, revision: 0, timeMs: 0 } });
     }
-    const steps = await this.arrange(await this.compare(selected), { mayReplace: false });
+    const steps = await this.arrange(await this.compare(batchesOf(selected)), { mayReplace: false });
     const made = new Set(steps.flatMap(({ path, change }) => (change?.kind === "MAKE_DIRECTORY" ? path : [])));
     const dated = selected.filter(({ target }) => request.keepTimes && made.has(target));
     return { steps, after: dated.map(({ target, source }) => ({ path: target, mtimeNs: String(source?.mtimeNs) })) };
   }
 
   /** Compares each batch as it is selected, while the records of its paths are in the cache. */
-  private compare(selected: Iterable<Selected> | AsyncIterable<Selected>): Promise<Compared[]> {
-    const comparison = new Comparison(this.means, this.job, this.intents);
-    const compared = inBatches(selected, async (each) => {
+  private compare(selected: AsyncIterable<readonly Selected[]>): Promise<Compared[]> {
+    const comparison = new Comparison(this.means, this.job, this.intents, this.directories);
+    const compared = mapBatches(selected, async (batch) => {
       this.stop.throwIfAborted();
-      return { ...each, step: await comparison.stepOf(each) };
+      const steps = await comparison.stepsOf(batch);
+      return batch.map(({ target, source }, at) => ({ target, source, step: steps[at] as Step }));
     });
     return collected(compared);
   }
 
   private arrange(compared: readonly Compared[], rules: LayoutRules): Promise<Step[]> {
-    return new Layout(this.means, this.intents, rules).arrange(compared.map(({ step }) => step));
+    return new Layout(this.means, this.intents, rules, this.directories).arrange(compared.map(({ step }) => step));
   }
 }

@@ -8,7 +8,7 @@ import { Intents } from "./intents.js";
 import { type Job, requestPrefixOf } from "./job.js";
 import { NOT_EMPTY } from "./layout.js";
 import type { Means } from "./means.js";
-import { type Change, failed, isFileState, left, type Step, stateOf } from "./step.js";
+import { failed, isFileState, left, type Step, stateOf } from "./step.js";
 import { UNDO_TO } from "./undo-history.js";
 
 /** How long changes are repeated while every one is refused for a reason that may pass, such as a silent Redis. */
@@ -44,7 +44,7 @@ export class Restoring {
     if (obstacle) return { ...step, action: obstacle.action, error: obstacle.error, note: obstacle.note };
     const result = await this.patiently(() => this.attempt(step, place, signal), signal).catch((error: unknown) => {
       if (signal.aborted || this.standing?.lost.aborted) throw error;
-      if (error instanceof SafeOperationError && CONFLICTS.includes(error.reason)) return this.conflict(step);
+      if (isConflict(error)) return this.conflict(step);
       const failure = failed(step, error);
       if (failure.error?.reason === "INTERNAL") this.means.warn("a file of a restore failed", this.job.id, error);
       return failure;
@@ -62,19 +62,30 @@ export class Restoring {
     // Only a single file is published so that it replaces nothing that another program has just made.
     const isSingle = ({ path, seen }: Step) => this.blocked.has(path) || (this.isGuarded && !isFileState(seen));
     if (steps.some(isSingle)) return undefined;
-    const intentOf = async (step: Step): Promise<Intent> => {
-      this.intents.permit(step);
-      return this.guarded(await this.intents.of(step, step.change as Change), step.seen);
+    const made: FilePath[][] = [];
+    const attempt = async (): Promise<Step[]> => {
+      for (const step of steps) this.intents.permit(step);
+      const intents = (await this.intents.ofAll(steps)).map((intent, at) => this.guarded(intent, steps[at]?.seen));
+      await allOf(steps.map(async (step) => step.makesParent && made.push(await this.makeParents(step))));
+      return await this.submit(groupIdOf(this.job, group), steps, intents, this.standing, signal);
     };
-    const attempt = async () =>
-      await this.submit(groupIdOf(this.job, group), steps, await allOf(steps.map(intentOf)), this.standing, signal);
     try {
       return await this.patiently(attempt, signal);
     } catch (error) {
+      // Each comes before its parent. One that cannot be removed stays, empty.
+      for (const directory of isInDoubt(error) ? [] : made.flat().sort().reverse())
+        await this.means.volume.removeEmpty([directory]).catch(() => undefined);
       if (signal.aborted || this.standing?.lost.aborted) throw error;
-      const isInDoubt = error instanceof SafeOperationError && error.outcome === "UNKNOWN";
-      return isInDoubt ? steps.map((step) => failed(step, error)) : undefined;
+      return isInDoubt(error) ? steps.map((step) => failed(step, error)) : undefined;
     }
+  }
+
+  /** Makes the missing parents of a file before its group begins, because the lane ends at a missing directory. */
+  private async makeParents({ path }: Step): Promise<FilePath[]> {
+    this.standing?.assertHeld();
+    const { live, made } = await this.means.volume.locateWithParents(path);
+    await live[Symbol.asyncDispose]();
+    return made;
   }
 
   private async conflict(step: Step): Promise<Step> {
@@ -85,20 +96,24 @@ export class Restoring {
     return left(step, undo ? "it was changed after the undo was planned" : SINCE_PLAN);
   }
 
-  /** Repeats an attempt after refusals that may pass, so that a short failure, as of Redis, does not leave files out. */
+  /**
+   * Repeats an attempt after refusals that may pass, so that a short failure, as of Redis, does not leave files out. An
+   * unknown outcome stays unknown until an attempt has looked up the request id, as one has that meets a conflict.
+   */
   private async patiently<Result>(attempt: () => Promise<Result>, signal: AbortSignal): Promise<Result> {
-    for (;;) {
+    for (let doubt: unknown; ; ) {
       try {
         const result = await attempt();
         this.refusedSinceMs = undefined;
         return result;
       } catch (error) {
+        if (isInDoubt(error)) doubt = error;
         const afterMs = mayPassAfterMs(error);
         // A final refusal also proves that the service answers again, so the time starts anew.
         this.refusedSinceMs = afterMs === undefined ? undefined : (this.refusedSinceMs ?? performance.now());
         const isOver = signal.aborted || this.standing?.lost.aborted;
         if (afterMs === undefined || isOver || performance.now() > (this.refusedSinceMs ?? 0) + AGAIN_MS_MAX)
-          throw error;
+          throw doubt && !isConflict(error) ? doubt : error;
         await sleep(afterMs);
       }
     }
@@ -157,6 +172,9 @@ export class Restoring {
     return steps.map((step) => doneBy(step, receipt.record));
   }
 }
+
+const isConflict = (error: unknown): boolean => error instanceof SafeOperationError && CONFLICTS.includes(error.reason);
+const isInDoubt = (error: unknown): boolean => error instanceof SafeOperationError && error.outcome === "UNKNOWN";
 
 const requestIdOf = ({ id }: Job, place: number): string => `${requestPrefixOf(id)}${place}`;
 const groupIdOf = (job: Job, group: number): string => `${requestIdOf(job, group)}+`;

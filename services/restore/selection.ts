@@ -1,13 +1,15 @@
 import { ArgumentInvalidError } from "../errors/index.js";
+import { allOf } from "../model/each.js";
 import type { FileInfo } from "../model/file-info.js";
 import { type FilePath, problemOfPath } from "../model/path.js";
 import { isDamage, outsideSinceMs } from "../protocol/heads.js";
 import type { Files } from "../query/files.js";
 import type { Listing } from "../query/listing.js";
+import { recentPast } from "../query/recent-past.js";
 import { RevisionRemovedError } from "../query/removed.js";
 import type { Revisions } from "../query/revisions.js";
 import { type Point, type Then, Timeline } from "../query/timeline.js";
-import { inBatches } from "./batches.js";
+import { batchesOf, inBatches, mapBatches } from "./batches.js";
 import { directoryThen } from "./directory.js";
 import type { ManagedPaths } from "./managed-paths.js";
 import type { RestoreRequest } from "./request.js";
@@ -36,7 +38,7 @@ function sourceOf(then: Then, point: Point): Source | undefined {
 export class Selection {
   private readonly globs: TreeGlobs;
   private point!: Point;
-  /** The paths that have revisions. */
+  /** The paths that have revisions; only with `deleteExtra`. */
   private readonly known = new Set<FilePath>();
 
   constructor(
@@ -51,21 +53,16 @@ export class Selection {
     this.globs = new TreeGlobs(request.include, request.exclude);
   }
 
-  /** `onPath` is called for each path that is looked at, and may throw to end the search. */
-  async *run(onPath?: () => void): AsyncGenerator<Selected> {
+  /** Yields batches. `onPath` is called for each path that is looked at, and may throw to end the search. */
+  async *run(onPath?: () => void): AsyncGenerator<Selected[]> {
     const { request } = this;
     this.point = await this.pointOf();
     if (!request.tree) {
       const selected = await this.single(request.path as FilePath, (request.target || request.path) as FilePath);
-      if (selected) yield selected;
+      if (selected) yield [selected];
       return;
     }
-    yield* inBatches(this.managed.within(request.path), async (path) => {
-      onPath?.();
-      this.known.add(path);
-      const target = this.targetOf(path);
-      return target && (await this.select(path, target));
-    });
+    yield* mapBatches(batchesOf(this.managed.within(request.path)), (paths) => this.selectAll(paths, onPath));
     if (request.deleteExtra) yield* this.unmanaged();
   }
 
@@ -84,10 +81,25 @@ export class Selection {
     return isThere ? { target, source: undefined, isLeft: true } : undefined;
   }
 
+  private async selectAll(all: readonly FilePath[], onPath?: () => void): Promise<(Selected | undefined)[]> {
+    const paths: FilePath[] = [];
+    const targets: FilePath[] = [];
+    for (const path of all) {
+      onPath?.();
+      if (this.request.deleteExtra) this.known.add(path);
+      const target = this.targetOf(path);
+      if (target === undefined) continue;
+      paths.push(path);
+      targets.push(target);
+    }
+    const thens = await recentPast(this.revisions, paths, this.point);
+    return await allOf(paths.map((path, at) => this.select(path, targets[at] as FilePath, thens[at])));
+  }
+
   /** What `path` should become; undefined when it stays as it is. */
-  private async select(path: FilePath, target: FilePath): Promise<Selected | undefined> {
+  private async select(path: FilePath, target: FilePath, known: Then | undefined): Promise<Selected | undefined> {
     try {
-      const then = await this.timeline.at(path, this.point);
+      const then = known ?? (await this.timeline.at(path, this.point));
       const selected = this.brought(target, then);
       const what = selected && target !== path && problemOfPath(target);
       if (what)
@@ -125,7 +137,7 @@ export class Selection {
    * they existed then: a log file grows, and an editor replaces an old file by a new one. So they are left and
    * reported.
    */
-  private async *unmanaged(): AsyncGenerator<Selected> {
+  private async *unmanaged(): AsyncGenerator<Selected[]> {
     const { path: tree, asOfMs } = this.request;
     if (tree !== "" && (await this.files.peek(tree))?.type !== "directory") return;
     yield* inBatches(this.listing.walk(tree, true, ""), async (path) => {

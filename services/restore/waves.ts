@@ -1,4 +1,4 @@
-import type { FilePath } from "../model/path.js";
+import { type FilePath, parentOf } from "../model/path.js";
 import type { Selected } from "./selected.js";
 import type { Step } from "./step.js";
 
@@ -34,10 +34,12 @@ export function waveOf({ path, change, sizeBytes, makesParent }: Step): number {
  */
 export function withoutCovered<Each extends Selected>(selected: readonly Each[]): Each[] {
   const newestBelow = new Map<string, number>();
+  // What is known above a directory is at least as new as what is known in it.
   for (const { target, source } of selected)
-    if (source)
-      for (const directory of directoriesOver(target))
-        newestBelow.set(directory, Math.max(source.timeMs, newestBelow.get(directory) ?? 0));
+    for (let at = parentOf(target); source && at !== ""; at = parentOf(at as FilePath)) {
+      if ((newestBelow.get(at) ?? -1) >= source.timeMs) break;
+      newestBelow.set(at, source.timeMs);
+    }
   const isOlder = ({ target, source }: Selected) =>
     source?.type === "file" && (newestBelow.get(target) ?? 0) > source.timeMs;
   const left = selected.filter((each) => !isOlder(each));

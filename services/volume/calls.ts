@@ -56,6 +56,8 @@ export interface Calls {
     paths: readonly FilePath[],
     lists: readonly string[],
   ): Promise<(Surveyed | undefined)[]>;
+  /** `Volume.listAll`. Empty where this is no faster than the single calls. */
+  listAll(control: number, names: readonly string[]): Promise<(string[] | undefined)[]>;
   /** `Volume.glance`. Undefined when a call failed, or where this is no faster than the single calls. */
   glance(root: number, path: string, bytesMax: number): Promise<Glance | undefined>;
   /**

@@ -12,7 +12,7 @@ import { JOBS } from "./lane/on-thread.js";
 import { hasXattrsNow, isBareNow, openBeneathNow, openFileNow, readXattrsNow, writeBackNow } from "./native.js";
 import { fillNow, inspectNow, lookNow, plainNow, readNow, releaseNow, rightsNow, statNow } from "./now.js";
 import { type PackedFound, packInspected, packStat, toStat } from "./stat.js";
-import { surveyNow } from "./survey.js";
+import { listNow, surveyNow } from "./survey.js";
 import { USER, XATTR_BYTES_MAX } from "./volume.js";
 
 export type JobName = keyof typeof JOBS;
@@ -68,6 +68,7 @@ const KERNEL: Implementations = {
   },
   inspect: (fd: number, sizeBytes: number) => packInspected(inspectNow(fd, sizeBytes)),
   survey: surveyNow,
+  listAll: (control: number, names: readonly string[]) => names.map((name) => listNow(control, name)),
   glance(root: number, path: string, bytesMax: number) {
     const fd = openFileNow(root, path, bytesMax > 0);
     if (fd === undefined) return undefined;

@@ -56,6 +56,7 @@ export const pool: Calls = {
     }
   },
   survey: async () => [],
+  listAll: async () => [],
   glance: async () => undefined,
   examineBeneath: async () => undefined,
   rightsBeneath: async () => undefined,

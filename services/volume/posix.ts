@@ -1,6 +1,6 @@
 import { constants, readFileSync } from "node:fs";
 import * as nodePath from "node:path";
-import { type DirectoryRights, hasEntries, NO_ACL } from "../model/acl.js";
+import { type DirectoryRights, NO_ACL } from "../model/acl.js";
 import { allOf } from "../model/each.js";
 import { baseNameOf, type FilePath, parentOf } from "../model/path.js";
 import { Caches } from "./caches.js";
@@ -13,10 +13,11 @@ import { HeldName } from "./held-name.js";
 import { judge, type VolumeKind } from "./kind.js";
 import { threadLanes } from "./lane/lane.js";
 import { ThreadLane } from "./lane/thread-lane.js";
+import { LiveDirectories, OPEN_DIRECTORY } from "./live-directories.js";
 import { type LiveEntry, readEntries } from "./live-entries.js";
 import { CREATE, O_PATH, OPEN_PLAIN, syncFileSystem } from "./native.js";
 import { copyFile, fsync, NOTHING, pool, statfs } from "./pool.js";
-import { handNothingOn, readAcl, readRights, setRights } from "./rights.js";
+import { handNothingOn, readAcl, setRights } from "./rights.js";
 import { NFS, withoutSillyRenames } from "./silly-renames.js";
 import { secondsOf } from "./stat.js";
 import { isStale, steady } from "./steady.js";
@@ -42,13 +43,9 @@ import {
 } from "./volume.js";
 import { xattrBytes, xattrsAt } from "./xattrs.js";
 
-const OPEN_DIRECTORY = O_PATH | constants.O_DIRECTORY | constants.O_NOFOLLOW;
 const CONTROL = ".safefile";
 /** Entries of the root that are no files of users: Safefile's own, and what ext4 makes in the root of a file system. */
 const NOT_LIVE = new Set([CONTROL, "lost+found"]);
-/** Permission bits of parents that are made for a file. */
-const DIRECTORY_MODE = 0o755;
-const WALK_ATTEMPTS_MAX = 16;
 const OPEN_ATTEMPTS_MAX = 5;
 /** The most that `readSmall` reads. */
 const SMALL_BYTES_MAX = 64 * 1024;
@@ -61,6 +58,8 @@ const PROBLEMS: Readonly<Record<string, string>> = {
 
 /** A volume on a directory tree of the real file system. */
 export class PosixVolume implements Volume {
+  private readonly directories: LiveDirectories;
+
   private constructor(
     private readonly calls: Calls,
     private readonly root: number,
@@ -74,7 +73,9 @@ export class PosixVolume implements Volume {
     private readonly onDurabilityError: OnDurabilityError,
     /** Undefined on a local volume, where every look finds what is there. */
     private readonly caches: Caches | undefined,
-  ) {}
+  ) {
+    this.directories = new LiveDirectories(calls, root);
+  }
 
   /**
    * Opens `directory` as a volume, and makes `.safefile/` on first use. Throws VolumeRefusedError for a directory that
@@ -135,8 +136,8 @@ export class PosixVolume implements Volume {
     return { at: `/proc/self/fd/${this.controlDirectory}/${name}` };
   }
 
-  async locate(path: FilePath): Promise<HeldName> {
-    return new HeldName(path, this.calls, await this.openDirectory(parentOf(path)));
+  locate(path: FilePath): Promise<HeldName> {
+    return this.directories.locate(path);
   }
 
   async find(path: FilePath): Promise<{ live: LiveName; stat: Stat | undefined }> {
@@ -168,6 +169,10 @@ export class PosixVolume implements Volume {
     return this.calls.survey(this.root, this.controlDirectory, paths, lists);
   }
 
+  listAll(names: readonly string[]): Promise<(string[] | undefined)[]> {
+    return this.calls.listAll(this.controlDirectory, names);
+  }
+
   async glance(path: FilePath, bytesMax: number): Promise<Glance | undefined> {
     const found = await this.calls.glance(this.root, path, bytesMax);
     return found && xattrBytes(Object.entries(found.xattrs)) <= XATTR_BYTES_MAX ? found : undefined;
@@ -194,29 +199,8 @@ export class PosixVolume implements Volume {
     });
   }
 
-  async locateWithParents(path: FilePath): Promise<{ live: LiveName; made: FilePath[] }> {
-    const made: FilePath[] = [];
-    for (let attempt = 1; ; attempt++) {
-      try {
-        return { live: await this.locate(path), made };
-      } catch (error) {
-        if (codeOf(error) !== "ENOENT" || attempt === WALK_ATTEMPTS_MAX) throw error;
-        // Another operation may remove a parent again before the next one is made.
-        await unless(["ENOENT"], this.makeParents(path, made));
-      }
-    }
-  }
-
-  private async makeParents(path: FilePath, made: FilePath[]): Promise<void> {
-    const parts = path.split("/").slice(0, -1);
-    for (let depth = 1; depth <= parts.length; depth++) {
-      const directory = parts.slice(0, depth).join("/") as FilePath;
-      await using name = await this.locate(directory);
-      const over = await this.rights(parentOf(directory) as FilePath | "");
-      // If the directory above has a default ACL, that alone limits what is allowed.
-      const mode = over && hasEntries(over.defaultAcl) ? 0o777 : DIRECTORY_MODE;
-      if (await went(this.calls.mkdir(name.at, mode), ["EEXIST"])) made.push(directory);
-    }
+  locateWithParents(path: FilePath): Promise<{ live: LiveName; made: FilePath[] }> {
+    return this.directories.locateWithParents(path);
   }
 
   async dryRun(path: FilePath): Promise<void> {
@@ -228,45 +212,13 @@ export class PosixVolume implements Volume {
     await dryRun(path, held.directory, baseNameOf(path), this.controlDirectory);
   }
 
-  async removeEmpty(directories: readonly FilePath[]): Promise<void> {
-    for (const directory of directories.toReversed()) {
-      const name = await unless(["ENOENT"], this.locate(directory));
-      if (!name) continue;
-      await using held = name;
-      if (!(await went(this.calls.rmdir(held.at), ["ENOTEMPTY", "EEXIST", "ENOENT"]))) return;
-    }
-  }
-
-  /** Opens `path` component by component. The error says what is in the way. */
-  private async walk(path: string): Promise<number> {
-    let directory = await this.calls.open(`/proc/self/fd/${this.root}`, O_PATH | constants.O_DIRECTORY);
-    try {
-      const device = (await this.calls.fstat(directory)).device;
-      for (const part of path === "" ? [] : path.split("/")) {
-        const at = `/proc/self/fd/${directory}/${part}`;
-        const next = await this.calls.open(at, OPEN_DIRECTORY).catch(async (error: unknown) => {
-          if (codeOf(error) !== "ENOTDIR" && codeOf(error) !== "ELOOP") throw error;
-          const stats = await this.calls.lstat(at);
-          throw new NotPlainError(path, stats.type === "symlink" ? "symlink" : "not-a-directory");
-        });
-        await release(this.calls, directory);
-        directory = next;
-        if ((await this.calls.fstat(directory)).device !== device) throw new NotPlainError(path, "mount");
-      }
-      return directory;
-    } catch (error) {
-      await release(this.calls, directory);
-      throw error;
-    }
-  }
-
-  private async openDirectory(path: string): Promise<number> {
-    return (path === "" ? undefined : await this.calls.openBeneath(this.root, path)) ?? (await this.walk(path));
+  removeEmpty(directories: readonly FilePath[]): Promise<void> {
+    return this.directories.removeEmpty(directories);
   }
 
   async listLive(directory: FilePath | ""): Promise<LiveEntry[]> {
     await this.caches?.beforeListLive(`/proc/self/fd/${this.root}`, directory);
-    const fd = await this.openDirectory(directory);
+    const fd = await this.directories.open(directory);
     try {
       const entries = await readEntries(`/proc/self/fd/${fd}/.`);
       return entries.filter(({ name }) => directory !== "" || !NOT_LIVE.has(name));
@@ -420,16 +372,8 @@ export class PosixVolume implements Volume {
     return (await this.calls.isBare(name.at)) ? NO_ACL : await readAcl(name.at);
   }
 
-  async rights(directory: FilePath | ""): Promise<DirectoryRights | undefined> {
-    const known = await this.calls.rightsBeneath(this.root, directory || ".");
-    if (known) return known;
-    const fd = await unless(["ENOENT"], this.openDirectory(directory));
-    if (fd === undefined) return undefined;
-    try {
-      return await readRights(`/proc/self/fd/${fd}`);
-    } finally {
-      await release(this.calls, fd);
-    }
+  rights(directory: FilePath | ""): Promise<DirectoryRights | undefined> {
+    return this.directories.rights(directory);
   }
 
   setRights(name: Name, mode: number, rights: DirectoryRights): Promise<DirectoryRights> {
@@ -437,7 +381,7 @@ export class PosixVolume implements Volume {
   }
 
   async dateDirectory(directory: FilePath, mtimeNs: bigint): Promise<void> {
-    const fd = await this.openDirectory(directory);
+    const fd = await this.directories.open(directory);
     const seconds = secondsOf(mtimeNs);
     await this.calls.utimes(`/proc/self/fd/${fd}/.`, seconds, seconds).finally(() => release(this.calls, fd));
   }

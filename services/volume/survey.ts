@@ -33,12 +33,12 @@ export function surveyNow(
       stats.set(scratch, at * STATX_BYTES);
   }
   if (directory !== undefined) releaseNow(directory);
-  return [stats, lists.map((name) => listNow(control, name))];
+  // An exception for each missing directory would cost more than all the rest.
+  return [stats, lists.map((name) => (statxNow(control, name, scratch) === "missing" ? "" : listNow(control, name)))];
 }
 
-function listNow(control: number, name: string): string | undefined {
-  // An exception for each missing directory would cost more than all the rest.
-  if (statxNow(control, name, scratch) === "missing") return "";
+/** The names in a control directory, joined by slashes; undefined when that failed, for any reason. */
+export function listNow(control: number, name: string): string | undefined {
   try {
     return fs.readdirSync(`/proc/self/fd/${control}/${name}`).join("/");
   } catch {
@@ -46,12 +46,15 @@ function listNow(control: number, name: string): string | undefined {
   }
 }
 
+export const namesIn = (list: string | undefined): string[] | undefined => (list === "" ? [] : list?.split("/"));
+
 export function unpackSurvey([stats, lists]: PackedSurvey): (Surveyed | undefined)[] {
   const view = new DataView(stats.buffer, stats.byteOffset, stats.length);
   return lists.map((list, index) => {
     const at = index * STATX_BYTES;
-    if (list === undefined || (view.getUint32(at, true) & NEEDED) !== NEEDED) return undefined;
-    return { stat: statAt(view, at), names: list === "" ? [] : list.split("/") };
+    const names = namesIn(list);
+    if (!names || (view.getUint32(at, true) & NEEDED) !== NEEDED) return undefined;
+    return { stat: statAt(view, at), names };
   });
 }
 

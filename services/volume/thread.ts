@@ -6,7 +6,7 @@ import { Slots } from "./lane/slots.js";
 import { pool, readInPool } from "./pool.js";
 import { pulse } from "./pulse.js";
 import { type PackedFound, unpackFound, unpackInspected, unpackStat } from "./stat.js";
-import { unpackSurvey } from "./survey.js";
+import { namesIn, unpackSurvey } from "./survey.js";
 import { type Inspected, NotMadeError } from "./volume.js";
 
 /** Larger pieces go through the pool: other calls should not wait for them, and the thread needs a copy of them. */
@@ -30,6 +30,7 @@ const SEVERAL: ReadonlySet<Sent[0]> = new Set([
   "rightsBeneath",
   "readPiece",
   "survey",
+  "listAll",
   "glance",
   "inspect",
   "inOrder",
@@ -48,6 +49,7 @@ interface Waiting {
 /** Turns answers that travel as arrays back into objects. */
 const UNPACKED: { readonly [Name in Sent[0]]?: (packed: never) => unknown } = {
   survey: unpackSurvey,
+  listAll: (lists: readonly (string | undefined)[]) => lists.map(namesIn),
   fstat: unpackStat,
   lstat: unpackStat,
   fill: unpackInspected,
@@ -248,6 +250,7 @@ export const thread: Calls = {
   lookBeneath: on("lookBeneath"),
   findBeneath: on("findBeneath"),
   survey: on("survey"),
+  listAll: on("listAll"),
   glance: on("glance"),
   examineBeneath: (root, path, name, sizeBytes) =>
     sizeBytes > PIECE_BYTES_MAX

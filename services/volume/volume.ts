@@ -144,6 +144,8 @@ export interface Volume {
    * an answer is missing, for any reason, make the single calls.
    */
   survey?(paths: readonly FilePath[], lists: readonly string[]): Promise<(Surveyed | undefined)[]>;
+  /** `list` of control directories, in one trip. Where an answer is missing, for any reason, make the single call. */
+  listAll?(names: readonly string[]): Promise<(string[] | undefined)[]>;
   /**
    * The plain file at `path` with its first bytes, up to `bytesMax`: opened, looked at and read in one go. Undefined
    * when there is none, when it cannot be read, or when the single calls are as fast on this volume: make those then.

@@ -25,7 +25,7 @@ async function journalOf(t: TestContext, sizes: readonly number[]) {
   const places = await Promise.all(payloads.map((payload) => core.writer.append(FrameType.abort, payload)));
   const frames = new FrameReads(core.volume, RECORD_BYTES_MAX);
   const read = async (at: Position) => Buffer.from((await frames.at(at)).payload);
-  return { world, core, reads, payloads, places, read };
+  return { world, core, reads, payloads, places, frames, read };
 }
 
 test("neighbours that are asked for together share a read, in any order", async (t) => {
@@ -39,6 +39,38 @@ test("frames of any sizes read back whole, and what lies far between them is not
   const wanted = <Each>(all: readonly Each[]) => all.toSpliced(3, 1);
   assert.deepEqual(await Promise.all(wanted(places).map(read)), wanted(payloads));
   assert.ok(reads.reduce((sum, sizeBytes) => sum + sizeBytes) < 1_100_000, String(reads));
+});
+
+test("I14: payloads share a buffer only if that is allowed, and if they fill half of it", async (t) => {
+  const { places, frames } = await journalOf(t, Array(20).fill(16_384));
+  const buffersOf = async (some: readonly Position[], mayShare: boolean): Promise<number> =>
+    new Set(await Promise.all(some.map(async (at) => (await frames.at(at, mayShare)).payload.buffer))).size;
+  const sparse = places.filter((_, number) => number % 4 === 0);
+  assert.deepEqual(
+    [await buffersOf(places, true), await buffersOf(places, false), await buffersOf(sparse, true)],
+    [1, 20, 5],
+  );
+});
+
+test("I14: a pass over many records keeps only the last ones, and pushes no other out of the cache", async (t) => {
+  const world = await World.start(t);
+  const [writer, { journals }] = [await world.core(), await world.core({ config: { recordsCachedBytesMax: 100_000 } })];
+  const wanted = [];
+  for (let number = 0; number < 20; number++) {
+    const intent = toWrite(`file-${number}`, Buffer.alloc(16_384, number));
+    wanted.push({ operation: (await writer.changeAll([intent])).operation, path: intent.path });
+  }
+  const operations = wanted.map(({ operation }) => operation);
+  await journals.find(operations[0] ?? assert.fail());
+  const found = await journals.findAll(wanted);
+  assert.deepEqual(
+    found.map((record) => record?.operation),
+    operations,
+  );
+  assert.deepEqual(
+    operations.filter((each) => journals.cached(each)),
+    [operations[0], ...operations.slice(-5)],
+  );
 });
 
 test("I9: a damaged frame is reported, and its neighbours are read", async (t) => {

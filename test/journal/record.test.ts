@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import * as stored from "../../services/gen/safefile/storage/v1/storage_pb.js";
+import { piecesOf } from "../../services/journal/frame.js";
 import {
   decodeAbort,
   decodeCheckpoint,
@@ -10,6 +11,7 @@ import {
   encodeCheckpoint,
   encodeOperation,
 } from "../../services/journal/record.js";
+import { encodeInPieces } from "../../services/journal/record-pieces.js";
 import { NO_ACL } from "../../services/model/acl.js";
 import type { Content } from "../../services/model/content.js";
 import { NO_OPERATION, type OperationId } from "../../services/model/operation.js";
@@ -70,6 +72,24 @@ test("a record is read back as it was written, whatever was at the path before",
       { deleted: false, content: object, timeMs: 7, mtimeNs: undefined } as const,
     ])
       assert.deepEqual(decodeOperation(encodeOperation(recordOf(content, external))), recordOf(content, external));
+});
+
+test("a record in pieces is the same record, and its large contents are not copied", () => {
+  // Around the sizes at which a length takes another byte.
+  const sizes = [0, 4_095, 4_096, ...Array.from({ length: 400 }, (_, less) => 16_385 - less), 2 ** 21];
+  const contents = sizes.map((sizeBytes) => ({
+    ...CONTENT,
+    sizeBytes,
+    body: { inline: new Uint8Array(sizeBytes).fill(5) },
+  }));
+  const external = { deleted: false, content: CONTENT, timeMs: 7, mtimeNs: 0n } as const;
+  const changes = [undefined, ...contents].flatMap((content) => recordOf(content, external).changes);
+  const record = { ...recordOf(undefined, undefined), changes };
+  const pieces = piecesOf(encodeInPieces(record));
+  const joined = new Uint8Array(Buffer.concat(pieces));
+  assert.deepEqual(decodeOperation(joined), record);
+  assert.equal(joined.length, encodeOperation(record).length);
+  assert.equal(contents.filter(({ body }) => pieces.includes(body.inline)).length, sizes.length - 2);
 });
 
 test("I9: unknown values in a record are refused and not passed over", () => {

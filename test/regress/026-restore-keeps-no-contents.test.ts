@@ -29,7 +29,7 @@ test("I14: files that wait to be restored keep no contents in memory", async (t)
   const { index, tails, files, listing, revisions } = await world.core();
   const managed = new ManagedPaths(index, tails, revisions);
   const selected: Selected[] = [];
-  for await (const each of new Selection(managed, files, listing, revisions, request).run()) selected.push(each);
+  for await (const each of new Selection(managed, files, listing, revisions, request).run()) selected.push(...each);
   assert.equal(selected.length, COUNT);
   assert.deepEqual(
     selected.map(({ source }) => source?.revision),

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MissingRecordError } from "../../services/protocol/heads.js";
+import { collected } from "../../services/restore/batches.js";
 import { ManagedPaths } from "../../services/restore/managed-paths.js";
 import { Selection } from "../../services/restore/selection.js";
 import { World } from "./core.js";
@@ -16,6 +17,9 @@ test("I9, I16: a file whose newest record is damaged does not stop its neighbour
     if (wanted === operation) throw new MissingRecordError(wanted);
     return await find(wanted);
   };
+  const findAll = core.journals.findAll.bind(core.journals);
+  core.journals.findAll = async (wanted) =>
+    (await findAll(wanted)).map((record) => (record?.operation === operation ? undefined : record));
   const { files } = await core.listing.page("d" as never, { recursive: false, after: new Uint8Array(), count: 10 });
   assert.deepEqual(
     files.map(({ path, revision }) => [path, revision]),
@@ -39,7 +43,7 @@ test("I9, I16: a file whose newest record is damaged does not stop its neighbour
   };
   const managed = new ManagedPaths(core.index, core.tails, core.revisions);
   const found: string[] = [];
-  for await (const each of new Selection(managed, core.files, core.listing, core.revisions, request).run())
+  for (const each of await collected(new Selection(managed, core.files, core.listing, core.revisions, request).run()))
     found.push(`${each.target} ${each.problem ? "damaged" : each.source?.revision}`);
   assert.deepEqual(found.sort(), ["d/a 1", "d/b damaged", "d/c 1"]);
 });

@@ -27,12 +27,13 @@ test("a group ends at 16 files, at 240 KiB, and at a step of another kind", () =
   assert.deepEqual(groupsOf(Array(5).fill(stepOf(65_536))), [0, 0, 0, 3, 3]);
   for (const other of [
     stepOf(65_537),
-    stepOf(1, { makesParent: true }),
     stepOf(1, { change: { kind: "DELETE" } }),
     stepOf(1, { change: { kind: "RESTORE", undoTo: 1 } }),
     stepOf(1, { change: undefined }),
   ])
     assert.deepEqual(groupsOf([stepOf(1), other, stepOf(1), stepOf(1)]), [0, undefined, 2, 2]);
+  const first = stepOf(1, { makesParent: true });
+  assert.deepEqual(groupsOf([first, first, stepOf(1), stepOf(1)]), [0, 0, 2, 2]);
 });
 
 test("I5: what a runner has left of a group is no group", () => {
@@ -92,6 +93,16 @@ test("small files go back in groups, each with its own revision, and the undo gi
   assert.equal(Buffer.from((await client.readRevision(edited, 3)).bytes).toString(), "edited");
   assert.equal((await run(client, undoOf(id))).state, "SUCCEEDED");
   await assertTree(at("top"), before);
+});
+
+test("the first files of lost directories go back in groups, too, and the undo removes those directories", async (t) => {
+  const { client, names, request, at, isBack } = await spoiledTree(t, 100);
+  rmSync(at("top"), { recursive: true });
+  const { id, state } = await run(client, request);
+  assert.deepEqual([state, names.filter(isBack)], ["SUCCEEDED", names]);
+  assert.equal(await operationsOf(client, names), 1 + 96 / 16);
+  assert.equal((await run(client, undoOf(id))).state, "SUCCEEDED");
+  assert.ok(!existsSync(at("top")));
 });
 
 test("a file that is in the way or has changed since the plan costs no other file of its group", async (t) => {

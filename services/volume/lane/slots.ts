@@ -8,14 +8,15 @@ const SLOTS = 128;
  */
 export class Slots {
   readonly memory = new SharedArrayBuffer(SLOTS * LANE_BYTES_MAX);
-  private readonly bytes = new Uint8Array(this.memory);
+  private readonly bytes = Buffer.from(this.memory);
   private readonly free = Array.from({ length: SLOTS }, (_, slot) => slot * LANE_BYTES_MAX);
 
   /** Copies `bytes` into a slot and returns its offset; or, if all are in use, a copy to be sent along. */
   put(bytes: Uint8Array): number | Uint8Array {
     const offset = bytes.length <= LANE_BYTES_MAX ? this.free.pop() : undefined;
     if (offset === undefined) return new Uint8Array(bytes);
-    this.bytes.set(bytes, offset);
+    // `set` and `copy` take ten times as long: into shared memory they copy unaligned bytes one by one.
+    this.bytes.fill(bytes, offset, offset + bytes.length);
     return offset;
   }
 

@@ -1,0 +1,115 @@
+import { constants } from "node:fs";
+import { type DirectoryRights, hasEntries } from "../model/acl.js";
+import { baseNameOf, type FilePath, parentOf } from "../model/path.js";
+import type { Calls } from "./calls.js";
+import { release } from "./handle.js";
+import { HeldName } from "./held-name.js";
+import { O_PATH } from "./native.js";
+import { readRights } from "./rights.js";
+import { codeOf, NotPlainError, unless, went } from "./volume.js";
+
+export const OPEN_DIRECTORY = O_PATH | constants.O_DIRECTORY | constants.O_NOFOLLOW;
+/** Permission bits of parents that are made for a file. */
+const DIRECTORY_MODE = 0o755;
+const WALK_ATTEMPTS_MAX = 16;
+
+/** Opens, makes and removes the directories of live paths. It follows no symlink and crosses no mount (I12). */
+export class LiveDirectories {
+  constructor(
+    private readonly calls: Calls,
+    private readonly root: number,
+  ) {}
+
+  async open(path: string): Promise<number> {
+    return (path === "" ? undefined : await this.calls.openBeneath(this.root, path)) ?? (await this.walk(path));
+  }
+
+  /** Opens `path` component by component. The error says what is in the way. */
+  private async walk(path: string): Promise<number> {
+    let directory = await this.calls.open(`/proc/self/fd/${this.root}`, O_PATH | constants.O_DIRECTORY);
+    try {
+      const device = (await this.calls.fstat(directory)).device;
+      for (const part of path === "" ? [] : path.split("/")) {
+        const at = `/proc/self/fd/${directory}/${part}`;
+        const next = await this.calls.open(at, OPEN_DIRECTORY).catch(async (error: unknown) => {
+          if (codeOf(error) !== "ENOTDIR" && codeOf(error) !== "ELOOP") throw error;
+          const stats = await this.calls.lstat(at);
+          throw new NotPlainError(path, stats.type === "symlink" ? "symlink" : "not-a-directory");
+        });
+        await release(this.calls, directory);
+        directory = next;
+        if ((await this.calls.fstat(directory)).device !== device) throw new NotPlainError(path, "mount");
+      }
+      return directory;
+    } catch (error) {
+      await release(this.calls, directory);
+      throw error;
+    }
+  }
+
+  async locate(path: FilePath): Promise<HeldName> {
+    return new HeldName(path, this.calls, await this.open(parentOf(path)));
+  }
+
+  async locateWithParents(path: FilePath): Promise<{ live: HeldName; made: FilePath[] }> {
+    const made: FilePath[] = [];
+    const parent = parentOf(path) as FilePath;
+    const directory = parent === "" ? undefined : await this.calls.openBeneath(this.root, parent);
+    if (directory !== undefined) return { live: new HeldName(path, this.calls, directory), made };
+    // This spares the walks from the root, which take several calls for each name.
+    const missing = await this.firstMissing(parent);
+    if (missing) await unless(["ENOENT"], this.make(parent, missing.split("/").length, made));
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return { live: await this.locate(path), made };
+      } catch (error) {
+        if (codeOf(error) !== "ENOENT" || attempt === WALK_ATTEMPTS_MAX) throw error;
+        // Another operation may remove a parent again before the next one is made.
+        await unless(["ENOENT"], this.make(parent, 1, made));
+      }
+    }
+  }
+
+  /** The uppermost name of `path` that is missing. Undefined if something else is in the way, or if that cannot be told. */
+  private async firstMissing(path: FilePath): Promise<FilePath | undefined> {
+    for (let at = path; at !== ""; at = parentOf(at) as FilePath) {
+      const found = await this.calls.lookBeneath(this.root, parentOf(at) || ".", baseNameOf(at));
+      if (found) return found.stat ? undefined : at;
+    }
+    return undefined;
+  }
+
+  /** Makes the directories of `path` from its name number `from` on, and adds those that were missing to `made`. */
+  private async make(path: FilePath, from: number, made: FilePath[]): Promise<void> {
+    const parts = path.split("/");
+    for (let depth = from; depth <= parts.length; depth++) {
+      const directory = parts.slice(0, depth).join("/") as FilePath;
+      await using name = await this.locate(directory);
+      const over = await this.rights(parentOf(directory) as FilePath | "");
+      // If the directory above has a default ACL, that alone limits what is allowed.
+      const mode = over && hasEntries(over.defaultAcl) ? 0o777 : DIRECTORY_MODE;
+      if (await went(this.calls.mkdir(name.at, mode), ["EEXIST"])) made.push(directory);
+    }
+  }
+
+  async removeEmpty(directories: readonly FilePath[]): Promise<void> {
+    for (const directory of directories.toReversed()) {
+      const name = await unless(["ENOENT"], this.locate(directory));
+      if (!name) continue;
+      await using held = name;
+      if (!(await went(this.calls.rmdir(held.at), ["ENOTEMPTY", "EEXIST", "ENOENT"]))) return;
+    }
+  }
+
+  async rights(directory: FilePath | ""): Promise<DirectoryRights | undefined> {
+    const known = await this.calls.rightsBeneath(this.root, directory || ".");
+    if (known) return known;
+    const fd = await unless(["ENOENT"], this.open(directory));
+    if (fd === undefined) return undefined;
+    try {
+      return await readRights(`/proc/self/fd/${fd}`);
+    } finally {
+      await release(this.calls, fd);
+    }
+  }
+}

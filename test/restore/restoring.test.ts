@@ -1,0 +1,76 @@
+import assert from "node:assert/strict";
+import { existsSync, readFileSync, rmSync } from "node:fs";
+import { type TestContext, test } from "node:test";
+import { AccessDeniedError, OutcomeUnknownError } from "../../services/errors/index.js";
+import type { FilePath } from "../../services/model/path.js";
+import type { Submit } from "../../services/pipeline/submit.js";
+import type { Job } from "../../services/restore/job.js";
+import type { Means } from "../../services/restore/means.js";
+import { Restoring } from "../../services/restore/restoring.js";
+import { blank, type Step } from "../../services/restore/step.js";
+import { World } from "../regress/core.js";
+
+const PATHS = ["top/a/1", "top/b/c/2"] as FilePath[];
+const NEVER = new AbortController().signal;
+const JOB = { id: "job", traceId: "", request: { overwrite: "always", identity: "", priority: 0, labels: {} } } as Job;
+
+const refused: Submit = () =>
+  Promise.reject(new AccessDeniedError({ identity: "", action: "restore", path: "top", isTree: false, rules: [] }));
+
+/** The steps that bring a lost tree back. The submissions go through `ways`, one each, and then straight to the pipeline. */
+async function lostTree(t: TestContext, waysOf: (real: Submit) => Submit[]) {
+  const world = await World.start(t);
+  const core = await world.core();
+  const steps: Step[] = [];
+  for (const path of PATHS) {
+    const { operation } = await core.write(path, path);
+    const change = { kind: "RESTORE" as const, operation };
+    steps.push({ ...blank, path, type: "file", action: "RESTORED", sourceRevision: 1, change, makesParent: true });
+  }
+  rmSync(`${world.root}/top`, { recursive: true });
+  const ways = waysOf(core.submit);
+  const submit: Submit = (wanted) => (ways.shift() ?? core.submit)(wanted);
+  const means = { ...core, submit, demand: () => undefined, limits: { lockWaitMs: 5_000 } } as unknown as Means;
+  const restoring = new Restoring(means, JOB, undefined, false);
+  const revisions = () => Promise.all(PATHS.map(async (path) => (await core.revisions.head(path))?.change.revision));
+  return { root: world.root, steps, restoring, revisions };
+}
+
+const unanswered =
+  (real: Submit): Submit =>
+  async (wanted) => {
+    const { operation } = (await real(wanted)).receipt;
+    throw new OutcomeUnknownError({ path: "", operationId: operation });
+  };
+
+test("I5: a group whose outcome is unknown is repeated, and makes one revision of each file", async (t) => {
+  const { root, steps, restoring, revisions } = await lostTree(t, (real) => [unanswered(real)]);
+  const results = await restoring.carryOutGroup(0, steps, NEVER);
+  assert.deepEqual(
+    [results?.map(({ revision }) => revision), await revisions()],
+    [
+      [3, 3],
+      [3, 3],
+    ],
+  );
+  for (const path of PATHS) assert.equal(readFileSync(`${root}/${path}`, "utf8"), path);
+});
+
+test("I5, I6: a refusal of the repetition does not make an unknown outcome known", async (t) => {
+  const ways = (real: Submit) => [unanswered(real), refused];
+  const [group, single] = [await lostTree(t, ways), await lostTree(t, ways)];
+  const results = await Promise.all([
+    group.restoring.carryOutGroup(0, group.steps, NEVER),
+    single.restoring.carryOut(single.steps[0] as Step, 0, NEVER),
+  ]);
+  assert.deepEqual(
+    results.flat().map((step) => step?.error?.reason),
+    Array(3).fill("OUTCOME_UNKNOWN"),
+  );
+});
+
+test("I16: a group that is refused leaves none of the directories that it made", async (t) => {
+  const { root, steps, restoring, revisions } = await lostTree(t, () => [refused]);
+  assert.equal(await restoring.carryOutGroup(0, steps, NEVER), undefined);
+  assert.deepEqual([existsSync(`${root}/top`), await revisions()], [false, [1, 1]]);
+});
