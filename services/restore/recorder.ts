@@ -30,6 +30,7 @@ export class Recorder {
   private unlogged = 0;
   /** Entries are written one after the other, and none after one has failed. */
   private writing: Promise<void> = Promise.resolve();
+  private catchingUp: Promise<void> | undefined;
   private pace = { startMs: 0, files: 0, bytes: 0, work: 0 };
 
   constructor(
@@ -60,7 +61,17 @@ export class Recorder {
       progress.bytesDone += step.sizeBytes;
     }
     this.unlogged += 1;
-    if (this.unlogged >= UNLOGGED_MAX) await this.flush();
+    // Early, so that the runner need not wait. After a failure every later entry fails, too, and reports it.
+    if (2 * this.unlogged >= UNLOGGED_MAX) this.catchUp().catch(() => undefined);
+    while (this.unlogged >= UNLOGGED_MAX) await this.catchUp();
+  }
+
+  /** One entry for all steps that ask meanwhile. With one for each, the log would get many that are nearly empty. */
+  private catchUp(): Promise<void> {
+    this.catchingUp ??= this.flush().finally(() => {
+      this.catchingUp = undefined;
+    });
+    return this.catchingUp;
   }
 
   /** Logs what is new, together with a change of the status. Throws SupersededError. */

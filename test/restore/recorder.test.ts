@@ -1,0 +1,52 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { eachOf } from "../../services/model/each.js";
+import type { FilePath } from "../../services/model/path.js";
+import { firstStatus, type Job } from "../../services/restore/job.js";
+import { JobStore } from "../../services/restore/job-store.js";
+import { Recorder, SupersededError, UNLOGGED_MAX } from "../../services/restore/recorder.js";
+import { blank, type Step } from "../../services/restore/step.js";
+import { PosixVolume } from "../../services/volume/posix.js";
+import { Cleanup } from "../cluster/cleanup.js";
+import { tempVolume } from "../cluster/volume.js";
+
+const STEP: Step = { ...blank, path: "file" as FilePath, type: "file", action: "RESTORED" };
+const JOB = { id: "job", request: {} } as Job;
+const PLACES = Array.from({ length: 5 * UNLOGGED_MAX }, (_, place) => place);
+const PARALLEL = 4;
+
+async function storeOf(cleanup: Cleanup): Promise<JobStore> {
+  const volume = await PosixVolume.open(await tempVolume(cleanup), "local", assert.fail);
+  cleanup.defer(() => volume.close());
+  const jobs = new JobStore(volume);
+  await jobs.create(JOB);
+  return jobs;
+}
+
+test("a runner that is faster than its log stays a bounded number of steps ahead, and writes few entries", async (t) => {
+  const jobs = await storeOf(Cleanup.of(t));
+  const recorder = new Recorder(jobs, JOB, firstStatus(JOB));
+  await eachOf(PLACES, PARALLEL, async (place) => {
+    await new Promise(setImmediate);
+    await recorder.add(place, STEP, STEP);
+    assert.ok(recorder.progress.filesDone - recorder.status.progress.filesDone < UNLOGGED_MAX + PARALLEL);
+  });
+  await recorder.flush();
+  const entries = await Promise.all(PLACES.slice(0, await jobs.length(JOB)).map((at) => jobs.entry(JOB, at + 1)));
+  assert.deepEqual(
+    entries.flatMap(({ done }) => done),
+    PLACES,
+  );
+  assert.ok(entries.length <= 11, `${entries.length} entries`);
+});
+
+test("a runner whose entry another one has written is stopped before it is too far ahead", async (t) => {
+  const jobs = await storeOf(Cleanup.of(t));
+  await new Recorder(jobs, JOB, firstStatus(JOB)).flush({ takeovers: 1 });
+  const recorder = new Recorder(jobs, JOB, firstStatus(JOB));
+  await assert.rejects(
+    eachOf(PLACES, 1, (place) => recorder.add(place, STEP, STEP)),
+    SupersededError,
+  );
+  assert.equal(recorder.progress.filesDone, UNLOGGED_MAX);
+});
