@@ -1,37 +1,31 @@
 import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import path from "node:path";
+import type { Cleanup } from "../../test/cluster/cleanup.js";
+import { restoreBare } from "../contenders/bare-restore.js";
 import { copy } from "../contenders/copy.js";
 import { type Figures, run } from "../contenders/job.js";
 import { Restic } from "../contenders/restic.js";
 import { startSafefile } from "../contenders/safefile.js";
 import { LeftOutError, peer } from "../peers.js";
 import type { Figure, Measure } from "./figure.js";
+import { evenTree, realTree, type Tree } from "./tree-files.js";
 
-const FILES = 4_000;
-const FILES_A_DIRECTORY = 100;
-const SIZE_BYTES = 16 * 1024;
 const IN_FLIGHT = 256;
 
-const nameOf = (at: number): string => `${Math.floor(at / FILES_A_DIRECTORY)}/${at}.txt`;
-/** Each file has a different content, which compresses about as well as text. */
-const contentOf = (at: number): Buffer => Buffer.alloc(SIZE_BYTES, `${at * 7919} some words of file ${at}; `);
-
-async function makeTree(root: string): Promise<void> {
-  for (let at = 0; at < FILES; at++) {
-    const name = path.join(root, nameOf(at));
-    if (at % FILES_A_DIRECTORY === 0) await mkdir(path.dirname(name), { recursive: true });
-    await writeFile(name, contentOf(at));
+async function makeTree({ files }: Tree, root: string): Promise<void> {
+  for (const [name, bytes] of files) {
+    await mkdir(path.dirname(path.join(root, name)), { recursive: true });
+    await writeFile(path.join(root, name), bytes);
   }
 }
 
 type Cost = Pick<Figures, "seconds" | "processorSeconds">;
 
-const figure = (what: string, { seconds, processorSeconds }: Cost): Figure => ({
-  what: `${what}, ${FILES.toLocaleString("en")} files of ${SIZE_BYTES / 1024} KiB`,
-  value: `${seconds.toFixed(1)} s, ${((FILES * SIZE_BYTES) / 1e6 / seconds).toFixed(0)} MB a second, ${processorSeconds.toFixed(1)} s of processor`,
-  goal: "",
-  isMet: undefined,
-});
+function figureOf({ title, files }: Tree, what: string, { seconds, processorSeconds }: Cost): Figure {
+  const megabytes = [...files.values()].reduce((sum, { length }) => sum + length, 0) / 1e6;
+  const value = `${seconds.toFixed(2)} s, ${(megabytes / seconds).toFixed(0)} MB a second, ${processorSeconds.toFixed(1)} s of processor`;
+  return { what: `${what}, ${title}`, value, goal: "", isMet: undefined };
+}
 
 /** Times `work`, and the processor time that the process `pid` takes meanwhile. */
 async function timed(pid: number | undefined, work: () => Promise<unknown>): Promise<Cost> {
@@ -63,17 +57,19 @@ async function restic(directory: string, tree: string): Promise<Record<"backup" 
 /**
  * Writes a whole tree with one revision per file, loses it, and restores it. Other programs do the same for comparison.
  */
-export const trees: Measure = async (cleanup, directory) => {
+async function measure(source: Tree, cleanup: Cleanup, directory: string): Promise<Figure[]> {
+  const figure = figureOf.bind(undefined, source);
+  const { size } = source.files;
   const tree = path.join(directory, "tree");
   // No contender pays for what was written before it.
   const sync = () => run({ command: ["sync", "-f", directory] });
-  await makeTree(tree);
+  await makeTree(source, tree);
   await sync();
   const copied = await copy(tree, path.join(directory, "copied"));
   const theirs = await restic(directory, tree);
   const { clients, replicas, volume } = await startSafefile({ cleanup, directory }, 1);
   const [client] = clients as [(typeof clients)[number]];
-  const writes = Array.from({ length: FILES }, (_, at) => ({ path: `tree/${nameOf(at)}`, data: contentOf(at) }));
+  const writes = [...source.files].map(([name, data]) => ({ path: `tree/${name}`, data }));
   const written = await timed(replicas[0]?.pid, async () => {
     for await (const { error } of client.writeMany(writes, { inFlight: IN_FLIGHT })) {
       if (error) throw error;
@@ -87,14 +83,24 @@ export const trees: Measure = async (cleanup, directory) => {
     for await (const { event } of client.watchRestore(restoreId)) {
       if (event.case === "progress") done = event.value.filesRestored;
     }
-    if (done !== BigInt(FILES)) throw new Error(`${done} of ${FILES} files were restored`);
+    if (done !== BigInt(size)) throw new Error(`${done} of ${size} files were restored`);
   });
   await run({ command: ["diff", "-rq", tree, path.join(volume, "tree")] });
+  await sync();
+  const bare = restoreBare(source.files, path.join(directory, "bare"));
   const goal = theirs && { goal: "restic's time", isMet: restored.seconds <= theirs.restore.seconds };
   return [
     figure("WriteFiles, with a revision per file", written),
     { ...figure("restore of the lost tree", restored), ...goal },
+    figure("the protocol's file calls for that restore, alone", bare),
     ...(theirs ? [figure("restic backup", theirs.backup), figure("restic restore", theirs.restore)] : []),
     figure("cp -a and sync", copied),
   ];
+}
+
+export const trees: Measure = async (cleanup, directory) => {
+  const figures: Figure[] = [];
+  for (const treeOf of [evenTree, realTree])
+    figures.push(...(await measure(treeOf(), cleanup, path.join(directory, treeOf.name))));
+  return figures;
 };
