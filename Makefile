@@ -49,7 +49,7 @@ packages: build ## build all packages into dist/packages, with checksums and a b
 
 # ONLY=npm, clients or container for a part.
 install-times: build ## install each package with empty caches, one at a time, and print its time and size
-	@$(redis) && node --test --test-concurrency=1 --test-reporter=tap dist/test/install/$(or $(ONLY),*).test.js | sed -nu 's/^ *# installed: //p; /^ *not ok /p; /# SKIP/p'
+	@$(redis) && SAFEFILE_TEST_INSTALL_TIMES=1 node --test --test-concurrency=1 --test-reporter=tap dist/test/install/$(or $(ONLY),*).test.js | sed -nu 's/^ *# installed: //p; /^ *not ok /p; /# SKIP/p'
 
 generate: setup ## generate code from proto/
 	@scripts/generate.sh

@@ -15,6 +15,8 @@ import { spec } from "node:test/reporters";
 const CONCURRENCY = Math.min(2, availableParallelism());
 /** The limit for one test. A test that needs longer sets its own. */
 const TEST_MS_MAX = 120_000;
+/** These need clients in other languages, which CI builds while the others run. */
+const LAST = /\/dist\/test\/(conformance\/|install\/|telemetry\/go-trace)/;
 /** How many of the slowest files are listed at the end. */
 const SLOWEST = 10;
 /** The limit for the whole run, in case a test file does not exit. */
@@ -46,7 +48,7 @@ function finish({ passed, failed, skipped }) {
   process.exitCode = failed > 0 || passed === 0 ? 1 : 0;
 }
 
-const files = compiledTests();
+const files = compiledTests().sort((left, right) => LAST.test(left) - LAST.test(right));
 const missing = files.filter((file) => !existsSync(file));
 if (files.length === 0 || missing.length > 0) {
   for (const file of missing) console.error(`Not compiled: ${path.relative(root, file)}. Run \`make build\`.`);

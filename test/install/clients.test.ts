@@ -17,6 +17,8 @@ const ROOT = path.resolve(import.meta.dirname, "../../..");
 const WEB_ADDRESS = "https://git.example/team/safefile";
 /** Go and Rust compile gRPC from its sources. */
 const INSTALL_MS_MAX = 15 * 60_000;
+/** Unless an install is timed, it finds what the one before has compiled. Each downloads everything. */
+const IS_TIMED = process.env.SAFEFILE_TEST_INSTALL_TIMES === "1";
 
 interface Client {
   /** Makes the empty project. */
@@ -93,13 +95,21 @@ for (const { name, missing, cwd } of languages()) {
     );
 
     const [fromPackage, fromGit, run] = blocksOf(readme, "sh");
+    // The same path for both, since compilers tell their results apart by the paths of the sources.
+    const [home, compiled] = [path.join(await tempDir(cleanup), "home"), await tempDir(cleanup)];
+    const caches = IS_TIMED ? {} : { GOCACHE: `${compiled}/go`, CARGO_TARGET_DIR: `${compiled}/rust` };
     for (const [source, install] of Object.entries({ package: fromPackage, git: fromGit })) {
       await t.test(`installs from ${source} and runs its first program`, { timeout: INSTALL_MS_MAX }, async (t) => {
-        const home = await tempDir(cleanup);
+        await mkdir(home);
         // Go makes its cache read-only.
-        cleanup.defer(() => shell("chmod -R u+w .", home));
+        t.after(() => shell("chmod -R u+w home && rm -r home", path.dirname(home)));
         const project = path.join(home, "hello");
-        const env = { ...newUser(home, project), PACKAGES: packages, REPOSITORY: pathToFileURL(repository).href };
+        const env = {
+          ...newUser(home, project),
+          ...caches,
+          PACKAGES: packages,
+          REPOSITORY: pathToFileURL(repository).href,
+        };
         await mkdir(project);
         await shell(client.project, project, env);
         const before = await observer.write("hello.txt", Buffer.from("before"));
@@ -115,7 +125,8 @@ for (const { name, missing, cwd } of languages()) {
         const { bytes, file } = await observer.read("hello.txt");
         assert.deepEqual([Buffer.from(bytes).toString(), file.revision], ["first", before.file!.revision + 3n]);
         const megabytes = Number.parseInt(await shell("du -s --block-size=MB .", home), 10);
-        t.diagnostic(`installed: ${name} client, from ${source} | ${seconds.toFixed(1)} s | ${megabytes} MB`);
+        if (IS_TIMED)
+          t.diagnostic(`installed: ${name} client, from ${source} | ${seconds.toFixed(1)} s | ${megabytes} MB`);
       });
     }
   });
