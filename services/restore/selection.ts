@@ -92,7 +92,8 @@ export class Selection {
       paths.push(path);
       targets.push(target);
     }
-    const thens = await recentPast(this.revisions, paths, this.point);
+    // After a failure each path goes back by itself, so that damage fails only the files that it concerns.
+    const thens = await recentPast(this.revisions, paths, this.point).catch(() => []);
     return await allOf(paths.map((path, at) => this.select(path, targets[at] as FilePath, thens[at])));
   }
 
