@@ -34,7 +34,7 @@ export class Recorder {
   private pace = { startMs: 0, files: 0, bytes: 0, work: 0 };
 
   constructor(
-    private readonly jobs: JobStore,
+    private readonly jobs: Pick<JobStore, "append">,
     private readonly job: Job,
     public status: Status,
   ) {

@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { eachOf } from "../../services/model/each.js";
 import type { FilePath } from "../../services/model/path.js";
-import { firstStatus, type Job } from "../../services/restore/job.js";
+import { type Entry, firstStatus, type Job } from "../../services/restore/job.js";
 import { JobStore } from "../../services/restore/job-store.js";
 import { Recorder, SupersededError, UNLOGGED_MAX } from "../../services/restore/recorder.js";
 import { blank, type Step } from "../../services/restore/step.js";
@@ -23,22 +24,37 @@ async function storeOf(cleanup: Cleanup): Promise<JobStore> {
   return jobs;
 }
 
-test("a runner that is faster than its log stays a bounded number of steps ahead, and writes few entries", async (t) => {
-  const jobs = await storeOf(Cleanup.of(t));
-  const recorder = new Recorder(jobs, JOB, firstStatus(JOB));
-  await eachOf(PLACES, PARALLEL, async (place) => {
-    await new Promise(setImmediate);
-    await recorder.add(place, STEP, STEP);
-    assert.ok(recorder.progress.filesDone - recorder.status.progress.filesDone < UNLOGGED_MAX + PARALLEL);
+/**
+ * A log whose entries each take `turns` of the event loop, in each of which the runner does PARALLEL steps. A disk would
+ * set a pace of its own, and a slow one fills every entry whatever the recorder does.
+ */
+function pacedLog(turns: number) {
+  const entries: Entry[] = [];
+  const append = async (_job: Job, entry: Entry): Promise<boolean> => {
+    for (let turn = 0; turn < turns; turn++) await nextTurn();
+    entries.push(entry);
+    return true;
+  };
+  return { entries, append };
+}
+
+for (const turns of [1, 20, UNLOGGED_MAX]) {
+  test(`a runner stays a bounded number of steps ahead and writes few entries, if one takes ${turns} turns`, async () => {
+    const log = pacedLog(turns);
+    const recorder = new Recorder(log, JOB, firstStatus(JOB));
+    await eachOf(PLACES, PARALLEL, async (place) => {
+      await nextTurn();
+      await recorder.add(place, STEP, STEP);
+      assert.ok(recorder.progress.filesDone - recorder.status.progress.filesDone < UNLOGGED_MAX + PARALLEL);
+    });
+    await recorder.flush();
+    assert.deepEqual(
+      log.entries.flatMap(({ done }) => done),
+      PLACES,
+    );
+    assert.ok(log.entries.length <= PLACES.length / (UNLOGGED_MAX / 2) + 1, `${log.entries.length} entries`);
   });
-  await recorder.flush();
-  const entries = await Promise.all(PLACES.slice(0, await jobs.length(JOB)).map((at) => jobs.entry(JOB, at + 1)));
-  assert.deepEqual(
-    entries.flatMap(({ done }) => done),
-    PLACES,
-  );
-  assert.ok(entries.length <= 11, `${entries.length} entries`);
-});
+}
 
 test("a runner whose entry another one has written is stopped before it is too far ahead", async (t) => {
   const jobs = await storeOf(Cleanup.of(t));
