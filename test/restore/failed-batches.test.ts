@@ -1,0 +1,56 @@
+/** The planner looks at many paths at once. When such a look fails, only the path that is at fault may fail. */
+import assert from "node:assert/strict";
+import { rmSync } from "node:fs";
+import { type TestContext, test } from "node:test";
+import { HistoryDamagedError } from "../../services/journal/packed.js";
+import type { FilePath } from "../../services/model/path.js";
+import { collected } from "../../services/restore/batches.js";
+import { Comparison } from "../../services/restore/comparison.js";
+import { FoundDirectories } from "../../services/restore/found-directories.js";
+import type { Intents } from "../../services/restore/intents.js";
+import type { Job } from "../../services/restore/job.js";
+import { ManagedPaths } from "../../services/restore/managed-paths.js";
+import type { Means } from "../../services/restore/means.js";
+import { Selection } from "../../services/restore/selection.js";
+import { ioError, World } from "../regress/core.js";
+
+const BAD = "tree/b" as FilePath;
+const PATHS = ["tree/a", BAD, "tree/c"];
+
+/** A tree whose files are lost, and a function that plans to bring them back. */
+async function lostFiles(t: TestContext) {
+  const world = await World.start(t);
+  const core = await world.core();
+  for (const path of PATHS) await core.write(path, path);
+  await core.announced();
+  for (const path of PATHS) rmSync(`${world.root}/${path}`);
+  const request = { path: "tree", tree: true, asOfMs: Date.now(), include: [], exclude: [], overwrite: "always" };
+  const job = { request } as unknown as Job;
+  const plan = async (): Promise<string[]> => {
+    const managed = new ManagedPaths(core.index, core.tails, core.revisions);
+    const selected = await collected(
+      new Selection(managed, core.files, core.listing, core.revisions, job.request).run(),
+    );
+    const means = core as unknown as Means;
+    const steps = await new Comparison(means, job, {} as Intents, new FoundDirectories(core.files)).stepsOf(selected);
+    return steps.map(({ path, action, error }) => `${path} ${error?.reason ?? action}`).sort();
+  };
+  return { core, plan };
+}
+
+test("I9, I16: damage to the history of one path fails only that path of its batch", async (t) => {
+  const { core, plan } = await lostFiles(t);
+  const { revisions } = core;
+  const [head, headsOf] = [revisions.head.bind(revisions), revisions.headsOf.bind(revisions)];
+  const damaged = () => Promise.reject(new HistoryDamagedError("a pack"));
+  revisions.head = (path) => (path === BAD ? damaged() : head(path));
+  revisions.headsOf = (paths) => (paths.includes(BAD) ? damaged() : headsOf(paths));
+  assert.deepEqual(await plan(), ["tree/a RESTORED", "tree/b REVISION_CORRUPT", "tree/c RESTORED"]);
+});
+
+test("I16: a live file that cannot be looked at fails only that path of its batch", async (t) => {
+  const { core, plan } = await lostFiles(t);
+  const peekAll = core.files.peekAll.bind(core.files);
+  core.files.peekAll = (paths) => (paths.includes(BAD) ? Promise.reject(ioError("EIO")) : peekAll(paths));
+  assert.deepEqual(await plan(), ["tree/a RESTORED", "tree/b VOLUME_UNAVAILABLE", "tree/c RESTORED"]);
+});
