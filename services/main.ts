@@ -6,9 +6,12 @@ import { NamedFileError } from "./access/named-files.js";
 import { ListenError } from "./api/grpc/server.js";
 import { type Config, ConfigError, loadConfig } from "./config/config.js";
 import { VolumeUnavailableError } from "./errors/index.js";
-import { EXIT_CONFIG, EXIT_CUT_OFF, EXIT_LEFT } from "./exit-codes.js";
+import { EXIT_CONFIG, EXIT_CUT_OFF, EXIT_FAILED, EXIT_LEFT } from "./exit-codes.js";
+import { segmentName } from "./journal/position.js";
+import { JournalCorruptError } from "./journal/reader.js";
 import { volumeError } from "./protocol/client-error.js";
 import { FormatError } from "./protocol/format.js";
+import { isDamage } from "./protocol/heads.js";
 import { runRecover } from "./recover-command.js";
 import { RedisSettingError } from "./redis/examination.js";
 import { Replica } from "./replica.js";
@@ -28,6 +31,17 @@ const REFUSALS = [
   [NamedFileError, "a file of the settings cannot be used"],
   [RedisSettingError, "Redis cannot be used as it is set"],
 ] as const;
+
+/** What the log says about damage that keeps the replica from starting. */
+function damageFacts(error: Error): object {
+  const at = error instanceof JournalCorruptError ? error.at : undefined;
+  return {
+    error: error.message,
+    file: at && `.safefile/${segmentName(at.incarnation, at.segment)}`,
+    advice:
+      "The replica cannot start without this part of the history. Check the disk, put the damaged or missing file back from a backup that has all its records, and start again.",
+  };
+}
 
 // libuv reads this at the first file call. Its 4 threads are too few: each flush occupies one, a large content two, and
 // on a network volume each call occupies one.
@@ -76,6 +90,11 @@ async function serve(config: Config): Promise<void> {
 
   /** Ends the process when the operator has to change something before the replica can start. */
   const refuse = async (error: unknown, started?: Replica): Promise<never> => {
+    if (isDamage(error)) {
+      // The incarnation stays open, as after a crash: its recovery may have stopped halfway.
+      log.fatal(damageFacts(error as Error), "the history is damaged");
+      exit(EXIT_FAILED);
+    }
     const what = REFUSALS.find(([type]) => error instanceof type)?.[1];
     if (what === undefined && volumeError(error) instanceof VolumeUnavailableError)
       leave(`the volume was lost during the start: ${String(error)}`);

@@ -156,11 +156,9 @@ export class Journals {
 
   private async readPassing(operation: OperationId): Promise<OperationRecord | undefined> {
     try {
-      const { incarnation, sequence } = partsOf(operation);
-      const isOwn = incarnation === this.incarnation;
-      const place = isOwn ? this.own.get(sequence) : await this.follow(incarnation).find(sequence);
-      if (!place || place.segment < this.firstSegmentOf(incarnation)) return undefined;
-      const { payload } = await this.frames.at({ incarnation, segment: place.segment, offset: place.offset }, true);
+      const at = await this.positionOf(operation);
+      if (!at) return undefined;
+      const { payload } = await this.frames.at(at, true);
       const record = decodeOperation(payload);
       if (record.operation !== operation) return undefined;
       this.passing.add(record, payload.length);
@@ -181,15 +179,22 @@ export class Journals {
     return !record?.requestId && this.packed.mayHave(operation) ? "expired" : record;
   }
 
-  private async findInJournal(operation: OperationId): Promise<OperationRecord | undefined> {
+  /** Undefined when no journal has the record, or its segment may be gone. */
+  private async positionOf(operation: OperationId): Promise<Position | undefined> {
     const { incarnation, sequence } = partsOf(operation);
     const isOwn = incarnation === this.incarnation;
     const place = isOwn ? this.own.get(sequence) : await this.follow(incarnation).find(sequence);
     if (!place || place.segment < this.firstSegmentOf(incarnation)) return undefined;
+    return { incarnation, segment: place.segment, offset: place.offset };
+  }
+
+  private async findInJournal(operation: OperationId): Promise<OperationRecord | undefined> {
+    const at = await this.positionOf(operation);
+    if (!at) return undefined;
     // The paths of a transaction are often asked for at the same time.
     let reading = this.reading.get(operation);
     if (!reading) {
-      reading = this.readRecord(operation, { incarnation, ...place }).finally(() => this.reading.delete(operation));
+      reading = this.readRecord(operation, at).finally(() => this.reading.delete(operation));
       this.reading.set(operation, reading);
     }
     return await reading;
@@ -228,7 +233,7 @@ export class Journals {
   }
 
   /**
-   * As `scan`, for every record after `sequence`; damage before that record is passed over. Then come the receipts of
+   * As `scan`, for every record after `sequence`; damage up to that record is passed over. Then come the receipts of
    * those that are packed, which may repeat some.
    */
   async *scanSince(incarnation: IncarnationId, sequence: number): AsyncGenerator<Scanned | PackedReceipt> {
@@ -238,8 +243,12 @@ export class Journals {
       segment -= 1;
     let from: Span["from"] = segment === 1 ? JOURNAL_START : { sequence: undefined, segment, offset: 0 };
     for await (const scanned of this.read(incarnation, "salvaging", { from })) {
-      if (scanned.sequence > sequence) break;
+      if (scanned.sequence > sequence + 1) break;
       from = scanned.next;
+      if (scanned.sequence <= sequence) continue;
+      // Strict reading begins behind the first wanted record: the one before it may be damaged.
+      yield scanned;
+      break;
     }
     yield* this.read(incarnation, "strict", { from });
     yield* this.packed.since(incarnation, sequence);

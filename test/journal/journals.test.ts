@@ -172,7 +172,7 @@ test("I9: damage before a final checkpoint does not matter, and before any other
   assert.equal(textOf(await scan(true, second)), "r3");
 });
 
-test("a scan begins behind a record, and meets damage from that record on", async (t) => {
+test("a scan begins behind a record, and meets damage only behind that record", async (t) => {
   const { ours, theirs, fileOf, reads } = await start(t);
   const places: Appended[] = [];
   await writeFile(path.join(path.dirname(fileOf(1)), "notes"), "no segment");
@@ -194,7 +194,8 @@ test("a scan begins behind a record, and meets damage from that record on", asyn
   const file = await open(fileOf(3), "r+");
   await file.write(Buffer.alloc(10), 0, 10, 5);
   await file.close();
-  await assert.rejects(since(firstOf(3)), JournalCorruptError);
+  await assert.rejects(since(firstOf(3) - 1), JournalCorruptError);
+  assert.deepEqual(await since(firstOf(3)), [firstOf(3) + 1, 24]);
   assert.deepEqual(await since(firstOf(4)), [firstOf(4) + 1, 24]);
 });
 

@@ -51,5 +51,6 @@ test("I9: damage to an indexed record does not stop the reading of the records t
     return found;
   };
   assert.deepEqual(await since(2), [3, 4]);
+  assert.deepEqual(await since(1), [2, 3, 4], "the damaged record is the last indexed one");
   await assert.rejects(since(0), JournalCorruptError);
 });
