@@ -5,10 +5,11 @@ import { type TestContext, test } from "node:test";
 import { ulid } from "ulid";
 import { FRAME_HEADER_BYTES, FrameType } from "../../services/journal/frame.js";
 import { Journals, type Scanned } from "../../services/journal/journals.js";
-import type { PackedReceipt } from "../../services/journal/packed.js";
+import { HistoryDamagedError, NOTHING_PACKED, type PackedReceipt } from "../../services/journal/packed.js";
 import { JournalCorruptError } from "../../services/journal/reader.js";
 import { type Appended, JournalWriter } from "../../services/journal/writer.js";
 import { type IncarnationId, operationId } from "../../services/model/operation.js";
+import type { FilePath } from "../../services/model/path.js";
 import type { OperationRecord } from "../../services/model/record.js";
 import { openFormat } from "../../services/protocol/format.js";
 import { PosixVolume } from "../../services/volume/posix.js";
@@ -30,7 +31,7 @@ const recordOf = (incarnation: IncarnationId, sequence: number, sizeBytes = 10):
   sampleRecord(operationId(incarnation, sequence), `r${sequence}`, sizeBytes);
 
 /** Two incarnations on one volume. `reads` counts the files that the second one opens. */
-async function start(t: TestContext) {
+async function start(t: TestContext, packed = NOTHING_PACKED) {
   const cleanup = Cleanup.of(t);
   const root = await tempVolume(cleanup);
   const real = await PosixVolume.open(root, "local", assert.fail);
@@ -53,7 +54,13 @@ async function start(t: TestContext) {
     const incarnation = await newIncarnation(real);
     const writer = await JournalWriter.open(volume, incarnation, LIMITS, (error) => assert.fail(String(error)));
     cleanup.defer(() => writer.close());
-    const journals = new Journals(volume, incarnation, writer, { ...LIMITS, recordsCachedBytesMax: CACHED_BYTES_MAX });
+    const journals = new Journals(
+      volume,
+      incarnation,
+      writer,
+      { ...LIMITS, recordsCachedBytesMax: CACHED_BYTES_MAX },
+      packed,
+    );
     return { incarnation, writer, journals };
   };
   const [theirs, ours] = [await journalsOf(real), await journalsOf(counting)];
@@ -111,6 +118,32 @@ test("I9: a record that names another operation than the one looked for is corru
   const { ours, theirs } = await start(t);
   await ours.journals.append(recordOf(theirs.incarnation, 7));
   await assert.rejects(ours.journals.find(operationId(ours.incarnation, 7)), JournalCorruptError);
+});
+
+test("I9: a read of many records leaves out the missing, the misplaced and the damaged, and returns the others", async (t) => {
+  const inPack = operationId(ulid() as IncarnationId, 1);
+  const { ours, theirs, fileOf } = await start(t, {
+    ...NOTHING_PACKED,
+    mayHave: (operation) => operation === inPack,
+    find: () => Promise.reject(new HistoryDamagedError("a pack")),
+  });
+  await ours.journals.append(recordOf(theirs.incarnation, 7));
+  const { offset } = await theirs.journals.append(recordOf(theirs.incarnation, 1));
+  await theirs.journals.append(recordOf(theirs.incarnation, 2));
+  // The scan notes where the records are, so that the damage is met by the read itself.
+  await all(ours.journals.scan(theirs.incarnation));
+  await using file = await open(fileOf(1), "r+");
+  await file.write("damage", offset + FRAME_HEADER_BYTES);
+  const [damaged, sound, missing] = [1, 2, 3].map((sequence) => operationId(theirs.incarnation, sequence));
+  const wanted = [inPack, operationId(ours.incarnation, 7), damaged, missing, sound].map((operation) => ({
+    operation: operation ?? assert.fail(),
+    path: "file" as FilePath,
+  }));
+  for (const records of await Promise.all([ours.journals.findAll(wanted), ours.journals.findAll(wanted)]))
+    assert.deepEqual(
+      records.map((record) => record?.requestId),
+      [undefined, undefined, undefined, undefined, "r2"],
+    );
 });
 
 test("aborts of other replicas' operations are listed until those replicas have ended, and own aborts are not", async (t) => {
