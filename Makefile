@@ -14,7 +14,7 @@ export PATH := $(bin):$(path_outside)
 # Set only for recipes, and looked up there: `make help` must work before `make setup`.
 redis = export REDIS_SERVER_BIN="$$(scripts/ensure-redis.sh)"
 
-.PHONY: help setup build console-pictures packages install-times generate docs vendor check check-lint check-types check-protos check-docs test test-quick test-nfs conformance crash plants linear sim model coverage mutate run recover demo bench bench-quick bench-locks bench-network bench-peers profile soak clean
+.PHONY: help setup build console-pictures packages install-times generate docs vendor check check-lint check-layers check-types check-protos check-docs test test-quick test-nfs conformance crash plants linear sim model coverage mutate run recover demo bench bench-quick bench-locks bench-network bench-peers profile soak clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
@@ -60,10 +60,13 @@ docs: build ## make the pages of docs/ that come from protos and settings
 vendor: setup ## copy the third-party protos from their packages
 	@scripts/vendor-protos.sh
 
-check: check-lint check-types check-protos check-docs ## lint, import arrows, types, protos, drift of generated code and pages, links
+check: check-lint check-layers check-types check-protos check-docs ## lint, layers, types, protos, drift of generated code and pages, links
 
-check-lint: setup ## formatting, lint rules and the import arrows
+check-lint: setup ## formatting and lint rules
 	@biome check --error-on-warnings
+
+check-layers: build ## imports follow the list in scripts/layers/layers.ts
+	@node dist/scripts/layers/main.js
 
 check-types: build ## the compiler's opinion of everything
 	@tsc -b console
@@ -74,11 +77,11 @@ check-protos: setup ## lint, format, breaking changes and drift of generated cod
 check-docs: build ## made pages are current, and no link or path in docs and comments leads nowhere
 	@node dist/scripts/docs/main.js --check
 
-# Counts of the long tests: SAFEFILE_TEST_KILLS (20), SAFEFILE_TEST_ZOMBIES (10). One file: make test TESTS=test/leases
+# Counts of the long tests: SAFEFILE_TEST_KILLS (20), SAFEFILE_TEST_ZOMBIES (10). One file: make test TESTS=test/locks/leases
 test: build ## run all tests, or those whose path holds $TESTS
 	@$(redis) && node scripts/test.mjs $(TESTS)
 
-quick = $(addprefix test/,client-locks config deadlocks errors indexing journal leases pipeline regress uploads system/files system/changes) clients/cli/src clients/typescript/src
+quick = $(addprefix test/,locks config errors index/feed storage/journal write/pipeline write/uploads regress system/files system/changes) clients/cli/src clients/typescript/src
 test-quick: build ## run the tests of the parts, of fixed bugs and of the most used calls, within three minutes
 	@$(redis) && node scripts/test.mjs $(quick)
 
@@ -112,7 +115,7 @@ model: build ## search the commit protocol in every order of steps, with kills a
 coverage: build ## branches of journal, commit and recovery that the fast tests do not take
 	@$(redis) && scripts/coverage.sh
 
-mutate: build ## change journal and commit in small ways that the tests must notice; FILES=journal/frame.js for one
+mutate: build ## change journal and commit in small ways that the tests must notice; FILES=storage/journal/frame.js for one
 	@$(redis) && scripts/mutate.sh $(FILES)
 
 run: build ## start one replica with its own Redis and a volume in ./data

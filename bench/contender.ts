@@ -1,4 +1,4 @@
-import type { Cleanup } from "../test/cluster/cleanup.js";
+import type { Cleanup } from "../test/support/cleanup.js";
 
 /** The kinds of operations that are measured. Each call is one operation. */
 export type Workload =

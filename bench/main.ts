@@ -3,7 +3,7 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { loadavg, tmpdir } from "node:os";
 import path from "node:path";
-import { Cleanup } from "../test/cluster/cleanup.js";
+import { Cleanup } from "../test/support/cleanup.js";
 import { CASES, type Case } from "./cases.js";
 import type { ContenderName } from "./contenders/index.js";
 import { auditEntries } from "./figures/audit.js";

@@ -1,7 +1,7 @@
 /** The process of one contender. It starts the contender, then runs the loads that its parent sends over IPC. */
 import { mkdtemp, rm } from "node:fs/promises";
 import path from "node:path";
-import { Cleanup } from "../test/cluster/cleanup.js";
+import { Cleanup } from "../test/support/cleanup.js";
 import type { Contender } from "./contender.js";
 import { CONTENDERS, type ContenderName } from "./contenders/index.js";
 import { type Load, Worker } from "./load.js";

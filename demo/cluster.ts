@@ -1,10 +1,10 @@
 import { mkdir } from "node:fs/promises";
 import path from "node:path";
 import { SafefileClient } from "@safefile/client";
-import type { Cleanup } from "../test/cluster/cleanup.js";
-import { type OtlpSink, startOtlpSink } from "../test/cluster/otlp.js";
-import { type Redis, startRedis } from "../test/cluster/redis.js";
-import { type Replica, startReplica } from "../test/cluster/replica.js";
+import type { Cleanup } from "../test/support/cleanup.js";
+import { type OtlpSink, startOtlpSink } from "../test/support/otlp.js";
+import { type Redis, startRedis } from "../test/support/redis.js";
+import { type Replica, startReplica } from "../test/support/replica.js";
 
 /** Shorter than the default of 10 s, so that nobody has to wait long for the leases of a killed replica. */
 export const LEASE_MS = 2_000;

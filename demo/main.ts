@@ -10,7 +10,7 @@ import { rmSync } from "node:fs";
 import { mkdir, mkdtemp, realpath } from "node:fs/promises";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
-import { Cleanup } from "../test/cluster/cleanup.js";
+import { Cleanup } from "../test/support/cleanup.js";
 import { Cluster, LEASE_MS } from "./cluster.js";
 import { damage } from "./damage.js";
 import { thinned, walk } from "./local-tree.js";

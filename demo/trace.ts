@@ -1,6 +1,6 @@
 import { readFile } from "node:fs/promises";
 import { STAGES } from "../services/model/receipt.js";
-import { renderTrace } from "../services/telemetry/tree.js";
+import { renderTrace } from "../services/monitoring/telemetry/tree.js";
 import type { Cluster } from "./cluster.js";
 import { overwrite } from "./damage.js";
 import type { LocalTree } from "./local-tree.js";

@@ -8,18 +8,18 @@ import path from "node:path";
  */
 const TESTS = {
   journal: [
-    "journal/record",
-    "journal/open-operations",
-    "recovery/past",
-    "journal/writer",
+    "storage/journal/record",
+    "storage/journal/open-operations",
+    "storage/recovery/past",
+    "storage/journal/writer",
     "regress/013-journal-tail",
-    "journal/odd",
-    "journal/journals",
-    "journal/followed",
-    "journal/journal",
+    "storage/journal/odd",
+    "storage/journal/journals",
+    "storage/journal/followed",
+    "storage/journal/journal",
   ],
-  indexing: ["indexing/announcer"],
-  pipeline: ["pipeline/commit-stage", "pipeline/commit"],
+  feed: ["index/feed/announcer"],
+  pipeline: ["write/pipeline/commit-stage", "write/pipeline/commit"],
 };
 const SEEDS = 30;
 const CONCURRENCY = 2;

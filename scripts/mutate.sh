@@ -2,7 +2,7 @@
 # Makes thousands of small changes to the compiled journal and commit, one at a time, and runs the fast tests that cover
 # them. A change that no test notices shows that a test is missing.
 #
-#   scripts/mutate.sh [files in dist/services]     such as journal/frame.js journal/reader.js:10-20; by default all of
+#   scripts/mutate.sh [files in dist/services]     such as storage/journal/frame.js (:10-20 for some lines); by default
 #                                                  journal/, the announcer and the commit
 #
 # It works on a copy, so the normal dist stays intact. It does not change the compiler's helper code and the texts of
@@ -19,7 +19,7 @@ cp -r dist package.json "$work/"
 ln -s "$root/node_modules" "$work/node_modules"
 ln -s "$root/scripts" "$work/scripts"
 
-if [ "$#" -gt 0 ]; then files=("${@/#/dist/services/}"); else files=(dist/services/journal/*.js dist/services/indexing/announcer.js dist/services/pipeline/commit.js); fi
+if [ "$#" -gt 0 ]; then files=("${@/#/dist/services/}"); else files=(dist/services/storage/journal/*.js dist/services/index/feed/announcer.js dist/services/write/pipeline/commit.js); fi
 cd "$work"
 # Runs one folder after the other, so that each mutant is tested by the tests of its own folder.
 for folder in $(dirname "${files[@]}" | sort -u); do

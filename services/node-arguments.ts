@@ -23,7 +23,7 @@ export const NODE_ARGUMENTS: readonly string[] = [
   "--use-largepages=silent",
   // Telemetry must be loaded before the modules that it instruments.
   "--import",
-  here("./telemetry/register.js").href,
+  here("./monitoring/telemetry/register.js").href,
 ];
 
 /** The module of a replica's process. */

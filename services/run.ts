@@ -5,7 +5,7 @@
 import { mkdir } from "node:fs/promises";
 import path from "node:path";
 import { loadConfig } from "./config/config.js";
-import { EXIT_FAILED } from "./exit-codes.js";
+import { EXIT_FAILED } from "./model/exit-codes.js";
 import { checkListen } from "./server/port.js";
 import { findRedis } from "./server/redis-program.js";
 import { RunFile } from "./server/run-file.js";

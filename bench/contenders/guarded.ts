@@ -2,7 +2,7 @@
 import { writeFile } from "node:fs/promises";
 import path from "node:path";
 import { SafefileClient } from "@safefile/client";
-import { Authority } from "../../test/cluster/authority.js";
+import { Authority } from "../../test/support/authority.js";
 import type { Place } from "../contender.js";
 import { type Safefile, startSafefile } from "./safefile.js";
 

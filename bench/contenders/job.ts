@@ -2,7 +2,7 @@ import { spawn } from "node:child_process";
 import { readdir, readFile, stat } from "node:fs/promises";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { endWithParent } from "../../test/cluster/cleanup.js";
+import { endWithParent } from "../../test/support/cleanup.js";
 
 /** The cost of handling some bytes with another program. */
 export interface Figures {

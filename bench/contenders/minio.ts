@@ -1,7 +1,7 @@
 import { spawn } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
-import { endWithParent } from "../../test/cluster/cleanup.js";
-import { freePort } from "../../test/cluster/redis.js";
+import { endWithParent } from "../../test/support/cleanup.js";
+import { freePort } from "../../test/support/redis.js";
 import { type Contender, contentOf, type Place } from "../contender.js";
 import { peer } from "../peers.js";
 import { Bucket } from "./bucket.js";

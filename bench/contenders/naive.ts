@@ -5,7 +5,7 @@
 import * as grpc from "@grpc/grpc-js";
 import { Redis } from "ioredis";
 import Redlock from "redlock";
-import { startRedis } from "../../test/cluster/redis.js";
+import { startRedis } from "../../test/support/redis.js";
 import { type Contender, contentOf, type Place } from "../contender.js";
 import { HandLoop } from "./hand-loop.js";
 import { rawMethod, serve, startServer } from "./serving.js";

@@ -2,8 +2,8 @@
 import { mkdir } from "node:fs/promises";
 import path from "node:path";
 import { type FileWrite, newRequestId, SafefileClient } from "@safefile/client";
-import { type Redis, startRedis } from "../../test/cluster/redis.js";
-import { type Replica, startReplica } from "../../test/cluster/replica.js";
+import { type Redis, startRedis } from "../../test/support/redis.js";
+import { type Replica, startReplica } from "../../test/support/replica.js";
 import { type Contender, chunksOf, contentOf, type Place, tenOf } from "../contender.js";
 
 const PREPARED_IN_FLIGHT = 256;

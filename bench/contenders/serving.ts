@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import * as grpc from "@grpc/grpc-js";
-import { type Cleanup, endWithParent } from "../../test/cluster/cleanup.js";
+import { type Cleanup, endWithParent } from "../../test/support/cleanup.js";
 
 /** Starts `module` in another process with "serve" and `args`. Returns the port that the process prints first. */
 export async function startServer(cleanup: Cleanup, module: string, ...args: string[]): Promise<string> {

@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { ulid } from "ulid";
-import { Catalog } from "../../services/audit/catalog.js";
-import { ChainWriter } from "../../services/audit/chain-writer.js";
-import { callsBefore } from "../../services/audit/listing.js";
-import { verifyTrail } from "../../services/audit/verifier.js";
 import { schema } from "../../services/config/config.js";
+import { Catalog } from "../../services/monitoring/audit/catalog.js";
+import { ChainWriter } from "../../services/monitoring/audit/chain-writer.js";
+import { callsBefore } from "../../services/monitoring/audit/listing.js";
+import { verifyTrail } from "../../services/monitoring/audit/verifier.js";
 import { PosixVolume } from "../../services/volume/posix.js";
 import { digits } from "../report.js";
 import type { Figure, Measure } from "./figure.js";

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parentPort, Worker, workerData } from "node:worker_threads";
 import { isReason, SafefileClient } from "@safefile/client";
-import { clientOf } from "../../test/audit/events.js";
+import { clientOf } from "../../test/monitoring/audit/events.js";
 import { Guarded } from "../../test/system/guarded.js";
 import { contentOf } from "../contender.js";
 import { median } from "../load.js";

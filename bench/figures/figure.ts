@@ -1,4 +1,4 @@
-import type { Cleanup } from "../../test/cluster/cleanup.js";
+import type { Cleanup } from "../../test/support/cleanup.js";
 
 /** One measured number and its goal. */
 export interface Figure {

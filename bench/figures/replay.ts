@@ -1,8 +1,8 @@
 import { mkdir, readdir, rm, stat } from "node:fs/promises";
 import path from "node:path";
-import type { Cleanup } from "../../test/cluster/cleanup.js";
-import { startReplica } from "../../test/cluster/replica.js";
-import { pretendReboot } from "../../test/recovery/copy.js";
+import { pretendReboot } from "../../test/storage/recovery/copy.js";
+import type { Cleanup } from "../../test/support/cleanup.js";
+import { startReplica } from "../../test/support/replica.js";
 import { startSafefile, stream } from "../contenders/safefile.js";
 import { Worker } from "../load.js";
 import type { Figure, Measure } from "./figure.js";

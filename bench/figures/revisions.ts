@@ -1,11 +1,11 @@
 import { Redis } from "ioredis";
 import { schema } from "../../services/config/config.js";
-import { Index } from "../../services/index/index.js";
+import { Index } from "../../services/index/redis/index.js";
 import { type IncarnationId, operationId } from "../../services/model/operation.js";
 import type { FilePath } from "../../services/model/path.js";
 import type { OperationRecord } from "../../services/model/record.js";
-import type { Cleanup } from "../../test/cluster/cleanup.js";
-import { sampleRecord } from "../../test/journal/sample.js";
+import { sampleRecord } from "../../test/storage/journal/sample.js";
+import type { Cleanup } from "../../test/support/cleanup.js";
 import { startSafefile, unary } from "../contenders/safefile.js";
 import { Worker } from "../load.js";
 import type { Figure, Measure } from "./figure.js";

@@ -1,6 +1,6 @@
 import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import path from "node:path";
-import type { Cleanup } from "../../test/cluster/cleanup.js";
+import type { Cleanup } from "../../test/support/cleanup.js";
 import { restoreBare } from "../contenders/bare-restore.js";
 import { copy } from "../contenders/copy.js";
 import { type Figures, run } from "../contenders/job.js";

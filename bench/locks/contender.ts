@@ -1,7 +1,7 @@
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
-import { type Cleanup, endWithParent } from "../../test/cluster/cleanup.js";
+import { type Cleanup, endWithParent } from "../../test/support/cleanup.js";
 import type { Terms } from "./locker.js";
 import { type Findings, findings } from "./record.js";
 import { clockMs, type Done, type Run } from "./worker.js";

@@ -5,8 +5,8 @@ import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import * as grpc from "@grpc/grpc-js";
-import { type Cleanup, endWithParent } from "../../test/cluster/cleanup.js";
-import { freePort } from "../../test/cluster/redis.js";
+import { type Cleanup, endWithParent } from "../../test/support/cleanup.js";
+import { freePort } from "../../test/support/redis.js";
 import type { Locker, Terms } from "./locker.js";
 
 const LEASE_GRANT = "/etcdserverpb.Lease/LeaseGrant";

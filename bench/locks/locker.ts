@@ -1,7 +1,7 @@
 import { Redis } from "ioredis";
 import Redlock from "redlock";
-import { Leases } from "../../services/leases/leases.js";
-import { pathTarget } from "../../services/leases/target.js";
+import { Leases } from "../../services/locks/leases/leases.js";
+import { pathTarget } from "../../services/locks/leases/target.js";
 import type { FilePath } from "../../services/model/path.js";
 import { etcdLocker } from "./etcd.js";
 

@@ -2,8 +2,8 @@
 import { execFileSync } from "node:child_process";
 import { loadavg } from "node:os";
 import { Redis } from "ioredis";
-import { Cleanup } from "../../test/cluster/cleanup.js";
-import { startRedis } from "../../test/cluster/redis.js";
+import { Cleanup } from "../../test/support/cleanup.js";
+import { startRedis } from "../../test/support/redis.js";
 import { machine, publish } from "../results.js";
 import { Contender } from "./contender.js";
 import { startEtcd } from "./etcd.js";

@@ -1,6 +1,6 @@
 /** The protocol's calls behind one gRPC call to another process: about the most that a service in Node can reach. */
 import * as grpc from "@grpc/grpc-js";
-import type { Cleanup } from "../../test/cluster/cleanup.js";
+import type { Cleanup } from "../../test/support/cleanup.js";
 import { rawMethod, serve, startServer } from "../contenders/serving.js";
 import { bareProtocol } from "./bare-protocol.js";
 

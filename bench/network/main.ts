@@ -5,11 +5,11 @@
  */
 
 import { schema } from "../../services/config/config.js";
-import { Cleanup } from "../../test/cluster/cleanup.js";
 import { Cluster } from "../../test/crash/cluster.js";
 import { CephFs } from "../../test/network/cephfs.js";
 import { GlusterFs } from "../../test/network/glusterfs.js";
 import { mountOnTwoHosts, newDirectory, type Start } from "../../test/network/shared-volume.js";
+import { Cleanup } from "../../test/support/cleanup.js";
 import { HandLoop } from "../contenders/hand-loop.js";
 import { bareProtocol } from "./bare-protocol.js";
 import { bareService } from "./bare-service.js";

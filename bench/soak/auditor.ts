@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { isReason, type SafefileClient } from "@safefile/client";
-import type { Dice } from "../../test/leases/dice.js";
+import type { Dice } from "../../test/locks/leases/dice.js";
 import type { Account, Seen } from "./account.js";
 import type { Caller } from "./caller.js";
 import { piecesIn, sha256Of } from "./content.js";

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { status as Code } from "@grpc/grpc-js";
 import { type ChangeOptions, SafefileClient, SafefileError } from "@safefile/client";
-import type { Dice } from "../../test/leases/dice.js";
+import type { Dice } from "../../test/locks/leases/dice.js";
 import type { Kind, Meter } from "./meter.js";
 import { Violation } from "./violation.js";
 

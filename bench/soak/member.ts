@@ -1,7 +1,7 @@
 import { readdir, readFile } from "node:fs/promises";
-import { Cleanup } from "../../test/cluster/cleanup.js";
-import { freePort } from "../../test/cluster/redis.js";
-import { type Replica, startReplica } from "../../test/cluster/replica.js";
+import { Cleanup } from "../../test/support/cleanup.js";
+import { freePort } from "../../test/support/redis.js";
+import { type Replica, startReplica } from "../../test/support/replica.js";
 
 export interface MemberOptions {
   readonly cleanup: Cleanup;

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { isReason } from "@safefile/client";
-import type { Dice } from "../../test/leases/dice.js";
+import type { Dice } from "../../test/locks/leases/dice.js";
 import { Account } from "./account.js";
 import type { Caller } from "./caller.js";
 import { type Told, toldBy } from "./told.js";

@@ -1,6 +1,6 @@
 import { type Revision, type SafefileClient, Transaction } from "@safefile/client";
 import { contentOf } from "../../test/crash/content.js";
-import type { Dice } from "../../test/leases/dice.js";
+import type { Dice } from "../../test/locks/leases/dice.js";
 import { type Account, Change, type Effect } from "./account.js";
 import type { Book } from "./book.js";
 import { ABOUT_THE_FILE, type Caller, type Options } from "./caller.js";

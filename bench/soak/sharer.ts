@@ -1,6 +1,6 @@
 import { isReason, type Revision, type SafefileClient, SafefileError } from "@safefile/client";
 import { contentOf } from "../../test/crash/content.js";
-import type { Dice } from "../../test/leases/dice.js";
+import type { Dice } from "../../test/locks/leases/dice.js";
 import type { Book } from "./book.js";
 import type { Answer, Caller, Options } from "./caller.js";
 import { piecesIn, sha256Of } from "./content.js";

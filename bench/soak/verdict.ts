@@ -1,6 +1,6 @@
 import { IncidentKind, isReason, type Revision, type SafefileClient, SafefileError } from "@safefile/client";
-import { snapshotTree } from "../../test/cluster/volume.js";
-import type { Dice } from "../../test/leases/dice.js";
+import type { Dice } from "../../test/locks/leases/dice.js";
+import { snapshotTree } from "../../test/support/volume.js";
 import { piecesIn, sha256Of } from "./content.js";
 import { Fold } from "./fold.js";
 import { increment } from "./meter.js";

@@ -3,7 +3,7 @@
  * reports what it knows about every path.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { Dice } from "../../test/leases/dice.js";
+import { Dice } from "../../test/locks/leases/dice.js";
 import { Auditor } from "./auditor.js";
 import { Book } from "./book.js";
 import { Caller } from "./caller.js";

@@ -4,9 +4,9 @@
  */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
-import { Cleanup } from "../../test/cluster/cleanup.js";
-import { startOtlpSink } from "../../test/cluster/otlp.js";
-import { startWorld } from "../../test/system/world.js";
+import { Cleanup } from "../../test/support/cleanup.js";
+import { startOtlpSink } from "../../test/support/otlp.js";
+import { startWorld } from "../../test/support/world.js";
 import { unary } from "../contenders/safefile.js";
 import { Worker } from "../load.js";
 

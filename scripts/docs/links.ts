@@ -24,9 +24,6 @@ const MADE = /^(dist|node_modules|\.tools|data)\b/;
 const MENTION =
   /(?<![\w./-])(?:services|test|scripts|bench|demo|proto|docs|clients)\/[\w./-]*[\w-]\.(?:tsx?|mjs|sh|md|proto|py|go|rs|java|json|ya?ml)\b/g;
 
-/** Folders that the linter's settings name. */
-const FOLDER = /"((?:services|test|bench|demo|scripts|clients)\/[\w/-]+)\/\*\*"/g;
-
 /** Returns one line per broken link or missing path. */
 export function brokenLinks(root: string): string[] {
   const list = execFileSync("git", ["ls-files", "--cached", "--others", "--exclude-standard"], {
@@ -49,8 +46,6 @@ export function brokenLinks(root: string): string[] {
         if (!existsSync(path.join(root, mention)) && !isBelow(root, file, mention))
           broken.push(`${file}: ${mention} does not exist`);
   }
-  for (const [, folder = ""] of existsSync(path.join(root, "biome.json")) ? read("biome.json").matchAll(FOLDER) : [])
-    if (!existsSync(path.join(root, folder))) broken.push(`biome.json: ${folder} does not exist`);
   return broken;
 }
 

@@ -1,8 +1,8 @@
+import type { NamedFiles, Reloaded } from "../config/named-files.js";
+import { type Pair, readAuthorities, readPair } from "../config/pem.js";
 import { Callers, type Front } from "./callers.js";
 import { Identities } from "./identities.js";
 import { KeyServers } from "./issuer.js";
-import type { NamedFiles, Reloaded } from "./named-files.js";
-import { type Pair, readAuthorities, readPair } from "./pem.js";
 import { openPolicies, type PolicySettings } from "./policy-file.js";
 import type { Policies } from "./policy-set.js";
 

@@ -2,11 +2,11 @@ import { hash } from "node:crypto";
 import path from "node:path";
 import { decodeJwt, type JWTVerifyGetKey } from "jose";
 import { LRUCache } from "lru-cache";
+import { NamedFileError, type ReadNamed } from "../config/named-files.js";
 import { UnauthenticatedError } from "../errors/index.js";
 import type { Caller } from "./caller.js";
 import { type IdentityFile, type IssuerEntry, parseIdentityFile, type TokenEntry } from "./identity-file.js";
 import { Issuer, type KeyServers, keysInFile, type Named } from "./issuer.js";
-import { NamedFileError, type ReadNamed } from "./named-files.js";
 
 /** How many verified tokens are remembered, and for how long: to verify one takes half a millisecond. */
 const KEPT_MAX = 10_000;

@@ -1,6 +1,6 @@
 import { parse, YAMLParseError } from "yaml";
 import { z } from "zod";
-import { NamedFileError } from "./named-files.js";
+import { NamedFileError } from "../config/named-files.js";
 import { isIdentity, OWN_NAME } from "./names.js";
 
 const name = z.string("must be a text").regex(OWN_NAME, "must be 1 to 63 of A-Z, a-z, 0-9, '.', '_' and '-'");

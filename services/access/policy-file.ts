@@ -1,4 +1,4 @@
-import { NamedFileError, type NamedFiles } from "./named-files.js";
+import { NamedFileError, type NamedFiles } from "../config/named-files.js";
 import { PolicyError, type Rules, readRules } from "./policy-rules.js";
 import { Policies } from "./policy-set.js";
 

@@ -1,5 +1,5 @@
-import { NamedFileError, type NamedFiles, type Reloaded } from "./named-files.js";
-import { type Pair, readAuthorities, readPair } from "./pem.js";
+import { NamedFileError, type NamedFiles, type Reloaded } from "../config/named-files.js";
+import { type Pair, readAuthorities, readPair } from "../config/pem.js";
 
 export interface RedisLoginSettings {
   readonly redisUser?: string | undefined;

@@ -11,10 +11,10 @@ import {
 import { sameBytes } from "../model/content.js";
 import type { FileInfo } from "../model/file-info.js";
 import type { FilePath } from "../model/path.js";
-import type { Files } from "../query/files.js";
-import type { Revisions } from "../query/revisions.js";
-import { ContentCorruptError, readHandle, type Store } from "../store/store.js";
-import type { Export } from "../tar/exports.js";
+import type { Files } from "../read/query/files.js";
+import type { Revisions } from "../read/query/revisions.js";
+import type { Export } from "../restore/tar/exports.js";
+import { ContentCorruptError, readHandle, type Store } from "../storage/objects/store.js";
 import { codeOf, type Handle } from "../volume/volume.js";
 import type { Several } from "./grpc/call.js";
 import { canonicalPath } from "./grpc/canonical-path.js";

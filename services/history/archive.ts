@@ -1,17 +1,17 @@
 import { LRUCache } from "lru-cache";
 import { BackupVersionError, VolumeUnavailableError } from "../errors/index.js";
-import { type Gap, gapAt, HistoryDamagedError, type Packed, type PackedReceipt } from "../journal/packed.js";
-import type { Checkpoint } from "../journal/record.js";
 import { type Content, sameBytes } from "../model/content.js";
 import type { IncarnationId, OperationId } from "../model/operation.js";
 import type { FilePath } from "../model/path.js";
 import type { OperationRecord, PathChange } from "../model/record.js";
-import { PackDamagedError, type PackedChange, PackMissingError, PackRefusedError, type Piece } from "../packs/pack.js";
-import type { Packs } from "../packs/packs.js";
-import { ContentCorruptError, ownerOf, type PackedContents } from "../store/store.js";
+import { type Gap, gapAt, HistoryDamagedError, type Packed, type PackedReceipt } from "../storage/journal/packed.js";
+import type { Checkpoint } from "../storage/journal/record.js";
+import { ContentCorruptError, ownerOf, type PackedContents } from "../storage/objects/store.js";
 import { codeOf } from "../volume/volume.js";
 import { type ListedPack, type Manifest, packsOf } from "./manifest.js";
 import type { Manifests } from "./manifests.js";
+import { PackDamagedError, type PackedChange, PackMissingError, PackRefusedError, type Piece } from "./packs/pack.js";
+import type { Packs } from "./packs/packs.js";
 import { fromReceipt } from "./receipt.js";
 
 const GAPS_CACHED_MAX = 100_000;

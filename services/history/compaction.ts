@@ -1,21 +1,21 @@
 import { RevisionCorruptError } from "../errors/index.js";
-import { FrameType } from "../journal/frame.js";
-import type { Scanned } from "../journal/journals.js";
-import { JOURNAL_START, type Mark } from "../journal/position.js";
-import { JournalCorruptError, readFrameAt } from "../journal/reader.js";
 import { eachOf } from "../model/each.js";
 import { type IncarnationId, isIncarnationId, partsOf } from "../model/operation.js";
-import type { Throttle } from "../packs/throttle.js";
-import { isDamage } from "../protocol/heads.js";
-import { namesIn } from "../protocol/names.js";
-import { objectNameOf } from "../store/store.js";
+import { FrameType } from "../storage/journal/frame.js";
+import type { Scanned } from "../storage/journal/journals.js";
+import { JOURNAL_START, type Mark } from "../storage/journal/position.js";
+import { JournalCorruptError, readFrameAt } from "../storage/journal/reader.js";
+import { objectNameOf } from "../storage/objects/store.js";
+import { isDamage } from "../storage/protocol/heads.js";
+import { namesIn } from "../storage/protocol/names.js";
 import { unless } from "../volume/volume.js";
 import { changeIn } from "./archive.js";
 import type { Manifest, PackedJournal } from "./manifest.js";
 import { isClosed } from "./members.js";
 import { NewPack, OvertakenError, sizeOf, successorOf } from "./new-pack.js";
+import type { Throttle } from "./packs/throttle.js";
 import type { HistoryParts } from "./parts.js";
-import { Verdicts } from "./verdicts.js";
+import { Verdicts } from "./retention/verdicts.js";
 
 /** What goes into one new pack at most. Its records are in memory meanwhile. */
 const CHANGES_MAX = 12_000;

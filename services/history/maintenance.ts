@@ -1,15 +1,15 @@
 import { OverloadedError } from "../errors/index.js";
-import { PackDamagedError, PackMissingError } from "../packs/pack.js";
-import { Throttle } from "../packs/throttle.js";
 import { DurabilityError } from "../volume/volume.js";
 import { fromPack } from "./archive.js";
 import { Compaction } from "./compaction.js";
 import type { ListedPack, Manifest } from "./manifest.js";
 import { mergesOf } from "./merges.js";
 import { hasExpired, OvertakenError } from "./new-pack.js";
+import { PackDamagedError, PackMissingError } from "./packs/pack.js";
+import { Throttle } from "./packs/throttle.js";
 import type { HistoryParts } from "./parts.js";
-import type { Policy } from "./policy.js";
-import { type Expired, planRetention, type RetentionPlan } from "./retention.js";
+import type { Policy } from "./retention/policy.js";
+import { type Expired, planRetention, type RetentionPlan } from "./retention/retention.js";
 import { type CopyOf, rewrite } from "./rewrite.js";
 import { Sweep } from "./sweep.js";
 

@@ -1,7 +1,7 @@
 import { hash } from "node:crypto";
 import { z } from "zod";
 import { isOperationId, type OperationId, partsOf } from "../model/operation.js";
-import { Policy } from "./policy.js";
+import { Policy } from "./retention/policy.js";
 
 const whole = z.number().int().nonnegative();
 

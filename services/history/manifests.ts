@@ -1,7 +1,7 @@
-import { HistoryDamagedError } from "../journal/packed.js";
 import type { OperationId } from "../model/operation.js";
-import { removeTree } from "../protocol/names.js";
-import { unless, type Volume, went } from "../volume/volume.js";
+import { HistoryDamagedError } from "../storage/journal/packed.js";
+import { removeTree } from "../storage/protocol/names.js";
+import { succeeded, unless, type Volume } from "../volume/volume.js";
 import { decodeManifest, EMPTY, encodeManifest, type Manifest } from "./manifest.js";
 
 export const HISTORY = "history";
@@ -86,7 +86,7 @@ export class Manifests {
       await this.write(name, manifest, `${draft}/manifests`);
       await volume.createWith(volume.control(`${draft}/${BATON}${name}`), "", true);
       await this.sync(draft);
-      await went(volume.rename(volume.control(draft), volume.control(HISTORY)), ["ENOTEMPTY", "EEXIST"]);
+      await succeeded(volume.rename(volume.control(draft), volume.control(HISTORY)), ["ENOTEMPTY", "EEXIST"]);
       await this.sync(".", "fenced");
     } finally {
       await removeTree(volume, draft);
@@ -132,7 +132,7 @@ export class Manifests {
       throw error;
     }
     // After ENOENT the files stay: the rename may have been carried out, and only its reply lost.
-    if (!(await went(this.volume.rename(this.baton(seen), this.baton(name)), ["ENOENT"]))) return false;
+    if (!(await succeeded(this.volume.rename(this.baton(seen), this.baton(name)), ["ENOENT"]))) return false;
     this.see({ name, manifest });
     return true;
   }

@@ -1,7 +1,7 @@
 /** What the history has to know of the replicas that share the volume. */
 import { type IncarnationId, isIncarnationId } from "../model/operation.js";
-import { knowsPacks } from "../protocol/incarnation.js";
-import { closedName, incarnationName, namesIn } from "../protocol/names.js";
+import { knowsPacks } from "../storage/protocol/incarnation.js";
+import { closedName, incarnationName, namesIn } from "../storage/protocol/names.js";
 import type { Volume } from "../volume/volume.js";
 
 const membersOf = async (volume: Volume): Promise<IncarnationId[]> =>

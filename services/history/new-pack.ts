@@ -1,16 +1,16 @@
-import { entriesOf } from "../index/entries.js";
-import type { PackedReceipt } from "../journal/packed.js";
+import { entriesOf } from "../index/redis/entries.js";
 import type { Content } from "../model/content.js";
 import type { FilePath } from "../model/path.js";
 import type { OperationRecord } from "../model/record.js";
-import { ContentMismatchError, type CoveredRange, PACKS_DIRECTORY } from "../packs/pack.js";
-import type { Throttle } from "../packs/throttle.js";
-import { type AddedContent, PackWriter } from "../packs/writer.js";
-import { openFormat } from "../protocol/format.js";
-import { ContentCorruptError } from "../store/store.js";
-import { went } from "../volume/volume.js";
+import type { PackedReceipt } from "../storage/journal/packed.js";
+import { ContentCorruptError } from "../storage/objects/store.js";
+import { openFormat } from "../storage/protocol/format.js";
+import { succeeded } from "../volume/volume.js";
 import { changeIn, externalOf, isPackDamage, joined } from "./archive.js";
 import type { ListedPack, Manifest, Span } from "./manifest.js";
+import { ContentMismatchError, type CoveredRange, PACKS_DIRECTORY } from "./packs/pack.js";
+import type { Throttle } from "./packs/throttle.js";
+import { type AddedContent, PackWriter } from "./packs/writer.js";
 import type { HistoryParts } from "./parts.js";
 import { outlineOf, toReceipt } from "./receipt.js";
 
@@ -134,7 +134,7 @@ export class NewPack implements AsyncDisposable {
       });
     } catch (error) {
       // A pack that any manifest has named may be in use. Only a sweep can tell.
-      if (!isOffered) await went(volume.unlink(volume.control(`${PACKS_DIRECTORY}/${pack.name}`)), ["ENOENT"]);
+      if (!isOffered) await succeeded(volume.unlink(volume.control(`${PACKS_DIRECTORY}/${pack.name}`)), ["ENOENT"]);
       throw error;
     }
     return pack;

@@ -1,10 +1,10 @@
-import type { Checkpoints } from "../checkpoint/checkpoints.js";
-import type { Journals } from "../journal/journals.js";
 import type { FilePath } from "../model/path.js";
-import type { Batons } from "../protocol/baton.js";
-import type { Heads } from "../protocol/heads.js";
-import type { Incarnation } from "../protocol/incarnation.js";
-import type { Store } from "../store/store.js";
+import type { Checkpoints } from "../storage/checkpoint/checkpoints.js";
+import type { Journals } from "../storage/journal/journals.js";
+import type { Store } from "../storage/objects/store.js";
+import type { Batons } from "../storage/protocol/batons.js";
+import type { Heads } from "../storage/protocol/heads.js";
+import type { Incarnation } from "../storage/protocol/incarnation.js";
 import type { Volume } from "../volume/volume.js";
 import type { Archive } from "./archive.js";
 

@@ -1,6 +1,6 @@
-import type { PackedReceipt } from "../journal/packed.js";
 import { NO_OPERATION } from "../model/operation.js";
 import type { OperationRecord } from "../model/record.js";
+import type { PackedReceipt } from "../storage/journal/packed.js";
 
 /** The key of the label that holds a receipt's sequence in its journal. The labels of callers have longer keys. */
 const SEQUENCE = "";

@@ -1,14 +1,14 @@
 import type { Content } from "../model/content.js";
 import type { FilePath } from "../model/path.js";
-import { PACKS_DIRECTORY, type PackedChange, type PackedPath } from "../packs/pack.js";
-import type { Throttle } from "../packs/throttle.js";
 import { changeIn } from "./archive.js";
 import type { ListedPack, Manifest } from "./manifest.js";
 import { type Bytes, NewPack, OvertakenError, rangeOf } from "./new-pack.js";
+import { PACKS_DIRECTORY, type PackedChange, type PackedPath } from "./packs/pack.js";
+import type { Throttle } from "./packs/throttle.js";
 import type { HistoryParts } from "./parts.js";
-import type { Policy } from "./policy.js";
 import { fromReceipt } from "./receipt.js";
-import { type Expired, protectionOf } from "./retention.js";
+import type { Policy } from "./retention/policy.js";
+import { type Expired, protectionOf } from "./retention/retention.js";
 
 /** Finds another copy of a damaged content. Its bytes are checked when they are read. */
 export type CopyOf = (content: Content, path: FilePath) => Promise<Bytes | undefined>;

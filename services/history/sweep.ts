@@ -1,12 +1,12 @@
-import { journalDirectory, segmentOf } from "../journal/position.js";
 import { type IncarnationId, isIncarnationId, partsOf } from "../model/operation.js";
-import { PACKS_DIRECTORY } from "../packs/pack.js";
-import { namesIn, removeTree } from "../protocol/names.js";
-import { ownerOf } from "../store/store.js";
+import { journalDirectory, segmentOf } from "../storage/journal/position.js";
+import { ownerOf } from "../storage/objects/store.js";
+import { namesIn, removeTree } from "../storage/protocol/names.js";
 import { unless } from "../volume/volume.js";
 import type { Manifest } from "./manifest.js";
 import { MANIFESTS, numberOf } from "./manifests.js";
 import { isClosed } from "./members.js";
+import { PACKS_DIRECTORY } from "./packs/pack.js";
 import type { HistoryParts } from "./parts.js";
 
 /** How long the hold of a closed incarnation lasts, for the replica that takes its restore over. */

@@ -1,14 +1,14 @@
 import { VolumeUnavailableError } from "../errors/index.js";
 import { isIncarnationId } from "../model/operation.js";
-import { openFormat, UPGRADED, upgradeFormat } from "../protocol/format.js";
-import { knowsPacks } from "../protocol/incarnation.js";
-import { namesIn } from "../protocol/names.js";
-import { Generations } from "../recovery/generations.js";
+import { openFormat, UPGRADED, upgradeFormat } from "../storage/protocol/format.js";
+import { knowsPacks } from "../storage/protocol/incarnation.js";
+import { namesIn } from "../storage/protocol/names.js";
+import { Generations } from "../storage/recovery/generations.js";
 import type { Volume } from "../volume/volume.js";
 import { EMPTY } from "./manifest.js";
 import { olderMember } from "./members.js";
 import type { HistoryParts } from "./parts.js";
-import { DEFAULT_POLICY, type Policy } from "./policy.js";
+import { DEFAULT_POLICY, type Policy } from "./retention/policy.js";
 
 /** Whether the volume was made with format 1. */
 export async function isFromFormat1(volume: Volume): Promise<boolean> {

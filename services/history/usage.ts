@@ -1,10 +1,10 @@
 import type { OperationId } from "../model/operation.js";
-import { Throttle } from "../packs/throttle.js";
 import type { Volume } from "../volume/volume.js";
 import { HISTORY } from "./manifests.js";
 import { sizeOf } from "./new-pack.js";
+import { Throttle } from "./packs/throttle.js";
 import type { HistoryParts } from "./parts.js";
-import { packedPaths, revisionsIn } from "./retention.js";
+import { packedPaths, revisionsIn } from "./retention/retention.js";
 
 export interface Usage {
   /** Paths with a history, deleted ones included. */

@@ -3,7 +3,7 @@ import { ArgumentInvalidError, IndexUnavailableError, PathNotFoundError } from "
 import { isOperationId } from "../model/operation.js";
 import type { FilePath } from "../model/path.js";
 import type { OperationRecord } from "../model/record.js";
-import type { Point } from "../query/timeline.js";
+import type { Point } from "../read/query/timeline.js";
 import type { Means } from "./means.js";
 import type { RestoreRequest } from "./request.js";
 import { ignoreUnknown } from "./selection.js";

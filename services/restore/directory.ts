@@ -1,5 +1,5 @@
 import { changeOf } from "../model/record.js";
-import type { Point, Then } from "../query/timeline.js";
+import type { Point, Then } from "../read/query/timeline.js";
 import type { Source } from "./selected.js";
 import { storedRights } from "./step.js";
 

@@ -1,6 +1,6 @@
 import type { FileInfo } from "../model/file-info.js";
 import { type FilePath, parentOf } from "../model/path.js";
-import type { Files } from "../query/files.js";
+import type { Files } from "../read/query/files.js";
 
 /** What a planner has found at the paths of directories. It looks once at each, and not at all below a missing one. */
 export class FoundDirectories {

@@ -1,4 +1,4 @@
-import { LANE_PATHS_MAX } from "../volume/lane/jobs.js";
+import { LANE_PATHS_MAX } from "../storage/protocol/lane/jobs.js";
 import type { Step } from "./step.js";
 import { SMALL_BYTES_MAX } from "./waves.js";
 

@@ -1,7 +1,7 @@
 import { hash, randomUUID } from "node:crypto";
 import { SafeOperationError } from "../errors/index.js";
-import { removeTree } from "../protocol/names.js";
-import { type Name, unless, type Volume, went } from "../volume/volume.js";
+import { removeTree } from "../storage/protocol/names.js";
+import { type Name, succeeded, unless, type Volume } from "../volume/volume.js";
 
 const TOP = "restores";
 const DIGEST_LETTERS = 64;
@@ -30,7 +30,7 @@ export class JobFiles {
   async prepare(): Promise<void> {
     if (this.hasDirectories) return;
     const { volume } = this;
-    await went(volume.makeDirectory(volume.control(TOP)), ["EEXIST"]);
+    await succeeded(volume.makeDirectory(volume.control(TOP)), ["EEXIST"]);
     for (const name of ["jobs", "active", "requests"]) await this.makeDirectory(name);
     for (const name of [TOP, "."]) await volume.syncDirectory(volume.control(name));
     this.hasDirectories = true;
@@ -51,7 +51,7 @@ export class JobFiles {
 
   /** Gives a file a second name, durably. False when that is taken. */
   async link(source: string, directory: string, leaf: string): Promise<boolean> {
-    const isLinked = await went(this.volume.link(this.at(source), this.at(`${directory}/${leaf}`)), ["EEXIST"]);
+    const isLinked = await succeeded(this.volume.link(this.at(source), this.at(`${directory}/${leaf}`)), ["EEXIST"]);
     await this.sync(directory);
     return isLinked;
   }
@@ -84,11 +84,11 @@ export class JobFiles {
 
   /** Makes an empty file. Its name needs `sync`. */
   async mark(name: string): Promise<void> {
-    await went(this.volume.createWith(this.at(name), "", false), ["EEXIST"]);
+    await succeeded(this.volume.createWith(this.at(name), "", false), ["EEXIST"]);
   }
 
   async makeDirectory(name: string): Promise<void> {
-    await went(this.volume.makeDirectory(this.at(name)), ["EEXIST"]);
+    await succeeded(this.volume.makeDirectory(this.at(name)), ["EEXIST"]);
   }
 
   sync(directory: string): Promise<void> {

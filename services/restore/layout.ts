@@ -1,7 +1,7 @@
 import { AlreadyExistsError, PathNotPlainError } from "../errors/index.js";
 import { eachOf } from "../model/each.js";
 import { type FilePath, parentOf } from "../model/path.js";
-import { isLeftOut } from "../query/listing.js";
+import { isLeftOut } from "../read/query/listing.js";
 import { BATCH } from "./batches.js";
 import { FoundDirectories } from "./found-directories.js";
 import type { Intents } from "./intents.js";

@@ -1,10 +1,10 @@
 import { IndexUnavailableError } from "../errors/index.js";
-import { type Position, sameLog } from "../index/changes.js";
-import type { Index } from "../index/index.js";
-import type { Tails } from "../indexing/tails.js";
+import type { Tails } from "../index/feed/tails.js";
+import { type Position, sameLog } from "../index/redis/changes.js";
+import type { Index } from "../index/redis/index.js";
 import type { FilePath } from "../model/path.js";
-import { isDamage } from "../protocol/heads.js";
-import type { Revisions } from "../query/revisions.js";
+import type { Revisions } from "../read/query/revisions.js";
+import { isDamage } from "../storage/protocol/heads.js";
 
 const PAGE = 500;
 

@@ -13,7 +13,7 @@ import {
 import { ownedId } from "../model/owned-id.js";
 import type { OperationRecord } from "../model/record.js";
 import { shareOf } from "../model/tally.js";
-import { incarnationName } from "../protocol/names.js";
+import { incarnationName } from "../storage/protocol/names.js";
 import { checkPath, recordOf } from "./admission.js";
 import { type Entry, firstStatus, hasEnded, type Job, type JobView, type Order } from "./job.js";
 import { ignoreDamagedJob } from "./job-store.js";

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { RestoreError } from "../errors/index.js";
-import type { TreeLease } from "../leases/tree-lease.js";
+import type { TreeLease } from "../locks/leases/tree-lease.js";
 import { allOf, eachOf } from "../model/each.js";
 import { BATCH } from "./batches.js";
 import { dateDirectories } from "./directory-states.js";

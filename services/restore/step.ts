@@ -4,7 +4,7 @@ import type { DirectoryRights } from "../model/acl.js";
 import type { FileInfo } from "../model/file-info.js";
 import type { OperationId } from "../model/operation.js";
 import type { FilePath } from "../model/path.js";
-import { toClientError } from "../protocol/client-error.js";
+import { toClientError } from "../storage/protocol/client-error.js";
 
 /** What became of one file or directory, or will. */
 export interface RestoreItem {

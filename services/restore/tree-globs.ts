@@ -1,4 +1,4 @@
-import { Globs } from "../content/globs.js";
+import { Globs } from "../write/content-rules/globs.js";
 
 /** A matcher for globs as people type them: with "./" or "/" in front, or with the decomposed letters of macOS. */
 function matcherOf(typed: readonly string[]): (relative: string) => boolean {

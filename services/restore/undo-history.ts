@@ -1,7 +1,7 @@
 import type { RevisionInfo } from "../model/file-info.js";
 import type { FilePath } from "../model/path.js";
 import { changeOf } from "../model/record.js";
-import type { Revisions } from "../query/revisions.js";
+import type { Revisions } from "../read/query/revisions.js";
 import { requestPrefixOf } from "./job.js";
 import type { Cause } from "./request.js";
 import { type StoredRights, storedRights } from "./step.js";

@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { mkdir } from "node:fs/promises";
 import path from "node:path";
 import type { Config } from "../config/config.js";
-import { FormatError, openFormat } from "../protocol/format.js";
+import { FormatError, openFormat } from "../storage/protocol/format.js";
 import { PosixVolume } from "../volume/posix.js";
 import { codeOf, VolumeRefusedError } from "../volume/volume.js";
 import { livingReplica } from "./living-replica.js";

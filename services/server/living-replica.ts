@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { IncarnationId } from "../model/operation.js";
-import { identityOf } from "../protocol/incarnation.js";
-import { incarnationName, namesIn } from "../protocol/names.js";
+import { identityOf } from "../storage/protocol/incarnation.js";
+import { incarnationName, namesIn } from "../storage/protocol/names.js";
 import { type ProcessIdentity, thisHost } from "../volume/process.js";
 import type { Volume } from "../volume/volume.js";
 

@@ -5,7 +5,7 @@ import { type Config, loadConfig } from "../config/config.js";
 import { readConfigFile } from "../config/file.js";
 import { redisSettings } from "../config/redis.js";
 import { variableOf } from "../config/variables.js";
-import { EXIT_CONFIG } from "../exit-codes.js";
+import { EXIT_CONFIG } from "../model/exit-codes.js";
 import { VERSION } from "../model/version.js";
 import { NODE_ARGUMENTS, REPLICA_MAIN } from "../node-arguments.js";
 import { StartError, stopWith } from "./start-error.js";

@@ -1,5 +1,5 @@
 import { ConfigError } from "../config/config.js";
-import { EXIT_CONFIG, EXIT_FAILED } from "../exit-codes.js";
+import { EXIT_CONFIG, EXIT_FAILED } from "../model/exit-codes.js";
 
 /** A problem that the user has to solve before a server can start. The message says how. */
 export class StartError extends Error {}

@@ -6,7 +6,7 @@ import path from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Config } from "../config/config.js";
-import { EXIT_CUT_OFF, EXIT_FAILED, EXIT_LEFT } from "../exit-codes.js";
+import { EXIT_CUT_OFF, EXIT_FAILED, EXIT_LEFT } from "../model/exit-codes.js";
 import { NODE_ARGUMENTS, REPLICA_MAIN } from "../node-arguments.js";
 import { end, ended } from "./child.js";
 import { jsonFields } from "./json-fields.js";

@@ -1,6 +1,6 @@
 import { mkdir, readdir, readFile, rename, unlink, writeFile } from "node:fs/promises";
 import { pulse } from "./pulse.js";
-import { unless, type Volume, went } from "./volume.js";
+import { succeeded, unless, type Volume } from "./volume.js";
 
 /**
  * A directory below `.safefile/` whose files no promise depends on. They are never flushed, and a failed close does not
@@ -27,8 +27,8 @@ export class ExpendableFiles {
   /** Creates or overwrites a file, and makes the directory where it is missing. */
   async write(name: string, text: string): Promise<void> {
     const write = (): Promise<void> => pulse.watch(writeFile(`${this.at}/${name}`, text, { mode: 0o600 }));
-    if (await went(write(), ["ENOENT"])) return;
-    await went(pulse.watch(mkdir(this.at, 0o700)), ["EEXIST"]);
+    if (await succeeded(write(), ["ENOENT"])) return;
+    await succeeded(pulse.watch(mkdir(this.at, 0o700)), ["EEXIST"]);
     await write();
   }
 
@@ -39,6 +39,6 @@ export class ExpendableFiles {
   }
 
   async remove(name: string): Promise<void> {
-    await went(pulse.watch(unlink(`${this.at}/${name}`)), ["ENOENT"]);
+    await succeeded(pulse.watch(unlink(`${this.at}/${name}`)), ["ENOENT"]);
   }
 }

@@ -4,18 +4,17 @@
  */
 import { hash } from "node:crypto";
 import fs from "node:fs";
+import { createRequire } from "node:module";
 import { parentPort, type TransferListItem } from "node:worker_threads";
 import { baseNameOf, type FilePath, parentOf } from "../model/path.js";
 import type { Calls, Examined } from "./calls.js";
 import { isChangeableNow } from "./dry-run.js";
-import { JOBS } from "./lane/on-thread.js";
 import { hasXattrsNow, isBareNow, openBeneathNow, openFileNow, readXattrsNow, writeBackNow } from "./native.js";
 import { fillNow, inspectNow, lookNow, plainNow, readNow, releaseNow, rightsNow, statNow } from "./now.js";
 import { type PackedFound, packInspected, packStat, toStat } from "./stat.js";
 import { listNow, surveyNow } from "./survey.js";
 import { USER, XATTR_BYTES_MAX } from "./volume.js";
 
-export type JobName = keyof typeof JOBS;
 export type CallName = keyof Calls;
 
 // No caller sees the stack of an error from here, and to record one costs several times the call.
@@ -23,7 +22,7 @@ Error.stackTraceLimit = 0;
 
 /** A call as it is sent. A read has the number of bytes in the place of the buffer. */
 export type Sent =
-  | readonly [name: CallName | JobName, ...values: unknown[]]
+  | readonly [name: CallName | "loadJobs" | "job", ...values: unknown[]]
   | readonly [name: "inOrder", calls: readonly Sent[]];
 
 /** What the kernel answered: a value, or the code and the message of an error. */
@@ -138,10 +137,17 @@ const KERNEL: Implementations = {
   readdir: (path: string) => fs.readdirSync(path),
 };
 
+const JOBS: Record<string, (root: number, control: number, job: unknown) => Promise<unknown>> = {};
+
+/** Loads synchronously, so that the next message finds the jobs. */
+function loadJobs(file: string): void {
+  Object.assign(JOBS, createRequire(import.meta.url)(file).JOBS);
+}
+
 function make([name, ...values]: Sent): Answer {
   if (name === "inOrder") return [inOrder(values[0] as readonly Sent[])];
   try {
-    return [KERNEL[name as CallName](...(values as never[]))];
+    return [name === "loadJobs" ? loadJobs(values[0] as string) : KERNEL[name as CallName](...(values as never[]))];
   } catch (error) {
     const { code = "EIO", message } = error as NodeJS.ErrnoException;
     return [code, message];
@@ -163,8 +169,8 @@ function inOrder(calls: readonly Sent[]): Answer[] {
 parentPort?.on("message", async (calls: readonly Sent[]) => {
   const answers: Answer[] = [];
   for (const call of calls) {
-    const [name, root, control, job] = call as readonly [string, number, number, never];
-    answers.push(name === "enter" || name === "publish" ? [await JOBS[name](root, control, job)] : make(call));
+    const [kind, name, root, control, job] = call as readonly [string, string, number, number, unknown];
+    answers.push(kind === "job" ? [await JOBS[name]!(root, control, job)] : make(call));
   }
   const bytes: TransferListItem[] = [];
   for (const [value] of answers) if (value instanceof Uint8Array) bytes.push(value.buffer as ArrayBuffer);

@@ -6,7 +6,7 @@ import { release } from "./handle.js";
 import { HeldName } from "./held-name.js";
 import { O_PATH } from "./native.js";
 import { readRights } from "./rights.js";
-import { codeOf, NotPlainError, unless, went } from "./volume.js";
+import { codeOf, NotPlainError, succeeded, unless } from "./volume.js";
 
 export const OPEN_DIRECTORY = O_PATH | constants.O_DIRECTORY | constants.O_NOFOLLOW;
 /** Permission bits of parents that are made for a file. */
@@ -88,7 +88,7 @@ export class LiveDirectories {
       const over = await this.rights(parentOf(directory) as FilePath | "");
       // If the directory above has a default ACL, that alone limits what is allowed.
       const mode = over && hasEntries(over.defaultAcl) ? 0o777 : DIRECTORY_MODE;
-      if (await went(this.calls.mkdir(name.at, mode), ["EEXIST"])) made.push(directory);
+      if (await succeeded(this.calls.mkdir(name.at, mode), ["EEXIST"])) made.push(directory);
     }
   }
 
@@ -97,7 +97,7 @@ export class LiveDirectories {
       const name = await unless(["ENOENT"], this.locate(directory));
       if (!name) continue;
       await using held = name;
-      if (!(await went(this.calls.rmdir(held.at), ["ENOTEMPTY", "EEXIST", "ENOENT"]))) return;
+      if (!(await succeeded(this.calls.rmdir(held.at), ["ENOTEMPTY", "EEXIST", "ENOENT"]))) return;
     }
   }
 

@@ -11,8 +11,6 @@ import { dryRun } from "./dry-run.js";
 import { failed, type OnDurabilityError, PosixHandle, release } from "./handle.js";
 import { HeldName } from "./held-name.js";
 import { judge, type VolumeKind } from "./kind.js";
-import { threadLanes } from "./lane/lane.js";
-import { ThreadLane } from "./lane/thread-lane.js";
 import { LiveDirectories, OPEN_DIRECTORY } from "./live-directories.js";
 import { type LiveEntry, readEntries } from "./live-entries.js";
 import { CREATE, O_PATH, OPEN_PLAIN, syncFileSystem } from "./native.js";
@@ -21,7 +19,7 @@ import { handNothingOn, readAcl, setRights } from "./rights.js";
 import { NFS, withoutSillyRenames } from "./silly-renames.js";
 import { secondsOf } from "./stat.js";
 import { isStale, steady } from "./steady.js";
-import { inOrder, thread } from "./thread.js";
+import { inOrder, thread, threadVolumes } from "./thread.js";
 import {
   codeOf,
   type Ended,
@@ -34,10 +32,10 @@ import {
   oneByOne,
   type Stat,
   type Surveyed,
+  succeeded,
   unless,
   type Volume,
   VolumeRefusedError,
-  went,
   XATTR_BYTES_MAX,
   type Xattrs,
 } from "./volume.js";
@@ -102,7 +100,7 @@ export class PosixVolume implements Volume {
   ): Promise<PosixVolume> {
     const root = await pool.open(directory, O_PATH | constants.O_DIRECTORY);
     const at = `/proc/self/fd/${root}`;
-    await went(pool.mkdir(`${at}/${CONTROL}`, 0o700), ["EEXIST"]);
+    await succeeded(pool.mkdir(`${at}/${CONTROL}`, 0o700), ["EEXIST"]);
     const control = await pool.open(`${at}/${CONTROL}`, OPEN_DIRECTORY);
     for (const name of ["", "staging", "uploads"])
       await unless(["ENOENT"], handNothingOn(`/proc/self/fd/${control}/${name}`));
@@ -128,7 +126,7 @@ export class PosixVolume implements Volume {
       onDurabilityError,
       caches,
     );
-    if (calls === thread) threadLanes.set(volume, new ThreadLane(root, control, onDurabilityError));
+    if (calls === thread) threadVolumes.set(volume, { root, control, onDurabilityError });
     return caches && type === NFS ? withoutSillyRenames(volume) : volume;
   }
 

@@ -5,7 +5,7 @@
  */
 import { dirname } from "node:path";
 import { NameGates } from "./name-gates.js";
-import { type Handle, type LiveName, type Name, type Volume, went } from "./volume.js";
+import { type Handle, type LiveName, type Name, succeeded, type Volume } from "./volume.js";
 
 /** The type of NFS in statfs(2). */
 export const NFS = 0x6969;
@@ -77,5 +77,5 @@ async function putBack(volume: Volume, inode: bigint, target: LiveName): Promise
   const directory = dirname(target.at);
   const prefix = `.nfs${inode.toString(16).padStart(16, "0")}`;
   const silly = (await volume.list({ at: directory }))?.find((name) => name.startsWith(prefix));
-  if (silly) await went(volume.link({ at: `${directory}/${silly}` }, target), ["EEXIST", "ENOENT"]);
+  if (silly) await succeeded(volume.link({ at: `${directory}/${silly}` }, target), ["EEXIST", "ENOENT"]);
 }

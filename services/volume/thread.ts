@@ -1,13 +1,15 @@
 import assert from "node:assert/strict";
+import { fileURLToPath } from "node:url";
 import { Worker } from "node:worker_threads";
 import type { Calls, Filling } from "./calls.js";
-import type { Answer, CallName, JobName, Sent } from "./kernel.js";
-import { Slots } from "./lane/slots.js";
+import type { OnDurabilityError } from "./handle.js";
+import type { Answer, CallName, Sent } from "./kernel.js";
 import { pool, readInPool } from "./pool.js";
 import { pulse } from "./pulse.js";
+import { Slots } from "./slots.js";
 import { type PackedFound, unpackFound, unpackInspected, unpackStat } from "./stat.js";
 import { namesIn, unpackSurvey } from "./survey.js";
-import { type Inspected, NotMadeError } from "./volume.js";
+import { type Inspected, NotMadeError, type Volume } from "./volume.js";
 
 /** Larger pieces go through the pool: other calls should not wait for them, and the thread needs a copy of them. */
 const PIECE_BYTES_MAX = 64 * 1024;
@@ -36,8 +38,8 @@ const SEVERAL: ReadonlySet<Sent[0]> = new Set([
   "inOrder",
   "isChangeable",
   "isBare",
-  "enter",
-  "publish",
+  "loadJobs",
+  "job",
 ]);
 
 interface Waiting {
@@ -222,9 +224,22 @@ const calls = new CallThread();
 
 export const slots = new Slots();
 
+/** The open directories of a volume whose short calls this thread makes. */
+export interface ThreadVolume {
+  readonly root: number;
+  readonly control: number;
+  readonly onDurabilityError: OnDurabilityError;
+}
+
+/** A wrapper around one of these volumes is another object. It gets no jobs, and so sees every call. */
+export const threadVolumes = new WeakMap<Volume, ThreadVolume>();
+
+/** Has the thread load the `JOBS` that a module exports. A job makes many calls in one trip. */
+export const loadJobs = (module: URL): Promise<void> => calls.call("loadJobs", fileURLToPath(module));
+
 /** Each of the job's paths counts as a call of its message. */
-export const sendJob = <T>(name: JobName, root: number, control: number, job: object, paths: number): Promise<T> =>
-  calls.weighed(paths, [name, root, control, job]);
+export const sendJob = <T>(name: string, { root, control }: ThreadVolume, job: object, paths: number): Promise<T> =>
+  calls.weighed(paths, ["job", name, root, control, job]);
 
 export const inOrder = calls.inOrder.bind(calls);
 

@@ -5,7 +5,7 @@ import type { FilePath } from "../model/path.js";
 import { NOTHING } from "./pool.js";
 import { pulse } from "./pulse.js";
 import { toStat } from "./stat.js";
-import { type LiveName, type Name, type Stat, unless, type Volume, went } from "./volume.js";
+import { type LiveName, type Name, type Stat, succeeded, unless, type Volume } from "./volume.js";
 
 const [link, lstat, rename, unlink] = [fs.link, fs.lstat, fs.rename, fs.unlink].map((call) => promisify(call)) as [
   (from: Buffer, to: string) => Promise<void>,
@@ -59,7 +59,7 @@ export class UnnamedEntry implements AsyncDisposable {
     try {
       return await use(held);
     } finally {
-      await went(this.volume.unlink(held), ["ENOENT"]);
+      await succeeded(this.volume.unlink(held), ["ENOENT"]);
     }
   }
 

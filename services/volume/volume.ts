@@ -264,8 +264,8 @@ export async function unless<T>(codes: readonly string[], call: Promise<T>): Pro
   }
 }
 
-/** As `unless`, for calls whose value does not matter: true when the call went through. */
-export async function went(call: Promise<unknown>, codes: readonly string[]): Promise<boolean> {
+/** As `unless`, for calls whose value does not matter: true when the call succeeded, false when it failed with one of `codes`. */
+export async function succeeded(call: Promise<unknown>, codes: readonly string[]): Promise<boolean> {
   try {
     await call;
     return true;

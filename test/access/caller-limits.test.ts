@@ -3,9 +3,9 @@ import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { status } from "@grpc/grpc-js";
 import { LockService, type SafefileClient, SafefileError } from "@safefile/client";
-import { clientOf } from "../audit/events.js";
-import { Cleanup } from "../cluster/cleanup.js";
-import { until } from "../leases/servers.js";
+import { until } from "../locks/leases/servers.js";
+import { clientOf } from "../monitoring/audit/events.js";
+import { Cleanup } from "../support/cleanup.js";
 import { Guarded } from "../system/guarded.js";
 
 const KIB = 1024;

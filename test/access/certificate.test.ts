@@ -5,8 +5,8 @@ import { after, test } from "node:test";
 import { type Certificate, callerOfCertificate } from "../../services/access/certificate.js";
 import { callerOfForwarded } from "../../services/access/forwarded.js";
 import { UnauthenticatedError } from "../../services/errors/index.js";
-import { Authority, type Wanted } from "../cluster/authority.js";
-import { Cleanup } from "../cluster/cleanup.js";
+import { Authority, type Wanted } from "../support/authority.js";
+import { Cleanup } from "../support/cleanup.js";
 
 const cleanup = new Cleanup();
 const authority = new Authority(cleanup);

@@ -7,7 +7,7 @@ import { after, test } from "node:test";
 import { exportJWK, generateKeyPair, type JWTPayload, SignJWT } from "jose";
 import { Identities } from "../../services/access/identities.js";
 import { KeyServers } from "../../services/access/issuer.js";
-import { NamedFileError, Reloaded, readNamed } from "../../services/access/named-files.js";
+import { NamedFileError, Reloaded, readNamed } from "../../services/config/named-files.js";
 import { type SafeOperationError, UnauthenticatedError } from "../../services/errors/index.js";
 
 const directory = mkdtempSync(path.join(tmpdir(), "safefile-identities-"));

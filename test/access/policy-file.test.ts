@@ -4,9 +4,9 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { test } from "node:test";
 import { NO_NAME } from "../../services/access/caller.js";
-import { NamedFileError, NamedFiles } from "../../services/access/named-files.js";
 import { openPolicies } from "../../services/access/policy-file.js";
-import { Cleanup } from "../cluster/cleanup.js";
+import { NamedFileError, NamedFiles } from "../../services/config/named-files.js";
+import { Cleanup } from "../support/cleanup.js";
 
 const permit = (place: string) => `permit (principal, action, resource in Safefile::Path::"${place}");`;
 

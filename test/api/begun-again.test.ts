@@ -6,10 +6,10 @@ import { Mutations } from "../../services/api/mutations.js";
 import { LockLostError } from "../../services/errors/index.js";
 import type { LeaseId } from "../../services/model/operation.js";
 import type { Operation, Source } from "../../services/model/operation-request.js";
-import type { Pipeline } from "../../services/pipeline/pipeline.js";
-import { submitTo } from "../../services/pipeline/submit.js";
-import type { Incarnation } from "../../services/protocol/incarnation.js";
-import { toWrite } from "../regress/core.js";
+import type { Incarnation } from "../../services/storage/protocol/incarnation.js";
+import type { Pipeline } from "../../services/write/pipeline/pipeline.js";
+import { submitTo } from "../../services/write/pipeline/submit.js";
+import { toWrite } from "../support/core.js";
 
 /** Returns how many operations are begun for a change whose lease runs out `times` times. */
 async function begun(times: number, underLock?: LeaseId, source?: Source): Promise<number> {

@@ -6,8 +6,8 @@ import { gzipSync } from "node:zlib";
 import { create, toBinary } from "@bufbuild/protobuf";
 import { status as Code } from "@grpc/grpc-js";
 import { StatFileRequestSchema } from "../../services/gen/safefile/v1/file_ops_service_pb.js";
-import { Cleanup } from "../cluster/cleanup.js";
-import { startWorld } from "../system/world.js";
+import { Cleanup } from "../support/cleanup.js";
+import { startWorld } from "../support/world.js";
 
 function framed(bytes: Uint8Array, flag = 0, sizeBytes = bytes.length): Buffer {
   const head = Buffer.alloc(5, flag);

@@ -11,10 +11,10 @@ import { ALL_RIGHTS } from "../../services/api/grpc/rights.js";
 import type { Change, Mutations } from "../../services/api/mutations.js";
 import { DeleteFileRequestSchema, MoveFileRequestSchema } from "../../services/gen/safefile/v1/file_ops_service_pb.js";
 import type { FilePath } from "../../services/model/path.js";
-import { Trees } from "../../services/query/tree.js";
+import { Trees } from "../../services/read/query/tree.js";
 import { PosixVolume } from "../../services/volume/posix.js";
-import { Cleanup } from "../cluster/cleanup.js";
-import { tempVolume } from "../cluster/volume.js";
+import { Cleanup } from "../support/cleanup.js";
+import { tempVolume } from "../support/volume.js";
 
 const ENTRIES_MAX = 10;
 const limits = { lockWaitMs: 1_000, lockWaitMsMax: 1_000, writeBytesMax: 1_000, inlineBytesMax: 1_000 };

@@ -1,7 +1,7 @@
 import { copyFileSync, readFileSync } from "node:fs";
 import path from "node:path";
 import * as grpc from "@grpc/grpc-js";
-import type { Authority } from "../cluster/authority.js";
+import type { Authority } from "../support/authority.js";
 
 /** The certificate of a caller in two files, which a renewal replaces. */
 export class CallerFiles {

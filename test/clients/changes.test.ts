@@ -11,8 +11,8 @@ import {
   Transaction,
   type TransactionStep,
 } from "@safefile/client";
-import { Cleanup } from "../cluster/cleanup.js";
-import { startWorld, stateOf, type World } from "../system/world.js";
+import { Cleanup } from "../support/cleanup.js";
+import { startWorld, stateOf, type World } from "../support/world.js";
 import { FakeServer } from "./fake-server.js";
 import { fault } from "./fault.js";
 

@@ -5,10 +5,10 @@ import { PassThrough } from "node:stream";
 import { text } from "node:stream/consumers";
 import test, { type TestContext } from "node:test";
 import * as grpc from "@grpc/grpc-js";
-import { Authority } from "../cluster/authority.js";
-import { Cleanup } from "../cluster/cleanup.js";
+import { Authority } from "../support/authority.js";
+import { Cleanup } from "../support/cleanup.js";
+import { tempDir } from "../support/cli.js";
 import { CallerFiles, serverCredentials } from "./certificates.js";
-import { tempDir } from "./cli.js";
 import { FakeServer } from "./fake-server.js";
 import { fault } from "./fault.js";
 

@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { lstat, mkdir, readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
 import test, { type TestContext } from "node:test";
-import { Cleanup } from "../cluster/cleanup.js";
-import { startRedis } from "../cluster/redis.js";
-import { startReplica } from "../cluster/replica.js";
-import { snapshotTree, tempVolume } from "../cluster/volume.js";
-import { type CliOptions, safefile, tempDir } from "./cli.js";
+import { Cleanup } from "../support/cleanup.js";
+import { type CliOptions, safefile, tempDir } from "../support/cli.js";
+import { startRedis } from "../support/redis.js";
+import { startReplica } from "../support/replica.js";
+import { snapshotTree, tempVolume } from "../support/volume.js";
 
 test("append and patch take their input from stdin, a file, flags or a document, and say how to undo the change", async (t) => {
   const { run, json, feed, text, dir } = await start(t);

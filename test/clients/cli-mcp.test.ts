@@ -4,7 +4,7 @@ import path from "node:path";
 import test from "node:test";
 import { Client, type VersionNegotiationMode } from "@modelcontextprotocol/client";
 import { StdioClientTransport } from "@modelcontextprotocol/client/stdio";
-import { MAIN, NODE, safefile } from "./cli.js";
+import { MAIN, NODE, safefile } from "../support/cli.js";
 import { served } from "./served.js";
 
 type Service = Awaited<ReturnType<typeof served>>;

@@ -5,8 +5,8 @@ import path from "node:path";
 import { test } from "node:test";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { Policies } from "../../services/access/policy-set.js";
-import { Cleanup } from "../cluster/cleanup.js";
-import { jsonLines, safefile } from "./cli.js";
+import { Cleanup } from "../support/cleanup.js";
+import { jsonLines, safefile } from "../support/cli.js";
 
 const SAMPLE = fileURLToPath(new URL("../../../docs/policies.cedar", import.meta.url));
 // The command asks no server.

@@ -6,12 +6,12 @@ import test from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { SafefileClient } from "@safefile/client";
 import { VERSION } from "../../services/model/version.js";
-import { Cleanup } from "../cluster/cleanup.js";
-import { startRedis } from "../cluster/redis.js";
-import { startReplica } from "../cluster/replica.js";
-import { tempVolume } from "../cluster/volume.js";
+import { Cleanup } from "../support/cleanup.js";
+import { jsonLines, safefile, tempDir } from "../support/cli.js";
+import { startRedis } from "../support/redis.js";
+import { startReplica } from "../support/replica.js";
+import { tempVolume } from "../support/volume.js";
 import { Guarded } from "../system/guarded.js";
-import { jsonLines, safefile, tempDir } from "./cli.js";
 import { served } from "./served.js";
 
 test("health tells an absent, a starting and a serving replica apart, and --wait waits for it", async (t) => {

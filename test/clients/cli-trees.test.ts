@@ -6,8 +6,8 @@ import test, { type TestContext } from "node:test";
 import * as grpc from "@grpc/grpc-js";
 import { FileType } from "@safefile/client";
 import type { WriteFileRequest } from "../../services/gen/safefile/v1/file_ops_service_pb.js";
-import { Cleanup } from "../cluster/cleanup.js";
-import { jsonLines, safefile, tempDir } from "./cli.js";
+import { Cleanup } from "../support/cleanup.js";
+import { jsonLines, safefile, tempDir } from "../support/cli.js";
 import { FakeServer, fileInfo } from "./fake-server.js";
 import { fault } from "./fault.js";
 

@@ -4,9 +4,9 @@ import { chmod, mkdir, readdir, readFile, stat, symlink, writeFile } from "node:
 import path from "node:path";
 import test, { type TestContext } from "node:test";
 import * as grpc from "@grpc/grpc-js";
-import { Cleanup } from "../cluster/cleanup.js";
-import { freePort } from "../cluster/redis.js";
-import { jsonLines, safefile, tempDir } from "./cli.js";
+import { Cleanup } from "../support/cleanup.js";
+import { jsonLines, safefile, tempDir } from "../support/cli.js";
+import { freePort } from "../support/redis.js";
 import { FakeServer, type Handler } from "./fake-server.js";
 import { fault } from "./fault.js";
 

@@ -7,7 +7,7 @@ import * as grpc from "@grpc/grpc-js";
 import { context, propagation, ROOT_CONTEXT, type TextMapPropagator, trace } from "@opentelemetry/api";
 import { AsyncLocalStorageContextManager } from "@opentelemetry/context-async-hooks";
 import { type ClientOptions, isReason, SafefileClient, SafefileError } from "@safefile/client";
-import { Cleanup } from "../cluster/cleanup.js";
+import { Cleanup } from "../support/cleanup.js";
 import { collect, FakeServer } from "./fake-server.js";
 import { fault } from "./fault.js";
 

@@ -5,7 +5,7 @@ import { readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
 import test from "node:test";
 import { promisify } from "node:util";
-import { MAIN, NODE, safefile, tempDir } from "./cli.js";
+import { MAIN, NODE, safefile, tempDir } from "../support/cli.js";
 import { served } from "./served.js";
 
 const ODD = `a:b it's $(touch ran) "é"!.txt`;

@@ -4,7 +4,7 @@ import test, { type TestContext } from "node:test";
 import * as grpc from "@grpc/grpc-js";
 import { crc32c } from "@node-rs/crc32";
 import { type ClientOptions, SafefileClient, SafefileError } from "@safefile/client";
-import { Cleanup } from "../cluster/cleanup.js";
+import { Cleanup } from "../support/cleanup.js";
 import { collect, FakeServer, fileInfo, type Handler } from "./fake-server.js";
 import { fault } from "./fault.js";
 

@@ -1,5 +1,5 @@
 import { type AddressInfo, createServer } from "node:net";
-import type { Cleanup } from "../cluster/cleanup.js";
+import type { Cleanup } from "../support/cleanup.js";
 
 /** Starts a server that takes connections and closes them at once. Returns its address. */
 export async function startDeafServer(cleanup: Cleanup): Promise<string> {

@@ -31,7 +31,7 @@ import {
   RecoveryService,
   type RollbackFileRequest,
 } from "../../services/gen/safefile/v1/recovery_service_pb.js";
-import type { Cleanup } from "../cluster/cleanup.js";
+import type { Cleanup } from "../support/cleanup.js";
 import { fault } from "./fault.js";
 
 // biome-ignore lint/suspicious/noExplicitAny: one table for calls of all four kinds

@@ -15,8 +15,8 @@ import {
 } from "@bufbuild/protobuf";
 import { FileDescriptorSetSchema } from "@bufbuild/protobuf/wkt";
 import * as grpc from "@grpc/grpc-js";
-import { Cleanup } from "../cluster/cleanup.js";
-import { startWorld, type World } from "../system/world.js";
+import { Cleanup } from "../support/cleanup.js";
+import { startWorld, type World } from "../support/world.js";
 
 const IMAGE = fileURLToPath(new URL("../../../test/clients/previous/first.binpb", import.meta.url));
 const registry = createFileRegistry(fromBinary(FileDescriptorSetSchema, readFileSync(IMAGE)));

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import test from "node:test";
-import { Cleanup } from "../cluster/cleanup.js";
-import { EnvironmentProxy } from "../cluster/environment-proxy.js";
-import { safefile } from "./cli.js";
+import { Cleanup } from "../support/cleanup.js";
+import { safefile } from "../support/cli.js";
+import { EnvironmentProxy } from "../support/environment-proxy.js";
 import { FakeServer } from "./fake-server.js";
 
 test("a proxy from the environment is not used for a replica on this machine", async (t) => {

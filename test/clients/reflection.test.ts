@@ -4,8 +4,8 @@ import { execFile } from "node:child_process";
 import { after, before, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { Cleanup } from "../cluster/cleanup.js";
-import { startWorld, type World } from "../system/world.js";
+import { Cleanup } from "../support/cleanup.js";
+import { startWorld, type World } from "../support/world.js";
 
 const BUF = fileURLToPath(new URL("../../../node_modules/.bin/buf", import.meta.url));
 

@@ -2,11 +2,11 @@ import { readFile } from "node:fs/promises";
 import path from "node:path";
 import type { TestContext } from "node:test";
 import { SafefileClient } from "@safefile/client";
-import { Cleanup } from "../cluster/cleanup.js";
-import { startRedis } from "../cluster/redis.js";
-import { startReplica } from "../cluster/replica.js";
-import { tempVolume } from "../cluster/volume.js";
-import { safefile } from "./cli.js";
+import { Cleanup } from "../support/cleanup.js";
+import { safefile } from "../support/cli.js";
+import { startRedis } from "../support/redis.js";
+import { startReplica } from "../support/replica.js";
+import { tempVolume } from "../support/volume.js";
 
 /** Starts a replica on an empty volume, with a client and the command for it. */
 export async function served(t: TestContext) {

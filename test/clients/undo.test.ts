@@ -4,10 +4,10 @@ import path from "node:path";
 import test from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { RecoveryService, SafefileClient } from "@safefile/client";
-import { Cleanup } from "../cluster/cleanup.js";
-import { snapshotTree } from "../cluster/volume.js";
+import { Cleanup } from "../support/cleanup.js";
+import { type CliRun, jsonLines, safefile, tempDir } from "../support/cli.js";
+import { snapshotTree } from "../support/volume.js";
 import { Guarded } from "../system/guarded.js";
-import { type CliRun, jsonLines, safefile, tempDir } from "./cli.js";
 import { served } from "./served.js";
 
 const BOT = { labels: { agent: "bot" } };

@@ -7,11 +7,11 @@ import * as grpc from "@grpc/grpc-js";
 import { type ClientOptions, type FileWrite, SafefileClient, type SafefileError } from "@safefile/client";
 import { StatusSchema } from "../../services/gen/google/rpc/status_pb.js";
 import type { WriteFilesRequest } from "../../services/gen/safefile/v1/file_ops_service_pb.js";
-import { Cleanup } from "../cluster/cleanup.js";
-import { freePort, startRedis } from "../cluster/redis.js";
-import { startReplica } from "../cluster/replica.js";
-import { tempVolume } from "../cluster/volume.js";
-import { startWorld } from "../system/world.js";
+import { Cleanup } from "../support/cleanup.js";
+import { freePort, startRedis } from "../support/redis.js";
+import { startReplica } from "../support/replica.js";
+import { tempVolume } from "../support/volume.js";
+import { startWorld } from "../support/world.js";
 import { collect, FakeServer, type Handler } from "./fake-server.js";
 import { fault } from "./fault.js";
 

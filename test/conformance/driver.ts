@@ -1,6 +1,6 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { createInterface } from "node:readline";
-import { type Cleanup, endWithParent } from "../cluster/cleanup.js";
+import { type Cleanup, endWithParent } from "../support/cleanup.js";
 
 export interface Command {
   readonly verb: string;

@@ -10,10 +10,10 @@ import {
   RetryInfoSchema,
 } from "../../services/gen/google/rpc/error_details_pb.js";
 import { StatusSchema } from "../../services/gen/google/rpc/status_pb.js";
-import { encodeHeader, FrameType } from "../../services/journal/frame.js";
-import { encodeOperation } from "../../services/journal/record.js";
 import type { OperationId } from "../../services/model/operation.js";
 import type { FilePath } from "../../services/model/path.js";
+import { encodeHeader, FrameType } from "../../services/storage/journal/frame.js";
+import { encodeOperation } from "../../services/storage/journal/record.js";
 import { bytesOf } from "./match.js";
 
 const INCARNATION = Buffer.from("000102030405060708090a0b0c0d0e0f", "hex");

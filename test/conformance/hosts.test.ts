@@ -4,8 +4,8 @@ import { once } from "node:events";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { endWithParent } from "../cluster/cleanup.js";
-import { redisServer } from "../cluster/redis.js";
+import { endWithParent } from "../support/cleanup.js";
+import { redisServer } from "../support/redis.js";
 import { ALL_REQUIRED, languages } from "./languages.js";
 
 /** The first build of the clients downloads and compiles everything that it needs. */

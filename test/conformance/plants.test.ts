@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { after, before, describe, test } from "node:test";
-import { Cleanup } from "../cluster/cleanup.js";
+import { Cleanup } from "../support/cleanup.js";
 import { readCases } from "./case.js";
 import { Driver } from "./driver.js";
 import { languages } from "./languages.js";

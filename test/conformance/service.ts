@@ -1,8 +1,8 @@
 import { fileURLToPath } from "node:url";
-import type { Cleanup } from "../cluster/cleanup.js";
-import { startRedis } from "../cluster/redis.js";
-import { startReplica } from "../cluster/replica.js";
-import { tempVolume } from "../cluster/volume.js";
+import type { Cleanup } from "../support/cleanup.js";
+import { startRedis } from "../support/redis.js";
+import { startReplica } from "../support/replica.js";
+import { tempVolume } from "../support/volume.js";
 import type { Service } from "./run.js";
 
 export const CONTENT_RULES = fileURLToPath(new URL("../../../test/conformance/content-rules.yaml", import.meta.url));

@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import path from "node:path";
 import axe from "axe-core";
 import { chromium, type Locator, type Page } from "playwright-core";
-import type { Cleanup } from "../cluster/cleanup.js";
+import type { Cleanup } from "../support/cleanup.js";
 
 const CHROMIUM = (process.env.PATH ?? "")
   .split(":")

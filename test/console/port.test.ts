@@ -17,10 +17,10 @@ import { loadConfig } from "../../services/config/config.js";
 import { AdminService } from "../../services/gen/safefile/v1/admin_service_pb.js";
 import { FileOpsService } from "../../services/gen/safefile/v1/file_ops_service_pb.js";
 import { RecoveryService } from "../../services/gen/safefile/v1/recovery_service_pb.js";
-import { Authority, type Pair } from "../cluster/authority.js";
-import { Cleanup } from "../cluster/cleanup.js";
-import { startRedis } from "../cluster/redis.js";
 import { eventually } from "../install/machine.js";
+import { Authority, type Pair } from "../support/authority.js";
+import { Cleanup } from "../support/cleanup.js";
+import { startRedis } from "../support/redis.js";
 import { consoleUrlOf, type Name, Site, tokenOf } from "./site.js";
 
 const GET_VERSION = "/safefile.v1.AdminService/GetVersion";

@@ -2,10 +2,10 @@ import { hash } from "node:crypto";
 import { writeFile } from "node:fs/promises";
 import path from "node:path";
 import { SafefileClient } from "@safefile/client";
-import { Authority, type Pair } from "../cluster/authority.js";
-import type { Cleanup } from "../cluster/cleanup.js";
-import { type Replica, startReplica } from "../cluster/replica.js";
-import { tempVolume } from "../cluster/volume.js";
+import { Authority, type Pair } from "../support/authority.js";
+import type { Cleanup } from "../support/cleanup.js";
+import { type Replica, startReplica } from "../support/replica.js";
+import { tempVolume } from "../support/volume.js";
 
 /** `reader` may read below `docs`; the others may do everything. */
 const NAMES = ["ops", "ci", "deploy", "reader"] as const;

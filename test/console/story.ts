@@ -1,7 +1,7 @@
 /** A volume with a past: files from three days ago, of which a deployment damaged some yesterday. */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Cleanup } from "../cluster/cleanup.js";
-import { startRedis } from "../cluster/redis.js";
+import type { Cleanup } from "../support/cleanup.js";
+import { startRedis } from "../support/redis.js";
 import { redate } from "../system/old-clock.js";
 import type { Served, Site } from "./site.js";
 

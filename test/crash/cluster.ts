@@ -1,8 +1,8 @@
 import { SafefileClient } from "@safefile/client";
-import type { Cleanup } from "../cluster/cleanup.js";
-import { type Redis, startRedis } from "../cluster/redis.js";
-import { type Replica, startReplica } from "../cluster/replica.js";
-import { tempVolume } from "../cluster/volume.js";
+import type { Cleanup } from "../support/cleanup.js";
+import { type Redis, startRedis } from "../support/redis.js";
+import { type Replica, startReplica } from "../support/replica.js";
+import { tempVolume } from "../support/volume.js";
 
 /** Short terms, so that many rounds fit into a test. The promises do not depend on them. */
 const SETTINGS = { heartbeatMs: 250, incarnationDeadMs: 20_000, leaseMs: 1_000, logLevel: "warn" };

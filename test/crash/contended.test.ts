@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { isReason, type SafefileClient, SafefileError } from "@safefile/client";
-import { Cleanup, endWithParent } from "../cluster/cleanup.js";
+import { Cleanup, endWithParent } from "../support/cleanup.js";
 import { Cluster } from "./cluster.js";
 import { contentOf, nameIn } from "./content.js";
 import type { Order, Said } from "./writer.js";

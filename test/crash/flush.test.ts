@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { SafefileClient } from "@safefile/client";
 import { Redis } from "ioredis";
-import { Cleanup } from "../cluster/cleanup.js";
+import { Cleanup } from "../support/cleanup.js";
 import { Cluster } from "./cluster.js";
 import { Caller, Ledger } from "./ledger.js";
 

@@ -1,6 +1,6 @@
 /** Loaded into a replica (`node --import`). Prints the lane's count as it grows, since a killed replica cannot be asked. */
 import { isMainThread } from "node:worker_threads";
-import { laneCounts } from "../../services/volume/lane/lane.js";
+import { laneCounts } from "../../services/storage/protocol/lane/counts.js";
 
 let printed = 0;
 

@@ -6,16 +6,16 @@
 import { createHash } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { schema } from "../../services/config/config.js";
-import { buildEngine } from "../../services/engine.js";
 import { SafeOperationError } from "../../services/errors/index.js";
-import { Index } from "../../services/index/index.js";
-import type { HeldLease, Leases } from "../../services/leases/leases.js";
+import { Index } from "../../services/index/redis/index.js";
+import type { HeldLease, Leases } from "../../services/locks/leases/leases.js";
 import type { FilePath } from "../../services/model/path.js";
-import { openFormat } from "../../services/protocol/format.js";
+import { buildEngine } from "../../services/replica/engine.js";
+import { openFormat } from "../../services/storage/protocol/format.js";
 import { PosixVolume } from "../../services/volume/posix.js";
 import { thisHost } from "../../services/volume/process.js";
 import { oneByOne, type Volume } from "../../services/volume/volume.js";
-import { freeHold } from "../leases/wish.js";
+import { freeHold } from "../locks/leases/wish.js";
 import { contentOf, nameIn } from "./content.js";
 
 /** One in this many calls is delayed, for at most STALL_MS_MAX: longer than the other processes need for a change. */

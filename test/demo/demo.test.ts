@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { readdir } from "node:fs/promises";
 import test from "node:test";
-import { Cleanup } from "../cluster/cleanup.js";
-import { tempVolume } from "../cluster/volume.js";
+import { Cleanup } from "../support/cleanup.js";
+import { tempVolume } from "../support/volume.js";
 import { endsSoon, startProgram } from "./program.js";
 
 const HEADINGS = [

@@ -2,7 +2,7 @@ import { type SpawnOptions, spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { type Cleanup, endWithParent } from "../cluster/cleanup.js";
+import { type Cleanup, endWithParent } from "../support/cleanup.js";
 
 export interface ProgramOptions {
   readonly cleanup: Cleanup;

@@ -3,8 +3,8 @@ import { readdir, readFile } from "node:fs/promises";
 import path from "node:path";
 import test from "node:test";
 import { SafefileClient } from "@safefile/client";
-import { Cleanup } from "../cluster/cleanup.js";
-import { tempVolume } from "../cluster/volume.js";
+import { Cleanup } from "../support/cleanup.js";
+import { tempVolume } from "../support/volume.js";
 import { isRunning, type Program, startProgram } from "./program.js";
 
 const FILE = "notes/today.txt";

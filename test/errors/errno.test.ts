@@ -3,7 +3,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { constants } from "node:os";
 import { test } from "node:test";
 import { errnoError, errnoName, meaningOf, SafeOperationError } from "../../services/errors/index.js";
-import { toClientError, volumeError } from "../../services/protocol/client-error.js";
+import { toClientError, volumeError } from "../../services/storage/protocol/client-error.js";
 
 /** The error that Node makes when libuv does not know the errno of a failed call. */
 const unnamed = (number: number): Error => {

@@ -4,8 +4,8 @@ import path from "node:path";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type AdoptFileResponse, FileOpsService, isReason, type SafefileClient } from "@safefile/client";
-import { Cleanup } from "../cluster/cleanup.js";
 import { contentOf } from "../crash/content.js";
+import { Cleanup } from "../support/cleanup.js";
 import { Site, type Victim } from "./site.js";
 
 const OLD = "cafe\u0301";

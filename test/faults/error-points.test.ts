@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
-import { Cleanup } from "../cluster/cleanup.js";
+import { Cleanup } from "../support/cleanup.js";
 import { errorsAt, type Fault, isEverything, isWanted } from "./fault.js";
 import { chosen } from "./operations.js";
 import { runPoint } from "./point.js";

@@ -2,7 +2,7 @@ import { execFileSync, spawn } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
-import type { Cleanup } from "../cluster/cleanup.js";
+import type { Cleanup } from "../support/cleanup.js";
 
 /** A file system that stays frozen would leave processes that no signal can kill. */
 const THAW_SECONDS_MAX = 120;

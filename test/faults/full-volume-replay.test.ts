@@ -7,10 +7,10 @@ import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { SafefileClient } from "@safefile/client";
 import { REPLICA_MAIN } from "../../services/node-arguments.js";
-import { Cleanup } from "../cluster/cleanup.js";
-import { freePort, type Redis, startRedis } from "../cluster/redis.js";
-import { type Replica, startReplica } from "../cluster/replica.js";
-import { pretendReboot } from "../recovery/copy.js";
+import { pretendReboot } from "../storage/recovery/copy.js";
+import { Cleanup } from "../support/cleanup.js";
+import { freePort, type Redis, startRedis } from "../support/redis.js";
+import { type Replica, startReplica } from "../support/replica.js";
 import { whyNoDisk } from "./disk.js";
 import { SmallDisk } from "./small-disk.js";
 

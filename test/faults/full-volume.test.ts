@@ -6,9 +6,9 @@ import path from "node:path";
 import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { SafefileClient } from "@safefile/client";
-import { Cleanup } from "../cluster/cleanup.js";
-import { startRedis } from "../cluster/redis.js";
-import { type Replica, startReplica } from "../cluster/replica.js";
+import { Cleanup } from "../support/cleanup.js";
+import { startRedis } from "../support/redis.js";
+import { type Replica, startReplica } from "../support/replica.js";
 import { type FileSystem, whyNoDisk } from "./disk.js";
 import { SmallDisk } from "./small-disk.js";
 

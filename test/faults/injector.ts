@@ -8,7 +8,7 @@ import { createServer } from "node:net";
 import { createInterface } from "node:readline";
 import { promisify } from "node:util";
 import { isMainThread } from "node:worker_threads";
-import { laneCounts } from "../../services/volume/lane/lane.js";
+import { laneCounts } from "../../services/storage/protocol/lane/counts.js";
 import { type Call, type Fault, type State, suits } from "./fault.js";
 import { Shared } from "./shared.js";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SafefileError } from "@safefile/client";
-import { Cleanup } from "../cluster/cleanup.js";
+import { Cleanup } from "../support/cleanup.js";
 import type { Call, Fault } from "./fault.js";
 import { chosen, type Operation } from "./operations.js";
 import { runPoint } from "./point.js";

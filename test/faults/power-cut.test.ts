@@ -3,10 +3,10 @@ import { mkdir } from "node:fs/promises";
 import path from "node:path";
 import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Cleanup } from "../cluster/cleanup.js";
 import { Cluster } from "../crash/cluster.js";
 import { Caller, Ledger } from "../crash/ledger.js";
-import { pretendReboot } from "../recovery/copy.js";
+import { pretendReboot } from "../storage/recovery/copy.js";
+import { Cleanup } from "../support/cleanup.js";
 import { Disk, type FileSystem, whyNoDisk } from "./disk.js";
 
 const CUTS = Number(process.env.SAFEFILE_TEST_CUTS ?? 3);

@@ -6,11 +6,11 @@ import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { SafefileClient } from "@safefile/client";
 import { loadConfig } from "../../services/config/config.js";
-import { recoverVolume } from "../../services/recovery.js";
-import { Cleanup } from "../cluster/cleanup.js";
+import { recoverVolume } from "../../services/replica/recover-volume.js";
 import { Cluster } from "../crash/cluster.js";
 import { contentOf } from "../crash/content.js";
-import { pretendReboot } from "../recovery/copy.js";
+import { pretendReboot } from "../storage/recovery/copy.js";
+import { Cleanup } from "../support/cleanup.js";
 import { type Cut, Disk, type FileSystem, whyNoDisk } from "./disk.js";
 
 const FILE_SYSTEMS: readonly FileSystem[] = ["ext4", "xfs"];

@@ -6,11 +6,11 @@ import path from "node:path";
 import { createInterface, type Interface } from "node:readline";
 import { SafefileClient } from "@safefile/client";
 import { Redis as Client } from "ioredis";
-import { Cleanup } from "../cluster/cleanup.js";
-import { endLeases } from "../cluster/leases.js";
-import { type Redis, startRedis } from "../cluster/redis.js";
-import { type Replica, startReplica } from "../cluster/replica.js";
-import { tempVolume } from "../cluster/volume.js";
+import { Cleanup } from "../support/cleanup.js";
+import { endLeases } from "../support/leases.js";
+import { type Redis, startRedis } from "../support/redis.js";
+import { type Replica, startReplica } from "../support/replica.js";
+import { tempVolume } from "../support/volume.js";
 import type { Fault, State } from "./fault.js";
 
 /**

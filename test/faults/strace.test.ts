@@ -5,7 +5,7 @@ import { readdir, readFile } from "node:fs/promises";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { SafefileError } from "@safefile/client";
-import { Cleanup, endWithParent } from "../cluster/cleanup.js";
+import { Cleanup, endWithParent } from "../support/cleanup.js";
 import type { Code } from "./fault.js";
 import { isHeld, look, prepare, show } from "./held.js";
 import { chosen, type Operation } from "./operations.js";

@@ -5,8 +5,8 @@ import path from "node:path";
 import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { SafefileClient } from "@safefile/client";
-import { Cleanup } from "../cluster/cleanup.js";
 import { Cluster } from "../crash/cluster.js";
+import { Cleanup } from "../support/cleanup.js";
 import { Disk, type FileSystem, whyNoDisk } from "./disk.js";
 import { ABSENT, digestOf, MixedWriter, MODES } from "./mixed-writer.js";
 

@@ -4,9 +4,9 @@ import { mkdir, readFile } from "node:fs/promises";
 import path from "node:path";
 import { test } from "node:test";
 import { type SafefileClient, SafefileError } from "@safefile/client";
-import { Cleanup } from "../cluster/cleanup.js";
 import { Cluster } from "../crash/cluster.js";
 import { contentOf } from "../crash/content.js";
+import { Cleanup } from "../support/cleanup.js";
 import { Disk, whyNoDisk } from "./disk.js";
 
 const SIZE_BYTES = 60_000;

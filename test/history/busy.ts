@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { OverloadedError, SafeOperationError } from "../../services/errors/index.js";
 import { allOf } from "../../services/model/each.js";
 import type { FilePath } from "../../services/model/path.js";
-import type { Core } from "../regress/core.js";
+import type { Core } from "../support/core.js";
 import { keptOf, policy, prune, textOf, upTo } from "./kept.js";
 
 /** Two replicas write one path in turn, while both prune and read it all the time. Every fifth revision is pinned. */

@@ -1,8 +1,8 @@
 /** The work that the tests of crashes interrupt, and what must hold afterwards. */
 import assert from "node:assert/strict";
-import type { Engine } from "../../services/engine.js";
 import type { FilePath } from "../../services/model/path.js";
-import { toWrite } from "../regress/core.js";
+import type { Engine } from "../../services/replica/engine.js";
+import { toWrite } from "../support/core.js";
 import { assertTidy, keptOf, policy, prune, textOf, upTo } from "./kept.js";
 
 const PATHS = ["a", "b"];

@@ -1,10 +1,10 @@
 /** What the tests of the history write, and how they read it back. */
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
-import type { Engine } from "../../services/engine.js";
-import { DEFAULT_POLICY, type Policy } from "../../services/history/policy.js";
+import { DEFAULT_POLICY, type Policy } from "../../services/history/retention/policy.js";
 import type { Content } from "../../services/model/content.js";
 import type { FilePath } from "../../services/model/path.js";
+import type { Engine } from "../../services/replica/engine.js";
 
 export const policy = (rules: Partial<Policy>): Policy => ({
   ...{ ...DEFAULT_POLICY, hourly: 0, daily: 0, monthly: 0, withinMs: 0 },

@@ -4,13 +4,13 @@ import { mkdir } from "node:fs/promises";
 import path from "node:path";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Cleanup } from "../cluster/cleanup.js";
-import { tempVolume } from "../cluster/volume.js";
 import { Cluster } from "../crash/cluster.js";
 import { Caller, Ledger } from "../crash/ledger.js";
 import { Disk, whyNoDisk } from "../faults/disk.js";
 import { compacted } from "../formats/compacted.js";
-import { type CoreOptions, World } from "../regress/core.js";
+import { Cleanup } from "../support/cleanup.js";
+import { type CoreOptions, World } from "../support/core.js";
+import { tempVolume } from "../support/volume.js";
 import { check, checkRequest } from "./course.js";
 import { INLINE } from "./kept.js";
 

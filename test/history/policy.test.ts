@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DEFAULT_POLICY, expiredOf, type Policy, policyOf } from "../../services/history/policy.js";
-import { randomFrom } from "../protocol/scheduler.js";
+import { DEFAULT_POLICY, expiredOf, type Policy, policyOf } from "../../services/history/retention/policy.js";
+import { randomFrom } from "../storage/protocol/scheduler.js";
 import { policy, upTo } from "./kept.js";
 
 const HOUR_MS = 3_600_000;

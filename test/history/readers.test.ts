@@ -6,11 +6,11 @@ import { type TestContext, test } from "node:test";
 import { Redis } from "ioredis";
 import type { Content } from "../../services/model/content.js";
 import { type FilePath, pathHash } from "../../services/model/path.js";
-import { MissingRecordError } from "../../services/protocol/heads.js";
-import { Timeline } from "../../services/query/timeline.js";
-import { objectNameOf } from "../../services/store/store.js";
-import { Chains } from "../../services/watch/chains.js";
-import { type Core, type CoreOptions, toWrite, World } from "../regress/core.js";
+import { Timeline } from "../../services/read/query/timeline.js";
+import { Chains } from "../../services/read/watch/chains.js";
+import { objectNameOf } from "../../services/storage/objects/store.js";
+import { MissingRecordError } from "../../services/storage/protocol/heads.js";
+import { type Core, type CoreOptions, toWrite, World } from "../support/core.js";
 import { pruneWhileBusy } from "./busy.js";
 import { assertTidy, INLINE, keptOf, policy, prune, read, textOf, upTo } from "./kept.js";
 

@@ -2,18 +2,18 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Config, schema } from "../../services/config/config.js";
-import { buildEngine, type Engine } from "../../services/engine.js";
+import { inline } from "../../services/history/packs/work.js";
 import { Sweep } from "../../services/history/sweep.js";
-import { Index } from "../../services/index/index.js";
-import { Leases } from "../../services/leases/leases.js";
+import { Index } from "../../services/index/redis/index.js";
+import { Leases } from "../../services/locks/leases/leases.js";
 import type { FilePath } from "../../services/model/path.js";
-import { inline } from "../../services/packs/work.js";
-import { openFormat } from "../../services/protocol/format.js";
-import { RevisionRemovedError } from "../../services/query/removed.js";
-import { randomFrom } from "../protocol/scheduler.js";
+import { RevisionRemovedError } from "../../services/read/query/removed.js";
+import { buildEngine, type Engine } from "../../services/replica/engine.js";
+import { openFormat } from "../../services/storage/protocol/format.js";
 import { FakeDisk, failure } from "../sim/fake-disk.js";
 import { FakeRedis, FakeRedisClient } from "../sim/fake-redis.js";
 import { FakeVolume, type Meddling, UNDISTURBED } from "../sim/fake-volume.js";
+import { randomFrom } from "../storage/protocol/scheduler.js";
 import { check, checkAgain, checkRequest, follow, prepare, write } from "./course.js";
 import { INLINE, keptOf, policy, prune, upTo } from "./kept.js";
 

@@ -1,7 +1,7 @@
 /** `victim.js VOLUME REDIS STEP` follows the course, prints what was answered, and kills itself before that step. */
 import { writeSync } from "node:fs";
 import type { Volume } from "../../services/volume/volume.js";
-import { startCore } from "../regress/core.js";
+import { startCore } from "../support/core.js";
 import { follow, prepare } from "./course.js";
 import { INLINE } from "./kept.js";
 

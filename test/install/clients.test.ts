@@ -8,10 +8,10 @@ import test from "node:test";
 import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import { VERSION } from "../../services/model/version.js";
-import { tempDir } from "../clients/cli.js";
 import { served } from "../clients/served.js";
-import { endWithParent } from "../cluster/cleanup.js";
 import { ALL_REQUIRED, languages } from "../conformance/languages.js";
+import { endWithParent } from "../support/cleanup.js";
+import { tempDir } from "../support/cli.js";
 
 const ROOT = path.resolve(import.meta.dirname, "../../..");
 const WEB_ADDRESS = "https://git.example/team/safefile";

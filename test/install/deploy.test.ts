@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import test from "node:test";
 import { VERSION } from "../../services/model/version.js";
-import { Cleanup } from "../cluster/cleanup.js";
-import { tempVolume } from "../cluster/volume.js";
+import { Cleanup } from "../support/cleanup.js";
+import { tempVolume } from "../support/volume.js";
 import { manifests } from "./deployments.js";
 import { ROOT, SLOW, shell } from "./machine.js";
 import { validators, whyNoValidators } from "./validators.js";

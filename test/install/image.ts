@@ -4,9 +4,9 @@ import { spawnSync } from "node:child_process";
 import { globSync, readFileSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import path from "node:path";
-import type { Cleanup } from "../cluster/cleanup.js";
-import { tempVolume } from "../cluster/volume.js";
 import { type Program, startCommand } from "../demo/program.js";
+import type { Cleanup } from "../support/cleanup.js";
+import { tempVolume } from "../support/volume.js";
 import type { ContainerSpec } from "./deployments.js";
 import { BASH, ROOT, run } from "./machine.js";
 

@@ -6,8 +6,8 @@ import { mkdir } from "node:fs/promises";
 import path from "node:path";
 import type { TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Cleanup, endWithParent } from "../cluster/cleanup.js";
-import { tempVolume } from "../cluster/volume.js";
+import { type Cleanup, endWithParent } from "../support/cleanup.js";
+import { tempVolume } from "../support/volume.js";
 
 export const ROOT = path.resolve(import.meta.dirname, "../../..");
 /** For tests that download and compile. */

@@ -4,8 +4,8 @@ import { readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
 import test, { type TestContext } from "node:test";
 import { VERSION } from "../../services/model/version.js";
-import { Cleanup } from "../cluster/cleanup.js";
 import { startCommand } from "../demo/program.js";
+import { Cleanup } from "../support/cleanup.js";
 import { BASH, buildPackages, codeOf, freshClone, newUser, type Place, ROOT, report, SLOW, shell } from "./machine.js";
 
 const CLIENT_README = "clients/typescript/README.md";

@@ -5,9 +5,9 @@ import test from "node:test";
 import { librariesIn } from "../../scripts/console/licenses.js";
 import { DECLARED } from "../../scripts/packages/dependencies.js";
 import { VERSION } from "../../services/model/version.js";
-import { Cleanup } from "../cluster/cleanup.js";
-import { tempVolume } from "../cluster/volume.js";
 import { ALL_REQUIRED, languages } from "../conformance/languages.js";
+import { Cleanup } from "../support/cleanup.js";
+import { tempVolume } from "../support/volume.js";
 import { buildPackages, freshClone, outside, ROOT, run, SLOW, shell } from "./machine.js";
 import { validators, whyNoValidators } from "./validators.js";
 

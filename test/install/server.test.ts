@@ -4,10 +4,10 @@ import { cp, mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import path from "node:path";
 import test, { type TestContext } from "node:test";
 import { SafefileClient } from "@safefile/client";
-import { Cleanup } from "../cluster/cleanup.js";
-import { freePort, startRedis } from "../cluster/redis.js";
-import { tempVolume } from "../cluster/volume.js";
 import { isRunning, type Program, startProgram } from "../demo/program.js";
+import { Cleanup } from "../support/cleanup.js";
+import { freePort, startRedis } from "../support/redis.js";
+import { tempVolume } from "../support/volume.js";
 import { shell } from "./machine.js";
 
 const DIR = "my 'données' $x";

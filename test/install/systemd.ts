@@ -1,5 +1,5 @@
-import type { Cleanup } from "../cluster/cleanup.js";
 import { startCommand } from "../demo/program.js";
+import type { Cleanup } from "../support/cleanup.js";
 import { descendantsOf, type Images } from "./image.js";
 import { BASH, run, shell } from "./machine.js";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Cleanup } from "../cluster/cleanup.js";
+import { Cleanup } from "../support/cleanup.js";
 import { type Call, History } from "./history.js";
 import { Judge } from "./judge.js";
 import { record } from "./record.js";

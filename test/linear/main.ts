@@ -4,7 +4,7 @@
  * each that is not linearizable.
  */
 import { mkdir } from "node:fs/promises";
-import { Cleanup } from "../cluster/cleanup.js";
+import { Cleanup } from "../support/cleanup.js";
 import { Judge } from "./judge.js";
 import { record } from "./record.js";
 

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Cleanup } from "../cluster/cleanup.js";
 import { Cluster, type Place, type Running } from "../crash/cluster.js";
+import type { Cleanup } from "../support/cleanup.js";
 import { Caller } from "./caller.js";
 import { History, nowNs } from "./history.js";
 import { Watched } from "./watched.js";

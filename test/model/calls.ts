@@ -150,7 +150,7 @@ export const announceBirth = (path: Path, single: string): Call<boolean> =>
     return true;
   });
 
-export const beBorn = (path: Path): Call<void> =>
+export const createFirst = (path: Path): Call<void> =>
   new Call(`rename the announced birth to the baton of ${path}`, (state) => {
     const single = state.names.get(`born/${path}`);
     if (single === undefined || !state.names.delete(single)) return;

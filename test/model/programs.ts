@@ -109,7 +109,7 @@ export class Replica {
     const single = `births/${operation}.${path}`;
     yield* call.create(single, "file");
     if (!(yield* call.announceBirth(path, single))) yield* call.unlink(single);
-    yield* call.beBorn(path);
+    yield* call.createFirst(path);
   }
 
   private *lastAfter(seen: Baton, path: Path): Program<Operation> {

@@ -12,7 +12,7 @@ import {
   type PathHistory,
   type Recorded,
   type Witness,
-} from "../../services/recovery/history.js";
+} from "../../services/storage/recovery/history.js";
 import { batonAt, Call, isFinished, live, setBaton } from "./calls.js";
 import type { Plant } from "./plants.js";
 import { incarnationOf, NOTHING, type Operation, type Path, type State, Violation } from "./state.js";

@@ -5,9 +5,9 @@ import { open, readdir, readFile } from "node:fs/promises";
 import type { Intent } from "../../services/model/operation-request.js";
 import type { FilePath } from "../../services/model/path.js";
 import { isStale } from "../../services/volume/steady.js";
-import { Cleanup } from "../cluster/cleanup.js";
-import { startRedis } from "../cluster/redis.js";
-import { type Core, refusal, type Tamper, toWrite, World } from "../regress/core.js";
+import { Cleanup } from "../support/cleanup.js";
+import { type Core, refusal, type Tamper, toWrite, World } from "../support/core.js";
+import { startRedis } from "../support/redis.js";
 import { newDirectory, type SharedVolume } from "./shared-volume.js";
 
 /** The cores of two replicas, each with its own mount of an empty volume. */

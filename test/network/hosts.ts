@@ -1,7 +1,7 @@
 import { execFile } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
-import type { Cleanup } from "../cluster/cleanup.js";
+import type { Cleanup } from "../support/cleanup.js";
 
 const run = promisify(execFile);
 

@@ -6,7 +6,7 @@
 import { inspect } from "node:util";
 import { plainReaders } from "../../bench/network/plain-readers.js";
 import { requests } from "../../bench/network/requests.js";
-import { Cleanup } from "../cluster/cleanup.js";
+import { Cleanup } from "../support/cleanup.js";
 import { CASES, runCase } from "./cases.js";
 import { Nfs } from "./nfs.js";
 import { mountOnTwoHosts } from "./shared-volume.js";

@@ -1,6 +1,6 @@
 import { spawnSync } from "node:child_process";
 import { test } from "node:test";
-import { Cleanup } from "../cluster/cleanup.js";
+import { Cleanup } from "../support/cleanup.js";
 import { CASES, runCase } from "./cases.js";
 import { CephFs } from "./cephfs.js";
 import { GlusterFs } from "./glusterfs.js";

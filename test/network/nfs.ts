@@ -1,7 +1,7 @@
 import { spawn } from "node:child_process";
 import { mkdir, readFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Cleanup, endWithParent } from "../cluster/cleanup.js";
+import { type Cleanup, endWithParent } from "../support/cleanup.js";
 import { command, type Hosts, SERVER } from "./hosts.js";
 import type { SharedVolume } from "./shared-volume.js";
 

@@ -1,7 +1,7 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename } from "node:path";
-import type { Cleanup } from "../cluster/cleanup.js";
+import type { Cleanup } from "../support/cleanup.js";
 import { Hosts } from "./hosts.js";
 
 /** A network file system that several hosts have mounted. */

@@ -3,11 +3,11 @@ import { readFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { isReason, type SafefileClient } from "@safefile/client";
 import { unless } from "../../services/volume/volume.js";
-import type { Cleanup } from "../cluster/cleanup.js";
 import type { Cluster, Running } from "../crash/cluster.js";
 import { hexOf, sha256Of } from "../linear/history.js";
 import { Judge } from "../linear/judge.js";
 import { type Mishap, type Recording, record } from "../linear/record.js";
+import type { Cleanup } from "../support/cleanup.js";
 import type { Hosts } from "./hosts.js";
 import { type Mounted, newDirectory } from "./shared-volume.js";
 

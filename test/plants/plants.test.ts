@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { after, before, describe, test } from "node:test";
-import { Cleanup, endWithParent } from "../cluster/cleanup.js";
 import { whyNoDisk } from "../faults/disk.js";
+import { Cleanup, endWithParent } from "../support/cleanup.js";
 import { Copy } from "./copy.js";
 import { PLANTS, SUITES, type Suite } from "./plants.js";
 

@@ -22,15 +22,15 @@ export const SUITES = {
     env: { SAFEFILE_TEST_CUTS_UNRECOVERED: "5", SAFEFILE_TEST_FILE_SYSTEMS: "ext4,xfs" },
     needsDisk: true,
   },
-  "kept batons": { file: "test/protocol/kept-batons.test.js", env: {}, only: "survivor|cache" },
-  drafts: { file: "test/pipeline/lane.test.js", env: {}, only: "wrong draft" },
-  "request ids": { file: "test/pipeline/recent-requests.test.js", env: {} },
+  "kept batons": { file: "test/storage/protocol/kept-batons.test.js", env: {}, only: "survivor|cache" },
+  drafts: { file: "test/write/pipeline/lane.test.js", env: {}, only: "wrong draft" },
+  "request ids": { file: "test/write/pipeline/recent-requests.test.js", env: {} },
   groups: { file: "test/restore/restoring.test.js", env: {} },
   "job logs": { file: "test/restore/recorder.test.js", env: {} },
-  "recent past": { file: "test/query/recent-past.test.js", env: {} },
-  checkpoints: { file: "test/recovery/checkpoint-order.test.js", env: {} },
-  "stale guess": { file: "test/protocol/stale-guess.test.js", env: {} },
-  interleavings: { file: "test/protocol/interleaving.test.js", env: { SAFEFILE_TEST_INTERLEAVINGS: "40" } },
+  "recent past": { file: "test/read/query/recent-past.test.js", env: {} },
+  checkpoints: { file: "test/storage/recovery/checkpoint-order.test.js", env: {} },
+  "stale guess": { file: "test/storage/protocol/stale-guess.test.js", env: {} },
+  interleavings: { file: "test/storage/protocol/interleaving.test.js", env: { SAFEFILE_TEST_INTERLEAVINGS: "40" } },
   contended: {
     file: "test/crash/contended.test.js",
     env: { SAFEFILE_TEST_COMMITS: "100" },
@@ -46,10 +46,10 @@ export const SUITES = {
     env: { SAFEFILE_TEST_OPERATIONS: "overwrite", SAFEFILE_TEST_POINTS: "fdatasync" },
   },
   histories: { file: "test/linear/linear.test.js", env: {} },
-  verify: { file: "test/pipeline/corrupted.test.js", env: {} },
-  index: { file: "test/index/tampered.test.js", env: {} },
+  verify: { file: "test/write/pipeline/corrupted.test.js", env: {} },
+  index: { file: "test/index/redis/tampered.test.js", env: {} },
   simulation: { file: "test/sim/sim.test.js", env: { SAFEFILE_TEST_SEEDS: "400" }, only: "simulated runs" },
-  tokens: { file: "test/client-locks/fence.test.js", env: {}, only: "durabl" },
+  tokens: { file: "test/locks/client-locks/fence.test.js", env: {}, only: "durabl" },
   locks: { file: "test/system/locks.test.js", env: {}, only: "changes under the lock|a request_id|takes the place" },
   survival: {
     file: "test/system/locks-survive.test.js",
@@ -103,7 +103,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "a file is published before its bytes have been written back",
-    file: "services/volume/lane/publish.js",
+    file: "services/storage/protocol/lane/publish.js",
     text: "await file.writeBack();",
     planted: ";",
     suite: "simulation",
@@ -111,7 +111,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "the journal is not flushed",
-    file: "services/journal/writer.js",
+    file: "services/storage/journal/writer.js",
     text: `try {
             await this.open.sync();
         }
@@ -124,7 +124,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "changes are acknowledged before their records are written",
-    file: "services/journal/writer.js",
+    file: "services/storage/journal/writer.js",
     text: "await this.open.writeAll(buffers, this.offset);",
     planted: `for (const [at, each] of group.entries()) each.done(appended[at]);
             await new Promise((resolve) => setTimeout(resolve, 300));
@@ -134,7 +134,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "the live file is looked up before its baton is taken",
-    file: "services/volume/lane/enter.js",
+    file: "services/storage/protocol/lane/enter.js",
     text: "for (const known of entry.batons) {",
     planted: "await lookAndFill(disk, entry, entered); for (const known of entry.batons) {",
     suite: "stale guess",
@@ -142,7 +142,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "a baton is passed on before its file is published",
-    file: "services/volume/lane/publish.js",
+    file: "services/storage/protocol/lane/publish.js",
     text: "await commit(disk, staged, target);",
     planted: `for (const [taken, finished] of batons.splice(0)) await disk.rename(disk.control(taken), disk.control(finished));
         await commit(disk, staged, target);`,
@@ -151,7 +151,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "the lane takes a baton whose owner is at work",
-    file: "services/volume/lane/enter.js",
+    file: "services/storage/protocol/lane/enter.js",
     text: "seen && isFinished(seen) ?",
     planted: "seen ?",
     suite: "interleavings",
@@ -159,7 +159,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "a wrong draft is written over without being removed",
-    file: "services/pipeline/drafted.js",
+    file: "services/write/pipeline/drafted.js",
     text: "await this.handle.truncate(0);",
     planted: "",
     suite: "drafts",
@@ -167,7 +167,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "a request id counts as new although the index has a later one",
-    file: "services/pipeline/lock.js",
+    file: "services/write/pipeline/lock.js",
     text: "recent.learn(stamp)",
     planted: "recent.learn(0)",
     suite: "request ids",
@@ -175,7 +175,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "the request ids of a rival's changes under the lease are not remembered",
-    file: "services/indexing/announcer.js",
+    file: "services/index/feed/announcer.js",
     text: "for (const { requestId } of records)",
     planted: "for (const { requestId } of records.slice(-1))",
     suite: "request ids",
@@ -183,7 +183,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "a rival operation is looked at, but not fenced",
-    file: "services/protocol/resolver.js",
+    file: "services/storage/protocol/resolver.js",
     text: "await fenceStaged(this.volume, operation);",
     planted: "await isStaged(this.volume, operation);",
     suite: "interleavings",
@@ -191,7 +191,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "an operation that keeps its baton counts as resolved",
-    file: "services/pipeline/commit.js",
+    file: "services/write/pipeline/commit.js",
     text: "if (isKept)",
     planted: "if (false)",
     suite: "kept batons",
@@ -199,7 +199,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "a reader believes its cache while the baton is unfinished",
-    file: "services/query/lineage.js",
+    file: "services/read/query/lineage.js",
     text: "isNewest: head.record.operation === baton.owner",
     planted: "isNewest: true",
     suite: "kept batons",
@@ -207,7 +207,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "a baton is taken without resolving its owner",
-    file: "services/protocol/resolver.js",
+    file: "services/storage/protocol/resolver.js",
     text: '(await this.resolve(baton.owner, path)) !== "COMMITTED"',
     planted: "true",
     suite: "contended",
@@ -215,7 +215,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "a stopped change is reported as not committed, but has no abort record",
-    file: "services/protocol/attempt.js",
+    file: "services/storage/protocol/attempt.js",
     text: "await this.journals.abort(this.operation, reason);",
     planted: ";",
     suite: "interleavings",
@@ -223,7 +223,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "a change is published before its staged file is verified",
-    file: "services/pipeline/pipeline.js",
+    file: "services/write/pipeline/pipeline.js",
     text: "const verified = await on.verify(locked, staged);",
     planted: `const receipt = await on.commit(plan, locked, base, staged);
             await on.verify(locked, staged);
@@ -234,7 +234,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "a live file is overwritten in place, and the replica is killed meanwhile",
-    file: "services/protocol/attempt.js",
+    file: "services/storage/protocol/attempt.js",
     text: PUBLISH,
     planted: IN_PLACE,
     suite: "kills",
@@ -242,7 +242,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "a live file is overwritten in place, and read meanwhile",
-    file: "services/protocol/attempt.js",
+    file: "services/storage/protocol/attempt.js",
     text: PUBLISH,
     planted: IN_PLACE,
     suite: "readers",
@@ -250,7 +250,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "a read is answered from what the replica saw up to 300 ms ago",
-    file: "services/query/files.js",
+    file: "services/read/query/files.js",
     text: "const known = await this.glance(path, WHOLE_BYTES_MAX);",
     planted: `this.looks ??= new Map();
         const last = this.looks.get(path);
@@ -261,7 +261,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "a checkpoint is written before the names that it covers are durable",
-    file: "services/checkpoint/checkpointer.js",
+    file: "services/storage/checkpoint/checkpointer.js",
     text: "await this.checkpoints.syncNames();",
     planted: "",
     suite: "checkpoints",
@@ -277,7 +277,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "the head is taken from Redis instead of the baton",
-    file: "services/pipeline/backup.js",
+    file: "services/write/pipeline/backup.js",
     text: "await this.heads.headAt(path, locked.attempt.batonOf(path).last)",
     planted: "await this.heads.headAt(path, known.heads.get(path) ?? locked.attempt.batonOf(path).last)",
     suite: "index",
@@ -309,7 +309,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "a plan goes back to a revision that retention has removed",
-    file: "services/query/revisions.js",
+    file: "services/read/query/revisions.js",
     text: "gaps[at]?.some(({ last }) => last >= revision - 1)",
     planted: "false",
     suite: "recent past",
@@ -317,7 +317,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "a fencing token is handed out before it is durable",
-    file: "services/client-locks/fence.js",
+    file: "services/locks/client-locks/fence.js",
     text: "await this.volume.syncDirectory(this.volume.control(name));",
     planted: "void this.volume.syncDirectory(this.volume.control(name));",
     suite: "tokens",
@@ -325,7 +325,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "the file of a replaced lock is not removed",
-    file: "services/client-locks/client-locks.js",
+    file: "services/locks/client-locks/client-locks.js",
     text: "await this.records.remove(over);",
     planted: "",
     suite: "tokens",
@@ -333,7 +333,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "a fencing token does not rise",
-    file: "services/client-locks/fence.js",
+    file: "services/locks/client-locks/fence.js",
     text: "epoch: seen.epoch + 1, owner: last, last",
     planted: "epoch: seen.epoch, owner: last, last",
     suite: "tokens",
@@ -341,7 +341,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "a change ignores the client lock that it names",
-    file: "services/pipeline/lock.js",
+    file: "services/write/pipeline/lock.js",
     text: 'underLock ?? operation.under ?? ""',
     planted: 'operation.under ?? ""',
     suite: "locks",
@@ -349,7 +349,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "a change does not check that the file of its lock still exists",
-    file: "services/pipeline/lock.js",
+    file: "services/write/pipeline/lock.js",
     text: "await this.clientLocks.assertInForce(underLock, path);",
     planted: ";",
     suite: "survival",
@@ -357,7 +357,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "a lock server that lost its data gets no locks back",
-    file: "services/client-locks/records.js",
+    file: "services/locks/client-locks/records.js",
     text: 'await server.ask("install"',
     planted: 'await server.ask("look"',
     suite: "survival",
@@ -365,7 +365,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "an expired lock is installed on the lock server again",
-    file: "services/client-locks/records.js",
+    file: "services/locks/client-locks/records.js",
     text: "kept.touchedMs + kept.ttlMs + marginMs - Date.now()",
     planted: "kept.ttlMs",
     suite: "survival",

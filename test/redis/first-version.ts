@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import type { Cleanup } from "../cluster/cleanup.js";
+import type { Cleanup } from "../support/cleanup.js";
 
 /** The last commit whose replicas keep request ids and leases in Redis keys that expire. */
 const COMMIT = "acdffccb71624204cb78c252dec7afe6e8ef3d6a";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Cleanup } from "../cluster/cleanup.js";
-import { startRedis } from "../cluster/redis.js";
+import { Cleanup } from "../support/cleanup.js";
+import { startRedis } from "../support/redis.js";
 import { POLICIES, Site } from "./site.js";
 
 /** The kind of a key. Keys of the same kind, such as the heads of all files, are lost together. */

@@ -7,12 +7,12 @@ import { after, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createServer } from "node:tls";
 import { Redis as RedisClient } from "ioredis";
-import { Authority } from "../cluster/authority.js";
-import { Cleanup } from "../cluster/cleanup.js";
-import { REDIS_RIGHTS, startRedis } from "../cluster/redis.js";
-import { startReplica } from "../cluster/replica.js";
-import { tempVolume } from "../cluster/volume.js";
-import { connect } from "../system/world.js";
+import { Authority } from "../support/authority.js";
+import { Cleanup } from "../support/cleanup.js";
+import { REDIS_RIGHTS, startRedis } from "../support/redis.js";
+import { startReplica } from "../support/replica.js";
+import { tempVolume } from "../support/volume.js";
+import { connect } from "../support/world.js";
 
 const cleanup = new Cleanup();
 after(() => cleanup.end());

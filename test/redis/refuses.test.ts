@@ -4,10 +4,10 @@ import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { isReason, SafefileError } from "@safefile/client";
 import { Redis as RedisClient } from "ioredis";
-import { Cleanup } from "../cluster/cleanup.js";
-import { type Redis, startRedis } from "../cluster/redis.js";
-import { tempVolume } from "../cluster/volume.js";
-import { connect } from "../system/world.js";
+import { Cleanup } from "../support/cleanup.js";
+import { type Redis, startRedis } from "../support/redis.js";
+import { tempVolume } from "../support/volume.js";
+import { connect } from "../support/world.js";
 import { begin, Site } from "./site.js";
 
 const PASSWORD = "correct-horse-battery";

@@ -3,11 +3,11 @@ import { readFile } from "node:fs/promises";
 import path from "node:path";
 import { isReason, RestoreState, type SafefileClient } from "@safefile/client";
 import { Redis as RedisClient } from "ioredis";
-import type { Cleanup } from "../cluster/cleanup.js";
-import type { Redis } from "../cluster/redis.js";
-import { type Replica, type ReplicaOptions, startReplica } from "../cluster/replica.js";
-import { tempVolume } from "../cluster/volume.js";
-import { connect } from "../system/world.js";
+import type { Cleanup } from "../support/cleanup.js";
+import type { Redis } from "../support/redis.js";
+import { type Replica, type ReplicaOptions, startReplica } from "../support/replica.js";
+import { tempVolume } from "../support/volume.js";
+import { connect } from "../support/world.js";
 
 export const POLICIES = ["volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl"] as const;
 

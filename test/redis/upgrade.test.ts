@@ -5,11 +5,11 @@ import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { isReason, type SafefileClient } from "@safefile/client";
 import { Redis as RedisClient } from "ioredis";
-import { Cleanup } from "../cluster/cleanup.js";
-import { startRedis } from "../cluster/redis.js";
-import type { Replica } from "../cluster/replica.js";
-import { tempVolume } from "../cluster/volume.js";
-import { connect } from "../system/world.js";
+import { Cleanup } from "../support/cleanup.js";
+import { startRedis } from "../support/redis.js";
+import type { Replica } from "../support/replica.js";
+import { tempVolume } from "../support/volume.js";
+import { connect } from "../support/world.js";
 import { firstVersion } from "./first-version.js";
 import { begin, patiently } from "./site.js";
 

@@ -3,8 +3,8 @@ import { execFileSync } from "node:child_process";
 import { constants, open, readdir, readFile, rename, symlink, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { test } from "node:test";
-import { tempVolume } from "../cluster/volume.js";
-import { refusal, World } from "./core.js";
+import { refusal, World } from "../support/core.js";
+import { tempVolume } from "../support/volume.js";
 
 const LARGE = 100_000;
 

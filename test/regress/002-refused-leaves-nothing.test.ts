@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readdir, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { test } from "node:test";
-import { refusal, World } from "./core.js";
+import { refusal, World } from "../support/core.js";
 
 const TIMES = 12;
 

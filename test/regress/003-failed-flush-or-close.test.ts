@@ -3,8 +3,8 @@ import { readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { test } from "node:test";
 import { DurabilityError } from "../../services/volume/volume.js";
-import { refusal, World } from "./core.js";
-import { failNext, failNoMore } from "./faults.js";
+import { refusal, World } from "../support/core.js";
+import { failNext, failNoMore } from "../support/fs-faults.js";
 
 for (const call of ["fdatasync", "fsync"] as const) {
   test(`I10: a failed ${call} of a copied outside file ends the incarnation (was: it counted as a refusal, and the replica went on)`, async (t) => {

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type FilePath, pathHash } from "../../services/model/path.js";
-import { birthName, bornName } from "../../services/protocol/names.js";
-import { type Tamper, World } from "./core.js";
+import { birthName, bornName } from "../../services/storage/protocol/names.js";
+import { type Tamper, World } from "../support/core.js";
 
 /** The survivor's calls during which the paused maker may wake up. */
 const WAKE_UPS = ["link", "rename", "unlink", "removeDirectory"] as const;
@@ -37,7 +37,7 @@ test("I7: a baton can still be created when its maker was paused while a survivo
     });
     const operation = maker.incarnation.nextOperation();
     // The maker was declared dead, so its result does not matter.
-    const birth = maker.batons.beBorn(operation, hash).catch(() => undefined);
+    const birth = maker.batons.createFirst(operation, hash).catch(() => undefined);
     await paused.promise;
     const before = async (at: string): Promise<void> => {
       if (!at.includes("births/")) return;

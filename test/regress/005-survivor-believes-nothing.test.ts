@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Redis } from "ioredis";
 import { type FilePath, pathHash } from "../../services/model/path.js";
-import { ioError, World } from "./core.js";
+import { ioError, World } from "../support/core.js";
 
 for (const believed of ["as it is", "far ahead", "missing"] as const) {
   test(`I1: an acknowledged change outlives its replica, with the watermark in Redis ${believed} (was: a survivor skipped records that Redis called indexed, and lost the change)`, async (t) => {

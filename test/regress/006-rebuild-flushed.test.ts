@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Redis } from "ioredis";
-import { World } from "./core.js";
+import { World } from "../support/core.js";
 
 const PATHS = 40;
 

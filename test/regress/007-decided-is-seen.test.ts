@@ -4,8 +4,8 @@ import path from "node:path";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type FilePath, pathHash } from "../../services/model/path.js";
-import { isFinished } from "../../services/protocol/baton.js";
-import { type Core, ioError, World } from "./core.js";
+import { isFinished } from "../../services/storage/protocol/batons.js";
+import { type Core, ioError, World } from "../support/core.js";
 
 /** A core whose deletes fail `times` times at their last step, because it has no file descriptors left. */
 async function clumsy(world: World): Promise<{ core: Core; fail: (times: number) => void }> {

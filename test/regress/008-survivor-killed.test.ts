@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { open, readdir } from "node:fs/promises";
 import path from "node:path";
 import { test } from "node:test";
-import { ioError, World } from "./core.js";
+import { ioError, World } from "../support/core.js";
 
 test("I7: the next survivor completes what a killed one had begun (was: an incarnation that was closed but not cleaned up was forgotten)", async (t) => {
   const world = await World.start(t);

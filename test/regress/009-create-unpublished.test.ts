@@ -4,8 +4,8 @@ import path from "node:path";
 import { test } from "node:test";
 import { Redis } from "ioredis";
 import type { FilePath } from "../../services/model/path.js";
-import { endLeases } from "../cluster/leases.js";
-import { refusal, World } from "./core.js";
+import { refusal, World } from "../support/core.js";
+import { endLeases } from "../support/leases.js";
 
 test("I5: a create is not acknowledged when an outside program removed its file and a rival fenced it (was: COMMITTED, but in no history)", async (t) => {
   const world = await World.start(t);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type FilePath, pathHash } from "../../services/model/path.js";
-import { World } from "./core.js";
+import { World } from "../support/core.js";
 import { heldRedis } from "./held-redis.js";
 
 const f = "f" as FilePath;

@@ -4,8 +4,8 @@ import path from "node:path";
 import { test } from "node:test";
 import { PosixVolume } from "../../services/volume/posix.js";
 import { VolumeRefusedError } from "../../services/volume/volume.js";
-import { Cleanup } from "../cluster/cleanup.js";
-import { tempVolume } from "../cluster/volume.js";
+import { Cleanup } from "../support/cleanup.js";
+import { tempVolume } from "../support/volume.js";
 
 test("I12, I13: a volume that takes .SAFEFILE for .safefile is refused (was: it was served, with .\u017fafefile as a way to the journals)", async (t) => {
   const root = await tempVolume(Cleanup.of(t));

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { toSafeOperationError } from "../../services/api/grpc/status.js";
 import type { FilePath } from "../../services/model/path.js";
 import type { Handle } from "../../services/volume/volume.js";
-import { type Core, ioError, type Tamper, World } from "./core.js";
+import { type Core, ioError, type Tamper, World } from "../support/core.js";
 
 type Growth = "file" | "journal" | "name";
 

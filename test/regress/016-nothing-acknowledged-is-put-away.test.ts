@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { lstat, mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { test } from "node:test";
-import { freeHold } from "../leases/wish.js";
-import { type Tamper, toRemove, toWrite, World } from "./core.js";
+import { freeHold } from "../locks/leases/wish.js";
+import { type Tamper, toRemove, toWrite, World } from "../support/core.js";
 
 const isGone = (name: string): boolean => /\/committed\/[^/]+\/d\d+\/x$/.test(name);
 

@@ -4,7 +4,7 @@ import { writeFile } from "node:fs/promises";
 import path from "node:path";
 import { test } from "node:test";
 import type { FilePath } from "../../services/model/path.js";
-import { World } from "./core.js";
+import { World } from "../support/core.js";
 
 /** Sets an extended attribute whose name need not be valid text. */
 function setXattr(file: string, name: string, value: string): void {

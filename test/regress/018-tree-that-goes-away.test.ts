@@ -3,11 +3,11 @@ import { mkdir, rm, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { test } from "node:test";
 import type { FilePath } from "../../services/model/path.js";
-import { Trees } from "../../services/query/tree.js";
+import { Trees } from "../../services/read/query/tree.js";
 import { PosixVolume } from "../../services/volume/posix.js";
-import { Cleanup } from "../cluster/cleanup.js";
-import { tempVolume } from "../cluster/volume.js";
-import { tampered } from "./core.js";
+import { Cleanup } from "../support/cleanup.js";
+import { tampered } from "../support/core.js";
+import { tempVolume } from "../support/volume.js";
 
 test("listing a tree that is being deleted gives what is left of it, or nothing (was: INTERNAL)", async (t) => {
   const root = await tempVolume(Cleanup.of(t));

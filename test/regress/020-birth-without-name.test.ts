@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type FilePath, pathHash } from "../../services/model/path.js";
-import { type Core, World } from "./core.js";
+import { type Core, World } from "../support/core.js";
 
 test("I7: a path can be written even if its first writer died before it had written the birth's name (was: never again)", async (t) => {
   const world = await World.start(t);
@@ -17,7 +17,7 @@ test("I7: a path can be written even if its first writer died before it had writ
       },
     },
   });
-  void dead.batons.beBorn(dead.incarnation.nextOperation(), pathHash(path)).catch(() => undefined);
+  void dead.batons.createFirst(dead.incarnation.nextOperation(), pathHash(path)).catch(() => undefined);
   await died.promise;
   const survivor = await world.core();
   await survivor.survivor.end(dead.incarnation.id);

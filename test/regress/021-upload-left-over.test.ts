@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import path from "node:path";
 import { test } from "node:test";
-import { ioError, World } from "./core.js";
+import { ioError, World } from "../support/core.js";
 
 test("I5: a committed upload whose leftovers cannot be removed is reported as committed (was: NOT_COMMITTED, though the file was new)", async (t) => {
   const world = await World.start(t);

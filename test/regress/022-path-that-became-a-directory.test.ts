@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { mkdir, readdir, rm, symlink } from "node:fs/promises";
 import path from "node:path";
 import { test } from "node:test";
-import { World } from "./core.js";
+import { World } from "../support/core.js";
 
 for (const [what, swap] of [
   ["a directory", (at: string) => mkdir(at)],

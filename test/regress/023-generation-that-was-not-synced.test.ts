@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { mkdir, readdir, rm, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { test } from "node:test";
-import { type Core, ioError, World } from "./core.js";
+import { type Core, ioError, World } from "../support/core.js";
 
 test("I1: a replica syncs another one's generation file before it relies on it (was: the other one had died before its sync, and the next power cut went unnoticed)", async (t) => {
   const world = await World.start(t);

@@ -3,8 +3,8 @@ import { existsSync } from "node:fs";
 import { readdir, rm, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { test } from "node:test";
-import { ContentCorruptError } from "../../services/store/store.js";
-import { beforeCut } from "../recovery/after-cut.js";
+import { ContentCorruptError } from "../../services/storage/objects/store.js";
+import { beforeCut } from "../storage/recovery/after-cut.js";
 
 /** Too large for the journal, but small enough to be read in one piece. */
 const SIZE_BYTES = 100_000;

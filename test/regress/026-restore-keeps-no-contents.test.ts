@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { ManagedPaths } from "../../services/restore/managed-paths.js";
 import type { Selected } from "../../services/restore/selected.js";
 import { Selection } from "../../services/restore/selection.js";
-import { World } from "./core.js";
+import { World } from "../support/core.js";
 
 const COUNT = 20;
 const SIZE_BYTES = 16 * 1024;

@@ -3,8 +3,8 @@ import { test } from "node:test";
 import { Redis } from "ioredis";
 import type { OperationId } from "../../services/model/operation.js";
 import { type FilePath, pathHash } from "../../services/model/path.js";
-import { Outcomes } from "../../services/query/outcomes.js";
-import { World } from "./core.js";
+import { Outcomes } from "../../services/read/query/outcomes.js";
+import { World } from "../support/core.js";
 
 const F = "f" as FilePath;
 

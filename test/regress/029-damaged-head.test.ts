@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { MissingRecordError } from "../../services/protocol/heads.js";
 import { collected } from "../../services/restore/batches.js";
 import { ManagedPaths } from "../../services/restore/managed-paths.js";
 import { Selection } from "../../services/restore/selection.js";
-import { World } from "./core.js";
+import { MissingRecordError } from "../../services/storage/protocol/heads.js";
+import { World } from "../support/core.js";
 
 test("I9, I16: a file whose newest record is damaged does not stop its neighbours from being listed or restored", async (t) => {
   const world = await World.start(t);

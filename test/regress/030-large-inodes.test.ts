@@ -5,10 +5,10 @@ import path from "node:path";
 import { test } from "node:test";
 import { isReason, RevisionKind, SafefileClient } from "@safefile/client";
 import { toStat } from "../../services/volume/stat.js";
-import { Cleanup } from "../cluster/cleanup.js";
-import { startRedis } from "../cluster/redis.js";
-import { startReplica } from "../cluster/replica.js";
-import { tempVolume } from "../cluster/volume.js";
+import { Cleanup } from "../support/cleanup.js";
+import { startRedis } from "../support/redis.js";
+import { startReplica } from "../support/replica.js";
+import { tempVolume } from "../support/volume.js";
 
 test("an inode number is reported as the unsigned number of the file system", () => {
   for (const [reported, inode] of [

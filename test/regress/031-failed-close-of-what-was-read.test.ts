@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Volume } from "../../services/volume/volume.js";
-import { Cleanup } from "../cluster/cleanup.js";
-import { tempVolume } from "../cluster/volume.js";
-import { failNext, failNoMore } from "./faults.js";
+import { Cleanup } from "../support/cleanup.js";
+import { failNext, failNoMore } from "../support/fs-faults.js";
+import { tempVolume } from "../support/volume.js";
 
 // Importing the faults first makes the calls fail that the volume's modules import.
 const { PosixVolume } = await import("../../services/volume/posix.js");

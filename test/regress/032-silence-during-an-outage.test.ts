@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { type Core, ioError, World } from "./core.js";
+import { type Core, ioError, World } from "../support/core.js";
 
 const DEAD_MS = 9_000;
 /** Longer than the longest time that one look may count. */

@@ -3,7 +3,7 @@ import { readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { test } from "node:test";
 import type { FilePath } from "../../services/model/path.js";
-import { World } from "./core.js";
+import { World } from "../support/core.js";
 
 test("I4: a new file does not replace one that a cache of the network volume has hidden (was: that one was lost)", async (t) => {
   const world = await World.start(t);

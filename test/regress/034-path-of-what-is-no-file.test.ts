@@ -4,7 +4,7 @@ import path from "node:path";
 import { test } from "node:test";
 import { PathNotPlainError } from "../../services/errors/index.js";
 import type { FilePath } from "../../services/model/path.js";
-import { World } from "./core.js";
+import { World } from "../support/core.js";
 
 test("I12: the error for a symlink names the path that was asked for (was: a name of the replica's own)", async (t) => {
   const world = await World.start(t);

@@ -6,11 +6,11 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
-import { FRAME_HEADER_BYTES } from "../../services/journal/frame.js";
-import { segmentName } from "../../services/journal/position.js";
-import { JournalCorruptError } from "../../services/journal/reader.js";
 import type { OperationRecord } from "../../services/model/record.js";
-import { World } from "./core.js";
+import { FRAME_HEADER_BYTES } from "../../services/storage/journal/frame.js";
+import { segmentName } from "../../services/storage/journal/position.js";
+import { JournalCorruptError } from "../../services/storage/journal/reader.js";
+import { World } from "../support/core.js";
 
 const DAMAGES = { content: [200, 201], header: [24, 25], "whole header": [0, FRAME_HEADER_BYTES] } as const;
 

@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
-import { Cleanup } from "../cluster/cleanup.js";
-import { startReplica } from "../cluster/replica.js";
-import { connect, flush, startWorld, stateOf } from "../system/world.js";
+import { Cleanup } from "../support/cleanup.js";
+import { startReplica } from "../support/replica.js";
+import { connect, flush, startWorld, stateOf } from "../support/world.js";
 
 test("I9: a replica that needs a damaged record to start names its file, and starts when that is put back", async (t) => {
   const { cleanup, volume, redis, replica, client } = await startWorld(Cleanup.of(t));

@@ -1,5 +1,5 @@
 import { connect, createServer, type Socket } from "node:net";
-import type { Cleanup } from "../cluster/cleanup.js";
+import type { Cleanup } from "../support/cleanup.js";
 
 /**
  * A proxy to Redis that passes on one command at a time, each after `before` has returned. So a test can spread the

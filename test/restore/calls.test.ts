@@ -6,9 +6,9 @@ import { isReason, OverwritePolicy, RecoveryService, RestoreState } from "@safef
 import { JobStore, KEPT_MS } from "../../services/restore/job-store.js";
 import { Recorder, SupersededError } from "../../services/restore/recorder.js";
 import { PosixVolume } from "../../services/volume/posix.js";
-import { jsonLines, safefile } from "../clients/cli.js";
-import { Cleanup } from "../cluster/cleanup.js";
-import { startWorld, type World } from "../system/world.js";
+import { Cleanup } from "../support/cleanup.js";
+import { jsonLines, safefile } from "../support/cli.js";
+import { startWorld, type World } from "../support/world.js";
 import { asOf, now, planOf, type Request, run, start, undoOf, watch } from "./jobs.js";
 
 const cleanup = new Cleanup();

@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { type TestContext, test } from "node:test";
-import { HistoryDamagedError } from "../../services/journal/packed.js";
 import type { FilePath } from "../../services/model/path.js";
 import { collected } from "../../services/restore/batches.js";
 import { Comparison } from "../../services/restore/comparison.js";
@@ -12,7 +11,8 @@ import type { Job } from "../../services/restore/job.js";
 import { ManagedPaths } from "../../services/restore/managed-paths.js";
 import type { Means } from "../../services/restore/means.js";
 import { Selection } from "../../services/restore/selection.js";
-import { ioError, World } from "../regress/core.js";
+import { HistoryDamagedError } from "../../services/storage/journal/packed.js";
+import { ioError, World } from "../support/core.js";
 
 const BAD = "tree/b" as FilePath;
 const PATHS = ["tree/a", BAD, "tree/c"];

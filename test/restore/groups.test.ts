@@ -7,8 +7,8 @@ import { eachOf } from "../../services/model/each.js";
 import type { FilePath } from "../../services/model/path.js";
 import { isWholeGroup, withGroups } from "../../services/restore/groups.js";
 import { blank, type Step } from "../../services/restore/step.js";
-import { Cleanup } from "../cluster/cleanup.js";
 import { Cluster } from "../crash/cluster.js";
+import { Cleanup } from "../support/cleanup.js";
 import { assertTree, now, planOf, run, start, treeOf, undoOf, watch } from "./jobs.js";
 
 const stepOf = (sizeBytes: number, more: Partial<Step> = {}): Step => ({

@@ -15,7 +15,7 @@ import {
   type StartRestoreRequestSchema,
 } from "@safefile/client";
 import { readXattrs } from "../../services/volume/native.js";
-import { snapshotTree } from "../cluster/volume.js";
+import { snapshotTree } from "../support/volume.js";
 
 export type Request = MessageInitShape<typeof StartRestoreRequestSchema>;
 

@@ -6,7 +6,7 @@ import { isDeepStrictEqual } from "node:util";
 import { OverwritePolicy, RestoreAction, type SafefileClient } from "@safefile/client";
 import fc from "fast-check";
 import { served } from "../clients/served.js";
-import { snapshotTree } from "../cluster/volume.js";
+import { snapshotTree } from "../support/volume.js";
 import { assertTree, now, planOf, type Request, run, treeOf, undoOf } from "./jobs.js";
 
 const RUNS = Number(process.env.SAFEFILE_TEST_RESTORE_TREES ?? 25);

@@ -8,8 +8,8 @@ import { JobStore } from "../../services/restore/job-store.js";
 import { Recorder, SupersededError, UNLOGGED_MAX } from "../../services/restore/recorder.js";
 import { blank, type Step } from "../../services/restore/step.js";
 import { PosixVolume } from "../../services/volume/posix.js";
-import { Cleanup } from "../cluster/cleanup.js";
-import { tempVolume } from "../cluster/volume.js";
+import { Cleanup } from "../support/cleanup.js";
+import { tempVolume } from "../support/volume.js";
 
 const STEP: Step = { ...blank, path: "file" as FilePath, type: "file", action: "RESTORED" };
 const JOB = { id: "job", request: {} } as Job;

@@ -3,12 +3,12 @@ import { existsSync, readFileSync, rmSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { AccessDeniedError, OutcomeUnknownError } from "../../services/errors/index.js";
 import type { FilePath } from "../../services/model/path.js";
-import type { Submit } from "../../services/pipeline/submit.js";
 import type { Job } from "../../services/restore/job.js";
 import type { Means } from "../../services/restore/means.js";
 import { Restoring } from "../../services/restore/restoring.js";
 import { blank, type Step } from "../../services/restore/step.js";
-import { World } from "../regress/core.js";
+import type { Submit } from "../../services/write/pipeline/submit.js";
+import { World } from "../support/core.js";
 
 const PATHS = ["top/a/1", "top/b/c/2"] as FilePath[];
 const NEVER = new AbortController().signal;

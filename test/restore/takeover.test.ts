@@ -16,8 +16,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { isReason, RestoreAction, SafefileClient } from "@safefile/client";
 import { eachOf } from "../../services/model/each.js";
-import { Cleanup } from "../cluster/cleanup.js";
-import type { Replica } from "../cluster/replica.js";
+import { Cleanup } from "../support/cleanup.js";
+import type { Replica } from "../support/replica.js";
 import { Guarded } from "../system/guarded.js";
 import { asOf, assertTree, now, run, start, treeOf, undoOf, until, watch } from "./jobs.js";
 

@@ -1,13 +1,13 @@
 import { createHash } from "node:crypto";
-import type { Engine } from "../../services/engine.js";
 import { SafeOperationError } from "../../services/errors/index.js";
 import type { Intent, Source } from "../../services/model/operation-request.js";
 import type { FilePath } from "../../services/model/path.js";
+import type { Engine } from "../../services/replica/engine.js";
 import { codeOf } from "../../services/volume/volume.js";
+import { Violation, type World } from "./cluster.js";
 import type { Asked, Attempt, Request } from "./ledger.js";
 import { PATHS } from "./paths.js";
 import type { Replica } from "./replica.js";
-import { Violation, type World } from "./world.js";
 
 const TRIES_MAX = 12;
 /** After these errors the caller does not repeat the request: they are about the file, and not about the moment. */

@@ -1,9 +1,9 @@
 import { createHash } from "node:crypto";
 import { EventEmitter } from "node:events";
 import type { Redis } from "ioredis";
-import { stampOf } from "../../services/indexing/recent-requests.js";
-import { BOOK } from "../../services/leases/script.js";
-import { FakeLockTable } from "../leases/fake-lock-table.js";
+import { stampOf } from "../../services/index/feed/recent-requests.js";
+import { BOOK } from "../../services/locks/leases/script.js";
+import { FakeLockTable } from "../locks/leases/fake-lock-table.js";
 
 interface Value {
   readonly value: string | Map<string, Buffer> | Set<string>;
@@ -27,18 +27,18 @@ const holds = (redis: FakeRedis, prefix: string, claim: unknown): boolean =>
  * neither evicts nor counts keys, so request ids have their own keys, and an index that exists is complete.
  */
 const SCRIPTS: Readonly<Record<string, Script>> = {
-  // services/index: LOOK_UP
+  // services/index/redis: LOOK_UP
   "4770d6480ff4faa2f9dd3ba92e4a33e55b70d887": (redis, prefix, keys) => [
     redis.get(`${prefix}ready`),
     ...keys.map(text).map((key) => (key.startsWith("r") ? redis.get(prefix + key) : redis.hget(prefix + key, "h"))),
     redis.hget(`${prefix}counts`, "stamp") ?? "0",
   ],
-  // services/index: STATE
+  // services/index/redis: STATE
   "621af7edd19a5db6acd5adc599de0995b5bd9c18": (redis, prefix) =>
     redis.get(`${prefix}ready`) === null ? null : "whole",
-  // services/index: NOTE_OLDER
+  // services/index/redis: NOTE_OLDER
   e80e5d5d4318128356bd6046d6b12b98d367a671: () => 1,
-  // services/index: PATHS
+  // services/index/redis: PATHS
   d74e13066d0204957474d0a15aa2a2b700b50b3c: (redis, prefix, [from, to, count]) =>
     redis.get(`${prefix}ready`) === null ? null : redis.range(`${prefix}paths`, text(from), text(to), Number(count)),
   // Simulations watch no files, so the log of changes is left out.
@@ -71,22 +71,22 @@ const SCRIPTS: Readonly<Record<string, Script>> = {
     if (watermark < sequence) redis.hset(key, own, String(sequence));
     return -1;
   },
-  // services/index: CLAIM_REBUILD
+  // services/index/redis: CLAIM_REBUILD
   "9389e5f6e2e2aca5276e040353970b469332d036": (redis, prefix, [claim, ms]) => {
     if (redis.get(`${prefix}rebuilding`) !== null) return 0;
     redis.set(`${prefix}rebuilding`, text(claim), Number(ms));
     return 1;
   },
-  // services/index: FORGET
+  // services/index/redis: FORGET
   "697724835d99c9d4456d8d609466bdf18e2c59a0": (redis, prefix, [claim, ...keys]) => {
     if (!holds(redis, prefix, claim)) return 0;
     for (const key of keys) redis.del(text(key));
     return 1;
   },
-  // services/index: RENEW_REBUILD
+  // services/index/redis: RENEW_REBUILD
   "0931d35063f9c16fed51dc824213a1b4a8a30175": (redis, prefix, [claim, ms]) =>
     holds(redis, prefix, claim) && redis.expire(`${prefix}rebuilding`, Number(ms)) ? 1 : 0,
-  // services/index: END_REBUILD
+  // services/index/redis: END_REBUILD
   "451c6e13697be337cfb9bd8f97646821003de823": (redis, prefix, [claim, built]) => {
     if (!holds(redis, prefix, claim)) return 0;
     redis.set(`${prefix}ready`, text(built));
@@ -212,7 +212,7 @@ export interface RedisMeddling {
 
 type Command = [name: string, args: unknown[]];
 
-/** One connection: the part of ioredis that services/index and services/leases use. */
+/** One connection: the part of ioredis that services/index/redis and services/locks/leases use. */
 export class FakeRedisClient extends EventEmitter {
   readonly status = "ready";
 

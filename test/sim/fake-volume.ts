@@ -12,9 +12,9 @@ import {
   NotPlainError,
   oneByOne,
   type Stat,
+  succeeded,
   unless,
   type Volume,
-  went,
   type Xattrs,
 } from "../../services/volume/volume.js";
 import { type FakeDisk, failure, type Place } from "./fake-disk.js";
@@ -172,7 +172,7 @@ export class FakeVolume implements Volume {
       const directory = parts.slice(0, depth).join("/") as FilePath;
       const name = await this.locate(directory);
       const making = this.naming("mkdir", name, () => void this.disk.makeDirectory(this.place(name), 0o755));
-      if (await went(making, ["EEXIST"])) made.push(directory);
+      if (await succeeded(making, ["EEXIST"])) made.push(directory);
     }
   }
 
@@ -182,7 +182,7 @@ export class FakeVolume implements Volume {
   async removeEmpty(directories: readonly FilePath[]): Promise<void> {
     for (const directory of directories.toReversed()) {
       const name = await unless(["ENOENT"], this.locate(directory));
-      if (name && !(await went(this.removeDirectory(name), ["ENOTEMPTY", "EEXIST", "ENOENT"]))) return;
+      if (name && !(await succeeded(this.removeDirectory(name), ["ENOTEMPTY", "EEXIST", "ENOENT"]))) return;
     }
   }
 

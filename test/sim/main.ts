@@ -2,7 +2,7 @@
  * `make sim`: runs many seeds and prints what happened in them. SEEDS is their number, FROM the first one, FLAVOUR
  * loose or ordered. With COMPACT=1, all replicas compact the history meanwhile.
  */
-import { laneCounts } from "../../services/volume/lane/lane.js";
+import { laneCounts } from "../../services/storage/protocol/lane/counts.js";
 import type { Flavour } from "./fake-disk.js";
 import { runSeed } from "./run.js";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
+import type { World } from "./cluster.js";
 import { FileInode } from "./inode.js";
 import { PATHS } from "./paths.js";
-import type { World } from "./world.js";
 
 /** The mishaps. Each must happen in a run of many seeds, or the run proves little. */
 export const HAPPENINGS = [

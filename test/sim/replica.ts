@@ -1,10 +1,10 @@
 import type { Config } from "../../services/config/config.js";
-import { buildEngine, type Engine } from "../../services/engine.js";
-import { Index } from "../../services/index/index.js";
-import { Leases } from "../../services/leases/leases.js";
-import { inline } from "../../services/packs/work.js";
-import { openFormat } from "../../services/protocol/format.js";
-import { isAlone } from "../../services/protocol/incarnation.js";
+import { inline } from "../../services/history/packs/work.js";
+import { Index } from "../../services/index/redis/index.js";
+import { Leases } from "../../services/locks/leases/leases.js";
+import { buildEngine, type Engine } from "../../services/replica/engine.js";
+import { openFormat } from "../../services/storage/protocol/format.js";
+import { isAlone } from "../../services/storage/protocol/incarnation.js";
 import type { Host, ProcessIdentity } from "../../services/volume/process.js";
 import { type FakeRedis, FakeRedisClient, type RedisMeddling } from "./fake-redis.js";
 import type { FakeVolume } from "./fake-volume.js";
@@ -28,7 +28,7 @@ export interface Ground {
   warn(what: string, error: unknown): void;
 }
 
-/** The life of one replica: the same steps as in services/replica.ts, without gRPC. */
+/** The life of one replica: the same steps as in services/replica/replica.ts, without gRPC. */
 export class Replica {
   engine: Engine | undefined;
   isServing = false;

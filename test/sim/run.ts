@@ -1,16 +1,16 @@
 import assert from "node:assert/strict";
-import type { Engine } from "../../services/engine.js";
 import type { FilePath } from "../../services/model/path.js";
 import { pathHash } from "../../services/model/path.js";
-import { openFormat } from "../../services/protocol/format.js";
-import { isInnerDirectory } from "../../services/protocol/staging.js";
+import type { Engine } from "../../services/replica/engine.js";
+import { openFormat } from "../../services/storage/protocol/format.js";
+import { isInnerDirectory } from "../../services/storage/protocol/staging.js";
 import { Client } from "./client.js";
+import { World } from "./cluster.js";
 import type { Flavour } from "./fake-disk.js";
 import { FakeVolume } from "./fake-volume.js";
 import type { Told } from "./ledger.js";
 import { PATHS } from "./paths.js";
 import type { Replica } from "./replica.js";
-import { World } from "./world.js";
 
 export interface Result {
   readonly seed: number;

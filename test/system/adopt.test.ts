@@ -4,10 +4,10 @@ import path from "node:path";
 import { after, before, test } from "node:test";
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { type AdoptFileRequestSchema, type AdoptFileResponse, FileOpsService, RevisionKind } from "@safefile/client";
-import { safefile } from "../clients/cli.js";
-import { Cleanup } from "../cluster/cleanup.js";
-import { type Answer, ask } from "./raw.js";
-import { startWorld, stateOf, type World } from "./world.js";
+import { Cleanup } from "../support/cleanup.js";
+import { safefile } from "../support/cli.js";
+import { type Answer, ask } from "../support/raw.js";
+import { startWorld, stateOf, type World } from "../support/world.js";
 
 const cleanup = new Cleanup();
 let world: World;

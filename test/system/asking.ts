@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import type { DescMethod, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import { RevisionKind } from "../../services/gen/safefile/v1/common_pb.js";
 import { RecoveryService } from "../../services/gen/safefile/v1/recovery_service_pb.js";
-import { ask } from "./raw.js";
-import { stateOf, type World } from "./world.js";
+import { ask } from "../support/raw.js";
+import { stateOf, type World } from "../support/world.js";
 
 /** Short forms of calls to a world's replica. */
 export class Asking {

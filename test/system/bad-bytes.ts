@@ -1,5 +1,5 @@
+import { ask, type Call } from "../support/raw.js";
 import { admin, type BadCase, file, locking, recovery } from "./bad-case.js";
-import { ask, type Call } from "./raw.js";
 
 // Field 2 is the path in most requests. Here it holds bytes that are not UTF-8, or the message ends inside it.
 const BYTES: readonly (readonly [what: string, bytes: Buffer])[] = [

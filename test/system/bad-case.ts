@@ -8,7 +8,7 @@ import {
 } from "../../services/gen/safefile/v1/file_ops_service_pb.js";
 import { LockService } from "../../services/gen/safefile/v1/lock_service_pb.js";
 import { RecoveryService, type StartRestoreRequestSchema } from "../../services/gen/safefile/v1/recovery_service_pb.js";
-import { ask, type Call } from "./raw.js";
+import { ask, type Call } from "../support/raw.js";
 
 /** A bad request and the answer that it must get. */
 export interface BadCase {

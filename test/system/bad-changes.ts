@@ -2,8 +2,8 @@
 import { create } from "@bufbuild/protobuf";
 import { TimestampSchema } from "@bufbuild/protobuf/wkt";
 import { PreconditionSchema } from "../../services/gen/safefile/v1/common_pb.js";
+import { ask, type Call } from "../support/raw.js";
 import { ACTIONS, type BadCase, EDITS, file, type Options, SMALL, type Step, step } from "./bad-case.js";
-import { ask, type Call } from "./raw.js";
 
 const MIB = 1024 * 1024;
 const ALL_BITS = 2n ** 63n - 1n;

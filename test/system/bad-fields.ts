@@ -4,6 +4,7 @@ import { crc32c } from "@node-rs/crc32";
 import type { DrainReplicaRequestSchema, EventSeverity } from "../../services/gen/safefile/v1/admin_service_pb.js";
 import { PreconditionSchema } from "../../services/gen/safefile/v1/common_pb.js";
 import { OverwritePolicy } from "../../services/gen/safefile/v1/recovery_service_pb.js";
+import { ask, type Call } from "../support/raw.js";
 import {
   admin,
   type BadCase,
@@ -20,7 +21,6 @@ import {
 } from "./bad-case.js";
 import { BAD_CHANGES } from "./bad-changes.js";
 import { BAD_LOCKS } from "./bad-locks.js";
-import { ask, type Call } from "./raw.js";
 
 const MIB = 1024 * 1024;
 const token = (text: string) => Buffer.from(text).toString("base64url");

@@ -3,9 +3,9 @@ import { mkdir, mkdtemp, rm, symlink, writeFile } from "node:fs/promises";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import path from "node:path";
+import { ask } from "../support/raw.js";
+import type { World } from "../support/world.js";
 import { file } from "./bad-case.js";
-import { ask } from "./raw.js";
-import type { World } from "./world.js";
 
 /** Tries to make a device file. Only root may do that, and not in every sandbox. */
 export function devicesCanBeMade(directory: string): boolean {

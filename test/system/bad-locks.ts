@@ -5,8 +5,8 @@ import {
   type LockMode,
   LockScope,
 } from "../../services/gen/safefile/v1/lock_service_pb.js";
+import { ask, type Call } from "../support/raw.js";
 import { type BadCase, locking } from "./bad-case.js";
-import { ask, type Call } from "./raw.js";
 
 type Request = Omit<MessageInitShape<typeof AcquireLockRequestSchema>, "$typeName">;
 

@@ -1,5 +1,5 @@
+import { ask } from "../support/raw.js";
 import { ACTIONS, type BadCase, file, PATHS } from "./bad-case.js";
-import { ask } from "./raw.js";
 
 const nfd = "cafe\u0301.txt";
 

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { jsonLines, safefile, tempDir } from "../clients/cli.js";
-import { Cleanup } from "../cluster/cleanup.js";
-import { startWorld } from "./world.js";
+import { Cleanup } from "../support/cleanup.js";
+import { jsonLines, safefile, tempDir } from "../support/cli.js";
+import { startWorld } from "../support/world.js";
 
 const MiB = 1024 * 1024;
 

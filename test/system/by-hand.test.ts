@@ -3,12 +3,12 @@ import { mkdir, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { after, before, test } from "node:test";
 import type { SafefileClient } from "@safefile/client";
-import { Cleanup } from "../cluster/cleanup.js";
-import { startRedis } from "../cluster/redis.js";
-import { startReplica } from "../cluster/replica.js";
-import { type AclEntry, hand, rightsAt, setAcl } from "../cluster/rights.js";
-import { tempVolume } from "../cluster/volume.js";
-import { connect, startWorld, type World } from "./world.js";
+import { Cleanup } from "../support/cleanup.js";
+import { startRedis } from "../support/redis.js";
+import { startReplica } from "../support/replica.js";
+import { type AclEntry, hand, rightsAt, setAcl } from "../support/rights.js";
+import { tempVolume } from "../support/volume.js";
+import { connect, startWorld, type World } from "../support/world.js";
 
 const TEAM = 2000;
 const SOMEBODY = 1234;

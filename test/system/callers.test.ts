@@ -7,11 +7,11 @@ import { after, before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as grpc from "@grpc/grpc-js";
 import { IncidentKind, isReason, SafefileClient, SafefileError } from "@safefile/client";
-import { Authority, type Pair } from "../cluster/authority.js";
-import { Cleanup } from "../cluster/cleanup.js";
-import { type Redis, startRedis } from "../cluster/redis.js";
-import { type Replica, startReplica } from "../cluster/replica.js";
-import { tempVolume } from "../cluster/volume.js";
+import { Authority, type Pair } from "../support/authority.js";
+import { Cleanup } from "../support/cleanup.js";
+import { type Redis, startRedis } from "../support/redis.js";
+import { type Replica, startReplica } from "../support/replica.js";
+import { tempVolume } from "../support/volume.js";
 
 const cleanup = new Cleanup();
 after(() => cleanup.end());

@@ -6,10 +6,10 @@ import type { MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import { type MutationResult, RevisionKind } from "../../services/gen/safefile/v1/common_pb.js";
 import { FileOpsService, type TransactionOperationSchema } from "../../services/gen/safefile/v1/file_ops_service_pb.js";
 import { RecoveryService } from "../../services/gen/safefile/v1/recovery_service_pb.js";
-import { Cleanup } from "../cluster/cleanup.js";
+import { Cleanup } from "../support/cleanup.js";
+import { ask } from "../support/raw.js";
+import { startWorld, type World } from "../support/world.js";
 import { Asking } from "./asking.js";
-import { ask } from "./raw.js";
-import { startWorld, type World } from "./world.js";
 
 type Step = MessageInitShape<typeof TransactionOperationSchema>;
 

@@ -4,11 +4,11 @@ import { chmod, mkdir, readFile, rm, stat, symlink, writeFile } from "node:fs/pr
 import path from "node:path";
 import test, { type TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { jsonLines, safefile, tempDir } from "../clients/cli.js";
-import { Cleanup } from "../cluster/cleanup.js";
-import { startRedis } from "../cluster/redis.js";
-import { startReplica } from "../cluster/replica.js";
-import { snapshotTree, tempVolume } from "../cluster/volume.js";
+import { Cleanup } from "../support/cleanup.js";
+import { jsonLines, safefile, tempDir } from "../support/cli.js";
+import { startRedis } from "../support/redis.js";
+import { startReplica } from "../support/replica.js";
+import { snapshotTree, tempVolume } from "../support/volume.js";
 
 const MIB = 1024 * 1024;
 

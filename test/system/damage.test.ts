@@ -4,10 +4,10 @@ import { lstat, open, readdir, readFile, rm, truncate, utimes } from "node:fs/pr
 import path from "node:path";
 import { after, before, type TestContext, test } from "node:test";
 import { FileOpsService, RecoveryService, RestoreState, SafefileError } from "@safefile/client";
-import { Cleanup } from "../cluster/cleanup.js";
-import { startReplica } from "../cluster/replica.js";
-import { type Answer, ask } from "./raw.js";
-import { connect, startWorld, stateOf, type World } from "./world.js";
+import { Cleanup } from "../support/cleanup.js";
+import { type Answer, ask } from "../support/raw.js";
+import { startReplica } from "../support/replica.js";
+import { connect, startWorld, stateOf, type World } from "../support/world.js";
 
 const cleanup = new Cleanup();
 let world: World;

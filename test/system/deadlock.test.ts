@@ -3,12 +3,12 @@ import { readFile } from "node:fs/promises";
 import path from "node:path";
 import test from "node:test";
 import { isReason } from "@safefile/client";
-import { Leases } from "../../services/leases/leases.js";
-import { listAll } from "../../services/leases/view.js";
-import { Cleanup } from "../cluster/cleanup.js";
-import { LIMITS as SHARED } from "../leases/servers.js";
-import { wish } from "../leases/wish.js";
-import { startWorld, stateOf } from "./world.js";
+import { Leases } from "../../services/locks/leases/leases.js";
+import { listAll } from "../../services/locks/leases/view.js";
+import { LIMITS as SHARED } from "../locks/leases/servers.js";
+import { wish } from "../locks/leases/wish.js";
+import { Cleanup } from "../support/cleanup.js";
+import { startWorld, stateOf } from "../support/world.js";
 
 const LIMITS = {
   ...SHARED,

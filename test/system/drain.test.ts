@@ -12,18 +12,18 @@ import {
   type WatchEventsResponse,
 } from "@safefile/client";
 import { Redis as RedisClient } from "ioredis";
-import { BOOK } from "../../services/leases/script.js";
-import { textOf } from "../../services/leases/server.js";
+import { BOOK } from "../../services/locks/leases/script.js";
+import { textOf } from "../../services/locks/leases/server.js";
 import type { LeaseId } from "../../services/model/operation.js";
-import { Cleanup } from "../cluster/cleanup.js";
-import { startRedis } from "../cluster/redis.js";
-import { type Replica, startReplica } from "../cluster/replica.js";
-import { tempVolume } from "../cluster/volume.js";
-import { wish } from "../leases/wish.js";
+import { wish } from "../locks/leases/wish.js";
+import { Cleanup } from "../support/cleanup.js";
+import { type Answer, ask, type RawClient } from "../support/raw.js";
+import { startRedis } from "../support/redis.js";
+import { type Replica, startReplica } from "../support/replica.js";
+import { tempVolume } from "../support/volume.js";
+import { connect } from "../support/world.js";
 import { admin, file, LARGE, locking, recovery } from "./bad-case.js";
 import { health } from "./health.js";
-import { type Answer, ask, type RawClient } from "./raw.js";
-import { connect } from "./world.js";
 
 const WRITERS = 16;
 // Both terms are longer than the test, so no replica can take over a path or an incarnation by waiting.

@@ -9,10 +9,10 @@ import { create, toBinary } from "@bufbuild/protobuf";
 import * as grpc from "@grpc/grpc-js";
 import { FileOpsService, type TransactionOperationSchema } from "../../services/gen/safefile/v1/file_ops_service_pb.js";
 import { RecoveryService } from "../../services/gen/safefile/v1/recovery_service_pb.js";
-import { Cleanup } from "../cluster/cleanup.js";
+import { Cleanup } from "../support/cleanup.js";
+import { ask } from "../support/raw.js";
+import { startWorld, stateOf, type World } from "../support/world.js";
 import { Asking } from "./asking.js";
-import { ask } from "./raw.js";
-import { startWorld, stateOf, type World } from "./world.js";
 
 type Step = MessageInitShape<typeof TransactionOperationSchema>;
 

@@ -1,5 +1,5 @@
 /** The server, whose journal flushes fail after a SIGUSR2. */
-import { failNext } from "../regress/faults.js";
+import { failNext } from "../support/fs-faults.js";
 
 process.on("SIGUSR2", () => failNext("fdatasync", /\.safefile\/journal\//));
 await import("../../services/main.js");

@@ -4,8 +4,8 @@ import { chmod, lstat, readdir, readFile } from "node:fs/promises";
 import path from "node:path";
 import { after, before, test } from "node:test";
 import { isReason, type MutationResult, RevisionKind, SafefileError, Stage } from "@safefile/client";
-import { Cleanup } from "../cluster/cleanup.js";
-import { startWorld, stateOf, type World } from "./world.js";
+import { Cleanup } from "../support/cleanup.js";
+import { startWorld, stateOf, type World } from "../support/world.js";
 
 const KIB = 1024;
 const MIB = 1024 * KIB;

@@ -8,12 +8,12 @@ import * as grpc from "@grpc/grpc-js";
 import { isReason, SafefileClient } from "@safefile/client";
 import { exportJWK, generateKeyPair, SignJWT } from "jose";
 import { FileOpsService } from "../../services/gen/safefile/v1/file_ops_service_pb.js";
-import { Authority } from "../cluster/authority.js";
-import { Cleanup } from "../cluster/cleanup.js";
-import { type Redis, startRedis } from "../cluster/redis.js";
-import { startReplica } from "../cluster/replica.js";
-import { tempVolume } from "../cluster/volume.js";
-import { ask, RawClient } from "./raw.js";
+import { Authority } from "../support/authority.js";
+import { Cleanup } from "../support/cleanup.js";
+import { ask, RawClient } from "../support/raw.js";
+import { type Redis, startRedis } from "../support/redis.js";
+import { startReplica } from "../support/replica.js";
+import { tempVolume } from "../support/volume.js";
 
 const cleanup = new Cleanup();
 after(() => cleanup.end());

@@ -4,11 +4,11 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import type { DescMethod, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
-import type { Cleanup } from "../cluster/cleanup.js";
-import { type Redis, startRedis } from "../cluster/redis.js";
-import { type Replica, startReplica } from "../cluster/replica.js";
-import { tempVolume } from "../cluster/volume.js";
-import { type Answer, ask, RawClient } from "./raw.js";
+import type { Cleanup } from "../support/cleanup.js";
+import { type Answer, ask, RawClient } from "../support/raw.js";
+import { type Redis, startRedis } from "../support/redis.js";
+import { type Replica, startReplica } from "../support/replica.js";
+import { tempVolume } from "../support/volume.js";
 
 /** A caller with a token of its own. */
 export class Caller {

@@ -1,4 +1,4 @@
-import type { RawClient } from "./raw.js";
+import type { RawClient } from "../support/raw.js";
 
 const NAMES = ["UNKNOWN", "SERVING", "NOT_SERVING", "SERVICE_UNKNOWN"];
 const DEADLINE_MS = 10_000;

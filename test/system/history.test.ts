@@ -11,9 +11,9 @@ import {
   RecoveryService,
   type Revision,
 } from "@safefile/client";
-import { Cleanup } from "../cluster/cleanup.js";
-import { ask } from "./raw.js";
-import { startWorld, type World } from "./world.js";
+import { Cleanup } from "../support/cleanup.js";
+import { ask } from "../support/raw.js";
+import { startWorld, type World } from "../support/world.js";
 
 const cleanup = new Cleanup();
 let world: World;

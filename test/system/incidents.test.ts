@@ -13,14 +13,14 @@ import {
 } from "@safefile/client";
 import { Redis } from "ioredis";
 import { type FilePath, pathHash } from "../../services/model/path.js";
-import { Cleanup } from "../cluster/cleanup.js";
-import { startRedis } from "../cluster/redis.js";
-import { type Replica, startReplica } from "../cluster/replica.js";
-import { tempVolume } from "../cluster/volume.js";
 import { Freezable, whyNoFreezing } from "../faults/frozen.js";
+import { Cleanup } from "../support/cleanup.js";
+import { ask } from "../support/raw.js";
+import { startRedis } from "../support/redis.js";
+import { type Replica, startReplica } from "../support/replica.js";
+import { tempVolume } from "../support/volume.js";
+import { connect, flush, startWorld } from "../support/world.js";
 import { admin, file, recovery } from "./bad-case.js";
-import { ask } from "./raw.js";
-import { connect, flush, startWorld } from "./world.js";
 
 const FAST = { SAFEFILE_HEARTBEAT_MS: "100", SAFEFILE_WATCH_POLL_MS: "50", SAFEFILE_WATCH_HEARTBEAT_MS: "50" };
 const OTHER_BOOT = "00000000-0000-4000-8000-000000000000";

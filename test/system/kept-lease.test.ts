@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Cleanup } from "../cluster/cleanup.js";
-import { startRedis } from "../cluster/redis.js";
-import { startReplica } from "../cluster/replica.js";
-import { tempVolume } from "../cluster/volume.js";
+import { Cleanup } from "../support/cleanup.js";
+import { ask } from "../support/raw.js";
+import { startRedis } from "../support/redis.js";
+import { startReplica } from "../support/replica.js";
+import { tempVolume } from "../support/volume.js";
+import { connect } from "../support/world.js";
 import { file } from "./bad-case.js";
-import { ask } from "./raw.js";
-import { connect } from "./world.js";
 
 test("under a kept lease, a change is answered without waiting for Redis", async (t) => {
   const cleanup = Cleanup.of(t);

@@ -14,9 +14,9 @@ import {
   LockService,
   RecoveryService,
 } from "@safefile/client";
-import { Cleanup } from "../cluster/cleanup.js";
-import { ask } from "./raw.js";
-import { startWorld, type World } from "./world.js";
+import { Cleanup } from "../support/cleanup.js";
+import { ask } from "../support/raw.js";
+import { startWorld, type World } from "../support/world.js";
 
 /** The largest message that the client libraries of all languages accept by default. */
 const CLIENT_BYTES_MAX = 4 * 1024 * 1024;

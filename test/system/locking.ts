@@ -10,10 +10,10 @@ import {
   SafefileClient,
   SafefileError,
 } from "@safefile/client";
-import { Cleanup } from "../cluster/cleanup.js";
-import { type Redis, startRedis } from "../cluster/redis.js";
-import { type Replica, startReplica } from "../cluster/replica.js";
-import { tempVolume } from "../cluster/volume.js";
+import { Cleanup } from "../support/cleanup.js";
+import { type Redis, startRedis } from "../support/redis.js";
+import { type Replica, startReplica } from "../support/replica.js";
+import { tempVolume } from "../support/volume.js";
 
 /** Several replicas on one volume, the lock servers that they share, and one client per replica. */
 export class Cluster {

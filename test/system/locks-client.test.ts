@@ -5,7 +5,7 @@ import { after, before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { isReason, type SafefileClient } from "@safefile/client";
-import { jsonLines, safefile, tempDir } from "../clients/cli.js";
+import { jsonLines, safefile, tempDir } from "../support/cli.js";
 import { Cluster, reasonOf } from "./locking.js";
 
 const cluster = new Cluster();

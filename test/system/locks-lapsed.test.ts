@@ -4,7 +4,7 @@ import path from "node:path";
 import { after, before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { SafefileClient } from "@safefile/client";
-import { LockRecords } from "../../services/client-locks/records.js";
+import { LockRecords } from "../../services/locks/client-locks/records.js";
 import type { LeaseId } from "../../services/model/operation.js";
 import { PosixVolume } from "../../services/volume/posix.js";
 import { Cluster, reasonOf } from "./locking.js";

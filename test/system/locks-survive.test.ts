@@ -4,9 +4,9 @@ import path from "node:path";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type SafefileClient, SafefileError } from "@safefile/client";
-import { type Redis, startRedis } from "../cluster/redis.js";
+import { type Redis, startRedis } from "../support/redis.js";
+import { flush } from "../support/world.js";
 import { acquire, Cluster, exclusive, reasonOf, release, renew, shared, tokenOf, tree, writeUnder } from "./locking.js";
-import { flush } from "./world.js";
 
 /** A lock server that lost its data does not vote for one lease term, unless no lease can be out. */
 const FAST = {

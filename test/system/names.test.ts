@@ -3,8 +3,8 @@ import { mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { after, before, test } from "node:test";
 import { SafefileError } from "@safefile/client";
-import { Cleanup } from "../cluster/cleanup.js";
-import { startWorld, type World } from "./world.js";
+import { Cleanup } from "../support/cleanup.js";
+import { startWorld, type World } from "../support/world.js";
 
 const cleanup = new Cleanup();
 let world: World;

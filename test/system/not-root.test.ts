@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { chmod, chown, mkdir, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { test } from "node:test";
-import { Cleanup } from "../cluster/cleanup.js";
-import { startRedis } from "../cluster/redis.js";
-import { startReplica } from "../cluster/replica.js";
-import { type AclEntry, hand, rightsAt, setAcl } from "../cluster/rights.js";
-import { tempVolume } from "../cluster/volume.js";
-import { connect } from "./world.js";
+import { Cleanup } from "../support/cleanup.js";
+import { startRedis } from "../support/redis.js";
+import { startReplica } from "../support/replica.js";
+import { type AclEntry, hand, rightsAt, setAcl } from "../support/rights.js";
+import { tempVolume } from "../support/volume.js";
+import { connect } from "../support/world.js";
 
 const SERVICE = 1234;
 const TEAM = 2000;

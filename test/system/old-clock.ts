@@ -1,9 +1,9 @@
 import { readdir, readFile, stat, utimes, writeFile } from "node:fs/promises";
 import path from "node:path";
-import { decodeFrame, encodeHeader, FRAME_HEADER_BYTES, FrameType } from "../../services/journal/frame.js";
-import { decodeOperation, encodeOperation } from "../../services/journal/record.js";
 import { type IncarnationId, incarnationBytes } from "../../services/model/operation.js";
 import type { OperationRecord } from "../../services/model/record.js";
+import { decodeFrame, encodeHeader, FRAME_HEADER_BYTES, FrameType } from "../../services/storage/journal/frame.js";
+import { decodeOperation, encodeOperation } from "../../services/storage/journal/record.js";
 
 /**
  * Changes the dates of the operations in a volume's journals to those of an earlier version. No replica may serve the

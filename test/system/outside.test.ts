@@ -4,8 +4,8 @@ import { chmod, link, lstat, mkdir, readFile, rename, rm, truncate, unlink, utim
 import path from "node:path";
 import { after, before, test } from "node:test";
 import { isReason, RevisionKind } from "@safefile/client";
-import { Cleanup } from "../cluster/cleanup.js";
-import { startWorld, type World } from "./world.js";
+import { Cleanup } from "../support/cleanup.js";
+import { startWorld, type World } from "../support/world.js";
 
 const cleanup = new Cleanup();
 let world: World;

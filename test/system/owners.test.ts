@@ -6,11 +6,11 @@ import path from "node:path";
 import { after, before, test } from "node:test";
 import { Metadata } from "@grpc/grpc-js";
 import { isReason, RestoreState, SafefileClient } from "@safefile/client";
-import { Authority } from "../cluster/authority.js";
-import { Cleanup } from "../cluster/cleanup.js";
-import { startRedis } from "../cluster/redis.js";
-import { startReplica } from "../cluster/replica.js";
-import { tempVolume } from "../cluster/volume.js";
+import { Authority } from "../support/authority.js";
+import { Cleanup } from "../support/cleanup.js";
+import { startRedis } from "../support/redis.js";
+import { startReplica } from "../support/replica.js";
+import { tempVolume } from "../support/volume.js";
 import { received, UploadStream } from "./upload-stream.js";
 
 const cleanup = new Cleanup();

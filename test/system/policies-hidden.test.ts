@@ -4,11 +4,11 @@ import { after, before, test } from "node:test";
 import { toJson } from "@bufbuild/protobuf";
 import type { WatchFilesResponse } from "../../services/gen/safefile/v1/file_ops_service_pb.js";
 import { LockScope } from "../../services/gen/safefile/v1/lock_service_pb.js";
-import { Cleanup } from "../cluster/cleanup.js";
-import type { Replica } from "../cluster/replica.js";
+import { Cleanup } from "../support/cleanup.js";
+import { type Answer, ask, type Call } from "../support/raw.js";
+import type { Replica } from "../support/replica.js";
 import { file, locking, now, PATHS, recovery, SMALL, upload } from "./bad-case.js";
 import { type Caller, Guarded } from "./guarded.js";
-import { type Answer, ask, type Call } from "./raw.js";
 
 /** Amy may do everything below `open`, but for `open/zebra`, and may write and not read below `drop`. */
 const RULES = `

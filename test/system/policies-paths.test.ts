@@ -4,9 +4,9 @@ import { type DescField, type DescMessage, type DescMethod, fromJson, type JsonO
 import { status } from "@grpc/grpc-js";
 import { SERVICES } from "../../services/api/grpc/server.js";
 import type { WriteFilesResponse } from "../../services/gen/safefile/v1/file_ops_service_pb.js";
-import { Cleanup } from "../cluster/cleanup.js";
+import { Cleanup } from "../support/cleanup.js";
+import { ask } from "../support/raw.js";
 import { type Caller, Guarded } from "./guarded.js";
-import { ask } from "./raw.js";
 
 /** Nothing but the field under test can be the reason why `denied` is refused. */
 const RULES = `

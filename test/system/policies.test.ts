@@ -3,12 +3,12 @@ import { after, before, test } from "node:test";
 import { status } from "@grpc/grpc-js";
 import { SERVICES } from "../../services/api/grpc/server.js";
 import type { WriteFilesResponse } from "../../services/gen/safefile/v1/file_ops_service_pb.js";
-import { Cleanup } from "../cluster/cleanup.js";
-import type { Replica } from "../cluster/replica.js";
+import { Cleanup } from "../support/cleanup.js";
+import { type Answer, ask, type Call } from "../support/raw.js";
+import type { Replica } from "../support/replica.js";
+import { stateOf } from "../support/world.js";
 import { admin, file, locking, PATHS, recovery, SMALL } from "./bad-case.js";
 import { type Caller, Guarded } from "./guarded.js";
-import { type Answer, ask, type Call } from "./raw.js";
-import { stateOf } from "./world.js";
 
 const RULES = `
 permit (principal in Safefile::Group::"all", action, resource);

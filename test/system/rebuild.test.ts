@@ -3,9 +3,9 @@ import { unlink, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { after, before, test } from "node:test";
 import type { Revision } from "@safefile/client";
-import { Cleanup } from "../cluster/cleanup.js";
-import { startReplica } from "../cluster/replica.js";
-import { connect, flush, startWorld, type World } from "./world.js";
+import { Cleanup } from "../support/cleanup.js";
+import { startReplica } from "../support/replica.js";
+import { connect, flush, startWorld, type World } from "../support/world.js";
 
 const cleanup = new Cleanup();
 let world: World;

@@ -4,12 +4,12 @@ import { chmodSync, chownSync, existsSync, mkdirSync, readdirSync, readFileSync,
 import path from "node:path";
 import { type TestContext, test } from "node:test";
 import { SafefileClient } from "@safefile/client";
-import { Cleanup } from "../cluster/cleanup.js";
-import { startRedis } from "../cluster/redis.js";
-import { startReplica } from "../cluster/replica.js";
-import { tempVolume } from "../cluster/volume.js";
 import { type FileSystem, whyNoDisk } from "../faults/disk.js";
 import { SmallDisk } from "../faults/small-disk.js";
+import { Cleanup } from "../support/cleanup.js";
+import { startRedis } from "../support/redis.js";
+import { startReplica } from "../support/replica.js";
+import { tempVolume } from "../support/volume.js";
 
 const NOBODY = 65_534;
 const run = (command: string, ...options: string[]) => execFileSync(command, options, { stdio: "pipe" });

@@ -4,8 +4,8 @@ import path from "node:path";
 import { after, before, test } from "node:test";
 import { RestoreAction, type RestoreOptions, RestoreState, RevisionKind, SafefileError } from "@safefile/client";
 import { Redis } from "ioredis";
-import { Cleanup } from "../cluster/cleanup.js";
-import { startWorld, type World } from "./world.js";
+import { Cleanup } from "../support/cleanup.js";
+import { startWorld, type World } from "../support/world.js";
 
 const cleanup = new Cleanup();
 let world: World;

@@ -4,9 +4,9 @@ import path from "node:path";
 import { after, before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { isReason, RestoreAction, type RestoreOptions, RestoreState } from "@safefile/client";
-import { jsonLines, safefile } from "../clients/cli.js";
-import { Cleanup } from "../cluster/cleanup.js";
-import { startWorld, type World } from "./world.js";
+import { Cleanup } from "../support/cleanup.js";
+import { jsonLines, safefile } from "../support/cli.js";
+import { startWorld, type World } from "../support/world.js";
 
 const cleanup = new Cleanup();
 let world: World;

@@ -3,9 +3,9 @@ import { lstat, mkdir, readFile, symlink, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { after, before, test } from "node:test";
 import { RestoreAction, type RestoreOptions, type RestoreProgress, RestoreState, RevisionKind } from "@safefile/client";
-import { Cleanup } from "../cluster/cleanup.js";
-import { snapshotTree } from "../cluster/volume.js";
-import { startWorld, stateOf, type World } from "./world.js";
+import { Cleanup } from "../support/cleanup.js";
+import { snapshotTree } from "../support/volume.js";
+import { startWorld, stateOf, type World } from "../support/world.js";
 
 const cleanup = new Cleanup();
 let world: World;

@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { readFile, rm, stat, writeFile } from "node:fs/promises";
 import { after, test } from "node:test";
 import { RevisionKind } from "@safefile/client";
-import { jsonLines, safefile } from "../clients/cli.js";
-import { Cleanup } from "../cluster/cleanup.js";
 import { allOf } from "../conformance/typescript/facts.js";
-import { startWorld } from "./world.js";
+import { Cleanup } from "../support/cleanup.js";
+import { jsonLines, safefile } from "../support/cli.js";
+import { startWorld } from "../support/world.js";
 
 const cleanup = new Cleanup();
 after(() => cleanup.end());

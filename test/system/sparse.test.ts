@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { open, readdir, readFile, stat } from "node:fs/promises";
 import path from "node:path";
 import { after, before, test } from "node:test";
-import { Cleanup } from "../cluster/cleanup.js";
-import { startWorld, type World } from "./world.js";
+import { Cleanup } from "../support/cleanup.js";
+import { startWorld, type World } from "../support/world.js";
 
 const MIB = 1024 * 1024;
 const SIZE_BYTES = 48 * MIB + 123;

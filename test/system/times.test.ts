@@ -7,10 +7,10 @@ import type { SafefileClient } from "@safefile/client";
 import type { MutationResult, Revision } from "../../services/gen/safefile/v1/common_pb.js";
 import { FileOpsService } from "../../services/gen/safefile/v1/file_ops_service_pb.js";
 import type { FilePath } from "../../services/model/path.js";
-import { requestSha256 } from "../../services/pipeline/request-digest.js";
-import { Cleanup } from "../cluster/cleanup.js";
-import { ask } from "./raw.js";
-import { startWorld } from "./world.js";
+import { requestSha256 } from "../../services/write/pipeline/request-digest.js";
+import { Cleanup } from "../support/cleanup.js";
+import { ask } from "../support/raw.js";
+import { startWorld } from "../support/world.js";
 
 /** Years ago, and with a fraction of a millisecond. */
 const OLD = { seconds: 1_234_567_890n, nanos: 123_456_000 };

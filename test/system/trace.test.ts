@@ -3,12 +3,12 @@ import { after, before, test } from "node:test";
 import { context, propagation, ROOT_CONTEXT, SpanKind, trace } from "@opentelemetry/api";
 import { isReason } from "@safefile/client";
 import { pathHash } from "../../services/model/path.js";
-import { Cleanup } from "../cluster/cleanup.js";
-import { type OtlpSink, type Span, startOtlpSink } from "../cluster/otlp.js";
-import { startRedis } from "../cluster/redis.js";
-import { startReplica } from "../cluster/replica.js";
-import { tempVolume } from "../cluster/volume.js";
-import { connect, type World } from "./world.js";
+import { Cleanup } from "../support/cleanup.js";
+import { type OtlpSink, type Span, startOtlpSink } from "../support/otlp.js";
+import { startRedis } from "../support/redis.js";
+import { startReplica } from "../support/replica.js";
+import { tempVolume } from "../support/volume.js";
+import { connect, type World } from "../support/world.js";
 
 const STAGES = ["validate", "lock", "backup", "execute", "verify", "commit"];
 

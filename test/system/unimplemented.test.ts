@@ -7,9 +7,9 @@ import { AdminService } from "../../services/gen/safefile/v1/admin_service_pb.js
 import { FileOpsService } from "../../services/gen/safefile/v1/file_ops_service_pb.js";
 import { LockService } from "../../services/gen/safefile/v1/lock_service_pb.js";
 import { RecoveryService } from "../../services/gen/safefile/v1/recovery_service_pb.js";
-import { Cleanup } from "../cluster/cleanup.js";
-import type { Answer } from "./raw.js";
-import { startWorld, stateOf, type World } from "./world.js";
+import { Cleanup } from "../support/cleanup.js";
+import type { Answer } from "../support/raw.js";
+import { startWorld, stateOf, type World } from "../support/world.js";
 
 const root = new URL("../../../", import.meta.url);
 const SERVICES = [FileOpsService, RecoveryService, LockService, AdminService];

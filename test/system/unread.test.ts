@@ -5,8 +5,8 @@ import { test } from "node:test";
 import { create, toBinary } from "@bufbuild/protobuf";
 import { isReason } from "@safefile/client";
 import { FileOpsService, ReadFileRequestSchema } from "../../services/gen/safefile/v1/file_ops_service_pb.js";
-import { Cleanup } from "../cluster/cleanup.js";
-import { startWorld } from "./world.js";
+import { Cleanup } from "../support/cleanup.js";
+import { startWorld } from "../support/world.js";
 
 const SIZE_BYTES = 8 * 1024 * 1024;
 const READS_MAX = 2;

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect, constants } from "node:http2";
 import { test } from "node:test";
-import { Cleanup } from "../cluster/cleanup.js";
+import { Cleanup } from "../support/cleanup.js";
+import { startWorld } from "../support/world.js";
 import { upload } from "./bad-case.js";
-import { startWorld } from "./world.js";
 
 /** Time enough for a replica to commit, if it does not wait. */
 const STALL_MS = 2_000;

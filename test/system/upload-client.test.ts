@@ -6,9 +6,9 @@ import { connect, createServer, type Socket } from "node:net";
 import path from "node:path";
 import { test } from "node:test";
 import { SafefileClient } from "@safefile/client";
-import { safefile, tempDir } from "../clients/cli.js";
-import { Cleanup } from "../cluster/cleanup.js";
 import { Cluster } from "../crash/cluster.js";
+import { Cleanup } from "../support/cleanup.js";
+import { safefile, tempDir } from "../support/cli.js";
 import { keptFiles, received, until, uploadNames } from "./upload-stream.js";
 
 const MIB = 1024 * 1024;

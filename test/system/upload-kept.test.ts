@@ -6,8 +6,8 @@ import { type TestContext, test } from "node:test";
 import { create } from "@bufbuild/protobuf";
 import { crc32c } from "@node-rs/crc32";
 import { MutationOptionsSchema, PreconditionSchema } from "../../services/gen/safefile/v1/common_pb.js";
-import { Cleanup } from "../cluster/cleanup.js";
 import { Cluster } from "../crash/cluster.js";
+import { Cleanup } from "../support/cleanup.js";
 import { type Header, keptFiles, received, UploadStream, until, uploadNames } from "./upload-stream.js";
 
 const MIB = 1024 * 1024;

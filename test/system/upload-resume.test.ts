@@ -3,8 +3,8 @@ import { createHash, randomBytes } from "node:crypto";
 import { readdir, readFile, rm, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { type TestContext, test } from "node:test";
-import { Cleanup } from "../cluster/cleanup.js";
 import { Cluster } from "../crash/cluster.js";
+import { Cleanup } from "../support/cleanup.js";
 import { type Header, keptFiles, received, UploadStream, until, uploadNames } from "./upload-stream.js";
 
 const MIB = 1024 * 1024;

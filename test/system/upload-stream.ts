@@ -12,8 +12,8 @@ import {
   type UploadFileResponse,
   type UploadHeaderSchema,
 } from "../../services/gen/safefile/v1/file_ops_service_pb.js";
-import type { Cleanup } from "../cluster/cleanup.js";
-import { type Answer, answerOf } from "./raw.js";
+import type { Cleanup } from "../support/cleanup.js";
+import { type Answer, answerOf } from "../support/raw.js";
 
 export type Header = MessageInitShape<typeof UploadHeaderSchema>;
 

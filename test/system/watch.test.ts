@@ -6,9 +6,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { RevisionKind, SafefileClient, SafefileError, type WatchFilesResponse } from "@safefile/client";
 import { Redis } from "ioredis";
 import { eachOf } from "../../services/model/each.js";
-import { Cleanup } from "../cluster/cleanup.js";
 import { Cluster, type Running } from "../crash/cluster.js";
-import { flush } from "./world.js";
+import { Cleanup } from "../support/cleanup.js";
+import { flush } from "../support/world.js";
 
 const bytes = (text: string): Buffer => Buffer.from(text);
 const WAIT_MS = 30_000;

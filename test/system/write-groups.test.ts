@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Cleanup } from "../cluster/cleanup.js";
-import { startWorld } from "./world.js";
+import { Cleanup } from "../support/cleanup.js";
+import { startWorld } from "../support/world.js";
 
 test("writes that share messages end one by one, also under the lowest limits, and short answers are enough to go on", async (t) => {
   const env = {

@@ -3,11 +3,11 @@ import { mkdir, mkdtemp, rename, rm, symlink, writeFile } from "node:fs/promises
 import nodePath from "node:path";
 import { test } from "node:test";
 import { PosixVolume } from "../../services/volume/posix.js";
-import { Cleanup } from "../cluster/cleanup.js";
-import { tempVolume } from "../cluster/volume.js";
 import { Disk, whyNoDisk } from "../faults/disk.js";
 import { FakeDisk, type Place } from "../sim/fake-disk.js";
 import { FakeVolume } from "../sim/fake-volume.js";
+import { Cleanup } from "../support/cleanup.js";
+import { tempVolume } from "../support/volume.js";
 import { RULES } from "./contract.js";
 import type { Ground, Outside } from "./ground.js";
 

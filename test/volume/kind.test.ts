@@ -3,10 +3,10 @@ import { existsSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import { judge } from "../../services/volume/kind.js";
 import { PosixVolume } from "../../services/volume/posix.js";
-import { Cleanup } from "../cluster/cleanup.js";
-import { startRedis } from "../cluster/redis.js";
-import { startReplica } from "../cluster/replica.js";
-import { tempVolume } from "../cluster/volume.js";
+import { Cleanup } from "../support/cleanup.js";
+import { startRedis } from "../support/redis.js";
+import { startReplica } from "../support/replica.js";
+import { tempVolume } from "../support/volume.js";
 
 /** File systems of linux/magic.h, and whether only one host can mount them. */
 const KINDS = {

@@ -6,9 +6,9 @@ import type { FilePath } from "../../services/model/path.js";
 import { NameGates } from "../../services/volume/name-gates.js";
 import { PosixVolume } from "../../services/volume/posix.js";
 import { withoutSillyRenames } from "../../services/volume/silly-renames.js";
-import { Cleanup } from "../cluster/cleanup.js";
-import { tempVolume } from "../cluster/volume.js";
-import { ioError } from "../regress/core.js";
+import { Cleanup } from "../support/cleanup.js";
+import { ioError } from "../support/core.js";
+import { tempVolume } from "../support/volume.js";
 
 async function site(t: TestContext) {
   const cleanup = Cleanup.of(t);

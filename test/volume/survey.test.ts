@@ -3,8 +3,8 @@ import { mkdirSync, symlinkSync, utimesSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import type { FilePath } from "../../services/model/path.js";
 import { PosixVolume } from "../../services/volume/posix.js";
-import { Cleanup } from "../cluster/cleanup.js";
-import { tempVolume } from "../cluster/volume.js";
+import { Cleanup } from "../support/cleanup.js";
+import { tempVolume } from "../support/volume.js";
 
 test("I12: a survey finds what single looks find, follows no symlink, and takes no failure for an empty directory", async (t) => {
   const cleanup = Cleanup.of(t);

@@ -14,7 +14,7 @@ from driver.values import error_value, message
 from safefile.content import crc32c
 from safefile.errors import SafefileError
 
-# CRC, payload length, sequence, durable sequence, incarnation, type: services/journal/frame.ts.
+# CRC, payload length, sequence, durable sequence, incarnation, type: services/storage/journal/frame.ts.
 _FRAME = struct.Struct("<IIQQ16sB")
 _OPERATION = 1
 

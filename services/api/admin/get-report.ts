@@ -1,8 +1,8 @@
 import { create } from "@bufbuild/protobuf";
 import { durationMs, timestampFromMs } from "@bufbuild/protobuf/wkt";
 import * as v1 from "../../gen/safefile/v1/admin_service_pb.js";
-import { HOUR_MS, MINUTE_MS, WINDOW_MS_MAX } from "../../report/page.js";
-import type { ReportedReplica } from "../../report/reports.js";
+import { HOUR_MS, MINUTE_MS, WINDOW_MS_MAX } from "../../monitoring/report/page.js";
+import type { ReportedReplica } from "../../monitoring/report/reports.js";
 import { checkVolume, refuse } from "../grpc/fields.js";
 import { toDuration } from "../grpc/messages.js";
 import { toActivity, toMembers } from "./activity.js";

@@ -1,8 +1,8 @@
 import { hash } from "node:crypto";
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
-import { CHAIN } from "../../audit/entry.js";
-import { callsBefore, type EntryKey } from "../../audit/listing.js";
 import { type AuditEvent, AuditEventSchema } from "../../gen/safefile/v1/admin_service_pb.js";
+import { CHAIN } from "../../monitoring/audit/entry.js";
+import { callsBefore, type EntryKey } from "../../monitoring/audit/listing.js";
 import { Room } from "../grpc/answer-size.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkPageSize, checkUpdateTime, checkVolume, refuse } from "../grpc/fields.js";

@@ -1,7 +1,7 @@
-import type { Audit } from "../../audit/audit.js";
 import type { AdminService } from "../../gen/safefile/v1/admin_service_pb.js";
-import type { Incidents } from "../../incidents/incidents.js";
-import type { Reports } from "../../report/reports.js";
+import type { Audit } from "../../monitoring/audit/audit.js";
+import type { Incidents } from "../../monitoring/incidents/incidents.js";
+import type { Reports } from "../../monitoring/report/reports.js";
 import type { Handlers } from "../grpc/call.js";
 import type { Drains } from "./drain-replica.js";
 import type { WatchEventsLimits } from "./watch-events.js";

@@ -1,7 +1,7 @@
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import { fromAnchor } from "../../audit/entry.js";
-import { verifyTrail } from "../../audit/verifier.js";
 import { OverloadedError } from "../../errors/index.js";
+import { fromAnchor } from "../../monitoring/audit/entry.js";
+import { verifyTrail } from "../../monitoring/audit/verifier.js";
 import { checkVolume, refuse } from "../grpc/fields.js";
 import type { AdminHandler, AdminParts } from "./parts.js";
 

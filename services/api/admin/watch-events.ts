@@ -1,7 +1,5 @@
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import type { Audit } from "../../audit/audit.js";
-import { type Followed, Follower } from "../../audit/follower.js";
 import { OverloadedError } from "../../errors/index.js";
 import {
   EventSeverity,
@@ -9,10 +7,12 @@ import {
   type WatchEventsResponse,
   WatchEventsResponseSchema,
 } from "../../gen/safefile/v1/admin_service_pb.js";
-import type { IncidentKind } from "../../incidents/incident.js";
-import type { Incidents } from "../../incidents/incidents.js";
-import { isPosition, type Told, type WatchLimits, watchIncidents } from "../../incidents/watch.js";
 import { merged } from "../../model/merged.js";
+import type { Audit } from "../../monitoring/audit/audit.js";
+import { type Followed, Follower } from "../../monitoring/audit/follower.js";
+import type { IncidentKind } from "../../monitoring/incidents/incident.js";
+import type { Incidents } from "../../monitoring/incidents/incidents.js";
+import { isPosition, type Told, type WatchLimits, watchIncidents } from "../../monitoring/incidents/watch.js";
 import type { CallContext } from "../grpc/call.js";
 import { checkVolume, refuse } from "../grpc/fields.js";
 import { toIncident } from "../grpc/incident.js";

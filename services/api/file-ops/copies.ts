@@ -1,10 +1,10 @@
 import { PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
 import type { Copied, Precondition, Source } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/path.js";
-import { checkCondition } from "../../pipeline/preconditions.js";
-import type { Files } from "../../query/files.js";
-import type { Revisions } from "../../query/revisions.js";
-import { readHandle } from "../../store/store.js";
+import type { Files } from "../../read/query/files.js";
+import type { Revisions } from "../../read/query/revisions.js";
+import { readHandle } from "../../storage/objects/store.js";
+import { checkCondition } from "../../write/pipeline/preconditions.js";
 import { refuse } from "../grpc/fields.js";
 
 /** Finds the content for a copy when the target is locked. The source is not locked, but read as of one instant. */

@@ -1,7 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import { DeleteFileResponseSchema } from "../../gen/safefile/v1/file_ops_service_pb.js";
 import type { Intent, Lease } from "../../model/operation-request.js";
-import type { TreeEntry } from "../../query/tree.js";
+import type { TreeEntry } from "../../read/query/tree.js";
 import { canonicalPath } from "../grpc/canonical-path.js";
 import { checkVolume, fromOptions, refuse, refuseConditions } from "../grpc/fields.js";
 import { plain } from "../mutations.js";

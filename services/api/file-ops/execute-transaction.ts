@@ -11,7 +11,7 @@ import type { Content } from "../../model/content.js";
 import type { Check, Intent, Precondition } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
-import type { Revisions } from "../../query/revisions.js";
+import type { Revisions } from "../../read/query/revisions.js";
 import { ANSWER_BYTES_MAX, sizeOf } from "../grpc/answer-size.js";
 import type { CallContext } from "../grpc/call.js";
 import { canonicalPath } from "../grpc/canonical-path.js";

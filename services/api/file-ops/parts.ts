@@ -1,9 +1,9 @@
 import type { FileOpsService } from "../../gen/safefile/v1/file_ops_service_pb.js";
-import type { Listing } from "../../query/listing.js";
-import type { Outcomes } from "../../query/outcomes.js";
-import type { Revisions } from "../../query/revisions.js";
-import type { Trees } from "../../query/tree.js";
-import type { Watches } from "../../watch/watches.js";
+import type { Listing } from "../../read/query/listing.js";
+import type { Outcomes } from "../../read/query/outcomes.js";
+import type { Revisions } from "../../read/query/revisions.js";
+import type { Trees } from "../../read/query/tree.js";
+import type { Watches } from "../../read/watch/watches.js";
 import type { Handlers } from "../grpc/call.js";
 import type { Mutations } from "../mutations.js";
 import type { Reading } from "../reading.js";

@@ -1,8 +1,8 @@
 import { PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
 import type { FileInfo } from "../../model/file-info.js";
 import { type FilePath, problemOfPath } from "../../model/path.js";
-import type { Files } from "../../query/files.js";
-import type { Found, LeftOut, Listing, Page } from "../../query/listing.js";
+import type { Files } from "../../read/query/files.js";
+import type { Found, LeftOut, Listing, Page } from "../../read/query/listing.js";
 import type { Rights } from "../grpc/rights.js";
 
 /** How many entries are looked at together. */

@@ -1,6 +1,6 @@
-import type { PathRules } from "../../content/path-rules.js";
-import type { Scan } from "../../content/scan.js";
 import type { UploadHeader } from "../../gen/safefile/v1/file_ops_service_pb.js";
+import type { PathRules } from "../../write/content-rules/path-rules.js";
+import type { Scan } from "../../write/content-rules/scan.js";
 
 /** Applies content rules to an upload while it arrives, so that it ends as soon as it cannot pass any more. */
 export class UploadCheck {

@@ -22,11 +22,11 @@ import type { Source } from "../../model/operation-request.js";
 import { ownedId } from "../../model/owned-id.js";
 import type { FilePath } from "../../model/path.js";
 import { changeOf } from "../../model/record.js";
-import { checkCondition } from "../../pipeline/preconditions.js";
-import { requestSha256 } from "../../pipeline/request-digest.js";
-import type { Files } from "../../query/files.js";
-import type { Outcomes } from "../../query/outcomes.js";
-import type { KeptUpload } from "../../uploads/kept-upload.js";
+import type { Files } from "../../read/query/files.js";
+import type { Outcomes } from "../../read/query/outcomes.js";
+import { checkCondition } from "../../write/pipeline/preconditions.js";
+import { requestSha256 } from "../../write/pipeline/request-digest.js";
+import type { KeptUpload } from "../../write/uploads/kept-upload.js";
 import type { CallContext } from "../grpc/call.js";
 import { canonicalPath } from "../grpc/canonical-path.js";
 import {

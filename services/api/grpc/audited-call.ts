@@ -1,11 +1,11 @@
 import type { DescMethod } from "@bufbuild/protobuf";
-import { recording } from "../../audit/changes.js";
-import type { CallEntry } from "../../audit/entry.js";
-import type { Trail } from "../../audit/trail.js";
 import { AccessDeniedError, AuditUnavailableError, type SafeOperationError } from "../../errors/index.js";
 import type { MutationResult } from "../../gen/safefile/v1/common_pb.js";
 import type { Lock } from "../../gen/safefile/v1/lock_service_pb.js";
-import type { Submit } from "../../pipeline/submit.js";
+import { recording } from "../../monitoring/audit/changes.js";
+import type { CallEntry } from "../../monitoring/audit/entry.js";
+import type { Trail } from "../../monitoring/audit/trail.js";
+import type { Submit } from "../../write/pipeline/submit.js";
 import type { Peer } from "./connection.js";
 import { hasManyChanges, isWatch, shortNameOf, worksWithoutVolume } from "./method-kind.js";
 import { ALL_RIGHTS, type Rights, rowOf } from "./rights.js";

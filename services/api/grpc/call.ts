@@ -14,8 +14,8 @@ import {
   VolumeUnavailableError,
   WatchRenewedError,
 } from "../../errors/index.js";
-import { toClientError } from "../../protocol/client-error.js";
-import { type Rpc, type RpcSpan, traced } from "../../telemetry/rpc.js";
+import { type Rpc, type RpcSpan, traced } from "../../monitoring/telemetry/rpc.js";
+import { toClientError } from "../../storage/protocol/client-error.js";
 import { AuditedCall, type Auditing } from "./audited-call.js";
 import { type Allowance, type CallerLimitSettings, CallerLimits } from "./caller-limits.js";
 import { credentialsOf, peerOf } from "./connection.js";

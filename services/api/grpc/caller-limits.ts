@@ -4,7 +4,7 @@ import type { Callers, Credentials } from "../../access/callers.js";
 import { Rate } from "../../access/rate.js";
 import { CallerLimitError } from "../../errors/index.js";
 import { shareOf, Tally } from "../../model/tally.js";
-import type { Submit } from "../../pipeline/submit.js";
+import type { Submit } from "../../write/pipeline/submit.js";
 import { hasManyChanges } from "./method-kind.js";
 
 export interface CallerLimitSettings {

@@ -1,7 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import * as v1 from "../../gen/safefile/v1/common_pb.js";
-import type { Incident } from "../../incidents/incident.js";
+import type { Incident } from "../../monitoring/incidents/incident.js";
 
 export function toIncident(volume: string, incident: Incident): v1.Incident {
   const { resolveTimeMs, outcome } = incident;

@@ -12,8 +12,8 @@ import type { OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import type { StageName } from "../../model/receipt.js";
 import { changeOf, leavesNothing, type OperationRecord, type PathChange } from "../../model/record.js";
-import type { Finished } from "../../pipeline/pipeline.js";
-import { etagOf } from "../../protocol/heads.js";
+import { etagOf } from "../../storage/protocol/heads.js";
+import type { Finished } from "../../write/pipeline/pipeline.js";
 
 const TYPES: Record<FileInfo["type"], v1.FileType> = {
   file: v1.FileType.FILE,

@@ -10,7 +10,7 @@ import {
   RetryInfoSchema,
 } from "../../gen/google/rpc/error_details_pb.js";
 import { type Status, StatusSchema } from "../../gen/google/rpc/status_pb.js";
-import { volumeError } from "../../protocol/client-error.js";
+import { volumeError } from "../../storage/protocol/client-error.js";
 import { type Shortening, shortenings, TRAILER_BYTES_MAX, WHOLE } from "./shortening.js";
 
 const DOMAIN = "safefile";

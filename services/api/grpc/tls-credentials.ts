@@ -2,7 +2,7 @@ import { constants } from "node:crypto";
 import type { SecureContextOptions } from "node:tls";
 import * as grpc from "@grpc/grpc-js";
 import type { TlsFiles } from "../../access/access.js";
-import type { Reloaded } from "../../access/named-files.js";
+import type { Reloaded } from "../../config/named-files.js";
 
 /** TLS with certificates that can be replaced while the server runs. Open connections keep the old ones. */
 export class TlsCredentials extends grpc.ServerCredentials {

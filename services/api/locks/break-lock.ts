@@ -2,7 +2,7 @@ import { randomUUID } from "node:crypto";
 import { create } from "@bufbuild/protobuf";
 import { Outcome } from "../../gen/safefile/v1/common_pb.js";
 import { BreakLockResponseSchema } from "../../gen/safefile/v1/lock_service_pb.js";
-import { toClientError } from "../../protocol/client-error.js";
+import { toClientError } from "../../storage/protocol/client-error.js";
 import { checkLockId, checkRequestId, refuse } from "../grpc/fields.js";
 import { checkName, toLock } from "./messages.js";
 import type { LocksHandler, LocksParts } from "./parts.js";

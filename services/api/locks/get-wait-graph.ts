@@ -1,7 +1,5 @@
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import { everyone } from "../../client-locks/seen.js";
-import { type Edge, type Party, type WaitGraph, waitGraph } from "../../deadlocks/graph.js";
 import {
   GetWaitGraphResponseSchema,
   WaitCycleSchema,
@@ -10,6 +8,8 @@ import {
   type WaitParty,
   WaitPartySchema,
 } from "../../gen/safefile/v1/lock_service_pb.js";
+import { everyone } from "../../locks/client-locks/seen.js";
+import { type Edge, type Party, type WaitGraph, waitGraph } from "../../locks/deadlocks/graph.js";
 import { fitting, Room } from "../grpc/answer-size.js";
 import { checkVolume } from "../grpc/fields.js";
 import { toOwner, toTarget } from "./messages.js";

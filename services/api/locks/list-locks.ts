@@ -1,12 +1,12 @@
 import { create } from "@bufbuild/protobuf";
-import { comparePlaces, type Listed, listing, placeOf } from "../../client-locks/listing.js";
-import { everyone } from "../../client-locks/seen.js";
 import {
   ListLocksResponseSchema,
   type LockEntry,
   LockEntrySchema,
   LockWaiterSchema,
 } from "../../gen/safefile/v1/lock_service_pb.js";
+import { comparePlaces, type Listed, listing, placeOf } from "../../locks/client-locks/listing.js";
+import { everyone } from "../../locks/client-locks/seen.js";
 import { fitting, Room } from "../grpc/answer-size.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkPageSize, checkVolume, refuse } from "../grpc/fields.js";

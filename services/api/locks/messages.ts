@@ -1,12 +1,12 @@
 import { create } from "@bufbuild/protobuf";
 import { type Duration, durationMs, timestampFromMs } from "@bufbuild/protobuf/wkt";
-import type { HeldLock } from "../../client-locks/client-locks.js";
-import type { LockRecord } from "../../client-locks/record.js";
 import { LimitExceededError } from "../../errors/index.js";
 import * as v1 from "../../gen/safefile/v1/lock_service_pb.js";
-import type { Owner } from "../../leases/entry.js";
-import type { LockRow } from "../../leases/server.js";
-import type { Target } from "../../leases/target.js";
+import type { HeldLock } from "../../locks/client-locks/client-locks.js";
+import type { LockRecord } from "../../locks/client-locks/record.js";
+import type { Owner } from "../../locks/leases/entry.js";
+import type { LockRow } from "../../locks/leases/server.js";
+import type { Target } from "../../locks/leases/target.js";
 import type { FilePath } from "../../model/path.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { refuse } from "../grpc/fields.js";

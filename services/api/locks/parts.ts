@@ -1,10 +1,10 @@
-import type { Breaking } from "../../client-locks/breaking.js";
-import type { Broken } from "../../client-locks/broken.js";
-import type { ClientLocks } from "../../client-locks/client-locks.js";
-import type { LockFeed } from "../../client-locks/feed.js";
-import type { LockRecords } from "../../client-locks/records.js";
 import type { LockService } from "../../gen/safefile/v1/lock_service_pb.js";
-import type { Leases } from "../../leases/leases.js";
+import type { Breaking } from "../../locks/client-locks/breaking.js";
+import type { Broken } from "../../locks/client-locks/broken.js";
+import type { ClientLocks } from "../../locks/client-locks/client-locks.js";
+import type { LockFeed } from "../../locks/client-locks/feed.js";
+import type { LockRecords } from "../../locks/client-locks/records.js";
+import type { Leases } from "../../locks/leases/leases.js";
 import type { Handlers } from "../grpc/call.js";
 import type { Gate } from "../mutations.js";
 import type { TargetLimits } from "./messages.js";

@@ -1,5 +1,5 @@
-import type { LockRecord } from "../../client-locks/record.js";
-import type { LockRow } from "../../leases/server.js";
+import type { LockRecord } from "../../locks/client-locks/record.js";
+import type { LockRow } from "../../locks/leases/server.js";
 import type { Rights } from "../grpc/rights.js";
 
 /** A lock, lease or waiting request with the targets that the caller may read. Undefined when there are none. */

@@ -1,5 +1,5 @@
 import type { LockService } from "../../gen/safefile/v1/lock_service_pb.js";
-import { toClientError } from "../../protocol/client-error.js";
+import { toClientError } from "../../storage/protocol/client-error.js";
 import type { Handlers } from "../grpc/call.js";
 import { acquireLock } from "./acquire-lock.js";
 import { breakLock } from "./break-lock.js";

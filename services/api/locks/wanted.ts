@@ -1,4 +1,4 @@
-import type { LockRow } from "../../leases/server.js";
+import type { LockRow } from "../../locks/leases/server.js";
 import type { canonicalDirectory } from "../grpc/canonical-path.js";
 import { touches } from "./messages.js";
 

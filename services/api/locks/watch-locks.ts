@@ -1,8 +1,8 @@
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import { isLockToken, type ToldEvent } from "../../client-locks/feed.js";
 import { LockEventKind, WatchLocksResponseSchema } from "../../gen/safefile/v1/lock_service_pb.js";
-import type { LockRow } from "../../leases/server.js";
+import { isLockToken, type ToldEvent } from "../../locks/client-locks/feed.js";
+import type { LockRow } from "../../locks/leases/server.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkVolume, refuse } from "../grpc/fields.js";
 import { toLock, toWaiter } from "./messages.js";

@@ -1,9 +1,9 @@
-import { Diffs, SIDE_BYTES_MAX } from "../../diff/diffs.js";
 import { PathNotFoundError } from "../../errors/index.js";
 import { sameBytes } from "../../model/content.js";
 import type { RevisionInfo } from "../../model/file-info.js";
 import type { FilePath } from "../../model/path.js";
-import { digestOf, readHandle } from "../../store/store.js";
+import { Diffs, SIDE_BYTES_MAX } from "../../read/diff/diffs.js";
+import { digestOf, readHandle } from "../../storage/objects/store.js";
 import { canonicalPath } from "../grpc/canonical-path.js";
 import { checkPosition, checkVolume, refuse } from "../grpc/fields.js";
 import { toRevision } from "../grpc/messages.js";

@@ -1,6 +1,6 @@
 import { OverloadedError } from "../../errors/index.js";
 import type { ExportTreeRequest } from "../../gen/safefile/v1/recovery_service_pb.js";
-import type { Point } from "../../query/timeline.js";
+import type { Point } from "../../read/query/timeline.js";
 import type { Restores } from "../../restore/restores.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkVolume } from "../grpc/fields.js";

@@ -1,7 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import { IncidentSchema } from "../../gen/safefile/v1/common_pb.js";
 import { ListIncidentsResponseSchema } from "../../gen/safefile/v1/recovery_service_pb.js";
-import { order } from "../../incidents/ledger.js";
+import { order } from "../../monitoring/incidents/ledger.js";
 import { fitting } from "../grpc/answer-size.js";
 import { checkPageSize, checkVolume, refuse } from "../grpc/fields.js";
 import { toIncident } from "../grpc/incident.js";

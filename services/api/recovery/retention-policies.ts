@@ -2,7 +2,7 @@
 import { create } from "@bufbuild/protobuf";
 import { durationMs } from "@bufbuild/protobuf/wkt";
 import { type RetentionPolicy, RetentionPolicySchema } from "../../gen/safefile/v1/recovery_service_pb.js";
-import type { Policy } from "../../history/policy.js";
+import type { Policy } from "../../history/retention/policy.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkPosition, refuse } from "../grpc/fields.js";
 import { toDuration } from "../grpc/messages.js";

@@ -1,7 +1,7 @@
 import { AlreadyExistsError, BackupVersionError } from "../../errors/index.js";
 import type { RevisionInfo } from "../../model/file-info.js";
 import type { FilePath } from "../../model/path.js";
-import type { Revisions } from "../../query/revisions.js";
+import type { Revisions } from "../../read/query/revisions.js";
 import { canonicalPath } from "../grpc/canonical-path.js";
 import { checkPosition, checkVolume, fromOptions, refuse } from "../grpc/fields.js";
 import type { RecoveryHandler, RecoveryParts } from "./parts.js";

@@ -5,7 +5,7 @@ import type { AddressInfo, Socket } from "node:net";
 import { buffer } from "node:stream/consumers";
 import type { DescMethod } from "@bufbuild/protobuf";
 import type { TlsFiles } from "../../access/access.js";
-import type { Reloaded } from "../../access/named-files.js";
+import type { Reloaded } from "../../config/named-files.js";
 import type { AnyHandler, Calls } from "../grpc/call.js";
 import { ListenError } from "../grpc/listen-error.js";
 import { streamsAnswers } from "../grpc/method-kind.js";

@@ -1,6 +1,6 @@
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import type { Cleanup } from "../../cluster/cleanup.js";
+import type { Cleanup } from "../../support/cleanup.js";
 
 /** Searches the beginning of each packet that passes this namespace for some texts. */
 export class Capture {

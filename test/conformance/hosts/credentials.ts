@@ -2,8 +2,8 @@ import { generateKeyPairSync, hash, randomBytes } from "node:crypto";
 import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { SignJWT } from "jose";
-import { Authority, type Wanted } from "../../cluster/authority.js";
-import type { Cleanup } from "../../cluster/cleanup.js";
+import { Authority, type Wanted } from "../../support/authority.js";
+import type { Cleanup } from "../../support/cleanup.js";
 
 export const SERVER_NAME = "safefile.test";
 export const WORKLOAD = "spiffe://acme.test/ns/ci/sa/build";

@@ -1,11 +1,11 @@
 import { spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { tempDir } from "../../clients/cli.js";
-import { Authority } from "../../cluster/authority.js";
-import type { Cleanup } from "../../cluster/cleanup.js";
-import { REDIS_RIGHTS, redisServer } from "../../cluster/redis.js";
-import { startReplica } from "../../cluster/replica.js";
-import { tempVolume } from "../../cluster/volume.js";
+import { Authority } from "../../support/authority.js";
+import type { Cleanup } from "../../support/cleanup.js";
+import { tempDir } from "../../support/cli.js";
+import { REDIS_RIGHTS, redisServer } from "../../support/redis.js";
+import { startReplica } from "../../support/replica.js";
+import { tempVolume } from "../../support/volume.js";
 import { CONTENT_RULES } from "../service.js";
 import { type Credentials, SERVER_NAME } from "./credentials.js";
 import type { Host, Network } from "./network.js";

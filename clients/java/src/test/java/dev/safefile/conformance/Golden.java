@@ -43,7 +43,7 @@ final class Golden {
         return value;
     }
 
-    /** The form of a frame is described in services/journal/frame.ts. */
+    /** The form of a frame is described in services/storage/journal/frame.ts. */
     private static JsonObject frame(byte[] bytes) throws IOException {
         ByteBuffer header = ByteBuffer.wrap(bytes).order(ByteOrder.LITTLE_ENDIAN);
         long payloadBytes = bytes.length < FRAME_HEADER_BYTES ? -1 : Integer.toUnsignedLong(header.getInt(4));

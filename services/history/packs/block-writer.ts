@@ -1,0 +1,91 @@
+import { create, toBinary } from "@bufbuild/protobuf";
+import { type PackBlock, PackBlockSchema, PackDirectorySchema } from "../../gen/safefile/storage/v1/pack_pb.js";
+import type { Handle } from "../../volume/volume.js";
+import { BlockKind, type Sealed } from "./block.js";
+import { joined, sha256Of } from "./bytes.js";
+import type { Place } from "./entries.js";
+import { encodeTrailer } from "./envelope.js";
+import type { PackRef } from "./pack.js";
+import type { KeyRange } from "./table.js";
+import type { Work } from "./work.js";
+
+/** Half of this takes up to a fifth more space; twice this saves a tenth, and each read takes longer. */
+const CONTENTS_BYTES_MAX = 512 * 1024;
+/** Flushes come this often, so that the flush of a caller's record never waits behind gigabytes. */
+const UNSYNCED_BYTES_MAX = 32 * 1024 * 1024;
+
+interface Settings {
+  readonly header: Buffer;
+  readonly key: Uint8Array | undefined;
+  readonly level: number;
+  readonly work: Work;
+}
+
+/** Writes a pack from front to end: `addChunk`, then `addTable`, then `end`. */
+export class BlockWriter {
+  private readonly blocks: PackBlock[] = [];
+  private chunks: Uint8Array[] = [];
+  private chunksBytes = 0;
+  private sizeBytes = 0;
+  private syncedBytes = 0;
+
+  constructor(
+    private readonly handle: Handle,
+    private readonly settings: Settings,
+  ) {}
+
+  async addChunk(bytes: Uint8Array): Promise<Place> {
+    if (this.chunksBytes + bytes.length > CONTENTS_BYTES_MAX) await this.endContents();
+    const place = { block: this.blocks.length, offset: this.chunksBytes, length: bytes.length };
+    this.chunks.push(bytes);
+    this.chunksBytes += bytes.length;
+    return place;
+  }
+
+  async addTable(kind: BlockKind, blocks: AsyncIterable<KeyRange & { raw: Buffer }>): Promise<void> {
+    await this.endContents();
+    for await (const block of blocks) await this.add(kind, block.raw, block);
+  }
+
+  /** Writes directory and trailer, and makes the file's content durable. */
+  async end(): Promise<Omit<PackRef, "name">> {
+    const directory = create(PackDirectorySchema, { blocks: this.blocks });
+    const { stored } = await this.seal(BlockKind.directory, toBinary(PackDirectorySchema, directory));
+    const offset = await this.append(stored);
+    const sha256 = sha256Of(joined([this.settings.header, stored]));
+    const trailer = encodeTrailer({ offset, length: stored.length, block: this.blocks.length, sha256 });
+    await this.append(trailer);
+    await this.handle.sync();
+    return { sizeBytes: this.sizeBytes, sha256: sha256Of(trailer) };
+  }
+
+  private async endContents(): Promise<void> {
+    if (this.chunksBytes > 0) await this.add(BlockKind.contents, joined(this.chunks), { firstKey: "", lastKey: "" });
+    this.chunks = [];
+    this.chunksBytes = 0;
+  }
+
+  private async add(kind: BlockKind, raw: Uint8Array, keys: KeyRange): Promise<void> {
+    const { stored, sha256 } = await this.seal(kind, raw);
+    const offset = BigInt(await this.append(stored));
+    const [firstKey, lastKey] = [Buffer.from(keys.firstKey, "latin1"), Buffer.from(keys.lastKey, "latin1")];
+    this.blocks.push(create(PackBlockSchema, { offset, length: stored.length, kind, sha256, firstKey, lastKey }));
+  }
+
+  private seal(kind: BlockKind, raw: Uint8Array): Promise<Sealed> {
+    const { work, level, key } = this.settings;
+    return work("seal", raw, kind, level, { key, block: this.blocks.length });
+  }
+
+  /** Returns the offset of `bytes` in the file. */
+  private async append(bytes: Uint8Array): Promise<number> {
+    const written = this.sizeBytes === 0 ? joined([this.settings.header, bytes]) : bytes;
+    await this.handle.write(written, this.sizeBytes);
+    this.sizeBytes += written.length;
+    if (this.sizeBytes - this.syncedBytes >= UNSYNCED_BYTES_MAX) {
+      await this.handle.sync();
+      this.syncedBytes = this.sizeBytes;
+    }
+    return this.sizeBytes - bytes.length;
+  }
+}

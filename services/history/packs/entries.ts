@@ -1,0 +1,86 @@
+/** Keys and values of a pack's tables. */
+import { fromBinary, toBinary } from "@bufbuild/protobuf";
+import * as stored from "../../gen/safefile/storage/v1/pack_pb.js";
+import type { OperationId } from "../../model/operation.js";
+import type { FilePath, PathHash } from "../../model/path.js";
+import { withoutBytes } from "../../model/record.js";
+import { decodeOperation, encodeOperation } from "../../storage/journal/record.js";
+import type { PackedBody, PackedChange, PackedPath, PackRef, Piece } from "./pack.js";
+
+const HASH_BYTES = 20;
+
+/** The key of a change in the table of revisions. Revision 0 is the entry of the path itself. */
+export function revisionKey(hash: PathHash, revision: number): string {
+  return Buffer.from(hash + revision.toString(16).padStart(16, "0"), "hex").toString("latin1");
+}
+
+export const hashPartOf = (key: string): string => key.slice(0, HASH_BYTES);
+export const isPathKey = (key: string): boolean => key.endsWith("\0\0\0\0\0\0\0\0");
+
+export const encodePath = ({ path, ranges }: Omit<PackedPath, "changes">): Uint8Array =>
+  toBinary(stored.PackedPathSchema, {
+    $typeName: "safefile.storage.v1.PackedPath",
+    path,
+    ranges: ranges.map((range) => ({
+      $typeName: "safefile.storage.v1.PackedRange" as const,
+      first: BigInt(range.first),
+      last: BigInt(range.last),
+      firstTimeMs: BigInt(range.firstTimeMs),
+      baseOperationId: range.baseOperation,
+      isRemoved: range.isRemoved ?? false,
+    })),
+  });
+
+export function decodePath(value: Uint8Array): Omit<PackedPath, "changes"> {
+  const { path, ranges } = fromBinary(stored.PackedPathSchema, value);
+  return {
+    path: path as FilePath,
+    ranges: ranges.map((range) => ({
+      first: Number(range.first),
+      last: Number(range.last),
+      firstTimeMs: Number(range.firstTimeMs),
+      baseOperation: range.baseOperationId as OperationId,
+      ...(range.isRemoved && { isRemoved: true }),
+    })),
+  };
+}
+
+export type Place = Omit<Piece, "pack">;
+export type StoredBody = readonly Place[] | "lost";
+
+function encodeBody(body: StoredBody): stored.PackedBody | undefined {
+  if (body.length === 0) return undefined;
+  const pieces = body === "lost" ? [] : body.flatMap(({ block, offset, length }) => [block, offset, length]);
+  return { $typeName: "safefile.storage.v1.PackedBody", pieces, isLost: body === "lost" };
+}
+
+function decodeBody(body: stored.PackedBody | undefined, pack: PackRef): PackedBody {
+  if (body?.isLost) return "lost";
+  const numbers = body?.pieces ?? [];
+  const pieces: Piece[] = [];
+  for (let at = 0; at < numbers.length; at += 3)
+    pieces.push({ pack, block: numbers[at]!, offset: numbers[at + 1]!, length: numbers[at + 2]! });
+  return pieces;
+}
+
+export const encodeChange = (change: PackedChange<StoredBody>): Uint8Array =>
+  toBinary(stored.PackedChangeSchema, {
+    $typeName: "safefile.storage.v1.PackedChange",
+    record: encodeOperation(withoutBytes(change.record)),
+    body: encodeBody(change.body),
+    externalBody: encodeBody(change.externalBody),
+  });
+
+export function decodeChange(value: Uint8Array, pack: PackRef): PackedChange {
+  const change = fromBinary(stored.PackedChangeSchema, value);
+  return {
+    // From a copy: the digests of a record are views, and would keep the whole block in memory.
+    record: decodeOperation(Buffer.from(change.record)),
+    body: decodeBody(change.body, pack),
+    externalBody: decodeBody(change.externalBody, pack),
+  };
+}
+
+/** Bytes that each encoded record of `operation` contains: its field `operation_id`. */
+export const signatureOf = (operation: OperationId): Buffer =>
+  Buffer.from(`\n${String.fromCharCode(operation.length)}${operation}`, "latin1");

@@ -1,0 +1,71 @@
+/** The header and the trailer of a pack. */
+import { crc32c } from "@node-rs/crc32";
+import { type IncarnationId, incarnationBytes, type OperationId, partsOf } from "../../model/operation.js";
+import { keyOfPack, type PackKey } from "./keys.js";
+import { PackRefusedError } from "./pack.js";
+
+export const HEADER_BYTES = 64;
+export const TRAILER_BYTES = 64;
+
+const VERSION = 1;
+const ENCRYPTED = 1;
+
+export const newerPack = (pack: string): PackRefusedError =>
+  new PackRefusedError(pack, "was written by a newer version of Safefile; start that version");
+
+export function encodeHeader(volumeId: string, operation: OperationId, key: PackKey | undefined): Buffer {
+  const { incarnation, sequence } = partsOf(operation);
+  const header = Buffer.alloc(HEADER_BYTES);
+  header.write("SFPACK\r\n", "latin1");
+  header.writeUInt16LE(VERSION, 8);
+  header.writeUInt16LE(key ? ENCRYPTED : 0, 10);
+  header.writeUInt32LE(key?.id ?? 0, 12);
+  // A volume's id is a ULID, too.
+  header.set(incarnationBytes(volumeId as IncarnationId), 16);
+  header.set(incarnationBytes(incarnation), 32);
+  header.writeBigUInt64LE(BigInt(sequence), 48);
+  header.writeUInt32LE(crc32c(header.subarray(0, 60)), 60);
+  return header;
+}
+
+/** The key of the pack with this sound header; undefined for a plain pack. Throws PackRefusedError. */
+export function openHeader(pack: string, header: Buffer, keys: readonly PackKey[]): Uint8Array | undefined {
+  const flags = header.readUInt16LE(10);
+  if (header.readUInt16LE(8) !== VERSION || (flags & ~ENCRYPTED) !== 0) throw newerPack(pack);
+  if (flags === 0) return undefined;
+  const key = keys.find(({ id }) => id === header.readUInt32LE(12));
+  if (!key)
+    throw new PackRefusedError(pack, "is encrypted with a key that this replica does not have; add it to the key file");
+  return keyOfPack(key, header);
+}
+
+/** Where the directory is. */
+export interface Trailer {
+  readonly offset: number;
+  readonly length: number;
+  /** The directory's number, which is the count of all other blocks. */
+  readonly block: number;
+  /** Of the pack's header and the directory block, one after the other. */
+  readonly sha256: Uint8Array;
+}
+
+export function encodeTrailer({ offset, length, block, sha256 }: Trailer): Buffer {
+  const trailer = Buffer.alloc(TRAILER_BYTES);
+  trailer.writeBigUInt64LE(BigInt(offset), 0);
+  trailer.writeUInt32LE(length, 8);
+  trailer.writeUInt32LE(block, 12);
+  trailer.set(sha256, 16);
+  trailer.writeUInt32LE(crc32c(trailer.subarray(0, 52)), 52);
+  trailer.write("SFPEND\r\n", 56, "latin1");
+  return trailer;
+}
+
+export const isTrailer = (bytes: Buffer): boolean =>
+  bytes.length === TRAILER_BYTES && bytes.readUInt32LE(52) === crc32c(bytes.subarray(0, 52));
+
+export const decodeTrailer = (trailer: Buffer): Trailer => ({
+  offset: Number(trailer.readBigUInt64LE(0)),
+  length: trailer.readUInt32LE(8),
+  block: trailer.readUInt32LE(12),
+  sha256: trailer.subarray(16, 48),
+});

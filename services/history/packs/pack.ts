@@ -1,0 +1,91 @@
+/** What a pack holds, as plain types. docs/internals/pack-format.md has the bytes. */
+import type { OperationId } from "../../model/operation.js";
+import type { FilePath } from "../../model/path.js";
+import type { OperationRecord } from "../../model/record.js";
+
+/** Names a pack and vouches for each of its bytes. */
+export interface PackRef {
+  /** Its name in `history/packs/`. The pack does not contain it, so a link under another name reads the same. */
+  readonly name: string;
+  readonly sizeBytes: number;
+  /** SHA-256 of its trailer. */
+  readonly sha256: Uint8Array;
+}
+
+export const PACKS_DIRECTORY = "history/packs";
+
+/** A run of bytes in a block of contents. */
+export interface Piece {
+  readonly pack: PackRef;
+  readonly block: number;
+  readonly offset: number;
+  readonly length: number;
+}
+
+/** Where the bytes of a revision are; "lost" if they were damaged before they came to this pack. */
+export type PackedBody = readonly Piece[] | "lost";
+
+/** Consecutive revisions of a path that a pack answers for. */
+export interface CoveredRange {
+  readonly first: number;
+  readonly last: number;
+  /** The time of revision `first`. */
+  readonly firstTimeMs: number;
+  /** The operation that made the revision before `first`. */
+  readonly baseOperation: OperationId;
+  /** Retention has removed these revisions. */
+  readonly isRemoved?: boolean;
+}
+
+/** The change of one path: one revision, or two with an external change. */
+export interface PackedChange<Body = PackedBody> {
+  /** Has exactly one change. A pack stores its contents without their bodies, as `withoutBytes` does. */
+  readonly record: OperationRecord;
+  /** Of the change's own revision. No pieces when it has no content. */
+  readonly body: Body;
+  /** Of the external change before it. No pieces when there is none, or when it has no content. */
+  readonly externalBody: Body;
+}
+
+export interface PackedPath<Body = PackedBody> {
+  readonly path: FilePath;
+  readonly ranges: readonly CoveredRange[];
+  /** A reader gets them newest first. A writer takes any order. */
+  readonly changes: readonly PackedChange<Body>[];
+}
+
+/** A pack does not read back as it was written (I9). */
+export class PackDamagedError extends Error {
+  constructor(
+    readonly pack: string,
+    readonly offset: number,
+    readonly what: string,
+  ) {
+    super(`the pack ${pack} is damaged at byte ${offset}: ${what}`);
+    this.name = "PackDamagedError";
+  }
+}
+
+/** A pack is not there. That is damage only if the current manifest names it. */
+export class PackMissingError extends Error {
+  constructor(readonly pack: string) {
+    super(`the pack ${pack} is missing`);
+    this.name = "PackMissingError";
+  }
+}
+
+/** A sound pack that this replica cannot read: it lacks the key, or a newer version wrote it. Never damage. */
+export class PackRefusedError extends Error {
+  constructor(pack: string, why: string) {
+    super(`the pack ${pack} ${why}`);
+    this.name = "PackRefusedError";
+  }
+}
+
+/** The bytes that were given for a content have another size or SHA-256. */
+export class ContentMismatchError extends Error {
+  constructor() {
+    super("the bytes do not match the digest of their content");
+    this.name = "ContentMismatchError";
+  }
+}

@@ -1,0 +1,218 @@
+import { createHash } from "node:crypto";
+import type { Content } from "../../model/content.js";
+import type { OperationId } from "../../model/operation.js";
+import { type FilePath, type PathHash, pathHash } from "../../model/path.js";
+import type { OperationRecord } from "../../model/record.js";
+import { decodeOperation } from "../../storage/journal/record.js";
+import type { Volume } from "../../volume/volume.js";
+import { BlockKind } from "./block.js";
+import { joined } from "./bytes.js";
+import { Cache } from "./cache.js";
+import { decodeChange, decodePath, hashPartOf, isPathKey, revisionKey, signatureOf } from "./entries.js";
+import type { PackKey } from "./keys.js";
+import {
+  type CoveredRange,
+  PackDamagedError,
+  type PackedChange,
+  type PackedPath,
+  type PackRef,
+  type Piece,
+} from "./pack.js";
+import { type Block, PackFile, type PackParts } from "./pack-file.js";
+import { asKey, blocksWith, type Entry, entriesIn, type KeyRange } from "./table.js";
+import type { Throttle } from "./throttle.js";
+import { inThread, type Work } from "./work.js";
+
+const MIB = 1024 * 1024;
+/** Contents and tables have a cache each, so that one large download does not push out all tables. */
+const CONTENTS_BYTES_MAX = 16 * MIB;
+const TABLES_BYTES_MAX = 8 * MIB;
+const DIRECTORIES_BYTES_MAX = 64 * MIB;
+const DIRECTORY_ENTRY_BYTES = 256;
+/** What a directory counts at least, so that those of small packs that were merged away do not pile up. */
+const DIRECTORY_BYTES_MIN = 128 * 1024;
+/** The most that `read` yields at once. */
+const YIELD_BYTES = 256 * 1024;
+
+export type PathOrHash = FilePath | { readonly hash: PathHash };
+
+export interface Scan {
+  /** With it, damaged blocks are skipped. A damaged directory is thrown all the same. */
+  readonly onDamage?: ((error: PackDamagedError) => void) | undefined;
+  readonly throttle?: Throttle | undefined;
+}
+
+/** Reads packs. Each method may throw PackMissingError, PackDamagedError and PackRefusedError. */
+export class Packs implements PackParts {
+  readonly keys: readonly PackKey[];
+  readonly work: Work;
+  private readonly files = new Cache<PackFile>(DIRECTORIES_BYTES_MAX, ({ blocks }) =>
+    Math.min(DIRECTORIES_BYTES_MAX / 2, DIRECTORY_BYTES_MIN + blocks.length * DIRECTORY_ENTRY_BYTES),
+  );
+  private readonly contents = new Cache<Buffer>(CONTENTS_BYTES_MAX, ({ buffer }) => buffer.byteLength);
+  private readonly tables = new Cache<Buffer>(TABLES_BYTES_MAX, ({ buffer }) => buffer.byteLength);
+
+  constructor(
+    readonly volume: Volume,
+    options: { readonly keys?: readonly PackKey[] | undefined; readonly work?: Work | undefined } = {},
+  ) {
+    this.keys = options.keys ?? [];
+    this.work = options.work ?? inThread;
+  }
+
+  /** A reader with empty caches, which finds what is on the volume now. */
+  fresh(): Packs {
+    return new Packs(this.volume, this);
+  }
+
+  file(ref: PackRef): Promise<PackFile> {
+    return this.files.get(ref.name + asKey(ref.sha256), () => PackFile.open(this, ref));
+  }
+
+  /** The change of `path` that made a revision, its own or an external one, or that an operation made. */
+  async find(
+    ref: PackRef,
+    path: PathOrHash,
+    { revision, operation }: { readonly revision?: number | undefined; readonly operation?: OperationId | undefined },
+  ): Promise<PackedChange | undefined> {
+    const file = await this.file(ref);
+    // An external revision is in the entry of the revision after it.
+    const keys = revision === undefined ? keysOf(path, 1) : keysOf(path, Math.max(1, revision), revision + 1);
+    const blocks = blocksWith(file.blocksOf(BlockKind.revisions), keys);
+    const signature = operation && signatureOf(operation);
+    for (const block of revision === undefined ? blocks.reverse() : blocks) {
+      const raw = await this.cached(file, block);
+      if (signature && !raw.includes(signature)) continue;
+      for (const { key, value } of entriesIn(raw, keys.firstKey)) {
+        if (key > keys.lastKey) break;
+        if (signature && !value.includes(signature)) continue;
+        // A copy: the record points into its bytes, and in a cache it would keep the whole block.
+        const found = decodeChange(joined([value]), ref);
+        const change = found.record.changes[0]!;
+        if (operation !== undefined && found.record.operation !== operation) continue;
+        if (revision === undefined || change.revision === revision || change.external) return found;
+      }
+    }
+    return undefined;
+  }
+
+  async ranges(ref: PackRef, path: PathOrHash): Promise<readonly CoveredRange[]> {
+    const [entry] = await this.entries(ref, BlockKind.revisions, keysOf(path, 0, 0));
+    return entry ? decodePath(entry.value).ranges : [];
+  }
+
+  async path(ref: PackRef, path: PathOrHash): Promise<PackedPath | undefined> {
+    const [first, ...others] = await this.entries(ref, BlockKind.revisions, keysOf(path, 0));
+    return (
+      first && { ...decodePath(first.value), changes: others.map(({ value }) => decodeChange(value, ref)).reverse() }
+    );
+  }
+
+  /** All paths, by their hashes. A path with entries in a skipped block has no ranges: its gaps were not removed. */
+  async *paths(ref: PackRef, scan: Scan = {}): AsyncGenerator<PackedPath> {
+    const file = await this.file(ref);
+    const incomplete = new Set<string>();
+    let open: { hash: string; head: Omit<PackedPath, "changes"> | undefined; changes: PackedChange[] } | undefined;
+    const closed = ({ hash, head, changes }: NonNullable<typeof open>): PackedPath => ({
+      path: (head ?? changes[0]!.record.changes[0]!).path,
+      ranges: head && !incomplete.has(hash) ? head.ranges : [],
+      changes: changes.reverse(),
+    });
+    for (const block of file.blocksOf(BlockKind.revisions)) {
+      const raw = await scanned(file, block, scan);
+      if (!raw) incomplete.add(hashPartOf(block.firstKey));
+      for (const { key, value } of raw ? entriesIn(raw) : []) {
+        if (open?.hash !== hashPartOf(key)) {
+          if (open) yield closed(open);
+          open = { hash: hashPartOf(key), head: undefined, changes: [] };
+        }
+        if (isPathKey(key)) open.head = decodePath(value);
+        else open.changes.push(decodeChange(value, ref));
+      }
+    }
+    if (open) yield closed(open);
+  }
+
+  async receipt(ref: PackRef, operation: OperationId): Promise<OperationRecord | undefined> {
+    const [entry] = await this.entries(ref, BlockKind.receipts, { firstKey: operation, lastKey: operation });
+    return entry && decodeOperation(Buffer.from(entry.value));
+  }
+
+  /** All receipts, by their operation ids as text. */
+  async *receipts(ref: PackRef, scan: Scan = {}): AsyncGenerator<OperationRecord> {
+    const file = await this.file(ref);
+    for (const block of file.blocksOf(BlockKind.receipts)) {
+      const raw = await scanned(file, block, scan);
+      for (const { value } of raw ? entriesIn(raw) : []) yield decodeOperation(Buffer.from(value));
+    }
+  }
+
+  /**
+   * The bytes of a content from `offset` on, `limit` at most, each part in a buffer of its own. Every block is checked
+   * before it is used. A read of all bytes also compares the content's digest, before its last part.
+   */
+  async *read(
+    content: Pick<Content, "sha256" | "sizeBytes">,
+    pieces: readonly Piece[],
+    offset = 0,
+    limit = Number.POSITIVE_INFINITY,
+  ): AsyncGenerator<Uint8Array> {
+    const mismatch = () => new PackDamagedError(pieces[0]?.pack.name ?? "", 0, "a content does not match its digest");
+    if (pieces.reduce((sum, { length }) => sum + length, 0) !== content.sizeBytes) throw mismatch();
+    const end = Math.min(content.sizeBytes, offset + limit);
+    const digest = offset === 0 && end === content.sizeBytes ? createHash("sha256") : undefined;
+    let [index, pieceAt] = [0, 0];
+    for (let position = offset; position < end; ) {
+      const part = Buffer.allocUnsafeSlow(Math.min(YIELD_BYTES, end - position));
+      for (let filled = 0; filled < part.length; ) {
+        while (pieceAt + pieces[index]!.length <= position + filled) pieceAt += pieces[index++]!.length;
+        filled += (await this.piece(pieces[index]!)).copy(part, filled, position + filled - pieceAt);
+      }
+      position += part.length;
+      digest?.update(part);
+      if (position === end && digest && !digest.digest().equals(content.sha256)) throw mismatch();
+      yield part;
+    }
+  }
+
+  private async piece({ pack, block: number, offset, length }: Piece): Promise<Buffer> {
+    const file = await this.file(pack);
+    const block = file.blocks[number];
+    const bytes = block && (await this.cached(file, block)).subarray(offset, offset + length);
+    if (bytes?.length !== length) throw new PackDamagedError(pack.name, 0, "a piece lies outside its block");
+    return bytes;
+  }
+
+  private async entries(ref: PackRef, kind: BlockKind, keys: KeyRange): Promise<Entry[]> {
+    const file = await this.file(ref);
+    const found: Entry[] = [];
+    for (const block of blocksWith(file.blocksOf(kind), keys))
+      for (const entry of entriesIn(await this.cached(file, block), keys.firstKey)) {
+        if (entry.key > keys.lastKey) break;
+        found.push(entry);
+      }
+    return found;
+  }
+
+  private cached(file: PackFile, block: Block): Promise<Buffer> {
+    const cache = block.kind === BlockKind.contents ? this.contents : this.tables;
+    return cache.get(`${file.ref.name}/${block.number}`, () => file.read(block));
+  }
+}
+
+function keysOf(path: PathOrHash, first: number, last = Number.MAX_SAFE_INTEGER): KeyRange {
+  const hash = typeof path === "string" ? pathHash(path) : path.hash;
+  return { firstKey: revisionKey(hash, first), lastKey: revisionKey(hash, last) };
+}
+
+/** Reads a block past the cache, which a scan would only empty. Undefined for one that is skipped. */
+async function scanned(file: PackFile, block: Block, { onDamage, throttle }: Scan): Promise<Buffer | undefined> {
+  await throttle?.spend(block.length);
+  try {
+    return await file.read(block);
+  } catch (error) {
+    if (!(onDamage && error instanceof PackDamagedError)) throw error;
+    onDamage(error);
+    return undefined;
+  }
+}

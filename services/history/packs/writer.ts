@@ -1,0 +1,197 @@
+import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
+import type { Content } from "../../model/content.js";
+import type { OperationId } from "../../model/operation.js";
+import { pathHash } from "../../model/path.js";
+import { type OperationRecord, withoutBytes } from "../../model/record.js";
+import { encodeOperation } from "../../storage/journal/record.js";
+import type { Handle, Name } from "../../volume/volume.js";
+import { BlockKind } from "./block.js";
+import { BlockWriter } from "./block-writer.js";
+import { joined } from "./bytes.js";
+import { WHOLE_BYTES_MAX } from "./chunker.js";
+import { type Chunk, Chunks, placesOf } from "./chunks.js";
+import { encodeChange, encodePath, revisionKey, type StoredBody } from "./entries.js";
+import { encodeHeader } from "./envelope.js";
+import { keyOfPack } from "./keys.js";
+import { ContentMismatchError, PACKS_DIRECTORY, type PackedPath, type PackRef } from "./pack.js";
+import type { Packs } from "./packs.js";
+import { asKey, TableBuilder } from "./table.js";
+import { Throttle } from "./throttle.js";
+
+/** How much of a content goes to the chunker at once. */
+const CUT_BYTES = 2 * 1024 * 1024;
+
+export interface PackOptions {
+  /** In `history/packs/`, which must exist. */
+  readonly name: string;
+  readonly volumeId: string;
+  /** Never used for another pack, not even after a failure: the pack's key is derived from it. */
+  readonly operation: OperationId;
+  /** Of zstd. */
+  readonly level: number;
+  readonly throttle?: Throttle | undefined;
+}
+
+/** A content that a writer has taken. It means nothing to another writer. */
+export interface AddedContent {
+  readonly digest: string;
+  readonly sizeBytes: number;
+  readonly chunks: readonly Chunk[];
+}
+
+/** The empty list is the body of a change without content. */
+type GivenBody = AddedContent | "lost" | readonly never[];
+
+/**
+ * Writes one pack. For each path call `addContent` with its contents, oldest first, and then `addPath`; at the end call
+ * `finish`. Calls must not overlap. Disposing of a writer that has not finished removes its file.
+ *
+ * It keeps a window of contents in memory, the tables, and about 300 bytes for each chunk: 5 MB for each GiB of a
+ * large file.
+ */
+export class PackWriter implements AsyncDisposable {
+  private readonly blocks: BlockWriter;
+  private readonly chunks: Chunks;
+  private readonly throttle: Throttle;
+  private readonly revisions = new TableBuilder();
+  private readonly receipts = new TableBuilder();
+  private readonly contents = new Map<string, AddedContent>();
+  private state: "writing" | "closed" | "finished" = "writing";
+
+  private constructor(
+    private readonly packs: Packs,
+    private readonly options: PackOptions,
+    private readonly name: Name,
+    private readonly handle: Handle,
+  ) {
+    const [key] = packs.keys;
+    const header = encodeHeader(options.volumeId, options.operation, key);
+    const { level } = options;
+    this.blocks = new BlockWriter(handle, { header, key: key && keyOfPack(key, header), level, work: packs.work });
+    this.chunks = new Chunks(this.blocks);
+    this.throttle = options.throttle ?? new Throttle(0);
+  }
+
+  static async create(packs: Packs, options: PackOptions): Promise<PackWriter> {
+    const name = packs.volume.control(`${PACKS_DIRECTORY}/${options.name}`);
+    return new PackWriter(packs, options, name, await packs.volume.create(name));
+  }
+
+  /**
+   * Takes a content; one that the pack has already is not read. Throws what `read` throws, or ContentMismatchError. The
+   * writer can go on after those, but not after a failure of its own file.
+   */
+  async addContent(
+    { sha256, sizeBytes }: Pick<Content, "sha256" | "sizeBytes">,
+    read: () => AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+  ): Promise<AddedContent> {
+    const digest = asKey(sha256);
+    const known = this.contents.get(digest);
+    if (known?.sizeBytes === sizeBytes) return known;
+    const found = createHash("sha256");
+    const chunks: Chunk[] = [];
+    let parts: Uint8Array[] = [];
+    let [readBytes, cutBytes] = [0, 0];
+    for await (const part of read()) {
+      readBytes += part.length;
+      if (readBytes > sizeBytes) throw new ContentMismatchError();
+      found.update(part);
+      parts.push(part);
+      await this.throttle.spend(part.length);
+      if (readBytes - cutBytes < CUT_BYTES) continue;
+      parts = [await this.cut(joined(parts), sizeBytes, false, chunks)];
+      cutBytes = readBytes;
+    }
+    if (readBytes !== sizeBytes || !found.digest().equals(sha256)) throw new ContentMismatchError();
+    if (sizeBytes > WHOLE_BYTES_MAX) await this.cut(joined(parts), sizeBytes, true, chunks);
+    else if (sizeBytes > 0)
+      chunks.push(await this.chunks.add(parts.length === 1 ? parts[0]! : joined(parts), digest, undefined));
+    // A copy of the list has no spare room.
+    const added = { digest, sizeBytes, chunks: chunks.slice() };
+    this.contents.set(digest, added);
+    return added;
+  }
+
+  /** Adds a path, once. */
+  async addPath(packed: PackedPath<GivenBody>): Promise<void> {
+    await this.chunks.place();
+    const hash = pathHash(packed.path);
+    assert(this.revisions.set(revisionKey(hash, 0), encodePath(packed)), "a pack has each path once");
+    for (const { record, body, externalBody } of packed.changes) {
+      const [change, another] = record.changes;
+      assert(change?.path === packed.path && !another, "a packed record has only the change of its path");
+      const value = encodeChange({
+        record,
+        body: this.stored(body, change.content),
+        externalBody: this.stored(externalBody, change.external?.deleted ? undefined : change.external?.content),
+      });
+      assert(this.revisions.set(revisionKey(hash, change.revision), value), "a pack has each revision once");
+      await this.throttle.spend(value.length);
+    }
+  }
+
+  addReceipt(record: OperationRecord): void {
+    this.receipts.set(record.operation, encodeOperation(withoutBytes(record)));
+  }
+
+  /** Returns once the pack and its name are durable, and every block and every added content has read back. */
+  async finish(): Promise<{ ref: PackRef }> {
+    const { volume } = this.packs;
+    await this.chunks.place();
+    await this.blocks.addTable(BlockKind.revisions, this.revisions.blocks(this.throttle));
+    await this.blocks.addTable(BlockKind.receipts, this.receipts.blocks(this.throttle));
+    const ref = { name: this.options.name, ...(await this.blocks.end()) };
+    await this.close();
+    await this.readBack(ref);
+    await volume.syncDirectory(volume.control(PACKS_DIRECTORY));
+    this.state = "finished";
+    return { ref };
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    if (this.state === "finished") return;
+    // A failure here would hide the one that ended the writer. The next compaction removes a file that stays.
+    await this.close().catch(() => undefined);
+    await this.packs.volume.unlink(this.name).catch(() => undefined);
+  }
+
+  private async close(): Promise<void> {
+    if (this.state !== "writing") return;
+    this.state = "closed";
+    await this.handle[Symbol.asyncDispose]();
+  }
+
+  /** Appends the chunks of `bytes` to `chunks`, and returns the rest. */
+  private async cut(bytes: Buffer, sizeBytes: number, isLast: boolean, chunks: Chunk[]): Promise<Buffer> {
+    let start = 0;
+    for (const { end, digest } of await this.packs.work("cut", bytes, sizeBytes, isLast)) {
+      chunks.push(await this.chunks.add(bytes.subarray(start, end), digest, chunks.at(-1)));
+      start = end;
+      await this.throttle.spend(0);
+    }
+    return bytes.subarray(start);
+  }
+
+  private stored(body: GivenBody, content: Content | undefined): StoredBody {
+    if (body === "lost") return body;
+    const added = "chunks" in body ? body : undefined;
+    assert.equal(added?.digest, content && asKey(content.sha256), "a body is that of its content");
+    return placesOf(added?.chunks ?? []);
+  }
+
+  /** The sources of a pack are removed on its word (I4), so all of it is read back first. */
+  private async readBack(ref: PackRef): Promise<void> {
+    const reader = this.packs.fresh();
+    const file = await reader.file(ref);
+    for (const block of file.blocks) {
+      await (block.kind === BlockKind.contents ? file.check(block) : file.read(block));
+      await this.throttle.spend(0);
+    }
+    for (const { digest, sizeBytes, chunks } of this.contents.values()) {
+      const pieces = placesOf(chunks).map((place) => ({ ...place, pack: ref }));
+      for await (const part of reader.read({ sha256: Buffer.from(digest, "latin1"), sizeBytes }, pieces))
+        await this.throttle.spend(part.length);
+    }
+  }
+}

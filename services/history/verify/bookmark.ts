@@ -1,0 +1,47 @@
+import { z } from "zod";
+import { succeeded } from "../../volume/volume.js";
+import { Finding } from "./finding.js";
+import { bytesOf, type VerifyParts } from "./scope.js";
+
+const NAME = "verification";
+
+const count = z.number().int().nonnegative();
+const Counts = z.object({ bytes: count, revisions: count, findings: count, repaired: count, damaged: count });
+export type Counts = z.infer<typeof Counts>;
+
+/** The journals, packs and directories of batons that a verification has finished, and what it found there. */
+const Place = z.object({ done: z.array(z.string()), counts: Counts, findings: z.array(Finding) });
+export type Place = z.infer<typeof Place>;
+
+/** `.safefile/verification`. It only spares work, so it is not flushed, and one that does not read counts as none. */
+const Bookmark = z.object({
+  /** When the last verification of the whole store ended. */
+  endedMs: z.number(),
+  /** When the replica that is verifying last gave a sign; 0 when none is. */
+  beatMs: z.number(),
+  unfinished: Place.optional(),
+});
+export type Bookmark = z.infer<typeof Bookmark>;
+
+export async function readBookmark({ volume }: VerifyParts): Promise<Bookmark> {
+  try {
+    const parts: Uint8Array[] = [];
+    for await (const part of bytesOf(volume, volume.control(NAME))) parts.push(part);
+    return Bookmark.parse(JSON.parse(Buffer.concat(parts).toString()));
+  } catch {
+    // The first interval begins with the volume.
+    const made = await volume.stat(volume.control("format"));
+    return { endedMs: Number((made?.mtimeNs ?? 0n) / 1_000_000n), beatMs: 0 };
+  }
+}
+
+export async function writeBookmark({ volume, incarnation }: VerifyParts, bookmark: Bookmark): Promise<void> {
+  const draft = volume.control(`fenced/${incarnation.nextOperation()}.${NAME}`);
+  try {
+    await volume.createWith(draft, `${JSON.stringify(bookmark)}\n`, false);
+    await volume.rename(draft, volume.control(NAME));
+  } catch (error) {
+    await succeeded(volume.unlink(draft), ["ENOENT"]);
+    throw error;
+  }
+}

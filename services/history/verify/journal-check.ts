@@ -1,0 +1,119 @@
+import { BackupVersionError } from "../../errors/index.js";
+import type { IncarnationId, OperationId } from "../../model/operation.js";
+import { RevisionRemovedError } from "../../read/query/removed.js";
+import { segmentName } from "../../storage/journal/position.js";
+import { objectNameOf } from "../../storage/objects/store.js";
+import { isDamage } from "../../storage/protocol/heads.js";
+import { succeeded, unless } from "../../volume/volume.js";
+import { type Bytes, Copies } from "./copies.js";
+import { type Finding, FROM_BACKUP } from "./finding.js";
+import { type Hole, JournalScan } from "./journal-scan.js";
+import { bytesOf, GONE, type Held, heldBy, isUnreadable, matches, type Scope } from "./scope.js";
+
+/** How often a journal is read again until two passes agree. */
+const PASSES_MAX = 8;
+
+interface BadObject extends Held {
+  readonly problem: "CORRUPT" | "MISSING";
+  readonly storeName: string;
+}
+
+/** Checks the records of a journal that are not packed, and their objects. */
+export async function* checkJournal(scope: Scope, incarnation: IncarnationId): AsyncGenerator<Finding> {
+  const scan = new JournalScan(scope, incarnation);
+  const bad: BadObject[] = [];
+  for await (const { sequence, record } of scan.records())
+    for (const held of record.changes.filter(scope.takes).flatMap(heldBy)) {
+      // The checksum of its frame covers a content that is in its record.
+      if (!("object" in held.content.body)) continue;
+      const storeName = objectNameOf(held.content.body.object);
+      const problem = await problemOf(scope, held, storeName);
+      if (!problem || !(await hasCommitted(scope, record.operation, held))) continue;
+      const isPacked = sequence <= ((await scope.manifest()).journals[incarnation]?.at.sequence ?? 0);
+      if (!isPacked) bad.push({ ...held, problem, storeName });
+    }
+  for (const hole of await lasting(scope, incarnation, scan.holes)) yield await findingOf(scope, incarnation, hole);
+  const copies = await Copies.search(scope, scope.dryRun ? [] : bad);
+  for (const object of bad) {
+    const { problem, path, revision, storeName } = object;
+    const copy = await copies.of(object.content);
+    const repaired = copy !== undefined && (await replace(scope, object, copy));
+    const what = `The object ${storeName} ${problem === "MISSING" ? "is missing" : "does not match its digest"}.`;
+    const next = repaired ? " It was written again from another copy." : scope.dryRun ? "" : ` ${FROM_BACKUP}`;
+    yield { problem, path, revision, storeName, repaired, message: what + next };
+  }
+}
+
+async function problemOf(scope: Scope, { content }: Held, name: string): Promise<BadObject["problem"] | undefined> {
+  try {
+    const isSound = await unless(GONE, matches(scope, content, bytesOf(scope.volume, scope.volume.control(name))));
+    return isSound ? undefined : isSound === false ? "CORRUPT" : "MISSING";
+  } catch (error) {
+    if (isUnreadable(error)) return "CORRUPT";
+    throw error;
+  }
+}
+
+/** An aborted operation may have removed its objects. One whose history is damaged counts as committed. */
+async function hasCommitted({ revisions }: Scope, operation: OperationId, { path, revision }: Held): Promise<boolean> {
+  try {
+    return (await revisions.find(path, revision)).record.operation === operation;
+  } catch (error) {
+    if (isDamage(error)) return true;
+    if (error instanceof BackupVersionError || error instanceof RevisionRemovedError) return false;
+    throw error;
+  }
+}
+
+/** A writer or a compaction beside a pass makes holes that the next pass does not find. */
+async function lasting(scope: Scope, incarnation: IncarnationId, first: readonly Hole[]): Promise<readonly Hole[]> {
+  let holes = first;
+  for (let pass = 0; pass < PASSES_MAX && holes.length > 0; pass++) {
+    const scan = new JournalScan(scope, incarnation);
+    for await (const _record of scan.records());
+    const before = new Set(holes.map(({ sequence }) => sequence));
+    const packed = (await scope.manifest()).journals[incarnation];
+    holes = scan.holes.filter(({ last }) => !packed?.isOver && last > (packed?.at.sequence ?? 0));
+    if (holes.every(({ sequence }) => before.has(sequence))) break;
+  }
+  return holes;
+}
+
+async function findingOf({ volume }: Scope, incarnation: IncarnationId, hole: Hole): Promise<Finding> {
+  const { sequence, last, offset } = hole;
+  const storeName = segmentName(incarnation, hole.segment);
+  const problem = (await volume.stat(volume.control(storeName))) ? "CORRUPT" : "MISSING";
+  const which = last === sequence + 1 ? `Record ${last} does` : `Records ${sequence + 1} to ${last} do`;
+  const message = `${which} not read back, after byte ${offset} of ${storeName}. Stop its replica, put that journal's damaged segments back from a backup, and verify again.`;
+  return { problem, storeName, offset, message };
+}
+
+/** Replaces an object by one rename. False if the copy has changed meanwhile, or if the volume has no room. */
+async function replace(scope: Scope, { content, storeName }: BadObject, copy: Bytes): Promise<boolean> {
+  const { volume } = scope;
+  // If this replica dies here, the end of its incarnation removes the draft.
+  const draft = volume.control(`fenced/${scope.incarnation.nextOperation()}.object`);
+  const shard = volume.control(storeName.slice(0, storeName.lastIndexOf("/")));
+  const fill = async (): Promise<void> => {
+    await using handle = await volume.create(draft);
+    let position = 0;
+    for await (const part of copy()) {
+      // Holes stay holes.
+      if (!Buffer.alloc(part.length).equals(part)) await handle.write(part, position);
+      position += part.length;
+      await scope.throttle.spend(part.length);
+    }
+    await handle.truncate(position);
+    await handle.sync();
+  };
+  try {
+    if (!(await succeeded(fill(), ["ENOSPC", "EDQUOT", "EROFS"]))) return false;
+    if (!(await matches(scope, content, bytesOf(volume, draft)))) return false;
+    if (await succeeded(volume.makeDirectory(shard), ["EEXIST"])) await volume.syncDirectory(volume.control("objects"));
+    await volume.rename(draft, volume.control(storeName));
+    await volume.syncDirectory(shard);
+    return true;
+  } finally {
+    await succeeded(volume.unlink(draft), ["ENOENT", "EROFS"]);
+  }
+}

@@ -1,0 +1,103 @@
+import { type IncarnationId, incarnationBytes, isIncarnationId } from "../../model/operation.js";
+import type { OperationRecord } from "../../model/record.js";
+import { decodeFrame, FRAME_HEADER_BYTES, type Frame, FrameType, frameBytesAt } from "../../storage/journal/frame.js";
+import { JOURNAL_START, journalDirectory, type Mark, segmentName, segmentOf } from "../../storage/journal/position.js";
+import { decodeOperation } from "../../storage/journal/record.js";
+import { checkpointName } from "../../storage/protocol/names.js";
+import { type Handle, unless, type Volume } from "../../volume/volume.js";
+import { GONE, isUnreadable, type Scope } from "./scope.js";
+
+const WINDOW_BYTES = 256 * 1024;
+/** Where a frame has the id of its incarnation. */
+const ID_AT = 24;
+
+/** Records that were durable and do not read back: those after the mark, up to `last`. */
+export interface Hole extends Mark {
+  readonly last: number;
+}
+
+/** The incarnations that have a journal, or a checkpoint that says that they should. */
+export async function journalsOf(volume: Volume): Promise<IncarnationId[]> {
+  const lists = await Promise.all(["journal", "checkpoints"].map((name) => volume.list(volume.control(name))));
+  return [...new Set(lists.flatMap((names) => names ?? []))].filter(isIncarnationId).sort();
+}
+
+/** One pass over what is not packed of a journal. Unlike the service's readers, it goes on behind any damage. */
+export class JournalScan {
+  private readonly id: Buffer;
+  private readonly gaps: Hole[] = [];
+  private durableSequence = 0;
+
+  constructor(
+    private readonly scope: Scope,
+    private readonly incarnation: IncarnationId,
+  ) {
+    this.id = incarnationBytes(incarnation);
+  }
+
+  /** Known once `records` has ended. A gap for which nothing vouches is a torn tail, and no damage. */
+  get holes(): Hole[] {
+    const vouched = this.gaps.filter(({ sequence }) => sequence < this.durableSequence);
+    return vouched.map((gap) => ({ ...gap, last: Math.min(gap.last, this.durableSequence) }));
+  }
+
+  async *records(): AsyncGenerator<{ sequence: number; record: OperationRecord }> {
+    const { scope, incarnation } = this;
+    const { volume } = scope;
+    const packed = (await scope.manifest()).journals[incarnation];
+    if (packed?.isOver) return;
+    this.durableSequence = incarnation === scope.incarnation.id ? scope.writer.end.sequence : await this.checkpointed();
+    const from = packed?.at ?? JOURNAL_START;
+    const names = (await volume.list(volume.control(journalDirectory(incarnation)))) ?? [];
+    const segments = names.flatMap((name) => segmentOf(name) ?? []).filter((segment) => segment >= from.segment);
+    let at = from;
+    for (const segment of segments.sort((left, right) => left - right)) {
+      await using handle = await unless(GONE, volume.openFollowed(volume.control(segmentName(incarnation, segment))));
+      if (!handle) continue;
+      for await (const { frame, end } of this.frames(handle, segment === from.segment ? from.offset : 0)) {
+        const { sequence } = frame;
+        if (sequence <= at.sequence) continue;
+        if (sequence > at.sequence + 1) this.gaps.push({ ...at, last: sequence - 1 });
+        this.durableSequence = Math.max(this.durableSequence, frame.durableSequence);
+        at = { sequence, segment, offset: end };
+        if (frame.type === FrameType.operation) yield { sequence, record: decodeOperation(Buffer.from(frame.payload)) };
+      }
+    }
+    this.gaps.push({ ...at, last: Number.POSITIVE_INFINITY });
+  }
+
+  /** Not by `Checkpoints.read`, which discards the checkpoint of a journal that was cut off. */
+  private async checkpointed(): Promise<number> {
+    const { volume } = this.scope;
+    await using handle = await unless(GONE, volume.openRead(volume.control(checkpointName(this.incarnation))));
+    if (handle) for await (const { frame } of this.frames(handle, 0)) return frame.sequence;
+    return 0;
+  }
+
+  /** The valid frames of a file, wherever they lie. What cannot be read counts as zeros. */
+  private async *frames(handle: Handle, from: number): AsyncGenerator<{ frame: Frame; end: number }> {
+    const sizeBytes = (await unless(GONE, handle.stat()))?.sizeBytes ?? 0;
+    for (let offset = from, wanted = WINDOW_BYTES; offset + FRAME_HEADER_BYTES <= sizeBytes; ) {
+      const bytes = Buffer.alloc(Math.min(wanted, sizeBytes - offset));
+      await unless(GONE, handle.read(bytes, offset)).catch((error: unknown) => {
+        if (!isUnreadable(error)) throw error;
+      });
+      let at = 0;
+      for (wanted = WINDOW_BYTES; at + FRAME_HEADER_BYTES <= bytes.length; ) {
+        const frame = decodeFrame(bytes, at, this.id, this.scope.recordBytesMax);
+        if (typeof frame === "object") {
+          at += frameBytesAt(bytes, at);
+          yield { frame, end: offset + at };
+        } else if (frame === "short" && offset + at + frameBytesAt(bytes, at) <= sizeBytes) {
+          wanted = Math.max(wanted, frameBytesAt(bytes, at));
+          break;
+        } else {
+          const next = bytes.indexOf(this.id, at + ID_AT + 1);
+          at = next === -1 ? bytes.length - FRAME_HEADER_BYTES + 1 : next - ID_AT;
+        }
+      }
+      offset += at;
+      await this.scope.read(at);
+    }
+  }
+}

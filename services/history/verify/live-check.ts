@@ -1,0 +1,89 @@
+import { isRepair, NO_OPERATION } from "../../model/operation.js";
+import { type FilePath, type PathHash, pathHash } from "../../model/path.js";
+import type { PathChange } from "../../model/record.js";
+import { type Baton, batonName, isFinished, parseBaton } from "../../storage/protocol/batons.js";
+import { isDamage } from "../../storage/protocol/heads.js";
+import { codeOf, NotPlainError } from "../../volume/volume.js";
+import type { Finding } from "./finding.js";
+import { bytesOf, GONE, isUnreadable, matches, type Scope } from "./scope.js";
+
+/** What a path counts against the rate besides its bytes, for the calls that it takes. */
+const PATH_BYTES = 32 * 1024;
+
+/** Checks the live files of the paths whose batons are below `directory`. Batons also show a journal that is gone. */
+export async function* checkBatons(
+  scope: Scope,
+  directory: string,
+  known: ReadonlyMap<PathHash, FilePath>,
+): AsyncGenerator<Finding> {
+  const { volume } = scope;
+  for (const inner of await shardsIn(scope, directory))
+    for (const baton of ((await volume.list(volume.control(inner))) ?? []).flatMap((name) => parseBaton(name) ?? [])) {
+      if (baton.last === NO_OPERATION || (isRepair(baton.owner) && !isFinished(baton))) continue;
+      const path = known.get(baton.hash) ?? (await pathOf(scope, baton));
+      if (path) yield* checkLive(scope, path);
+      else if (await volume.isThere(volume.control(batonName(baton)))) {
+        const message = `The record of operation ${baton.last} is damaged or missing. It made the newest revision of a file, which was not compared.`;
+        yield { problem: "MISSING", message };
+      }
+    }
+}
+
+export async function shardsIn({ volume }: Scope, directory: string): Promise<string[]> {
+  const names = (await volume.list(volume.control(directory))) ?? [];
+  return names.filter((name) => /^[0-9a-f]{2}$/.test(name)).map((name) => `${directory}/${name}`);
+}
+
+async function pathOf({ journals }: Scope, { hash, last }: Baton): Promise<FilePath | undefined> {
+  const record = await journals.find(last).catch((error: unknown) => {
+    if (!isDamage(error) && !isUnreadable(error) && codeOf(error) !== "ENOENT") throw error;
+  });
+  return record?.changes.find(({ path }) => pathHash(path) === hash)?.path;
+}
+
+/** Compares the bytes of a live file with its newest revision. It never changes the file. */
+export async function* checkLive(scope: Scope, path: FilePath): AsyncGenerator<Finding> {
+  await scope.throttle.spend(PATH_BYTES);
+  try {
+    const head = await scope.revisions.head(path);
+    if (!head) return;
+    await scope.volume.refresh(path);
+    const difference = await differenceOf(scope, head.change);
+    // A file that the service has changed meanwhile was verified by that change.
+    if (difference && (await scope.revisions.head(path))?.record.operation === head.record.operation)
+      yield { ...difference, path, revision: head.change.revision };
+  } catch (error) {
+    if (!isDamage(error)) throw error;
+    const message = "The record of the newest revision is damaged or missing, so the live file was not compared.";
+    yield { problem: "MISSING", path, message };
+  }
+}
+
+const differs = (message: string): Finding => ({ problem: "LIVE_DIFFERS", message });
+const DAMAGED: Finding = {
+  problem: "CORRUPT",
+  message:
+    "The live file is damaged: it has the size and time of this revision, but not its bytes. Roll the file back to this revision.",
+};
+
+async function differenceOf(scope: Scope, { path, content, inode, mtimeNs }: PathChange): Promise<Finding | undefined> {
+  const removed = content && differs("Another program has removed the file, or put something else in its place.");
+  try {
+    const found = await scope.volume.find(path);
+    await using live = found.live;
+    const { stat } = found;
+    if (stat?.type !== "file") return removed;
+    if (!content) return differs("Another program has put a file here.");
+    const isAsLarge = stat.sizeBytes === content.sizeBytes;
+    if (isAsLarge && (await matches(scope, content, bytesOf(scope.volume, live)))) return undefined;
+    const now = await scope.volume.stat(live);
+    const seemsUntouched = isAsLarge && now?.inode === inode && now.mtimeNs === mtimeNs;
+    return seemsUntouched ? DAMAGED : differs("Another program has changed the file.");
+  } catch (error) {
+    const code = codeOf(error) ?? "";
+    if (error instanceof NotPlainError || GONE.includes(code)) return removed;
+    if (code === "EACCES") return content && differs("The service may not read the live file, so it was not compared.");
+    if (isUnreadable(error)) return { problem: "CORRUPT", message: `The volume answers ${code} for the live file.` };
+    throw error;
+  }
+}

@@ -1,0 +1,122 @@
+import { isRefusal } from "../../errors/index.js";
+import { codeOf } from "../../volume/volume.js";
+import { isPackDamage } from "../archive.js";
+import { BlockKind } from "../packs/block.js";
+import { PACKS_DIRECTORY, PackDamagedError, PackMissingError, type PackRef } from "../packs/pack.js";
+import { Copies } from "./copies.js";
+import { type Finding, FROM_BACKUP } from "./finding.js";
+import { type Held, heldIn, isUnreadable, type Scope } from "./scope.js";
+
+interface Damage {
+  /** What is wrong with the file, by offset. */
+  readonly places: Map<number, string>;
+  /** Revisions with a piece in a damaged block. */
+  readonly hit: Held[];
+  /** Revisions whose bytes were damaged before they came to this pack. */
+  readonly lost: Held[];
+  isMissing: boolean;
+}
+
+/** Checks a pack's blocks against their digests. Its writer has compared each content with its own digest. */
+export async function* checkPack(scope: Scope, pack: PackRef): AsyncGenerator<Finding> {
+  const damage: Damage = { places: new Map(), hit: [], lost: [], isMissing: false };
+  await inspect(scope, pack, damage).catch((error: unknown) => {
+    if (error instanceof PackMissingError) damage.isMissing = true;
+    else note(damage, error, 0);
+  });
+  const { places, hit, lost, isMissing } = damage;
+  // Compaction may have replaced the pack meanwhile (H6).
+  if ((!isMissing && places.size + lost.length === 0) || !(await counts(scope, pack))) return;
+  const storeName = `${PACKS_DIRECTORY}/${pack.name}`;
+  if (isMissing) return yield { problem: "MISSING", storeName, message: `${storeName} is missing. ${FROM_BACKUP}` };
+
+  const result = scope.dryRun ? undefined : await repair(scope, pack, damage);
+  const repaired = result?.isWhole ?? false;
+  const next = repaired ? " The pack was written again." : scope.dryRun ? "" : ` ${FROM_BACKUP}`;
+  for (const [offset, what] of places) {
+    const message = `${storeName} is damaged at byte ${offset}: ${what}.${next}`;
+    yield { problem: "CORRUPT", storeName, offset, repaired, message };
+  }
+  const findingOf = (held: Held, what: string, advice: string): Finding => {
+    const repaired = result?.saved.has(held) ?? false;
+    const message = what + (repaired ? " It was stored again from another copy." : advice);
+    return { problem: "CORRUPT", path: held.path, revision: held.revision, storeName, repaired, message };
+  };
+  for (const held of hit) yield findingOf(held, `The content lies in a damaged block of ${storeName}.`, "");
+  const advice = " Write a copy of it to any path of the volume, and verify again.";
+  for (const held of lost) yield findingOf(held, "The content was lost to earlier damage.", advice);
+}
+
+const counts = async (scope: Scope, pack: PackRef): Promise<boolean> =>
+  (await scope.manifest()).packs.some(({ name }) => name === pack.name);
+
+function note({ places }: Damage, error: unknown, offset: number): void {
+  if (error instanceof PackDamagedError) places.set(error.offset, error.what);
+  else if (isUnreadable(error)) places.set(offset, `the volume answers ${codeOf(error)}`);
+  else throw error;
+}
+
+async function inspect(scope: Scope, pack: PackRef, damage: Damage): Promise<void> {
+  const packs = scope.history.packs.fresh();
+  const file = await packs.file(pack);
+  const checked = new Set<number>();
+  const isSound = async (number: number): Promise<boolean> => {
+    const block = file.blocks[number]!;
+    if (!checked.has(number)) {
+      checked.add(number);
+      await file.check(block).catch((error: unknown) => note(damage, error, block.offset));
+      await scope.read(block.length);
+    }
+    return !damage.places.has(block.offset);
+  };
+  for (const { number } of scope.tree === "" ? file.blocks : file.blocksOf(BlockKind.revisions)) await isSound(number);
+  const scan = { throttle: scope.throttle, onDamage: (error: unknown) => note(damage, error, 0) };
+  for await (const { changes } of packs.paths(pack, scan))
+    for (const held of changes.filter(({ record }) => record.changes.some(scope.takes)).flatMap(heldIn)) {
+      if (held.body === "lost") damage.lost.push(held);
+      let isWhole = true;
+      for (const { block } of typeof held.body === "string" ? [] : held.body)
+        if (!(await isSound(block))) isWhole = false;
+      if (!isWhole) damage.hit.push(held);
+    }
+}
+
+interface Repair {
+  /** The revisions that have their bytes again. */
+  readonly saved: ReadonlySet<Held>;
+  /** Whether this damage has cost no revision. */
+  readonly isWhole: boolean;
+}
+
+/** Replaces the pack. Undefined if it stays. */
+async function repair(scope: Scope, pack: PackRef, { places, hit, lost }: Damage): Promise<Repair | undefined> {
+  const { history } = scope;
+  const wanted = [...hit, ...lost];
+  const copies = await Copies.search(scope, wanted);
+  // A damaged pack is replaced even without a copy: it would hold up the retention of all its other revisions.
+  let isWorthIt = places.size > 0;
+  for (const { content } of lost) isWorthIt ||= (await copies.of(content)) !== undefined;
+  if (!isWorthIt) return undefined;
+  const written = await history
+    .repack(pack.name, (content) => copies.of(content), scope.signal)
+    .catch((error: unknown) => {
+      if (!isPackDamage(error) && !isUnreadable(error) && !isRefusal(codeOf(error))) throw error;
+    });
+  if (!written) return undefined;
+  const saved = new Set<Held>();
+  for (const held of wanted) if (await hasBytes(scope, held)) saved.add(held);
+  // A damaged directory hides damaged contents from the check, while the repair may still have it in memory.
+  const isWhole =
+    hit.every((held) => saved.has(held)) && written.lost <= lost.filter((held) => !saved.has(held)).length;
+  return { saved, isWhole };
+}
+
+async function hasBytes(scope: Scope, { path, revision }: Held): Promise<boolean> {
+  for (const pack of (await scope.manifest()).packs.toReversed()) {
+    const found = await scope.history.packs.find(pack, path, { revision }).catch((error: unknown) => {
+      if (!isPackDamage(error)) throw error;
+    });
+    if (found) return heldIn(found).some((held) => held.revision === revision && held.body !== "lost");
+  }
+  return false;
+}

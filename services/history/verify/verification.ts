@@ -1,0 +1,140 @@
+import { type FilePath, type PathHash, pathHash } from "../../model/path.js";
+import { HistoryDamagedError } from "../../storage/journal/packed.js";
+import { journalDirectory } from "../../storage/journal/position.js";
+import { fromPack } from "../archive.js";
+import { PACKS_DIRECTORY, PackRefusedError } from "../packs/pack.js";
+import { Throttle } from "../packs/throttle.js";
+import type { Counts, Place } from "./bookmark.js";
+import type { Finding } from "./finding.js";
+import { checkJournal } from "./journal-check.js";
+import { journalsOf } from "./journal-scan.js";
+import { checkBatons, checkLive, shardsIn } from "./live-check.js";
+import { checkPack } from "./pack-check.js";
+import type { Scope, VerifyParts } from "./scope.js";
+
+/** A place remembers this many findings. A step that would exceed them is made again after a resume. */
+const FINDINGS_KEPT_MAX = 1000;
+/** A run of the whole store remembers this many paths. For each further one, it reads the record that its baton names. */
+const PATHS_KEPT_MAX = 200_000;
+
+export interface Wanted extends Pick<Scope, "tree" | "dryRun" | "signal" | "recordBytesMax"> {
+  readonly bytesPerSecond: number;
+}
+
+const NO_COUNTS: Counts = { bytes: 0, revisions: 0, findings: 0, repaired: 0, damaged: 0 };
+
+/**
+ * One run over manifest, journals with their objects, packs and live files. Compaction moves revisions in that
+ * direction, too, and checks what it moves. So none escapes by moving.
+ */
+export class Verification {
+  readonly counts: Counts;
+  private readonly scope: Scope;
+  /** The paths met in records. Those of a tree spare the walk over all batons. */
+  private readonly paths = new Map<PathHash, FilePath>();
+  private expectedBytes = 0;
+
+  constructor(
+    parts: VerifyParts,
+    wanted: Wanted,
+    /** Where to go on. It moves with the run. */
+    readonly place: Place = { done: [], counts: { ...NO_COUNTS }, findings: [] },
+  ) {
+    const { tree } = wanted;
+    const throttle = new Throttle(wanted.bytesPerSecond, wanted.signal);
+    this.counts = { ...place.counts };
+    this.scope = {
+      ...parts,
+      ...wanted,
+      throttle,
+      manifest: async () => (await parts.history.manifests.current()).manifest,
+      read: (sizeBytes) => {
+        this.counts.bytes += sizeBytes;
+        return throttle.spend(sizeBytes);
+      },
+      takes: ({ path, external }) => {
+        if (tree !== "" && path !== tree && !path.startsWith(`${tree}/`)) return false;
+        if (tree !== "" || this.paths.size < PATHS_KEPT_MAX) this.paths.set(pathHash(path), path);
+        this.counts.revisions += external ? 2 : 1;
+        return true;
+      },
+    };
+  }
+
+  /** An estimate, which grows when the live files are reached. */
+  get bytesTotal(): number {
+    return Math.round(Math.max(this.counts.bytes, this.expectedBytes));
+  }
+
+  /** Yields what it finds after `place`. */
+  async *findings(): AsyncGenerator<Finding> {
+    const { scope } = this;
+    try {
+      yield* this.step("history/manifests", this.checkManifest());
+      if (scope.tree === "") this.expectedBytes = await this.storedBytes();
+      for (const id of await journalsOf(scope.volume)) yield* this.step(journalDirectory(id), checkJournal(scope, id));
+      for (const pack of (await scope.manifest()).packs)
+        yield* this.step(`${PACKS_DIRECTORY}/${pack.name}`, checkPack(scope, pack));
+      if (scope.tree === "") return yield* this.checkAllLive();
+      for (const path of this.paths.values())
+        for await (const finding of checkLive(scope, path)) yield this.counted(finding);
+    } catch (error) {
+      if (!(error instanceof HistoryDamagedError)) throw error instanceof PackRefusedError ? fromPack(error) : error;
+      const message = `The verification cannot go on: ${error.message}. Restore the volume from a backup.`;
+      yield this.counted({ problem: "CORRUPT", storeName: "history", message });
+    }
+  }
+
+  private async *checkManifest(): AsyncGenerator<Finding> {
+    const repaired = !this.scope.dryRun;
+    for (const storeName of await this.scope.history.manifests.check(repaired)) {
+      const message = `The manifest ${storeName} is damaged or missing.${repaired ? " It was written again." : ""}`;
+      yield { problem: "CORRUPT", storeName, repaired, message };
+    }
+  }
+
+  private async *checkAllLive(): AsyncGenerator<Finding> {
+    const shards = (await shardsIn(this.scope, "batons")).filter((name) => !this.place.done.includes(name));
+    const before = this.counts.bytes;
+    for (const [at, shard] of shards.entries()) {
+      yield* this.step(shard, checkBatons(this.scope, shard, this.paths));
+      // Hashes spread the paths evenly.
+      this.expectedBytes = before + ((this.counts.bytes - before) * shards.length) / (at + 1);
+    }
+  }
+
+  private async *step(name: string, check: AsyncIterable<Finding>): AsyncGenerator<Finding> {
+    const { place, counts } = this;
+    this.scope.signal.throwIfAborted();
+    if (place.done.includes(name)) return;
+    const before = { ...counts };
+    const found: Finding[] = [];
+    for await (const finding of check) {
+      if (found.length <= FINDINGS_KEPT_MAX) found.push(finding);
+      yield this.counted(finding);
+    }
+    if (place.findings.length + found.length > FINDINGS_KEPT_MAX) return;
+    place.done.push(name);
+    place.findings.push(...found);
+    for (const key of Object.keys(counts) as (keyof Counts)[]) place.counts[key] += counts[key] - before[key];
+  }
+
+  private counted(finding: Finding): Finding {
+    this.counts.findings += 1;
+    if (finding.repaired) this.counts.repaired += 1;
+    else if (finding.problem !== "LIVE_DIFFERS") this.counts.damaged += 1;
+    return finding;
+  }
+
+  private async storedBytes(): Promise<number> {
+    const { volume, throttle } = this.scope;
+    let sizeBytes = (await this.scope.manifest()).packs.reduce((sum, pack) => sum + pack.sizeBytes, 0);
+    const journals = (await journalsOf(volume)).map(journalDirectory);
+    for (const directory of [...journals, ...(await shardsIn(this.scope, "objects"))])
+      for (const name of (await volume.list(volume.control(directory))) ?? []) {
+        sizeBytes += (await volume.stat(volume.control(`${directory}/${name}`)))?.sizeBytes ?? 0;
+        await throttle.spend(0);
+      }
+    return sizeBytes;
+  }
+}

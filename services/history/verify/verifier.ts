@@ -1,0 +1,169 @@
+import { OverloadedError } from "../../errors/index.js";
+import type { Incidents } from "../../monitoring/incidents/incidents.js";
+import { type Bookmark, type Counts, readBookmark, writeBookmark } from "./bookmark.js";
+import type { Finding } from "./finding.js";
+import type { VerifyParts } from "./scope.js";
+import { Verification, type Wanted } from "./verification.js";
+
+const PROGRESS_MS = 250;
+const BEAT_MS = 5_000;
+/** How often a replica looks whether a verification is due, and after how much silence it takes one over. */
+const LOOK_MS = 60_000;
+
+export interface VerifyLimits {
+  readonly verifyMs: number;
+  readonly verifyBytesPerSecond: number;
+  readonly recordBytesMax: number;
+}
+
+export interface VerifyRequest extends Omit<Wanted, "recordBytesMax"> {
+  readonly resume: boolean;
+}
+
+export type VerifyEvent =
+  | { readonly progress: Counts & { readonly bytesTotal: number } }
+  | { readonly finding: Finding }
+  | { readonly summary: Counts & { readonly resumed: boolean } };
+
+interface Running {
+  readonly isBackground: boolean;
+  readonly stop: AbortController;
+  readonly signal: AbortSignal;
+  readonly ended: Promise<void>;
+}
+
+/** Runs one verification at a time, for a caller or when one is due. Two replicas that run at once only waste work. */
+export class Verifier {
+  private running: Running | undefined;
+  /** Counts where the volume is too full for a bookmark. */
+  private endedMs = 0;
+  private readonly startMs = performance.now();
+
+  constructor(
+    private readonly parts: VerifyParts,
+    private readonly limits: VerifyLimits,
+    private readonly incidents: Pick<Incidents, "report">,
+    private readonly told: { verified(counts: Counts): void; warn(what: string, error: unknown): void },
+  ) {}
+
+  /** How often to call `runIfDue`. */
+  get lookMs(): number {
+    return Math.min(LOOK_MS, this.limits.verifyMs || LOOK_MS);
+  }
+
+  async runIfDue(signal: AbortSignal): Promise<void> {
+    const { verifyMs } = this.limits;
+    // A replica that has just started has enough to do.
+    if (verifyMs === 0 || performance.now() - this.startMs < this.lookMs / 2) return;
+    const { endedMs, beatMs } = await readBookmark(this.parts);
+    // A time far ahead comes from a wrong clock, and must not put off verification until then.
+    const isWithin = (timeMs: number, spanMs: number): boolean => Math.abs(Date.now() - timeMs) < spanMs;
+    if (this.running || isWithin(endedMs, verifyMs) || isWithin(this.endedMs, verifyMs) || isWithin(beatMs, LOOK_MS))
+      return;
+    for await (const _event of this.verify({ tree: "", dryRun: false, resume: true, bytesPerSecond: 0, signal }, true));
+  }
+
+  /** Ends without a summary when it is stopped. A caller stops the run in the background, which goes on later. */
+  async *verify(request: VerifyRequest, isBackground = false): AsyncGenerator<VerifyEvent> {
+    if (this.running?.isBackground) this.running.stop.abort();
+    if (this.running?.signal.aborted) await this.running.ended;
+    if (this.running) throw new OverloadedError({ what: "verification of the store", limit: 1 });
+    const stop = new AbortController();
+    const signal = AbortSignal.any([request.signal, stop.signal]);
+    const ended = Promise.withResolvers<void>();
+    this.running = { isBackground, stop, signal, ended: ended.promise };
+    try {
+      yield* this.run({ ...request, signal }, stop);
+    } catch (error) {
+      if (error !== signal.reason) throw error;
+    } finally {
+      this.running = undefined;
+      ended.resolve();
+    }
+  }
+
+  private async *run(request: VerifyRequest, stop: AbortController): AsyncGenerator<VerifyEvent> {
+    const { endedMs, unfinished } = await readBookmark(this.parts);
+    const isWhole = request.tree === "" && !request.dryRun;
+    const from = isWhole && request.resume ? unfinished : undefined;
+    const { verifyBytesPerSecond, recordBytesMax } = this.limits;
+    const bytesPerSecond = request.bytesPerSecond || verifyBytesPerSecond;
+    const run = new Verification(this.parts, { ...request, bytesPerSecond, recordBytesMax }, from);
+    let bookmark: Bookmark = { endedMs, beatMs: 0, unfinished: run.place };
+    let savedMs = Number.NEGATIVE_INFINITY;
+    for (const finding of from?.findings ?? []) yield { finding };
+    try {
+      for await (const finding of ticking(run.findings(), stop)) {
+        if (isWhole && performance.now() - savedMs >= BEAT_MS) {
+          savedMs = performance.now();
+          await this.save({ ...bookmark, beatMs: Date.now() });
+        }
+        if (finding && !request.dryRun) this.record(finding);
+        yield finding ? { finding } : { progress: { ...run.counts, bytesTotal: run.bytesTotal } };
+      }
+      bookmark = { endedMs: Date.now(), beatMs: 0 };
+    } finally {
+      if (isWhole) await this.save(bookmark);
+    }
+    if (isWhole) {
+      this.endedMs = bookmark.endedMs;
+      this.told.verified(run.counts);
+    }
+    yield { progress: { ...run.counts, bytesTotal: run.counts.bytes } };
+    yield { summary: { ...run.counts, resumed: from !== undefined } };
+  }
+
+  /** Repaired damage is an incident, too: the disk that caused it is still there. */
+  private record({ problem, path = "", revision = 0, storeName, message }: Finding): void {
+    const kind = problem === "LIVE_DIFFERS" ? "EXTERNAL_CHANGE" : "CORRUPTION";
+    // One for a stored file, however many revisions it has, and one a minute for all that other programs changed.
+    const key = problem === "LIVE_DIFFERS" ? problem : (storeName ?? path);
+    this.incidents.report(
+      { kind, path, revision, message: `${message} \`safefile verify\` lists all findings.` },
+      `verify ${key}`,
+    );
+  }
+
+  private save(bookmark: Bookmark): Promise<void> {
+    return writeBookmark(this.parts, bookmark).catch((error: unknown) =>
+      this.told.warn("the place of the verification cannot be saved", error),
+    );
+  }
+}
+
+/** Yields the items of `source`, and undefined every PROGRESS_MS. `stop` ends the source when the consumer leaves. */
+async function* ticking<T>(source: AsyncGenerator<T>, stop: AbortController): AsyncGenerator<T | undefined> {
+  let wake = (): void => undefined;
+  let isTickDue = false;
+  const timer = setInterval(() => {
+    isTickDue = true;
+    wake();
+  }, PROGRESS_MS);
+  try {
+    for (;;) {
+      const next = source.next();
+      let isSettled = false;
+      const settled = (): void => {
+        isSettled = true;
+        wake();
+      };
+      next.then(settled, settled);
+      while (!isSettled) {
+        if (isTickDue) {
+          isTickDue = false;
+          yield undefined;
+        } else
+          await new Promise<void>((resolve) => {
+            wake = resolve;
+          });
+      }
+      const { done, value } = await next;
+      if (done) return;
+      yield value;
+    }
+  } finally {
+    clearInterval(timer);
+    stop.abort();
+    await source.return(undefined);
+  }
+}

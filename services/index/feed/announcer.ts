@@ -1,0 +1,144 @@
+import type { IncarnationId, OperationId } from "../../model/operation.js";
+import { isSameRequest, type RequestName } from "../../model/owned-id.js";
+import { type OperationRecord, withoutBytes } from "../../model/record.js";
+import type { OpenOperations } from "../../storage/journal/open-operations.js";
+import type { Index } from "../redis/index.js";
+import { Announcement } from "./announcement.js";
+import { RecentRequests } from "./recent-requests.js";
+
+const RETRY_MS = 200;
+const BATCH_MAX = 256;
+
+/**
+ * Indexes what this replica commits, after the callers were answered. It sends one batch at a time, together with the
+ * watermark, up to which this replica's journal is indexed. If Redis misses one, readers find the change on the volume.
+ */
+export class Announcer {
+  readonly recent = new RecentRequests();
+  private readonly waiting: OperationRecord[] = [];
+  /** How many batches Redis has received. When it reports fewer, it has lost some. */
+  private batches = 0;
+  /** The last watermark that Redis has taken. */
+  private watermark = 0;
+  /** When Redis took the last batch. */
+  private sentMs = Number.NEGATIVE_INFINITY;
+  /** From which sequence to index this replica's journal again; undefined while Redis has all that it received. */
+  private forgottenFrom: number | undefined;
+  private sending: Promise<void> | undefined;
+  /** Resolved and replaced after each batch. */
+  private batchSent = Promise.withResolvers<void>();
+  private underWay: Promise<void> = Promise.resolve();
+
+  constructor(
+    private readonly index: Index,
+    private readonly journal: OpenOperations,
+    private readonly incarnation: IncarnationId,
+    private readonly limits: { readonly indexBacklogMax: number; readonly indexGatherMs: number },
+    private readonly onError: (error: unknown) => void,
+  ) {}
+
+  /** How many records wait to be sent to Redis. */
+  get backlog(): number {
+    return this.waiting.length;
+  }
+
+  get isFull(): boolean {
+    return this.waiting.length >= this.limits.indexBacklogMax;
+  }
+
+  /**
+   * Must be called before the last of `records` goes to the journal, so that the watermark cannot pass it. If the
+   * operation commits, they are indexed, oldest first.
+   */
+  begin(records: readonly OperationRecord[]): Announcement {
+    for (const { requestId } of records) this.recent.add(requestId);
+    return new Announcement(this.journal.begin(), () => {
+      // The index needs sizes and digests; a backlog of contents would fill the memory (I14).
+      this.waiting.push(...records.map(withoutBytes));
+      this.sending ??= this.send();
+    });
+  }
+
+  /** The operation that carried out `request` here, while Redis has not received it yet. */
+  operationOf(request: RequestName): OperationId | undefined {
+    return this.waiting.find((record) => isSameRequest(record, request))?.operation;
+  }
+
+  /** Resolves when Redis has received everything, or when `signal` is aborted. */
+  async drained(signal: AbortSignal): Promise<void> {
+    const aborted = new Promise<void>((resolve) => signal.addEventListener("abort", () => resolve(), { once: true }));
+    await Promise.race([this.sending, aborted]);
+  }
+
+  /** Resolves when Redis has received what was committed here before this call, or when `signal` is aborted. */
+  async caughtUp(signal: AbortSignal): Promise<void> {
+    const last = this.waiting.at(-1);
+    const aborted = new Promise<void>((resolve) => signal.addEventListener("abort", () => resolve(), { once: true }));
+    while (last && this.waiting.includes(last) && !signal.aborted)
+      await Promise.race([this.batchSent.promise, aborted]);
+  }
+
+  /** Asks Redis whether it still has all batches. If not, returns from which sequence to index the journal again. */
+  async forgotten(): Promise<number | undefined> {
+    // With no record waiting, the watermark may also pass operations that were stopped.
+    if (this.forgottenFrom === undefined)
+      await this.sendNext([], this.waiting.length > 0 ? 0 : this.journal.end.sequence);
+    return this.forgottenFrom;
+  }
+
+  /**
+   * Called when all that Redis had lost is indexed again. It restores the number of batches and the watermark there.
+   * `confirm` then says whether Redis has kept everything meanwhile.
+   */
+  async remembered(confirm: () => Promise<boolean>): Promise<void> {
+    const { incarnation, batches, watermark } = this;
+    await this.index.apply([], { incarnation, expected: 0, batch: batches, sequence: watermark });
+    if (await confirm()) this.forgottenFrom = undefined;
+  }
+
+  private async send(): Promise<void> {
+    while (this.waiting.length > 0) {
+      const earlyMs = this.sentMs + this.limits.indexGatherMs - performance.now();
+      if (earlyMs > 0 && this.waiting.length < BATCH_MAX)
+        await new Promise((resolve) => setTimeout(resolve, earlyMs).unref());
+      const batch = this.waiting.slice(0, BATCH_MAX);
+      // With the last of the waiting records in, everything before the oldest open operation is indexed.
+      const sequence = this.waiting.length > batch.length ? 0 : this.journal.end.sequence;
+      try {
+        await this.sendNext(batch, sequence);
+        this.waiting.splice(0, batch.length);
+        this.sentMs = performance.now();
+        this.batchSent.resolve();
+        this.batchSent = Promise.withResolvers();
+      } catch (error) {
+        this.onError(error);
+        await new Promise((resolve) => setTimeout(resolve, RETRY_MS).unref());
+      }
+    }
+    this.sending = undefined;
+  }
+
+  /** Sends one batch at a time: two with the same number would hide that Redis lost one of them. */
+  private sendNext(batch: readonly OperationRecord[], sequence: number): Promise<void> {
+    const sent = this.underWay.catch(() => undefined).then(() => this.sendNow(batch, sequence));
+    this.underWay = sent;
+    return sent;
+  }
+
+  private async sendNow(batch: readonly OperationRecord[], sequence: number): Promise<void> {
+    if (this.forgottenFrom !== undefined) {
+      // The watermark stays until the rest is indexed again. If this replica dies first, another one does that.
+      await this.index.apply(batch);
+      return;
+    }
+    const expected = this.batches;
+    const { incarnation } = this;
+    const stands = await this.index.apply(batch, { incarnation, expected, batch: expected + 1, sequence });
+    if (stands !== undefined) {
+      this.forgottenFrom ??= stands;
+      return;
+    }
+    this.batches = Math.max(this.batches, expected + 1);
+    this.watermark = Math.max(this.watermark, sequence);
+  }
+}

@@ -1,0 +1,199 @@
+import { randomUUID } from "node:crypto";
+import { eachOf } from "../../model/each.js";
+import { type IncarnationId, NO_OPERATION } from "../../model/operation.js";
+import { type FilePath, pathHash } from "../../model/path.js";
+import { changeOf, type OperationRecord, onlyPath } from "../../model/record.js";
+import type { Checkpoints } from "../../storage/checkpoint/checkpoints.js";
+import type { Journals } from "../../storage/journal/journals.js";
+import { JOURNAL_START, type Mark } from "../../storage/journal/position.js";
+import { type Batons, isFinished } from "../../storage/protocol/batons.js";
+import type { Heads } from "../../storage/protocol/heads.js";
+import type { Resolver } from "../../storage/protocol/resolver.js";
+import type { Index } from "../redis/index.js";
+
+export interface Rebuilt {
+  readonly paths: number;
+  readonly revisions: number;
+  readonly journals: number;
+  readonly records: number;
+}
+
+/** What has been read from the journals. */
+interface Found {
+  /** For each path, the lowest revision of its records. */
+  readonly paths: Map<FilePath, number>;
+  /** Up to where each journal was read. */
+  readonly read: Map<IncarnationId, Mark>;
+  records: number;
+}
+
+const BATCH = 256;
+/** How long a claim lasts without renewal. Then another replica may take over from one that died. */
+const CLAIM_MS = 5_000;
+const CLAIM_RETRY_MS = 100;
+
+/**
+ * Rebuilds the index from the volume (I8): for each path, the operation that its baton names, and the chain of those
+ * before it in the journals; then what the packs have kept. It reads no packed content.
+ */
+export class Rebuild {
+  private underWay: Promise<Rebuilt | undefined> | undefined;
+
+  constructor(
+    private readonly index: Index,
+    private readonly journals: Journals,
+    private readonly checkpoints: Checkpoints,
+    private readonly batons: Batons,
+    private readonly resolver: Resolver,
+    private readonly heads: Heads,
+    /** How many paths are indexed at once. */
+    private readonly parallel: number,
+  ) {}
+
+  /** Rebuilds the index. Joins a rebuild that is under way here, and first waits for one at another replica. */
+  async run(): Promise<Rebuilt> {
+    for (;;) {
+      const rebuilt = await this.join(() => this.claimAndRebuild());
+      if (rebuilt) return rebuilt;
+      // It had joined `runIfMissing`, which had nothing to do.
+    }
+  }
+
+  /**
+   * Rebuilds the index if it is missing and no other replica rebuilds it. Returns undefined when there was nothing to
+   * do.
+   */
+  async runIfMissing(): Promise<Rebuilt | undefined> {
+    if (this.underWay) return undefined;
+    return await this.join(async () => {
+      for (;;) {
+        const state = await this.index.state();
+        if (state === "whole" || state === "mixed") return undefined;
+        const claim = randomUUID();
+        if (!(await this.index.claimRebuild(claim, CLAIM_MS))) return undefined;
+        const rebuilt = await this.rebuildUnder(claim, state === "older");
+        if (rebuilt) return rebuilt;
+      }
+    });
+  }
+
+  private join(work: () => Promise<Rebuilt | undefined>): Promise<Rebuilt | undefined> {
+    this.underWay ??= work().finally(() => {
+      this.underWay = undefined;
+    });
+    return this.underWay;
+  }
+
+  private async claimAndRebuild(): Promise<Rebuilt> {
+    for (;;) {
+      const claim = randomUUID();
+      const rebuilt = (await this.index.claimRebuild(claim, CLAIM_MS)) && (await this.rebuildUnder(claim));
+      if (rebuilt) return rebuilt;
+      await new Promise((resolve) => setTimeout(resolve, CLAIM_RETRY_MS));
+    }
+  }
+
+  /**
+   * Rebuilds under a claim, and renews it meanwhile. Returns undefined when the claim was lost: Redis lost its memory,
+   * or this process stood still and another replica took over.
+   */
+  private async rebuildUnder(claim: string, isCompleted = false): Promise<Rebuilt | undefined> {
+    const renewal = setInterval(() => this.index.renewRebuild(claim, CLAIM_MS).catch(() => undefined), CLAIM_MS / 3);
+    try {
+      const rebuilt = await this.rebuild(claim, isCompleted);
+      return rebuilt && (await this.index.endRebuild(claim)) ? rebuilt : undefined;
+    } finally {
+      clearInterval(renewal);
+    }
+  }
+
+  /**
+   * Returns undefined when the claim was lost before the old index was removed completely. `isCompleted` keeps the old
+   * index, which stays in use, and adds what replicas of version 0.1 did not write.
+   */
+  private async rebuild(claim: string, isCompleted: boolean): Promise<Rebuilt | undefined> {
+    const found: Found = { paths: new Map(), read: new Map(), records: 0 };
+    // Reads all journals and packs first: if one is damaged, this fails while the old index still stands.
+    await this.readOn(found);
+    if (await this.index.isReady()) for await (const _ of this.journals.packed.records());
+    // The old index must go before the journals are read on. Replicas announce what they commit after this, and
+    // everything that was committed before is in the journals.
+    if (!isCompleted && !(await this.index.clear(claim))) return undefined;
+    const { connection } = this.index;
+    const ended = await this.checkpoints.ends(await this.journals.incarnations());
+    await this.readOn(found);
+    let revisions = 0;
+    await eachOf(found.paths, this.parallel, async ([path, lowest]) => {
+      const indexed = await this.indexPath(path, lowest);
+      revisions += indexed;
+    });
+    // Last, so that it includes what was packed while the journals were read.
+    revisions += await this.indexPacked(found);
+    for (const [incarnation, sequence] of ended) await this.index.account(incarnation, sequence, connection);
+    return { paths: found.paths.size, revisions, journals: found.read.size, records: found.records };
+  }
+
+  /** Reads what the journals have got since the last call. */
+  private async readOn(found: Found): Promise<void> {
+    for (const incarnation of await this.journals.incarnations()) {
+      let at = found.read.get(incarnation) ?? JOURNAL_START;
+      for await (const scanned of this.journals.scan(incarnation, { at, isFinal: false, foreignAborts: [] })) {
+        at = scanned.next;
+        found.records += 1;
+        for (const { path, revision } of scanned.type === "operation" ? scanned.record.changes : [])
+          found.paths.set(path, Math.min(revision, found.paths.get(path) ?? revision));
+      }
+      found.read.set(incarnation, at);
+    }
+  }
+
+  /** Returns how many revisions it has added to those of the chains. */
+  private async indexPacked(found: Found): Promise<number> {
+    let revisions = 0;
+    const batch: OperationRecord[] = [];
+    for await (const record of this.journals.packed.records()) {
+      for (const { path, revision, baseRevision } of record.changes) {
+        const lowest = found.paths.get(path) ?? Number.POSITIVE_INFINITY;
+        found.paths.set(path, lowest);
+        found.records += 1;
+        if (revision < lowest) revisions += revision - baseRevision;
+      }
+      if (batch.push(record) === BATCH) await this.index.reapply(batch.splice(0));
+    }
+    if (batch.length > 0) await this.index.reapply(batch);
+    return revisions;
+  }
+
+  /** Indexes the chain of `path`, newest first. Batches of older revisions do not move the head back. */
+  private async indexPath(path: FilePath, lowest: number): Promise<number> {
+    let revisions = 0;
+    let batch: OperationRecord[] = [];
+    for await (const record of this.chain(path, lowest)) {
+      batch.push(record);
+      revisions += changeOf(record, path)?.external ? 2 : 1;
+      if (batch.length < BATCH) continue;
+      await this.index.reapply(batch.map((each) => onlyPath(each, path)));
+      batch = [];
+    }
+    if (batch.length > 0) await this.index.reapply(batch.map((each) => onlyPath(each, path)));
+    return revisions;
+  }
+
+  /** The committed operations of `path`, newest first. Below revision `lowest`, it ends at a packed one. */
+  private async *chain(path: FilePath, lowest: number): AsyncGenerator<OperationRecord> {
+    const baton = await this.batons.look(pathHash(path));
+    let operation = baton?.last ?? NO_OPERATION;
+    // The owner of an unfinished baton has committed if its staged name is gone and it was not stopped.
+    if (baton && !isFinished(baton) && (await this.resolver.hasCommitted(baton.owner))) {
+      const record = await this.journals.find(baton.owner);
+      // The operation may only have checked this path.
+      if (!record || changeOf(record, path)) operation = baton.owner;
+    }
+    for (let at = await this.heads.headAt(path, operation); at; at = await this.heads.before(at.change)) {
+      yield at.record;
+      const { baseRevision, baseOperation } = at.change;
+      if (baseOperation === NO_OPERATION || (baseRevision < lowest && this.journals.packed.mayHave(baseOperation)))
+        return;
+    }
+  }
+}

@@ -1,0 +1,134 @@
+import { eachOf } from "../../model/each.js";
+import type { IncarnationId } from "../../model/operation.js";
+import { type FilePath, pathHash } from "../../model/path.js";
+import { type OperationRecord, withoutBytes } from "../../model/record.js";
+import type { Checkpoints } from "../../storage/checkpoint/checkpoints.js";
+import type { Journals, Scanned } from "../../storage/journal/journals.js";
+import type { PackedReceipt } from "../../storage/journal/packed.js";
+import type { Batons } from "../../storage/protocol/batons.js";
+import { bridged, type Heads } from "../../storage/protocol/heads.js";
+import type { Index } from "../redis/index.js";
+
+type Tail = AsyncIterable<Scanned | PackedReceipt>;
+
+/** Request ids sent to Redis at once. */
+const REQUESTS_MAX = 256;
+
+/**
+ * Indexes what ended incarnations have committed and Redis does not know, because it was not told or has lost it. Reads
+ * each journal from the watermark on, and nothing when the watermark is at its end (I8).
+ */
+export class Tails {
+  constructor(
+    private readonly index: Index,
+    private readonly journals: Journals,
+    private readonly checkpoints: Checkpoints,
+    private readonly batons: Batons,
+    private readonly heads: Heads,
+    /** How many paths are indexed at once. */
+    private readonly parallel: number,
+  ) {}
+
+  /** Indexes the tails of all ended incarnations. Returns how many operations Redis had not known. */
+  async indexAll(): Promise<number> {
+    let count = 0;
+    const ends = await this.checkpoints.ends(await this.journals.incarnations());
+    for (const [incarnation, end] of ends) count += await this.indexTail(incarnation, end);
+    return count;
+  }
+
+  private async indexTail(incarnation: IncarnationId, end: number): Promise<number> {
+    const { connection } = this.index;
+    const watermark = await this.index.watermark(incarnation);
+    if (watermark >= end) return 0;
+    const count = await this.indexRecords(this.journals.scanSince(incarnation, watermark), watermark);
+    await this.index.account(incarnation, end, connection);
+    return count;
+  }
+
+  /**
+   * Indexes the paths that the records of `tail` after `sequence` have changed. For each path it goes from the baton back
+   * to what is indexed, since changes of other replicas may lie between. Returns the number of operations.
+   */
+  async indexRecords(tail: Tail, sequence: number): Promise<number> {
+    const paths = await pathsOf(this.withRequests(tail), sequence);
+    let count = 0;
+    await eachOf(paths, this.parallel, async (path) => {
+      const indexed = await this.indexPath(path);
+      count += indexed;
+    });
+    return count;
+  }
+
+  /** Indexes the request ids of packed receipts on the way: no path leads to one whose revisions are removed (I5). */
+  private async *withRequests(tail: Tail): Tail {
+    const requests: OperationRecord[] = [];
+    for await (const each of tail) {
+      if (each.type === "packed" && each.record.requestId) requests.push({ ...each.record, changes: [] });
+      if (requests.length === REQUESTS_MAX) await this.index.reapply(requests.splice(0));
+      yield each;
+    }
+    if (requests.length > 0) await this.index.reapply(requests);
+  }
+
+  /**
+   * The paths of all records behind the watermarks. Those of running replicas are included, which announce them later.
+   */
+  async paths(): Promise<Set<FilePath>> {
+    const found = new Set<FilePath>();
+    await eachOf(await this.journals.incarnations(), this.parallel, async (incarnation) => {
+      const watermark = await this.index.watermark(incarnation);
+      if (this.journals.endsAt(incarnation, watermark)) return;
+      const last = await this.checkpoints.read(incarnation);
+      const isNear = last && last.at.sequence <= watermark;
+      if (isNear && last.isFinal) return;
+      // The checkpoint of a running replica is seconds old, while the segment with the watermark may be long.
+      const tail = isNear ? this.journals.scan(incarnation, last) : this.journals.scanSince(incarnation, watermark);
+      for (const path of await pathsOf(tail, watermark)) found.add(path);
+    });
+    return found;
+  }
+
+  /**
+   * Indexes what is committed on `path` and not indexed yet, oldest first, by any replica. Returns the number of
+   * operations.
+   */
+  async indexPath(path: FilePath): Promise<number> {
+    let count = 0;
+    for (let reached = 0; ; ) {
+      const indexed = await this.index.indexedRevision(path);
+      // Another replica has indexed a newer revision, so its announcements continue from here without a gap.
+      if (reached > 0 && indexed > reached) return count;
+      const chain = await this.chainSince(path, indexed);
+      if (chain.length === 0) return count;
+      for (const record of chain) await this.index.apply([record]);
+      count += chain.length;
+      reached = chain.at(-1)?.changes[0]?.revision ?? 0;
+    }
+  }
+
+  /** The operations committed on `path` after revision `indexed`, oldest first. */
+  private async chainSince(path: FilePath, indexed: number): Promise<OperationRecord[]> {
+    const baton = await this.batons.look(pathHash(path));
+    const chain: OperationRecord[] = [];
+    let head = baton && (await this.heads.headAt(path, baton.last));
+    while (head && head.change.revision > indexed) {
+      chain.push(withoutBytes({ ...head.record, changes: [head.change] }));
+      if (head.change.baseRevision <= indexed) break; // without looking for a record that may lie far back
+      const before = await this.heads.before(head.change);
+      chain[chain.length - 1] = bridged(head, before);
+      head = before;
+    }
+    return chain.reverse();
+  }
+}
+
+/** The paths that operations in `tail` after `sequence` have changed. */
+async function pathsOf(tail: Tail, sequence: number): Promise<Set<FilePath>> {
+  const paths = new Set<FilePath>();
+  for await (const scanned of tail) {
+    if (scanned.type === "abort" || scanned.sequence <= sequence) continue;
+    for (const { path } of scanned.record.changes) paths.add(path);
+  }
+  return paths;
+}

@@ -1,0 +1,58 @@
+import type { OperationId } from "../../model/operation.js";
+import type { ChangeKind, ExternalChange, OperationRecord, PathChange } from "../../model/record.js";
+
+/** What made a revision: a change through the service, or one from outside that the service found. */
+export type RevisionKind = ChangeKind | "EXTERNAL" | "EXTERNAL_DELETE";
+
+/** One revision, from the record of the operation that made it. */
+export interface RevisionEntry {
+  readonly revision: number;
+  readonly operation: OperationId;
+  readonly kind: RevisionKind;
+  readonly timeMs: number;
+  readonly mode: number;
+  readonly sizeBytes: number;
+  /** The modification time of the file; undefined without a file, or when the time is unknown. */
+  readonly mtimeNs: bigint | undefined;
+  /** Empty for deletes. */
+  readonly sha256: Uint8Array;
+}
+
+const NOTHING = new Uint8Array();
+
+/**
+ * The time of a change from outside. Nothing tells when a file was deleted, so that counts from when it was found. A
+ * file's modification time counts, but not if it lies after that.
+ */
+const externalTimeMs = (external: ExternalChange, foundMs: number): number =>
+  external.deleted || external.timeMs === 0 ? foundMs : Math.min(external.timeMs, foundMs);
+
+/** The revisions that `change` made, oldest first: the change from outside that it found, if any, and its own. */
+export function entriesOf(record: OperationRecord, change: PathChange): RevisionEntry[] {
+  const { operation, timeMs } = record;
+  const entries: RevisionEntry[] = [];
+  if (change.external) {
+    const found = change.external.deleted ? undefined : change.external.content;
+    entries.push({
+      revision: change.revision - 1,
+      operation,
+      kind: found ? "EXTERNAL" : "EXTERNAL_DELETE",
+      timeMs: externalTimeMs(change.external, timeMs),
+      mode: found?.mode ?? 0,
+      sizeBytes: found?.sizeBytes ?? 0,
+      mtimeNs: change.external.deleted ? undefined : change.external.mtimeNs,
+      sha256: found?.sha256 ?? NOTHING,
+    });
+  }
+  entries.push({
+    revision: change.revision,
+    operation,
+    kind: change.kind,
+    timeMs,
+    mode: change.content?.mode ?? 0,
+    sizeBytes: change.content?.sizeBytes ?? 0,
+    mtimeNs: change.content && change.mtimeNs,
+    sha256: change.content?.sha256 ?? NOTHING,
+  });
+  return entries;
+}

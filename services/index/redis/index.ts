@@ -1,0 +1,362 @@
+import { Redis, type RedisOptions } from "ioredis";
+import { IndexUnavailableError, type RedisServer, redisServer } from "../../errors/index.js";
+import type { IncarnationId, OperationId } from "../../model/operation.js";
+import { ownedId } from "../../model/owned-id.js";
+import { type FilePath, pathHash } from "../../model/path.js";
+import type { OperationRecord, PathChange } from "../../model/record.js";
+import { Gathering } from "../../redis/gathering.js";
+import { reconnectToPrimary, Trouble } from "../../redis/trouble.js";
+import { ChangesReader, ChangesTail, runOf } from "./changes.js";
+import { packOperation, unpackOperation } from "./entry.js";
+import { type Known, LookUps } from "./look-ups.js";
+import {
+  ANNOUNCE,
+  CLAIM_REBUILD,
+  END_REBUILD,
+  FORGET,
+  LOOK_UP,
+  NOTE_OLDER,
+  PATHS,
+  RENEW_REBUILD,
+  type Script,
+  STATE,
+} from "./scripts.js";
+
+export type { Known } from "./look-ups.js";
+
+export interface IndexLimits {
+  readonly commandTimeoutMs: number;
+  readonly requestIdKeepMs: number;
+  /** About how many changes the log for watchers keeps. */
+  readonly changesKeptMax: number;
+}
+
+const isMissingScript = (error: unknown): boolean => error instanceof Error && error.message.startsWith("NOSCRIPT");
+
+/** Changes indexed by one script call: Redis serves no other client meanwhile. */
+const ANNOUNCED_MAX = 256;
+const DELETE_BATCH = 1000;
+/** Ends each heartbeat. Heartbeats of version 0.1 do not have it. */
+const BEAT_MARK = "/2";
+
+/** How far the journal of `incarnation` is indexed. */
+export interface Watermark {
+  readonly incarnation: IncarnationId;
+  /** How many batches Redis must have received before this one, and how many including it. */
+  readonly expected: number;
+  readonly batch: number;
+  /** The sequence up to which the journal is indexed; 0 leaves the watermark unchanged. */
+  readonly sequence: number;
+}
+
+const NO_WATERMARK = { incarnation: "", expected: 0, batch: 0, sequence: 0 };
+
+/**
+ * The index in Redis, and the only way to it. It holds hints, which `indexing/rebuild.ts` makes anew (I8):
+ *
+ * - for each path a hash: `h` head, `p` path, and for each revision the operation that made it;
+ * - all paths in a sorted set, request ids in a hash for each half day, and how many there are of both;
+ * - for each incarnation the watermark, up to which its journal is indexed;
+ * - a bounded log of changes for watchers;
+ * - `ready`, which names this build of the index and the life of the Redis process in which it was completed.
+ *
+ * Only what may be lost without harm has an expiry: Redis may evict such keys when it is full (`volatile-*`).
+ *
+ * Invariant: when `h` names an operation, that operation and all before it on the path are indexed, with their request
+ * ids. An operation that commits on top of one that is not indexed yet has that one indexed first.
+ */
+export class Index {
+  private readonly redis: Redis;
+  private readonly prefix: string;
+  private readonly gathering: Gathering;
+  private readonly lookUps = new LookUps((keys) => this.carryOut(LOOK_UP, ...keys) as Promise<(string | null)[]>);
+  private readonly server: RedisServer;
+  private readonly trouble: Trouble;
+  private connections = 0;
+  /** Called when a change finds the index missing, so that a replica rebuilds it. */
+  onMissing: () => void = () => undefined;
+  /** Whether the volume has dropped the receipt of an operation. Redis may name its request id for longer than the term. */
+  hasExpired: (operation: OperationId) => Promise<boolean> = async () => false;
+
+  constructor(
+    url: string,
+    volumeId: string,
+    private readonly limits: IndexLimits,
+    private readonly onError: (error: Error) => void,
+    /** Simulations pass a Redis of their own. */
+    connect = (to: string, options: RedisOptions): Redis => new Redis(to, options),
+  ) {
+    this.prefix = `safefile:{${volumeId}}:`;
+    this.redis = connect(url, {
+      commandTimeout: limits.commandTimeoutMs,
+      enableOfflineQueue: false,
+      maxRetriesPerRequest: 0,
+      autoResendUnfulfilledCommands: false,
+      retryStrategy: (attempt) => Math.min(50 * attempt, 1000),
+      reconnectOnError: reconnectToPrimary(),
+    });
+    this.server = redisServer(url);
+    this.gathering = new Gathering(this.redis);
+    this.trouble = new Trouble(this.server, this.redis, onError);
+    this.redis.on("connect", () => {
+      this.connections += 1;
+    });
+  }
+
+  private key(name: string): string {
+    return this.prefix + name;
+  }
+
+  /** Runs `call`, and turns any failure of Redis into INDEX_UNAVAILABLE. */
+  private async ask<T>(call: () => Promise<T>): Promise<T> {
+    try {
+      return await call();
+    } catch (error) {
+      if (error instanceof IndexUnavailableError) throw error;
+      const failure = this.trouble.of(error);
+      this.trouble.tell(failure);
+      throw new IndexUnavailableError(failure);
+    }
+  }
+
+  private carryOut(script: Script, ...args: (string | number | Buffer)[]): Promise<unknown> {
+    this.gathering.begin();
+    return this.ask(async () => {
+      try {
+        return await this.redis.evalsha(script.sha1, 1, this.prefix, ...args);
+      } catch (error) {
+        if (!isMissingScript(error)) throw error;
+        return await this.redis.eval(script.text, 1, this.prefix, ...args);
+      }
+    });
+  }
+
+  /** Resolves once Redis has answered. A replica waits for it when it starts. */
+  async connected(): Promise<void> {
+    if (this.redis.status === "ready") return;
+    await new Promise<void>((resolve) => this.redis.once("ready", resolve));
+  }
+
+  /**
+   * Looks up a request (`ownedId`) and paths before a change, in one round trip. Throws INDEX_UNAVAILABLE while the index is
+   * missing or being rebuilt.
+   */
+  async lookUp(request: string, paths: readonly FilePath[]): Promise<Known> {
+    const known = await this.lookUps.ask(request, paths);
+    if (known?.earlier && (await this.hasExpired(known.earlier))) return { ...known, earlier: undefined };
+    if (known) return known;
+    this.onMissing();
+    throw new IndexUnavailableError();
+  }
+
+  /** Whether the last look-up failed. Then a change waits for the next one before it touches the volume. */
+  get isInDoubt(): boolean {
+    return this.lookUps.isInDoubt;
+  }
+
+  /** Whether the index is complete. The loss of a single key, by eviction or deletion, makes it incomplete. */
+  async isReady(): Promise<boolean> {
+    return (await this.state()) !== "missing";
+  }
+
+  /**
+   * The state of the index. `older`: replicas of version 0.1 have written part of it, and Redis may evict their request
+   * ids. `mixed`: such a replica still runs.
+   */
+  async state(): Promise<"whole" | "older" | "mixed" | "missing"> {
+    return ((await this.carryOut(STATE)) as "whole" | "older" | "mixed" | null) ?? "missing";
+  }
+
+  /**
+   * Indexes committed operations, then moves the watermark. If Redis has lost batches that it had received, the
+   * watermark stays, and is returned.
+   */
+  async apply(records: readonly OperationRecord[], watermark?: Watermark): Promise<number | undefined> {
+    const stands = await this.announce(records, this.limits.changesKeptMax, watermark);
+    return stands >= 0 ? stands : undefined;
+  }
+
+  /** Like `apply`, for a rebuild. It adds nothing to the log of changes: a rebuild starts a new log when it ends. */
+  async reapply(records: readonly OperationRecord[]): Promise<void> {
+    await this.announce(records, 0, undefined);
+  }
+
+  /**
+   * Sends many changes by several script calls, and the watermark with the last. After a failure some may be indexed;
+   * repeating them does no harm.
+   */
+  private async announce(
+    records: readonly OperationRecord[],
+    changesKeptMax: number,
+    watermark: Watermark | undefined,
+  ): Promise<number> {
+    const { connections } = this;
+    const { requestIdKeepMs } = this.limits;
+    const requests = records.map(({ identity, requestId, operation, timeMs }) => [
+      ownedId(identity, requestId),
+      operation,
+      timeMs + requestIdKeepMs,
+    ]);
+    // Watchers get the changes in this order, so it must be oldest first on each path. Clocks of replicas may differ;
+    // revisions do not.
+    const changes = records
+      .flatMap((record) => record.changes.map((change) => ({ record, change })))
+      .sort((left, right) => left.change.revision - right.change.revision)
+      .map(({ record, change }) => announced(record, change));
+    for (;;) {
+      const piece = changes.splice(0, ANNOUNCED_MAX);
+      const isLast = changes.length === 0;
+      const { incarnation, expected, batch, sequence } = (isLast && watermark) || NO_WATERMARK;
+      const told = [changesKeptMax, incarnation, expected, batch, sequence, requests.length];
+      const stands = await this.carryOut(ANNOUNCE, ...told, ...requests.splice(0).flat(), ...piece.flat());
+      if (isLast) return stands as number;
+      // After a reconnect, Redis may have restarted and lost what was just written.
+      if (this.connections !== connections) throw new IndexUnavailableError();
+    }
+  }
+
+  /** Reads the log of changes without waiting. */
+  get changes(): ChangesReader {
+    return new ChangesReader(this.redis, this.key("changes"), this.key("ready"), (call) => this.ask(call));
+  }
+
+  /** Reads the log of changes and can wait for more. It has a connection of its own, which the caller must close. */
+  followChanges(waitMsMax: number): ChangesTail {
+    const redis = this.redis.duplicate({ commandTimeout: this.limits.commandTimeoutMs + waitMsMax });
+    new Trouble(this.server, redis, this.onError);
+    return new ChangesTail(redis, this.key("changes"), this.key("ready"), (call) => this.ask(call));
+  }
+
+  /** The newest revision of `path` up to which all revisions are indexed; 0 for none. */
+  async indexedRevision(path: FilePath): Promise<number> {
+    const head = await this.ask(() => this.redis.hget(this.key(`f:${pathHash(path)}`), "h"));
+    return Number.parseInt(head ?? "0", 10);
+  }
+
+  /** The `run_id` of the Redis process. */
+  async run(): Promise<string> {
+    return runOf(await this.ask(() => this.redis.info("server")));
+  }
+
+  /** The `run_id` of the Redis process in which the index was built; undefined while the index is missing. */
+  async builtIn(): Promise<string | undefined> {
+    return (await this.ask(() => this.redis.get(this.key("ready"))))?.split("/")[1];
+  }
+
+  /** The number of the connection to Redis. After a reconnect, Redis may have lost recent writes. */
+  get connection(): number {
+    return this.connections;
+  }
+
+  /**
+   * Sets the watermark of an incarnation that has ended. Throws INDEX_UNAVAILABLE when `connection` is not the current
+   * one, since Redis may have lost what was indexed over it.
+   */
+  async account(incarnation: IncarnationId, sequence: number, connection: number): Promise<void> {
+    if (this.connections !== connection) throw new IndexUnavailableError();
+    await this.apply([], { incarnation, expected: 0, batch: 0, sequence });
+  }
+
+  async watermark(incarnation: IncarnationId): Promise<number> {
+    return Number((await this.ask(() => this.redis.hget(this.key("watermarks"), incarnation))) ?? 0);
+  }
+
+  /** The operations that made revisions `newest` down to `newest - count + 1`, as far as the index has them. */
+  async revisions(path: FilePath, newest: number, count: number): Promise<Map<number, OperationId>> {
+    const wanted = Array.from({ length: Math.min(count, newest) }, (_, back) => newest - back);
+    if (wanted.length === 0) return new Map();
+    const key = this.key(`f:${pathHash(path)}`);
+    const packed = await this.ask(() => this.redis.hmgetBuffer(key, ...wanted.map(String)));
+    const made = wanted.flatMap((revision, at) => {
+      const bytes = packed[at];
+      const operation = bytes && unpackOperation(bytes);
+      return operation ? [[revision, operation] as const] : [];
+    });
+    return new Map(made);
+  }
+
+  /**
+   * Returns up to `count` paths after `after` that start with `prefix`, in byte order. Throws INDEX_UNAVAILABLE when
+   * some may be missing.
+   */
+  async paths(prefix: string, after: string, count: number): Promise<FilePath[]> {
+    const from = after > prefix || after === prefix ? `(${after}` : `[${prefix}`;
+    const to = prefix === "" ? "+" : `[${prefix}\u{10ffff}`;
+    const found = (await this.carryOut(PATHS, from, to, count)) as FilePath[] | null;
+    if (found) return found;
+    this.onMissing();
+    throw new IndexUnavailableError();
+  }
+
+  /** Takes out revisions that retention removes. */
+  async forget(path: FilePath, revisions: readonly number[]): Promise<void> {
+    for (let at = 0; at < revisions.length; at += DELETE_BATCH) {
+      const fields = revisions.slice(at, at + DELETE_BATCH).map(String);
+      await this.ask(() => this.redis.hdel(this.key(`f:${pathHash(path)}`), ...fields));
+    }
+  }
+
+  /** Claims the rebuild for `ms`. Returns false when another replica has it. */
+  async claimRebuild(claim: string, ms: number): Promise<boolean> {
+    return (await this.carryOut(CLAIM_REBUILD, claim, ms)) === 1;
+  }
+
+  /** Renews the claim. Returns false when it was lost, and with it everything written so far. */
+  async renewRebuild(claim: string, ms: number): Promise<boolean> {
+    return (await this.carryOut(RENEW_REBUILD, claim, ms)) === 1;
+  }
+
+  /**
+   * Completes the rebuild, so that changes are accepted again. Returns false when the claim was lost, as by a flush:
+   * then the rebuild has to start over.
+   */
+  async endRebuild(claim: string): Promise<boolean> {
+    return (await this.carryOut(END_REBUILD, claim, `${claim}/${await this.run()}/2`)) === 1;
+  }
+
+  /**
+   * Removes the whole index; changes are refused until `endRebuild`. Returns false when the claim was lost, since the
+   * keys may then belong to the rebuild of another replica.
+   */
+  async clear(claim: string): Promise<boolean> {
+    const forget = async (...keys: string[]): Promise<boolean> => (await this.carryOut(FORGET, claim, ...keys)) === 1;
+    if (!(await forget(...["ready", "paths", "watermarks", "counts"].map((name) => this.key(name))))) return false;
+    let cursor = "0";
+    do {
+      const [next, keys] = await this.ask(() =>
+        this.redis.scan(cursor, "MATCH", `${this.prefix.replace(/[[\]{}*?]/g, "\\$&")}[fr]:*`, "COUNT", DELETE_BATCH),
+      );
+      if (keys.length > 0 && !(await forget(...keys))) return false;
+      cursor = next;
+    } while (cursor !== "0");
+    return true;
+  }
+
+  /** Writes the heartbeat of `incarnation`, which lasts for `ms`. */
+  async beat(incarnation: IncarnationId, count: number, ms: number): Promise<void> {
+    await this.ask(() => this.redis.set(this.key(`alive:${incarnation}`), `${count}${BEAT_MARK}`, "PX", ms));
+  }
+
+  async lastBeat(incarnation: IncarnationId): Promise<string | undefined> {
+    const beat = await this.ask(() => this.redis.get(this.key(`alive:${incarnation}`)));
+    return beat?.split(BEAT_MARK)[0];
+  }
+
+  /** Notes whether one of these is a replica of version 0.1, which keeps request ids in keys of their own. */
+  async noteOlder(incarnations: readonly IncarnationId[]): Promise<void> {
+    if (incarnations.length > 0) await this.carryOut(NOTE_OLDER, ...incarnations);
+  }
+
+  close(): void {
+    this.redis.removeAllListeners("error").on("error", () => undefined);
+    this.redis.disconnect();
+  }
+}
+
+/** Formats a change for the script ANNOUNCE. */
+function announced(record: OperationRecord, change: PathChange): (string | number | Buffer)[] {
+  const { operation } = record;
+  const { path, revision, baseRevision } = change;
+  const first = baseRevision + 1;
+  return [pathHash(path), path, first, revision, operation, packOperation(operation)];
+}

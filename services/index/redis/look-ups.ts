@@ -1,0 +1,86 @@
+import { isOperationId, type OperationId } from "../../model/operation.js";
+import { type FilePath, pathHash } from "../../model/path.js";
+
+/** What the index knows before a change. It counts only as far as the volume agrees. */
+export interface Known {
+  /** The committed operation with the same request id. */
+  readonly earlier: OperationId | undefined;
+  /** For each path, the newest operation up to which everything is indexed. */
+  readonly heads: ReadonlyMap<FilePath, OperationId>;
+  /** The highest stamp of any request id in the index; undefined when it cannot tell. */
+  readonly stamp?: number | undefined;
+}
+
+/** Keys in one command: Redis serves no other client meanwhile. */
+const KEYS_MAX = 1_000;
+
+interface Question {
+  readonly requestId: string;
+  readonly paths: readonly FilePath[];
+  readonly answer: PromiseWithResolvers<Known | undefined>;
+}
+
+/**
+ * Combines look-ups: those that arrive while a command is under way share the next one, because a command costs Redis
+ * and its client several times what its keys do. A look-up that finds no command under way is sent at once.
+ */
+export class LookUps {
+  private questions: Question[] = [];
+  private asking: Promise<void> | undefined;
+  /** Whether the last command failed, or found the index missing. */
+  isInDoubt = false;
+
+  constructor(
+    /** Runs the script LOOK_UP. */
+    private readonly look: (keys: readonly string[]) => Promise<readonly (string | null)[]>,
+  ) {}
+
+  /** Returns undefined while the index is missing. Throws what `look` throws. */
+  ask(requestId: string, paths: readonly FilePath[]): Promise<Known | undefined> {
+    const answer = Promise.withResolvers<Known | undefined>();
+    this.questions.push({ requestId, paths, answer });
+    this.asking ??= this.askAll();
+    return answer.promise;
+  }
+
+  private async askAll(): Promise<void> {
+    await undefined; // look-ups of one turn of the event loop go together
+    while (this.questions.length > 0) await this.askSome();
+    this.asking = undefined;
+  }
+
+  private async askSome(): Promise<void> {
+    const keys: string[] = [];
+    let count = 0;
+    for (const { requestId, paths } of this.questions) {
+      if (count > 0 && keys.length + paths.length >= KEYS_MAX) break;
+      keys.push(`r:${requestId}`);
+      for (const path of paths) keys.push(`f:${pathHash(path)}`);
+      count += 1;
+    }
+    const asked = this.questions.splice(0, count);
+    try {
+      const [ready, ...found] = await this.look(keys);
+      this.isInDoubt = !ready;
+      const last = found[keys.length];
+      const stamp = last ? Number(last) : undefined;
+      const answers = found.values();
+      for (const each of asked) each.answer.resolve(ready ? { ...knownOf(each, answers), stamp } : undefined);
+    } catch (error) {
+      this.isInDoubt = true;
+      // Look-ups that came meanwhile would only fail later, for the same reason.
+      for (const { answer } of [...asked, ...this.questions.splice(0)]) answer.reject(error);
+    }
+  }
+}
+
+/** Takes the answers to one question from those to all. */
+function knownOf({ paths }: Question, answers: Iterator<string | null>): Known {
+  const earlier = answers.next().value;
+  const heads = new Map<FilePath, OperationId>();
+  for (const path of paths) {
+    const operation = answers.next().value?.split(" ")[1];
+    if (operation && isOperationId(operation)) heads.set(path, operation);
+  }
+  return { earlier: earlier && isOperationId(earlier) ? earlier : undefined, heads };
+}

@@ -1,0 +1,76 @@
+import { LockEndedError } from "../../errors/index.js";
+import { isOperationId, type LeaseId, type OperationId } from "../../model/operation.js";
+import type { FilePath } from "../../model/path.js";
+import type { Resolution } from "../../storage/protocol/resolver.js";
+import type { Entry } from "../leases/entry.js";
+import type { Leases } from "../leases/leases.js";
+import { tuplesOf } from "../leases/server.js";
+import { type Broken, fromBrokenText, toBrokenText } from "./broken.js";
+import { pathOf } from "./client-locks.js";
+import type { Fence } from "./fence.js";
+import type { LockRecords } from "./records.js";
+import { askAll, everyone } from "./seen.js";
+
+/** Breaks locks and leases of other callers (BreakLock), and stops the operations under them. */
+export class Breaking {
+  constructor(
+    private readonly leases: Leases,
+    private readonly records: LockRecords,
+    private readonly fence: Fence,
+  ) {}
+
+  /**
+   * Breaks the lock or lease `id`. The order matters: its file goes first, so that no new operation starts under it,
+   * then its entries in the lock tables; then operations under way are stopped or finished. A repeated call with the
+   * same `requestId` returns the first result. Throws LOCK_LOST when the lock had ended before.
+   */
+  async break(id: LeaseId, reason: string, requestId: string): Promise<Broken & { isRepeated: boolean }> {
+    const lines = await everyone(this.leases.quorum);
+    const line = lines.find(({ entry, state }) => entry.id === id && state === "holding");
+    if (!line) return { ...(await this.earlier(id, requestId)), isRepeated: true };
+    const record = await this.records.recordOf(id);
+    await this.records.remove([id]);
+    const users = lines.filter(({ entry, state }) => entry.under === id && state === "holding");
+    const entries = [line, ...users].map(({ entry }) => entry);
+    // Watchers get the reason with the event that the lock servers publish.
+    for (const entry of entries) await this.forget(entry, `breaks.${Buffer.from(reason).toString("base64url")}`);
+    const stopped = await this.stop(entries);
+    const broken = { line, record, outcome: outcomeOf([...stopped.values()]), requestId, reason };
+    await this.records.mark(id, toBrokenText(broken)).catch(() => undefined); // a repeated call then gets LOCK_LOST
+    return { ...broken, isRepeated: false };
+  }
+
+  private async forget({ id, targets }: Entry, why: string): Promise<void> {
+    await askAll(this.leases.quorum, pathOf(targets), "release", id, why, JSON.stringify(tuplesOf(targets)));
+  }
+
+  /**
+   * Resolves the operations that hold the entries and have staged something, then every other unfinished owner of a
+   * baton on their exclusive paths.
+   */
+  private async stop(entries: readonly Entry[]): Promise<ReadonlyMap<OperationId, Resolution>> {
+    const stopped = new Map<OperationId, Resolution>();
+    for (const { owner, targets } of entries) {
+      const { operation } = owner;
+      if (!isOperationId(operation)) continue;
+      const resolution = await this.fence.stop(operation, pathOf(targets) as FilePath);
+      if (resolution) stopped.set(operation, resolution);
+    }
+    const targets = entries.flatMap((entry) => entry.targets).filter(({ mode }) => mode === "exclusive");
+    const raised = await this.fence.raise([...new Set(targets.map(({ path }) => path))]);
+    return new Map([...raised.stopped, ...stopped]);
+  }
+
+  private async earlier(id: LeaseId, requestId: string): Promise<Broken> {
+    const text = await this.records.marked(id);
+    const broken = text === undefined ? undefined : fromBrokenText(id, text);
+    if (broken?.requestId !== requestId) throw new LockEndedError({ lockId: id });
+    return broken;
+  }
+}
+
+/** One stopped operation makes the outcome NOT_COMMITTED, whatever the others came to. */
+function outcomeOf(resolutions: readonly Resolution[]): Broken["outcome"] {
+  if (resolutions.length === 0) return undefined;
+  return resolutions.every((each) => each === "COMMITTED") ? "COMMITTED" : "NOT_COMMITTED";
+}

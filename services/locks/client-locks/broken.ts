@@ -1,0 +1,31 @@
+import type { LeaseId } from "../../model/operation.js";
+import { type LockRow, parseRow, textOf } from "../leases/server.js";
+import { fromText, type LockRecord, toText } from "./record.js";
+
+/** A broken lock or lease, and what became of it. Kept on the volume for a repeated BreakLock. */
+export interface Broken {
+  readonly line: LockRow;
+  /** The file of a client's lock; undefined for the lease of an operation. */
+  readonly record: LockRecord | undefined;
+  /** The outcome of the operation that used it; undefined when none did. */
+  readonly outcome: "COMMITTED" | "NOT_COMMITTED" | undefined;
+  readonly requestId: string;
+  readonly reason: string;
+}
+
+export function toBrokenText({ line, record, ...rest }: Broken): string {
+  const { remainingMs } = line;
+  return JSON.stringify({ ...rest, remainingMs, entry: textOf(line.entry), record: record && toText(record) });
+}
+
+/** Returns undefined for text that was not written completely. */
+export function fromBrokenText(id: LeaseId, text: string): Broken | undefined {
+  try {
+    const { outcome, requestId, reason, remainingMs, entry, record } = JSON.parse(text) as Omit<Broken, "record"> &
+      Record<"entry" | "record", string> & { remainingMs: number };
+    const line = parseRow(id, `h${entry}`, remainingMs);
+    return line && { line, record: record ? fromText(id, record) : undefined, outcome, requestId, reason };
+  } catch {
+    return undefined;
+  }
+}

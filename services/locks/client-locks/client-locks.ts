@@ -1,0 +1,286 @@
+import { ulid } from "ulid";
+import {
+  CallerLimitError,
+  LockEndedError,
+  LockSupersededError,
+  OverloadedError,
+  RequestIdReusedError,
+} from "../../errors/index.js";
+import type { LeaseId } from "../../model/operation.js";
+import { isSameRequest } from "../../model/owned-id.js";
+import { shareOf, Tally } from "../../model/tally.js";
+import type { HeldLease, Leases } from "../leases/leases.js";
+import { type LockRow, textOf, tuplesOf } from "../leases/server.js";
+import type { Target } from "../leases/target.js";
+import type { Fence } from "./fence.js";
+import { isLockId, type LockRecord } from "./record.js";
+import type { LockRecords } from "./records.js";
+import { askAll, everyone, look } from "./seen.js";
+
+/** A client's request for a lock. */
+export interface Wanted {
+  /** None of them overlaps another one. */
+  readonly targets: readonly Target[];
+  readonly ttlMs: number;
+  readonly waitMs: number;
+  readonly priority: number;
+  /** Empty when the caller gave none: then a repeated call is a new lock. */
+  readonly requestId: string;
+  /** Who asks; empty for a caller without a name. */
+  readonly identity: string;
+  /** Digest of the whole request, in hex. It shows when a client uses a request id again for something else. */
+  readonly requestSha256: string;
+  readonly name: string;
+  /** The client session to which the lock belongs (see `Owner.party`); empty for a lock by itself. */
+  readonly party: string;
+  readonly labels: Readonly<Record<string, string>>;
+  readonly traceId: string;
+  readonly signal: AbortSignal;
+}
+
+export interface HeldLock {
+  readonly record: LockRecord;
+  readonly remainingMs: number;
+}
+
+/**
+ * The locks of LockService. A lock is an entry in the lock tables that no replica renews, and a file on the volume. The
+ * file outlives Redis, and shows that no other lock has taken this one's place. Its fencing tokens are baton epochs.
+ *
+ * - waiting: the request is in the queues of the lock servers, like any other.
+ * - granted: this replica renews the lease while `establish` stops earlier users of the paths and writes the file.
+ * - held: the client renews the lock (`renew`). Operations that name it pass it.
+ * - ended: `release`, `break` or a lock in its place has removed the file; or it expired, and `clean` removes the file.
+ */
+export class ClientLocks {
+  /** The requests of each identity that wait at this replica. */
+  private readonly waiting = new Tally();
+
+  constructor(
+    private readonly leases: Leases,
+    readonly records: LockRecords,
+    private readonly fence: Fence,
+    private readonly limits: {
+      readonly locksMax: number;
+      /** 0 or missing is no limit. */
+      readonly callerLocksMax?: number;
+      /** How long the result of BreakLock is kept for a repeated call. */
+      readonly requestIdKeepMs: number;
+    },
+  ) {}
+
+  private get quorum() {
+    return this.leases.quorum;
+  }
+
+  /** Waits for all targets. Throws like `Leases.acquire`, and LIMIT_EXCEEDED when there are too many locks. */
+  async acquire(wanted: Wanted): Promise<{ lock: HeldLock; waitedMs: number }> {
+    const earlier = await this.earlier(wanted);
+    if (earlier) return { lock: earlier, waitedMs: 0 };
+    using _waiting = this.waiting.add(wanted.identity);
+    await this.checkShare(wanted.identity, this.waiting.of(wanted.identity));
+    await this.makeRoom();
+    const hold = await this.leases.acquire({
+      targets: wanted.targets,
+      path: pathOf(wanted.targets),
+      waitMs: wanted.waitMs,
+      signal: wanted.signal,
+      owner: {
+        party: wanted.party || ulid(),
+        name: wanted.name,
+        operation: "",
+        traceId: wanted.traceId,
+        spanId: "",
+        isClientLock: true,
+        priority: wanted.priority,
+      },
+    });
+    try {
+      return { lock: await this.establish(wanted, hold), waitedMs: hold.waitedMs };
+    } catch (error) {
+      await this.records.remove([hold.id]).catch(() => undefined);
+      hold.release();
+      throw error;
+    }
+  }
+
+  /**
+   * Turns a granted lease into a client's lock. First, earlier users of the paths lose the right to publish (I3): those
+   * under ended locks because their files go, all others because the epochs rise. Then the lock gets its file.
+   */
+  private async establish(wanted: Wanted, hold: HeldLease): Promise<HeldLock> {
+    const { entry } = hold;
+    const { ttlMs, requestId, identity, requestSha256, labels } = wanted;
+    const over = await this.records.conflicting(entry.targets, entry.id);
+    // After a pause of this process, the files may belong to later locks.
+    hold.assertHeld();
+    await this.records.remove(over);
+    hold.assertHeld();
+    const exclusive = entry.targets.filter(({ mode }) => mode === "exclusive").map(({ path }) => path);
+    const { tokens } = await this.fence.raise(exclusive);
+    const rising = tokens[Symbol.iterator]();
+    const record = {
+      entry,
+      tokens: entry.targets.map(({ mode }) => (mode === "exclusive" ? (rising.next().value ?? 0) : 0)),
+      ttlMs,
+      requestId,
+      requestSha256,
+      labels,
+      acquireTimeMs: Date.now(),
+      identity,
+    };
+    await this.records.add(record);
+    await hold.leave();
+    wanted.signal.throwIfAborted();
+    if (!(await this.prolong(record, ttlMs)))
+      throw new LockEndedError({ lockId: entry.id, path: pathOf(entry.targets) });
+    return { record, remainingMs: ttlMs };
+  }
+
+  /** Lets the lock last for `ttlMs` from here on. Returns whether a majority of the servers still had it. */
+  private async prolong({ entry }: LockRecord, ttlMs: number): Promise<boolean> {
+    const replies = await askAll(this.quorum, pathOf(entry.targets), "renew", entry.id, ttlMs);
+    return replies.filter(([result]) => result === 1).length >= this.quorum.majority;
+  }
+
+  /** Finds the lock that an earlier call with this request id got, if it is still held. */
+  private async earlier(wanted: Wanted): Promise<HeldLock | undefined> {
+    const { requestId, requestSha256 } = wanted;
+    if (requestId === "") return undefined;
+    for (const record of await this.records.all()) {
+      if (!isSameRequest(record, wanted)) continue;
+      const lock = await this.find(record.entry.id);
+      if (!lock) continue;
+      if (record.requestSha256 === requestSha256) return lock;
+      throw new RequestIdReusedError({ requestId, operationId: record.entry.id, field: "request_id" });
+    }
+    return undefined;
+  }
+
+  /** Returns the lock if it is still held. */
+  async find(id: LeaseId): Promise<HeldLock | undefined> {
+    const record = await this.records.recordOf(id);
+    if (!record) return undefined;
+    const line = await look(this.quorum, id, pathOf(record.entry.targets));
+    // `recordOf` may remember a file that another replica has removed.
+    if (!line || !(await this.records.isThere(id))) return undefined;
+    return { record, remainingMs: line.remainingMs };
+  }
+
+  /** Lets the lock last for `ttlMs` from here on. Throws LOCK_LOST when it has ended. */
+  async renew(id: LeaseId, ttlMs: number, identity: string): Promise<HeldLock> {
+    const askedMs = performance.now();
+    const kept = await this.records.kept(id);
+    if (kept?.record.identity !== identity || !(await this.records.touch(kept, ttlMs)))
+      throw new LockEndedError({ lockId: id });
+    const { record } = kept;
+    if (await this.prolong(record, ttlMs)) return { record, remainingMs: ttlMs };
+    const path = pathOf(record.entry.targets);
+    const nowMs = (await this.records.kept(id))?.touchedMs ?? Number.POSITIVE_INFINITY;
+    if (nowMs - kept.touchedMs + performance.now() - askedMs < kept.ttlMs) {
+      // By its file, the lock has neither expired nor been ended. So the servers have forgotten it.
+      const replies = await askAll(this.quorum, path, "install", id, textOf(record.entry), ttlMs);
+      const isHeld = replies.filter(([result]) => result === 1).length >= this.quorum.majority;
+      if (isHeld && (await this.records.isThere(id))) return { record, remainingMs: ttlMs };
+    }
+    await this.end(record, "ends");
+    throw new LockEndedError({ lockId: id, path });
+  }
+
+  /** Releases the lock. Returns false when it had ended before. */
+  async release(id: LeaseId, identity: string): Promise<boolean> {
+    const record = await this.records.recordOf(id);
+    if (record) return record.identity === identity && (await this.end(record, "releases")) !== undefined;
+    // A replica may have removed the file and died before it told the lock servers.
+    const { entry } = (isLockId(id) && (await look(this.quorum, id, ""))) || { entry: undefined };
+    if (!entry?.owner.isClientLock) return false;
+    await askAll(
+      this.quorum,
+      pathOf(entry.targets),
+      "release",
+      id,
+      "releases",
+      JSON.stringify(tuplesOf(entry.targets)),
+    );
+    return true;
+  }
+
+  /**
+   * Ends a lock: removes its file first, then its entry in the lock tables. Returns the entry; undefined when the lock
+   * had ended before.
+   */
+  async end({ entry }: LockRecord, why: string): Promise<LockRow | undefined> {
+    const path = pathOf(entry.targets);
+    const line = await look(this.quorum, entry.id, path);
+    const removed = await this.records.remove([entry.id]);
+    await askAll(this.quorum, path, "release", entry.id, why, JSON.stringify(tuplesOf(entry.targets)));
+    return removed.length > 0 ? line : undefined;
+  }
+
+  /** Throws LOCK_LOST unless the lock is held at this moment. */
+  async assertLasts(id: LeaseId, path: string, identity: string): Promise<void> {
+    if ((await this.find(id))?.record.identity !== identity) throw new LockEndedError({ lockId: id, path });
+  }
+
+  /** Returns the lock under which an operation is about to act. Throws LOCK_LOST when it is known to have ended. */
+  async using(id: LeaseId, path: string, identity: string): Promise<LockRecord> {
+    const record = await this.records.recordOf(id);
+    if (record?.identity !== identity) throw new LockEndedError({ lockId: id, path });
+    return record;
+  }
+
+  /**
+   * Throws LOCK_FENCED when the lock has ended or another lock has taken its place. Must be called after the batons
+   * were taken. The other lock removes this one's file before it raises the batons, so either this check finds no file,
+   * or the operation is resolved (I3).
+   */
+  async assertInForce(id: LeaseId, path: string): Promise<void> {
+    if (!(await this.records.isThere(id))) throw new LockSupersededError({ lockId: id, path });
+  }
+
+  /** Throws when `identity` would have too many locks if its `waiting` requests were granted. */
+  private async checkShare(identity: string, waiting: number): Promise<void> {
+    const { locksMax, callerLocksMax } = this.limits;
+    const none = Number.POSITIVE_INFINITY;
+    const limit = Math.min(callerLocksMax || none, identity ? shareOf(locksMax) : none);
+    if (limit === none) return;
+    const own = (await this.records.all()).filter((record) => record.identity === identity);
+    if (own.length + waiting <= limit) return;
+    // The file of an expired lock stays for a while, and must not count.
+    const held = new Set((await everyone(this.quorum)).map(({ entry }) => entry.id));
+    if (own.filter(({ entry }) => held.has(entry.id)).length + waiting <= limit) return;
+    const setting = limit === callerLocksMax ? "callerLocksMax" : "locksMax";
+    throw new CallerLimitError({ what: "locks", limit, setting }, 1_000);
+  }
+
+  private async makeRoom(): Promise<void> {
+    const { locksMax } = this.limits;
+    if ((await this.records.all()).length < locksMax) return;
+    await this.clean();
+    if ((await this.records.all()).length >= locksMax) throw new OverloadedError({ what: "locks", limit: locksMax });
+  }
+
+  /**
+   * Removes the files of expired locks. A lock has certainly expired when another lease on all its paths is granted,
+   * since servers that have forgotten locks do not vote.
+   */
+  async clean(): Promise<number> {
+    let removed = 0;
+    for (const { entry } of await this.records.all()) {
+      const path = pathOf(entry.targets);
+      if (await look(this.quorum, entry.id, path)) continue;
+      const targets = entry.targets.map((target) => ({ ...target, mode: "exclusive" as const }));
+      const owner = { ...entry.owner, party: entry.owner.party || ulid(), operation: "", isClientLock: false };
+      const request = { targets, path, waitMs: 0, signal: new AbortController().signal, owner };
+      const hold = await this.leases.acquire(request).catch(() => undefined);
+      if (!hold) continue; // the paths are in use: the next lock on them removes the file
+      removed += (await this.records.remove([entry.id])).length;
+      hold.release();
+    }
+    await this.records.removeRest(this.limits.requestIdKeepMs);
+    return removed;
+  }
+}
+
+/** The path that errors name. */
+export const pathOf = (targets: readonly Target[]): string => targets[0]?.path || "/";

@@ -1,0 +1,154 @@
+import { randomBytes } from "node:crypto";
+import { OverloadedError } from "../../errors/index.js";
+import type { Leases } from "../leases/leases.js";
+import type { LockRow } from "../leases/server.js";
+import type { LockRecord } from "./record.js";
+import type { LockRecords } from "./records.js";
+import { Tracker } from "./tracker.js";
+
+export type LockEventKind =
+  | "HELD"
+  | "ACQUIRED"
+  | "RELEASED"
+  | "EXPIRED"
+  | "BROKEN"
+  | "WAIT_STARTED"
+  | "WAIT_ENDED"
+  | "DEADLOCK"
+  | "GAP"
+  | "HEARTBEAT";
+
+/** A change of a lock or lease, or of a request that waits for one. */
+export interface LockEvent {
+  readonly kind: LockEventKind;
+  readonly line?: LockRow;
+  readonly reason?: string;
+  /** The parties of a deadlock cycle. The first one gave way. */
+  readonly parties?: readonly string[];
+}
+
+export interface LockFeedLimits {
+  readonly lockWatchesMax: number;
+  readonly lockEventsMax: number;
+  readonly watchPollMs: number;
+  readonly watchHeartbeatMs: number;
+}
+
+export interface ToldEvent extends LockEvent {
+  readonly token: string;
+  /** The file of a client's lock. */
+  readonly record: LockRecord | undefined;
+}
+
+const TOKEN = /^v1\.[A-Za-z0-9_-]{12}\.[0-9]{1,15}$/;
+export const isLockToken = (text: string): boolean => TOKEN.test(text);
+
+/** A lock gets its file shortly after it was granted, so its first event waits for the file. */
+const RECORD_STEP_MS = 10;
+const RECORD_STEPS_MAX = 50;
+
+/** Reports changes of locks and leases to any number of watchers, each with a bounded queue. */
+export class LockFeed {
+  private readonly nonce = randomBytes(9).toString("base64url");
+  private told = 0;
+  private readonly watchers = new Set<Queue>();
+  private readonly tracker: Tracker;
+
+  constructor(
+    leases: Leases,
+    private readonly records: LockRecords,
+    private readonly limits: LockFeedLimits,
+  ) {
+    const tell = (event: LockEvent): void => {
+      for (const watcher of this.watchers) watcher.push(event);
+    };
+    this.tracker = new Tracker(leases.quorum, records, limits.watchPollMs, tell);
+  }
+
+  /**
+   * Yields what is held, then each change, until `signal`. No events are kept for a watcher that is away: when it
+   * resumes, it gets a GAP first.
+   */
+  async *watch(
+    isResumed: boolean,
+    signal: AbortSignal,
+    isWanted: (line: LockRow) => boolean,
+  ): AsyncGenerator<ToldEvent> {
+    const { lockWatchesMax, lockEventsMax, watchHeartbeatMs } = this.limits;
+    if (this.watchers.size >= lockWatchesMax)
+      throw new OverloadedError({ what: "watches of locks", limit: lockWatchesMax });
+    const queue = new Queue(lockEventsMax, () => this.tracker.held());
+    this.watchers.add(queue);
+    try {
+      await this.tracker.begin();
+      queue.start(isResumed);
+      for (;;) {
+        const event = await queue.next(watchHeartbeatMs, signal);
+        if (event === undefined) return;
+        if (event.line && !isWanted(event.line)) continue;
+        this.told += 1;
+        yield { ...event, record: await this.recordOf(event), token: `v1.${this.nonce}.${this.told}` };
+      }
+    } finally {
+      this.watchers.delete(queue);
+      if (this.watchers.size === 0) await this.tracker.end();
+    }
+  }
+
+  private async recordOf({ line, kind }: LockEvent): Promise<LockRecord | undefined> {
+    if (!line?.entry.owner.isClientLock) return undefined;
+    for (let step = 0; ; step++) {
+      const record = await this.records.recordOf(line.entry.id);
+      if (record || kind !== "ACQUIRED" || step === RECORD_STEPS_MAX) return record;
+      await new Promise((resolve) => setTimeout(resolve, RECORD_STEP_MS));
+    }
+  }
+}
+
+/** The events that one watcher has not read yet. */
+class Queue {
+  private events: LockEvent[] = [];
+  private wake: (() => void) | undefined;
+  private isStarted = false;
+
+  constructor(
+    private readonly sizeMax: number,
+    private readonly held: () => Iterable<LockRow>,
+  ) {}
+
+  start(isResumed: boolean): void {
+    this.isStarted = true;
+    this.events = [...(isResumed ? [{ kind: "GAP" as const }] : []), ...this.snapshot()];
+  }
+
+  private snapshot(): LockEvent[] {
+    return [...this.held()].map((line) => ({ kind: "HELD", line }));
+  }
+
+  push(event: LockEvent): void {
+    if (!this.isStarted) return;
+    this.events.push(event);
+    if (event.kind === "GAP") this.events.push(...this.snapshot());
+    // A watcher that is too far behind starts again with a GAP and all that is held. The limit allows for these events.
+    else if (this.events.length > this.sizeMax + [...this.held()].length)
+      this.events = [{ kind: "GAP" }, ...this.snapshot()];
+    this.wake?.();
+  }
+
+  /** The next event, or a heartbeat after `quietMs`; undefined once `signal` is aborted. */
+  async next(quietMs: number, signal: AbortSignal): Promise<LockEvent | undefined> {
+    if (this.events.length === 0 && !signal.aborted)
+      await new Promise<void>((resolve) => {
+        const end = (): void => {
+          clearTimeout(timer);
+          signal.removeEventListener("abort", end);
+          this.wake = undefined;
+          resolve();
+        };
+        const timer = setTimeout(end, quietMs);
+        this.wake = end;
+        signal.addEventListener("abort", end, { once: true });
+      });
+    return signal.aborted ? undefined : (this.events.shift() ?? { kind: "HEARTBEAT" });
+  }
+}

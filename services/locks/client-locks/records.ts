@@ -1,0 +1,196 @@
+import { ulid } from "ulid";
+import type { LeaseId } from "../../model/operation.js";
+import { type Name, succeeded, unless, type Volume } from "../../volume/volume.js";
+import { type LockServer, textOf } from "../leases/server.js";
+import { conflict, type Target } from "../leases/target.js";
+import { fromText, isLeaseId, isLockId, type LockRecord, toText } from "./record.js";
+
+const DIRECTORY = "locks";
+const DRAFT = "draft.";
+const BROKEN = ".broken";
+const TERM = /^(.+\.[0-9]+)\.([0-9]+)$/;
+/** A draft that is older than this was left by a replica that died. */
+const DRAFT_MS_MAX = 3_600_000;
+
+/** The file of a lock, and when the lock was acquired or last renewed, by the volume's clock. */
+export interface Kept {
+  readonly record: LockRecord;
+  readonly touchedMs: number;
+  /**
+   * How long it lasts from then on. A replica that died during a renewal may leave several values; the longest counts.
+   */
+  readonly ttlMs: number;
+}
+
+/**
+ * The files of client locks, one each below `.safefile/locks/`. A file shows that its lock was neither released, broken
+ * nor superseded, whatever Redis remembers. Only the lock servers know whether the lock has expired.
+ */
+export class LockRecords {
+  /** Files never change under their names, so each is read once. */
+  private readonly read = new Map<LeaseId, LockRecord>();
+  private made = false;
+
+  constructor(private readonly volume: Volume) {}
+
+  private name(leaf: string): Name {
+    return this.volume.control(`${DIRECTORY}/${leaf}`);
+  }
+
+  private async leaves(): Promise<string[]> {
+    return (await this.volume.list(this.volume.control(DIRECTORY))) ?? [];
+  }
+
+  /** All locks that have a file. */
+  async all(): Promise<LockRecord[]> {
+    const ids = (await this.leaves()).filter(isLockId);
+    const listed = new Set<LeaseId>(ids);
+    for (const id of this.read.keys()) if (!listed.has(id)) this.read.delete(id);
+    const found: LockRecord[] = [];
+    for (const id of ids) {
+      const record = await this.recordOf(id);
+      if (record) found.push(record);
+    }
+    return found;
+  }
+
+  /** Returns undefined when the lock has no file. A file that another replica removed may be remembered. */
+  async recordOf(id: string): Promise<LockRecord | undefined> {
+    if (!isLockId(id)) return undefined;
+    const known = this.read.get(id);
+    if (known) return known;
+    const text = await this.textOf(id);
+    const record = text === undefined ? undefined : fromText(id, text);
+    if (record) this.read.set(id, record);
+    return record;
+  }
+
+  private async textOf(leaf: string): Promise<string | undefined> {
+    const handle = await unless(["ENOENT"], this.volume.openRead(this.name(leaf)));
+    if (!handle) return undefined;
+    await using open = handle;
+    const buffer = Buffer.alloc((await open.stat()).sizeBytes);
+    return buffer.toString("utf8", 0, await open.read(buffer, 0));
+  }
+
+  /** Whether the lock has its file at this moment. */
+  async isThere(id: LeaseId): Promise<boolean> {
+    return isLockId(id) && (await this.volume.stat(this.name(id))) !== undefined;
+  }
+
+  /** Writes the file of a lock, durably. The file is complete before it gets its name. */
+  async add(record: LockRecord): Promise<void> {
+    await this.create(record.entry.id, toText(record));
+    this.read.set(record.entry.id, record);
+  }
+
+  private async create(leaf: string, text: string): Promise<void> {
+    if (!this.made) {
+      await succeeded(this.volume.makeDirectory(this.volume.control(DIRECTORY)), ["EEXIST"]);
+      await this.volume.syncDirectory(this.volume.control("."));
+      this.made = true;
+    }
+    const draft = this.name(`${DRAFT}${ulid()}`);
+    await this.volume.createWith(draft, text, true);
+    await this.volume.rename(draft, this.name(leaf));
+    await this.volume.syncDirectory(this.volume.control(DIRECTORY));
+  }
+
+  /** Keeps what became of a broken lock or lease, for a repeated BreakLock. */
+  async mark(id: LeaseId, text: string): Promise<void> {
+    if (isLeaseId(id)) await this.create(`${id}${BROKEN}`, text);
+  }
+
+  /** Reads what `mark` has kept. */
+  async marked(id: LeaseId): Promise<string | undefined> {
+    return isLeaseId(id) ? await this.textOf(`${id}${BROKEN}`) : undefined;
+  }
+
+  /**
+   * Removes the files of locks, durably: no operation can act under these locks any more. Returns those that had one.
+   */
+  async remove(ids: readonly LeaseId[]): Promise<LeaseId[]> {
+    const removed: LeaseId[] = [];
+    for (const id of ids) {
+      if (await succeeded(this.volume.unlink(this.name(id)), ["ENOENT"])) removed.push(id);
+      this.read.delete(id);
+    }
+    if (removed.length === 0) return removed;
+    await this.volume.syncDirectory(this.volume.control(DIRECTORY));
+    for (const leaf of await this.leaves()) {
+      const [, id] = TERM.exec(leaf) ?? [];
+      if (removed.some((each) => each === id)) await succeeded(this.volume.unlink(this.name(leaf)), ["ENOENT"]);
+    }
+    return removed;
+  }
+
+  /**
+   * The locks other than `own` that conflict with `targets`. Once a lease on `targets` is granted, these have ended.
+   */
+  async conflicting(targets: readonly Target[], own: LeaseId): Promise<LeaseId[]> {
+    const all = await this.all();
+    return all
+      .map(({ entry }) => entry)
+      .filter(({ id, targets: theirs }) => id !== own && theirs.some((a) => targets.some((b) => conflict(a, b))))
+      .map(({ id }) => id);
+  }
+
+  /** The lock's file and last renewal; undefined when the file is gone. */
+  async kept(id: LeaseId): Promise<Kept | undefined> {
+    const record = await this.recordOf(id);
+    const stats = record && (await this.volume.stat(this.name(id)));
+    if (!record || !stats) return undefined;
+    const terms = (await this.leaves()).flatMap((leaf) => {
+      const [, of, ms] = TERM.exec(leaf) ?? [];
+      return of === id ? [Number(ms)] : [];
+    });
+    return {
+      record,
+      touchedMs: Number(stats.ctimeNs / 1_000_000n),
+      ttlMs: terms.length > 0 ? Math.max(...terms) : record.ttlMs,
+    };
+  }
+
+  /** Notes a renewal: the lock lasts for `ttlMs` from here on. Returns false when its file is gone. */
+  async touch({ record: { entry }, ttlMs: knownMs }: Kept, ttlMs: number): Promise<boolean> {
+    if (!(await succeeded(this.volume.touch(this.name(entry.id)), ["ENOENT"]))) return false;
+    if (ttlMs === knownMs) return true;
+    const term = `${entry.id}.${ttlMs}`;
+    await succeeded(this.volume.createWith(this.name(term), "", false), ["EEXIST"]);
+    for (const leaf of await this.leaves())
+      if (leaf !== term && TERM.exec(leaf)?.[1] === entry.id)
+        await succeeded(this.volume.unlink(this.name(leaf)), ["ENOENT"]);
+    return true;
+  }
+
+  /**
+   * Puts client locks back on a server that may have forgotten them, each for the longest time that it may still last.
+   * `marginMs` allows for clocks that differ.
+   */
+  async restore(server: LockServer, marginMs: number): Promise<void> {
+    for (const { entry } of await this.all()) {
+      const kept = await this.kept(entry.id);
+      const leftMs = kept ? kept.touchedMs + kept.ttlMs + marginMs - Date.now() : 0;
+      if (!kept || leftMs <= 0) continue;
+      await server.ask("install", entry.id, textOf(entry), Math.ceil(Math.min(kept.ttlMs, leftMs)));
+      // A replica that ends a lock removes its file first and its entry on this server second. So either that removal
+      // follows this `install`, or this check finds the file gone.
+      if (!(await this.isThere(entry.id))) await server.ask("release", entry.id, "ends", "[]");
+    }
+  }
+
+  /**
+   * Removes what is left of locks without a file, results that have been kept long enough, and drafts of dead replicas.
+   */
+  async removeRest(brokenKeepMs: number): Promise<void> {
+    const leaves = await this.leaves();
+    const ids = new Set(leaves.filter(isLockId));
+    for (const leaf of leaves) {
+      const [, of = ""] = TERM.exec(leaf) ?? [];
+      const keepMs = leaf.startsWith(DRAFT) ? DRAFT_MS_MAX : leaf.endsWith(BROKEN) ? brokenKeepMs : undefined;
+      const stats = keepMs === undefined ? undefined : await this.volume.stat(this.name(leaf));
+      const isOld = stats !== undefined && Date.now() - Number(stats.ctimeNs / 1_000_000n) > (keepMs ?? 0);
+      if ((isLockId(of) && !ids.has(of)) || isOld) await succeeded(this.volume.unlink(this.name(leaf)), ["ENOENT"]);
+    }
+  }
+}

@@ -1,0 +1,157 @@
+import type { LeaseId } from "../../model/operation.js";
+import type { DeadlockCycle, Edge, Party } from "./graph.js";
+
+/** Why each party waits: by the waiting party, then by the party that it waits for. */
+type Waits = Map<string, Map<string, Edge[]>>;
+
+/**
+ * Finds the deadlock cycles in one strongly connected component of the wait graph. It breaks the shortest cycles first,
+ * each by its victim, and searches again in what is left, so that no party gives way in vain. Parties that are in none
+ * of these cycles then get one that shows why they are stuck.
+ *
+ * In each cycle, at least one party holds what another waits for: parties that only queue go on in turn.
+ */
+export function cyclesOf(edges: readonly Edge[], parties: ReadonlyMap<string, Party>): DeadlockCycle[] {
+  const all = waitsOf(edges);
+  const left = waitsOf(edges);
+  const holders = [...new Set(edges.filter(({ isHeld }) => isHeld).map(({ holder }) => holder))].sort();
+  const cycles: DeadlockCycle[] = [];
+  const covered = new Set<string>();
+  const add = (cycle: readonly string[], victim: string): void => {
+    const entries = [...new Set(reasons(all, cycle, cycle.indexOf(victim)).map(({ entry }) => entry))];
+    const waits = cycle.map((_, at) => reasons(all, cycle, at).toSorted(heldFirst)[0] as Edge);
+    cycles.push({ parties: cycle, waits, victim, entries });
+    for (const id of cycle) covered.add(id);
+    giveUp(left, victim, new Set(entries));
+  };
+  for (;;) {
+    const found = new Map<string, string[]>();
+    for (const from of holders) {
+      const cycle = shortest(left, from);
+      if (cycle) found.set(cycle.join("\n"), cycle);
+    }
+    if (found.size === 0) break;
+    const sorted = [...found].sort(([one, left], [other, right]) => left.length - right.length || compare(one, other));
+    for (const [, cycle] of sorted) if (isClosed(left, cycle)) add(cycle, victimOf(cycle, parties));
+  }
+  for (const cycle of rest(all, holders, covered)) {
+    const victim = cycle.find((id, at) => !left.get(id)?.has(next(cycle, at)));
+    if (victim !== undefined && cycle.some((_, at) => isHeld(reasons(all, cycle, at)))) add(cycle, victim);
+  }
+  return cycles;
+}
+
+function waitsOf(edges: readonly Edge[]): Waits {
+  const waits: Waits = new Map();
+  for (const edge of edges) {
+    const to = waits.get(edge.waiter) ?? new Map<string, Edge[]>();
+    waits.set(edge.waiter, to);
+    const why = to.get(edge.holder);
+    if (why) why.push(edge);
+    else to.set(edge.holder, [edge]);
+  }
+  return waits;
+}
+
+const next = (cycle: readonly string[], at: number): string => cycle[(at + 1) % cycle.length] as string;
+
+/** Why the party at `at` waits for the next one in the cycle. */
+const reasons = (waits: Waits, cycle: readonly string[], at: number): readonly Edge[] =>
+  waits.get(cycle[at] as string)?.get(next(cycle, at)) ?? [];
+
+const isHeld = (why: readonly Edge[]): boolean => why.some((edge) => edge.isHeld);
+const heldFirst = (left: Edge, right: Edge): number => Number(right.isHeld) - Number(left.isHeld);
+
+function giveUp(waits: Waits, victim: string, entries: ReadonlySet<LeaseId>): void {
+  const to = waits.get(victim);
+  for (const [holder, why] of to ?? []) {
+    const rest = why.filter(({ entry }) => !entries.has(entry));
+    if (rest.length === 0) to?.delete(holder);
+    else to?.set(holder, rest);
+  }
+}
+
+const isClosed = (waits: Waits, cycle: readonly string[]): boolean =>
+  cycle.every((id, at) => waits.get(id)?.has(next(cycle, at)));
+
+/** The party that gives way: the youngest of the lowest priority. */
+function victimOf(cycle: readonly string[], parties: ReadonlyMap<string, Party>): string {
+  const [first] = cycle
+    .map((id) => parties.get(id) as Party)
+    .sort(
+      (left, right) => left.priority - right.priority || right.sinceMs - left.sinceMs || compare(right.id, left.id),
+    );
+  return (first as Party).id;
+}
+
+/** The cycle from its smallest id on, so that all replicas report it alike. */
+function rotated(cycle: readonly string[]): string[] {
+  let from = 0;
+  for (const [at, id] of cycle.entries()) if (id < (cycle[from] as string)) from = at;
+  return [...cycle.slice(from), ...cycle.slice(0, from)];
+}
+
+/** A shortest cycle in which some party waits for what `from` holds; undefined when there is none. */
+function shortest(waits: Waits, from: string): string[] | undefined {
+  const before = wayFrom(waits, from, from);
+  return before.has(from) ? rotated(wayTo(before, from, from)) : undefined;
+}
+
+/**
+ * Searches breadth-first from `from`, up to `until`, and returns for each party the one from which it was reached.
+ * `from` itself is reached only by a party that waits for what it holds.
+ */
+function wayFrom(waits: Waits, from: string, until?: string): Map<string, string> {
+  const before = new Map<string, string>();
+  const queue = [from];
+  for (const id of queue)
+    for (const [next, why] of waits.get(id) ?? []) {
+      if (before.has(next) || (next === from && !isHeld(why))) continue;
+      before.set(next, id);
+      if (next === until) return before;
+      queue.push(next);
+    }
+  return before;
+}
+
+/** The way from `from` to `to`, without `to`. */
+function wayTo(before: ReadonlyMap<string, string>, from: string, to: string): string[] {
+  const way: string[] = [];
+  let id = to;
+  do {
+    id = before.get(id) as string;
+    way.push(id);
+  } while (id !== from);
+  return way.reverse();
+}
+
+/** A cycle for each party that is in none yet: by way of a lease that it waits for, or else of one of `holders`. */
+function* rest(waits: Waits, holders: readonly string[], covered: ReadonlySet<string>): Generator<string[]> {
+  const ways = new Map<string, ReadonlyMap<string, string>>();
+  const wayOf = (holder: string): ReadonlyMap<string, string> => {
+    const way = ways.get(holder) ?? wayFrom(waits, holder);
+    ways.set(holder, way);
+    return way;
+  };
+  for (const holder of holders) {
+    const cycle = covered.has(holder) ? undefined : shortest(waits, holder);
+    if (cycle) yield cycle;
+  }
+  for (const [id, to] of [...waits].sort(([left], [right]) => compare(left, right))) {
+    if (covered.has(id)) continue;
+    const [direct] = [...to].filter(([, why]) => isHeld(why));
+    if (direct) yield rotated([...wayTo(wayOf(direct[0]), direct[0], id), id]);
+    else if (holders[0] !== undefined) yield rotated(through(waits, wayOf(holders[0]), holders[0], id));
+  }
+}
+
+/** A cycle that leads from `id` to `hub`, and back along `way`. */
+function through(waits: Waits, way: ReadonlyMap<string, string>, hub: string, id: string): string[] {
+  const there = [...wayTo(wayFrom(waits, id, hub), id, hub), hub];
+  const back = wayTo(way, hub, id);
+  // The way back may cross the way there. The cycle changes over at the last crossing.
+  const at = back.findLastIndex((each) => there.includes(each));
+  return [...there.slice(0, there.indexOf(back[at] as string)), ...back.slice(at)];
+}
+
+export const compare = (left: string, right: string): number => (left < right ? -1 : left > right ? 1 : 0);

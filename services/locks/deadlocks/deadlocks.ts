@@ -1,0 +1,86 @@
+import { LockDeadlockError, LockUnavailableError } from "../../errors/index.js";
+import type { LeaseId } from "../../model/operation.js";
+import type { Leases } from "../leases/leases.js";
+import { listAll } from "../leases/view.js";
+import { type DeadlockCycle, type WaitGraph, waitGraph } from "./graph.js";
+
+export interface DeadlockLimits {
+  /** Shorter waits are not examined, since most end by themselves. */
+  readonly deadlockAfterMs: number;
+  /** The pause between two looks that must show the same cycle. */
+  readonly deadlockConfirmMs: number;
+}
+
+/**
+ * Finds deadlock cycles over all replicas, and ends the waits of those victims that wait at this replica. Each replica
+ * finds the same victims by itself, from what a majority of the lock servers says.
+ */
+export class Deadlocks {
+  constructor(
+    private readonly leases: Pick<Leases, "quorum" | "waiting">,
+    private readonly limits: DeadlockLimits,
+    /** Called for each cycle just before this replica breaks it. */
+    private readonly onDeadlock: (cycle: DeadlockCycle, graph: WaitGraph) => void = () => undefined,
+  ) {}
+
+  /** Looks for deadlocks once, if a request here has waited long enough. Returns how many waits it ended. */
+  async look(signal: AbortSignal): Promise<number> {
+    try {
+      return await this.lookTwice(signal);
+    } catch (error) {
+      // Without a majority of the servers, the waits end by themselves with this error.
+      if (error instanceof LockUnavailableError) return 0;
+      throw error;
+    }
+  }
+
+  private async lookTwice(signal: AbortSignal): Promise<number> {
+    const isDue = [...this.leases.waiting()].some(
+      ({ waitedMs, mayDeadlock, entry }) =>
+        waitedMs > this.limits.deadlockAfterMs && (mayDeadlock || entry.under !== ""),
+    );
+    if (!isDue) return 0;
+    const before = await listAll(this.leases.quorum);
+    if (this.ownOf(waitGraph(before)).length === 0) return 0;
+    await new Promise((resolve) => setTimeout(resolve, this.limits.deadlockConfirmMs).unref());
+    if (signal.aborted) return 0;
+    // The servers are read one after the other, so one look may combine states that never existed together. What two
+    // looks show alike existed all the time between them.
+    const states = new Map(before.map(({ entry, state }) => [entry.id, state]));
+    const steady = (await listAll(this.leases.quorum)).filter(({ entry, state }) => states.get(entry.id) === state);
+    const graph = waitGraph(steady);
+    return this.end(this.ownOf(graph), graph);
+  }
+
+  /** The cycles whose victim waits at this replica. */
+  private ownOf({ cycles }: WaitGraph): DeadlockCycle[] {
+    const here = new Set([...this.leases.waiting()].map(({ entry }) => entry.id));
+    return cycles.filter(({ entries }) => entries.some((id) => here.has(id)));
+  }
+
+  private end(cycles: readonly DeadlockCycle[], graph: WaitGraph): number {
+    const ended = new Set<LeaseId>();
+    for (const cycle of cycles) {
+      if (cycle.entries.every((id) => ended.has(id))) continue;
+      this.onDeadlock(cycle, graph);
+      for (const { entry, fail } of this.leases.waiting()) {
+        if (!cycle.entries.includes(entry.id) || ended.has(entry.id)) continue;
+        ended.add(entry.id);
+        fail(errorOf(cycle, graph));
+      }
+    }
+    return ended.size;
+  }
+}
+
+/** The error for the victim. It lists who waits for whom, beginning with the victim. */
+function errorOf({ parties, waits, victim }: DeadlockCycle, graph: WaitGraph): LockDeadlockError {
+  const from = parties.indexOf(victim);
+  const ordered = [...waits.slice(from), ...waits.slice(0, from)];
+  const owners = new Map(graph.parties.map(({ id, owner }) => [id, owner]));
+  const cycle = ordered.map(({ waiter, target }) => {
+    const owner = owners.get(waiter);
+    return { party: waiter, name: owner?.name ?? "", operation: owner?.operation ?? "", path: target.path };
+  });
+  return new LockDeadlockError({ circle: cycle });
+}

@@ -1,0 +1,181 @@
+import type { LeaseId } from "../../model/operation.js";
+import type { Owner } from "../leases/entry.js";
+import type { LockRow } from "../leases/server.js";
+import type { Target } from "../leases/target.js";
+import { Blockers, type Blocking } from "./blockers.js";
+import { compare, cyclesOf } from "./cycles.js";
+
+/** Entries that count as one in the wait graph, because what one of them holds stays held while another waits. */
+export interface Party {
+  /** `owner.party`; without one, that of the lease under which the entry acts, or else the entry's own id. */
+  readonly id: string;
+  /** The owner of its earliest entry. */
+  readonly owner: Owner;
+  /** The highest priority among its entries. */
+  readonly priority: number;
+  /** When its earliest entry began to wait; milliseconds since 1970. */
+  readonly sinceMs: number;
+}
+
+/** One party waits for another. */
+export interface Edge {
+  readonly waiter: string;
+  readonly holder: string;
+  /** The request that waits. */
+  readonly entry: LeaseId;
+  /** The target of that request which is blocked. */
+  readonly target: Target;
+  /** Whether the other party holds the lease. If not, it waits ahead in the queue. */
+  readonly isHeld: boolean;
+  /** When the request began. */
+  readonly sinceMs: number;
+}
+
+/** A deadlock cycle: no party in it can go on until one gives way. */
+export interface DeadlockCycle {
+  /** Each waits for the next, and the last for the first. Begins with the smallest id. */
+  readonly parties: readonly string[];
+  /** The reason for each of these waits, in the same order. */
+  readonly waits: readonly Edge[];
+  /** The party that gives way: the youngest of the lowest priority, or one that gives way in another cycle. */
+  readonly victim: string;
+  /** The victim's requests that must end to break the cycle. */
+  readonly entries: readonly LeaseId[];
+}
+
+export interface WaitGraph {
+  /** Every party that waits or is waited for, sorted by id. */
+  readonly parties: readonly Party[];
+  /**
+   * Who waits for whom: for each holder in the way, and for the nearest waiters ahead. Waiters further ahead are left
+   * out when the edges of these lead to them.
+   */
+  readonly edges: readonly Edge[];
+  /**
+   * Together, they contain every party that is stuck in a deadlock. Once all victims have given way, no cycle is left.
+   */
+  readonly cycles: readonly DeadlockCycle[];
+}
+
+/**
+ * Builds the wait graph by the rule of the lock servers. The order of `lines` does not matter, so all replicas get the
+ * same graph. A party that waits for itself is no deadlock: another of its requests may finish and release the lease.
+ */
+export function waitGraph(lines: readonly LockRow[]): WaitGraph {
+  const partyOf = partiesOf(lines);
+  const sorted = lines.toSorted((left, right) => compare(left.entry.id, right.entry.id));
+  const parties = new Map<string, Party>();
+  for (const { entry } of sorted) {
+    const id = partyOf(entry.id);
+    const known = parties.get(id);
+    const { owner } = entry;
+    const isEarlier = !known || owner.sinceMs < known.sinceMs;
+    parties.set(id, {
+      id,
+      owner: isEarlier ? owner : known.owner,
+      priority: Math.max(owner.priority, known?.priority ?? Number.NEGATIVE_INFINITY),
+      sinceMs: isEarlier ? owner.sinceMs : known.sinceMs,
+    });
+  }
+  const edges = edgesOf(sorted, partyOf, "nearest").sort(byEnds);
+  const linesOf = new Map<string, LockRow[]>();
+  for (const component of componentsOf(edges)) {
+    const inside: LockRow[] = [];
+    for (const id of component) linesOf.set(id, inside);
+  }
+  for (const line of sorted) linesOf.get(partyOf(line.entry.id))?.push(line);
+  // Inside a component all waits count, not only the nearest. With those alone, a cycle could be longer than necessary
+  // and its victim give way in vain.
+  const cycles = [...new Set(linesOf.values())].flatMap((inside) => cyclesOf(edgesOf(inside, partyOf, "all"), parties));
+  const seen = new Set(edges.flatMap(({ waiter, holder }) => [waiter, holder]));
+  const shown = [...parties.values()].filter(({ id }) => seen.has(id));
+  return { parties: shown.sort((left, right) => compare(left.id, right.id)), edges, cycles };
+}
+
+/**
+ * Returns the party of an entry. An entry without one belongs to the lease under which it acts, since that lease is not
+ * released before the entry ends.
+ */
+function partiesOf(lines: readonly LockRow[]): (id: LeaseId) => string {
+  const byId = new Map(lines.map(({ entry }) => [entry.id, entry]));
+  return (id) => {
+    let entry = byId.get(id);
+    for (let depth = 0; entry && entry.owner.party === "" && entry.under !== "" && depth < UNDER_MAX; depth++) {
+      const over = byId.get(entry.under);
+      if (!over) return entry.under;
+      entry = over;
+    }
+    return entry?.owner.party || (entry?.id ?? id);
+  };
+}
+
+/** An operation acts under a client's lock or a restore's lease, which may act under a lock. The limit ends loops. */
+const UNDER_MAX = 4;
+
+function edgesOf(lines: readonly LockRow[], partyOf: (id: LeaseId) => string, which: "nearest" | "all"): Edge[] {
+  const blockers = new Blockers(lines);
+  const edges: Edge[] = [];
+  for (const { entry, state } of lines) {
+    if (state !== "waiting") continue;
+    const waiter = partyOf(entry.id);
+    const found = new Map<string, Blocking>();
+    for (const blocking of blockers.of(entry, which)) {
+      const holder = partyOf(blocking.entry.id);
+      const known = found.get(holder);
+      if (holder !== waiter && (!known || (blocking.isHeld && !known.isHeld))) found.set(holder, blocking);
+    }
+    for (const [holder, { target, isHeld }] of found)
+      edges.push({ waiter, holder, entry: entry.id, target, isHeld, sinceMs: entry.owner.sinceMs });
+  }
+  return edges;
+}
+
+const byEnds = (left: Edge, right: Edge): number =>
+  compare(left.waiter, right.waiter) || compare(left.holder, right.holder) || compare(left.entry, right.entry);
+
+/**
+ * The strongly connected components with more than one party. Tarjan's algorithm, without recursion,
+ * because queues may be long.
+ */
+function componentsOf(edges: readonly Edge[]): Set<string>[] {
+  const next = new Map<string, string[]>();
+  for (const { waiter, holder } of edges) {
+    const known = next.get(waiter);
+    if (known) known.push(holder);
+    else next.set(waiter, [holder]);
+  }
+  const order = new Map<string, number>();
+  const low = new Map<string, number>();
+  const open: string[] = [];
+  const isOpen = new Set<string>();
+  const components: Set<string>[] = [];
+  for (const root of next.keys()) {
+    if (order.has(root)) continue;
+    const path = [{ id: root, at: 0 }];
+    while (path.length > 0) {
+      const step = path[path.length - 1] as { id: string; at: number };
+      const { id } = step;
+      if (step.at === 0 && !order.has(id)) {
+        order.set(id, order.size);
+        low.set(id, order.get(id) as number);
+        open.push(id);
+        isOpen.add(id);
+      }
+      const child = next.get(id)?.[step.at];
+      step.at += 1;
+      if (child !== undefined) {
+        if (!order.has(child)) path.push({ id: child, at: 0 });
+        else if (isOpen.has(child)) low.set(id, Math.min(low.get(id) as number, order.get(child) as number));
+        continue;
+      }
+      path.pop();
+      const parent = path.at(-1)?.id;
+      if (parent !== undefined) low.set(parent, Math.min(low.get(parent) as number, low.get(id) as number));
+      if (low.get(id) !== order.get(id)) continue;
+      const component = new Set(open.splice(open.indexOf(id)));
+      for (const each of component) isOpen.delete(each);
+      if (component.size > 1) components.push(component);
+    }
+  }
+  return components;
+}

@@ -1,0 +1,117 @@
+import type { Lock } from "redlock";
+import { LockLostError } from "../../errors/index.js";
+import type { OperationId } from "../../model/operation.js";
+import type { Entry, Owner } from "./entry.js";
+import type { PathLease } from "./path-queues.js";
+import type { Quorum } from "./quorum.js";
+import type { Waiter } from "./waiter.js";
+
+/**
+ * A lease that the lock servers have granted to this replica. One operation after the other may use it.
+ *
+ * - held: renewed at a third of its term. `release` gives it back; `leave` hands its renewal to a client.
+ * - lost: the term ran out, by the monotonic clock, before a renewal succeeded. `lost` is aborted, and users must stop.
+ * - over: released or left. Its timer has stopped.
+ */
+export class GrantedLease implements PathLease {
+  private readonly losing = new AbortController();
+  private timer: NodeJS.Timeout | undefined;
+  private renewing: Promise<void> | undefined;
+  private isOver = false;
+  /** The last change of the path that was committed under this lease. This replica tells the index of it. */
+  lastOperation: OperationId | undefined;
+  private hasFailed = false;
+  /** The lowest known rank of the waiters for it at other replicas; infinite when there is none. */
+  wantedRank = Number.POSITIVE_INFINITY;
+  /** The owner of the operation that uses it, or used it last. */
+  user: Owner | undefined;
+
+  constructor(
+    private readonly quorum: Quorum,
+    readonly entry: Entry,
+    private lock: Lock,
+    private endsMs: number,
+    private readonly termMs: number,
+    private readonly path: string,
+  ) {
+    this.watch();
+  }
+
+  get lost(): AbortSignal {
+    return this.losing.signal;
+  }
+
+  /**
+   * How long it may still be relied on. Looks at the clock, since the timer may be late after a pause of the process.
+   */
+  get remainingMs(): number {
+    if (this.endsMs <= performance.now()) this.lose();
+    return this.losing.signal.aborted ? 0 : this.endsMs - performance.now();
+  }
+
+  private lose(): void {
+    if (!this.losing.signal.aborted) this.losing.abort(new LockLostError({ path: this.path }));
+  }
+
+  private watch(): void {
+    clearTimeout(this.timer);
+    const nowMs = performance.now();
+    if (this.isOver || this.lost.aborted) return;
+    if (nowMs >= this.endsMs) {
+      this.lose();
+      return;
+    }
+    const dueMs = Math.max(1, Math.min(this.termMs / (this.hasFailed ? 12 : 3), this.endsMs - nowMs));
+    this.timer = setTimeout(() => {
+      this.renewing ??= this.renew();
+      this.watch();
+    }, dueMs);
+    this.timer.unref();
+  }
+
+  /** Renews the lease on the lock servers. The timer of `watch` calls it three times in each term. */
+  private async renew(): Promise<void> {
+    try {
+      const { lock, endsMs, wanted, missing } = await this.quorum.renew(this.entry, this.lock, this.termMs);
+      this.lock = lock;
+      this.endsMs = endsMs;
+      this.hasFailed = false;
+      this.want(wanted);
+      void missing.then((servers) => {
+        if (!this.isOver && !this.lost.aborted) void this.quorum.mend(this.entry, servers, this.termMs);
+      });
+    } catch {
+      this.hasFailed = true; // the next tick tries again until the term ends
+    } finally {
+      this.renewing = undefined;
+    }
+    this.watch();
+  }
+
+  /** Notes that a request of this rank waits for it at another replica. */
+  want(rank: number | undefined): void {
+    if (rank !== undefined) this.wantedRank = Math.min(this.wantedRank, rank);
+  }
+
+  get mayBeKept(): boolean {
+    return this.remainingMs > 0 && this.wantedRank === Number.POSITIVE_INFINITY;
+  }
+
+  mayPassTo({ entry }: Waiter): boolean {
+    return this.remainingMs > 0 && this.wantedRank >= entry.rank;
+  }
+
+  /** Stops renewing it, since a client renews it from here on. Resolves when no renewal is under way. */
+  async leave(): Promise<void> {
+    this.isOver = true;
+    clearTimeout(this.timer);
+    await this.renewing;
+  }
+
+  /** Gives it back. Callers need not wait: if no server hears of it, the term ends the lease. */
+  release(): Promise<boolean> {
+    this.isOver = true;
+    clearTimeout(this.timer);
+    return this.quorum.release(this.entry.id, this.entry.targets, "releases");
+  }
+}

@@ -1,0 +1,90 @@
+import type { FilePath } from "../../model/path.js";
+import { conflict, subtreeTarget, type Target } from "./target.js";
+import type { VolumeLease } from "./volume-lease.js";
+
+type Tree = FilePath | "";
+
+/** Each lease that a replica keeps has to be renewed. */
+const OUT_MAX = 64;
+/** Trees of which a replica remembers whether others work there, too. */
+const KNOWN_MAX = 1024;
+
+/** The trees that `path` lies in, the whole volume first. */
+function* treesOver(path: FilePath): Generator<Tree> {
+  yield "";
+  for (let end = path.indexOf("/"); end !== -1; end = path.indexOf("/", end + 1)) yield path.slice(0, end) as FilePath;
+}
+
+/** The trees that all of `paths` lie in. */
+const treesOverAll = (paths: readonly FilePath[]): Tree[] =>
+  [...treesOver(paths[0] as FilePath)].filter((tree) => paths.every((path) => isIn(tree, path)));
+
+const isIn = (tree: Tree, path: string): boolean => tree === "" || path.startsWith(`${tree}/`);
+
+/**
+ * Makes leases follow the work: a replica keeps the widest tree around its changes in which no other replica works. That is
+ * the whole volume while it is alone. A tree that another replica wants is given up for narrower ones.
+ */
+export class KeptTrees {
+  private readonly known = new Map<Tree, VolumeLease>();
+  /** Those that may be held or asked for. */
+  private readonly tried = new Set<VolumeLease>();
+  private readonly whole: VolumeLease;
+
+  constructor(private readonly leaseOn: (tree: Tree) => VolumeLease) {
+    this.whole = leaseOn("");
+  }
+
+  /** The leases that are held or asked for. */
+  get out(): VolumeLease[] {
+    for (const lease of this.tried) if (!lease.isOut) this.tried.delete(lease);
+    return [...this.tried];
+  }
+
+  /** The lease from which `path` can be lent. */
+  over(path: FilePath): VolumeLease | undefined {
+    if (this.whole.isLending()) return this.whole;
+    for (const tree of treesOver(path)) if (this.known.get(tree)?.isLending()) return this.known.get(tree);
+    return undefined;
+  }
+
+  /** Waits for attempts under way. Returns whether one lease can lend all of `paths`. */
+  async ready(paths: readonly FilePath[]): Promise<boolean> {
+    for (const lease of this.out)
+      if (paths.every((path) => isIn(lease.tree, path)) && (await lease.ready())) return true;
+    return false;
+  }
+
+  /** Called after the lock servers have granted `paths`. */
+  consider(paths: readonly FilePath[]): void {
+    for (const tree of treesOverAll(paths)) {
+      const lease = this.at(tree);
+      if (lease.isShared) continue;
+      if (lease.isDue()) this.take(lease);
+      return;
+    }
+  }
+
+  private take(lease: VolumeLease): void {
+    const inside = this.out.filter(({ tree }) => isIn(lease.tree, tree));
+    // The other replicas may have left. Only an attempt tells, and this replica's narrower leases would be in its way.
+    for (const narrower of inside) narrower.makeWay();
+    if (inside.some(({ isOut }) => isOut) || this.out.length >= OUT_MAX) return;
+    this.tried.add(lease);
+    lease.ask();
+  }
+
+  private at(tree: Tree): VolumeLease {
+    if (tree === "") return this.whole;
+    const lease = this.known.get(tree) ?? this.leaseOn(tree);
+    if (this.known.size >= KNOWN_MAX) for (const [name, { isOut }] of this.known) if (!isOut) this.known.delete(name);
+    this.known.set(tree, lease);
+    return lease;
+  }
+
+  /** Gives up the trees that are in the way of `targets`. */
+  yieldTo(targets: readonly Target[]): void {
+    for (const lease of this.out)
+      if (targets.some((target) => conflict(subtreeTarget(lease.tree), target))) lease.end();
+  }
+}

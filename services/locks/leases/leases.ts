@@ -1,0 +1,386 @@
+import { randomBytes } from "node:crypto";
+import { Redis, type RedisOptions } from "ioredis";
+import { ArgumentInvalidError, LockLostError, LockUnavailableError } from "../../errors/index.js";
+import type { LeaseId } from "../../model/operation.js";
+import type { FilePath } from "../../model/path.js";
+import { type Entry, isPathLease, isVolumeLease, type Owner, soloPath } from "./entry.js";
+import { GrantedLease } from "./granted-lease.js";
+import { alonePaths, jointLease, NotLentError } from "./joint-lease.js";
+import { KeptTrees } from "./kept-trees.js";
+import { type LeaseLimits, queueMs } from "./lease-limits.js";
+import { type PathLease, PathQueues } from "./path-queues.js";
+import { type Granted, Quorum } from "./quorum.js";
+import type { HeldLease, LeaseRequest } from "./request.js";
+import { LockServer, type Safety } from "./server.js";
+import { normalised, pathTarget, subtreeTarget } from "./target.js";
+import { VolumeLease } from "./volume-lease.js";
+import { endReason, timeoutOf } from "./wait-ends.js";
+import { Waiter, type Waiting } from "./waiter.js";
+
+export type { HeldLease, LeaseRequest };
+
+const NOBODY = { party: "", name: "", operation: "", traceId: "", spanId: "", isClientLock: false, priority: 0 };
+const SETTLE_STEP_MS = 5;
+const CLOCK_STEP_US = 1_000_000;
+/** With more requests than this in the servers' queues, each asks again less often, so that the load stays the same. */
+const ASKERS_MAX = 20;
+/**
+ * Least wait for another replica's lease on the whole volume, even with `waitMs` 0. That replica gives it back at once,
+ * but hears only of requests that wait.
+ */
+const VOLUME_WAIT_MS = 1_000;
+/** The same for another replica's lease on the path. It may be unused, and comes within milliseconds. */
+const KEPT_WAIT_MS = 50;
+
+/**
+ * Acquires leases from N independent lock servers: first come, first served within a priority, over all replicas.
+ * Within the replica a lease passes from one operation to the next as long as no waiter elsewhere has a lower rank.
+ */
+export class Leases {
+  readonly quorum: Quorum;
+  private readonly waiters = new Map<LeaseId, Waiter>();
+  private readonly held = new Map<LeaseId, GrantedLease>();
+  private readonly queues: PathQueues;
+  private readonly trees: KeptTrees;
+  /**
+   * Begins the ids of this replica's requests, also before it has an incarnation. In hex, because people type the ids
+   * of locks and a leading dash would read as an option.
+   */
+  private readonly nonce = randomBytes(9).toString("hex");
+  private requests = 0;
+  private arrivedUs = 0;
+  /** How many requests are in the lock servers' queues. */
+  private askers = 0;
+  /** The incarnation that listings show as the owner. */
+  incarnation = "";
+
+  constructor(
+    urls: readonly string[],
+    volumeId: string,
+    private readonly limits: LeaseLimits,
+    safety: Safety,
+    onError: (error: Error) => void,
+    /** Simulations pass a Redis of their own. */
+    connect = (to: string, options: RedisOptions): Redis => new Redis(to, options),
+  ) {
+    const listener = {
+      go: (server: LockServer, id: LeaseId) => this.waiters.get(id)?.go(server),
+      want: (id: LeaseId, rank: number) => this.want(id, rank),
+    };
+    const own: Safety = {
+      isNothingGranted: async () =>
+        this.held.size === 0 &&
+        this.trees.out.length === 0 &&
+        !this.quorum.isGranting &&
+        (await safety.isNothingGranted()),
+      restore: (server) => safety.restore(server),
+    };
+    const servers = urls.map((url) => new LockServer(url, volumeId, limits, own, listener, onError, connect));
+    this.quorum = new Quorum(servers, limits.leaseMs);
+    this.queues = new PathQueues(limits.leaseKeepMs, limits.leasesKeptMax, (held) => this.giveBack(held));
+    this.trees = new KeptTrees(
+      (tree) =>
+        new VolumeLease(
+          tree,
+          this.quorum,
+          limits,
+          (lent) => this.ownEntry(tree, lent),
+          (loan) => this.queues.lose(loan.path, loan),
+          () => {
+            for (const waiter of this.waiters.values()) if (waiter.isLentOnly) waiter.rouse();
+          },
+        ),
+    );
+  }
+
+  /** Resolves once a majority of the servers answers. After a restart, servers may vote only later. */
+  connected(): Promise<void> {
+    return this.quorum.reached((server) => server.isConnected);
+  }
+
+  /** Resolves once a majority of the servers votes. */
+  voting(): Promise<void> {
+    return this.quorum.reached((server) => server.isVoting);
+  }
+
+  /**
+   * Waits for all targets together. Throws
+   * - LOCK_TIMEOUT after `waitMs`;
+   * - LOCK_UNAVAILABLE when no majority of the servers answers, or no majority may vote within `waitMs`;
+   * - LOCK_LOST when the lock under which it acts has ended;
+   * - the signal's reason when the caller is gone, and the error passed to `Waiting.fail`.
+   */
+  async acquire(request: LeaseRequest): Promise<HeldLease> {
+    const several = request.isBrief ? alonePaths(request) : undefined;
+    const endMs = performance.now() + request.waitMs;
+    // One rank for all attempts, so that the request keeps its place in the queue.
+    const rank = this.rankOf(request);
+    const borrowed = several && (await this.trees.ready(several)) && (await this.borrow(several, request, rank, endMs));
+    if (borrowed) return borrowed;
+    const waitMs = several ? Math.max(0, endMs - performance.now()) : request.waitMs;
+    return this.acquireOne({ ...request, waitMs }, rank, false);
+  }
+
+  private async acquireOne(request: LeaseRequest, rank: number, isLentOnly: boolean): Promise<HeldLease> {
+    const entry = this.entryOf(request, rank);
+    const waiter = new Waiter(entry, this.quorum.majority, request.isBrief ?? false, isLentOnly);
+    const path = soloPath(entry);
+    this.waiters.set(entry.id, waiter);
+    if (path) this.queues.join(path, waiter);
+    try {
+      return await this.wait(waiter, path, request);
+    } catch (error) {
+      this.giveUp(waiter, path);
+      throw error;
+    } finally {
+      this.waiters.delete(entry.id);
+      if (waiter.hasAsked) this.askers -= 1;
+    }
+  }
+
+  /**
+   * Takes several paths from the lease on a tree, one after the other in sorted order, so that two such
+   * requests cannot deadlock. Returns undefined when that lease is not here, or ends meanwhile.
+   */
+  private async borrow(
+    paths: readonly FilePath[],
+    request: LeaseRequest,
+    rank: number,
+    endMs: number,
+  ): Promise<HeldLease | undefined> {
+    const holds: HeldLease[] = [];
+    try {
+      for (const path of paths) {
+        const waitMs = Math.max(0, endMs - performance.now());
+        holds.push(await this.acquireOne({ ...request, targets: [pathTarget(path)], waitMs }, rank, true));
+      }
+      return jointLease(holds);
+    } catch (error) {
+      for (const hold of holds) hold.release();
+      if (error instanceof NotLentError) return undefined;
+      throw error;
+    }
+  }
+
+  private rankOf({ owner, under = "" }: LeaseRequest): number {
+    return under === "" ? Math.max(1, this.arrivalUs() - owner.priority * this.limits.agingMs * 1000) : 1;
+  }
+
+  private entryOf({ targets, owner, under = "" }: LeaseRequest, rank: number): Entry {
+    const full = { ...owner, incarnation: this.incarnation, sinceMs: Date.now() };
+    const sorted = normalised(targets);
+    if (sorted.length === 0) throw new ArgumentInvalidError({ field: "targets", problem: "none are given" });
+    const isSolo = soloPath({ targets: sorted, under, owner: full }) !== undefined;
+    return { id: this.newId(isSolo ? "p" : ""), targets: sorted, rank, under, owner: full };
+  }
+
+  /**
+   * The entry of a lease for the replica itself: on a tree; or, with `lent`, on one path of it that a running
+   * change already uses. That one has the lowest rank, since no waiter may go before it.
+   */
+  private ownEntry(tree: FilePath | "", lent?: { readonly path: FilePath; readonly owner: Owner }): Entry {
+    const owner = lent?.owner ?? { ...NOBODY, incarnation: this.incarnation, sinceMs: Date.now() };
+    const id = this.newId(lent ? "p" : "v");
+    const targets = [lent ? pathTarget(lent.path) : subtreeTarget(tree)];
+    return { id, targets, rank: lent ? 1 : this.arrivalUs(), under: "", owner };
+  }
+
+  /** `kind` makes the id tell `areKin` what the lease is for. */
+  private newId(kind: "" | "p" | "v"): LeaseId {
+    this.requests += 1;
+    return `${this.nonce}.${kind}${this.requests}` as LeaseId;
+  }
+
+  /**
+   * The arrival of a request by the lock servers' clock. Each is later than the one before, though the estimate of that
+   * clock moves a little. A jump back by more than a second means that the clock was set, and is followed.
+   */
+  private arrivalUs(): number {
+    const nowUs = this.quorum.nowUs();
+    const isSetBack = nowUs < this.arrivedUs - CLOCK_STEP_US;
+    this.arrivedUs = isSetBack ? nowUs : Math.max(nowUs, this.arrivedUs + 1);
+    return this.arrivedUs;
+  }
+
+  private async wait(waiter: Waiter, path: FilePath | undefined, request: LeaseRequest): Promise<HeldLease> {
+    const { signal } = request;
+    let { waitMs } = request;
+    for (;;) {
+      if (waiter.failure) throw waiter.failure;
+      if (waiter.isLentOnly && !waiter.handed && !(path && this.trees.over(path))) throw new NotLentError();
+      signal.throwIfAborted();
+      const { handed } = waiter;
+      if (handed && handed.remainingMs > 0) return this.use(waiter, path, handed);
+      if (handed && path) this.refuse(waiter, path, handed);
+      const mayAsk = path === undefined || this.queues.mayAsk(path, waiter);
+      const mayBorrow = mayAsk && waiter.isBrief && path !== undefined && !this.queues.isAskedFor(path, waiter);
+      const lent = mayBorrow ? this.trees.over(path)?.lend(path) : undefined;
+      const held = lent ?? (mayAsk ? await this.ask(waiter, request, waitMs) : undefined);
+      if (held) return this.use(waiter, path, held);
+      if (waitMs < waiter.leastWaitMs) {
+        waitMs = waiter.leastWaitMs;
+        continue;
+      }
+      const waitedMs = performance.now() - waiter.sinceMs;
+      if (waitedMs >= waitMs && !waiter.handed) throw timeoutOf(waiter, request.path, waitedMs);
+      // Jitter keeps replicas that lost the same race from meeting again.
+      const againMs = mayAsk ? this.lookMs * (0.5 + Math.random() / 2) : Number.POSITIVE_INFINITY;
+      await waiter.sleep(Math.min(waitMs - waitedMs, againMs), signal);
+      waiter.arm();
+    }
+  }
+
+  /** Puts a waiter back into the queue: the lease that it was handed has run out meanwhile. */
+  private refuse(waiter: Waiter, path: FilePath, handed: PathLease): void {
+    waiter.handed = undefined;
+    this.queues.join(path, waiter);
+    this.queues.pass(path, handed);
+  }
+
+  /** Asks the lock servers once. Returns undefined when the request has to wait. */
+  private async ask(
+    waiter: Waiter,
+    { path, onAsking }: LeaseRequest,
+    waitMs: number,
+  ): Promise<GrantedLease | undefined> {
+    const { entry } = waiter;
+    this.queues.yieldTo(entry);
+    if (!soloPath(entry)) this.trees.yieldTo(entry.targets);
+    const isFirst = !waiter.hasAsked;
+    if (isFirst) this.askers += 1;
+    waiter.hasAsked = true;
+    const queuedMs = waitMs > 0 ? queueMs({ ...this.limits, wakeUpMsMax: this.lookMs }) : 0;
+    const asked = this.quorum.acquire(entry, queuedMs);
+    if (isFirst) onAsking?.();
+    const vote = await asked;
+    if (vote.is === "granted") return this.hold(waiter, vote, path);
+    if (vote.is === "silent") throw new LockUnavailableError({ path }, vote.error);
+    if (vote.is === "lost") throw new LockLostError({ path });
+    waiter.unavailable = vote.is === "early" ? vote.error : undefined;
+    if (vote.is === "refused") {
+      waiter.mayDeadlock = vote.parties;
+      waiter.waitedFor = vote.blocker?.entry.owner ?? waiter.waitedFor;
+      const blocker = vote.blocker?.entry.id ?? "";
+      waiter.leastWaitMs = isVolumeLease(blocker) ? VOLUME_WAIT_MS : isPathLease(blocker) ? KEPT_WAIT_MS : 0;
+    }
+    return undefined;
+  }
+
+  private hold(waiter: Waiter, { lock, endsMs, wanted }: Granted, name: string): GrantedLease {
+    const { entry } = waiter;
+    const held = new GrantedLease(this.quorum, entry, lock, endsMs, this.limits.leaseMs, name);
+    this.held.set(entry.id, held);
+    held.want(wanted);
+    held.want(waiter.wantedRank);
+    const path = soloPath(entry);
+    if (path) {
+      held.lost.addEventListener("abort", () => this.queues.lose(path, held), { once: true });
+      // Changes under this lease come after those that were made under the volume's.
+      for (const lease of this.trees.out) lease.noteOperation(path, undefined);
+      if (waiter.isBrief) this.trees.consider([path]);
+    }
+    return held;
+  }
+
+  /** After how long a waiter asks again by itself. */
+  private get lookMs(): number {
+    const { wakeUpMsMax, leaseMs, commandTimeoutMs } = this.limits;
+    const lookMsMax = Math.max(wakeUpMsMax, (leaseMs - commandTimeoutMs) / 3);
+    return Math.min(lookMsMax, wakeUpMsMax * Math.max(1, this.askers / ASKERS_MAX));
+  }
+
+  private use(waiter: Waiter, path: FilePath | undefined, held: PathLease): HeldLease {
+    const { entry, handed, hasAsked, hasSlept, sinceMs } = waiter;
+    if (path) this.queues.leave(path, waiter, held);
+    // The lock servers granted one lease while an operation of this replica handed over another.
+    if (handed && handed !== held) this.giveBack(handed);
+    const isKept = held.entry.id !== entry.id;
+    if (isKept && hasAsked) void this.quorum.release(entry.id, entry.targets, "leaves");
+    // Within the replica, the waiter waited for the lease's last user.
+    const waitedFor = (isKept && hasSlept ? held.user : undefined) ?? waiter.waitedFor;
+    held.user = entry.owner;
+    let isReleased = false;
+    return {
+      id: held.entry.id,
+      entry: held.entry,
+      get lost() {
+        return held.lost;
+      },
+      assertHeld: () => {
+        if (held.remainingMs <= 0) held.lost.throwIfAborted();
+      },
+      waitedMs: performance.now() - sinceMs,
+      hasWaited: hasSlept || waitedFor !== undefined,
+      waitedFor,
+      isKept,
+      get lastOperation() {
+        return held.lastOperation;
+      },
+      set lastOperation(operation) {
+        held.lastOperation = operation;
+      },
+      release: () => {
+        if (isReleased) return;
+        isReleased = true;
+        if (path) this.queues.pass(path, held);
+        else this.giveBack(held);
+        if (!path && waiter.isBrief) this.trees.consider(entry.targets.map((each) => each.path as FilePath));
+      },
+      leave: async () => {
+        await held.leave();
+        this.held.delete(held.entry.id);
+      },
+    };
+  }
+
+  /** Takes a request that failed out of all queues. */
+  private giveUp(waiter: Waiter, path: FilePath | undefined): void {
+    const { entry, handed, hasAsked } = waiter;
+    if (path && handed) this.queues.pass(path, handed);
+    else if (path) this.queues.leave(path, waiter, undefined);
+    if (hasAsked) void this.quorum.release(entry.id, entry.targets, endReason(waiter));
+  }
+
+  private giveBack(held: PathLease): void {
+    this.held.delete(held.entry.id);
+    void held.release();
+  }
+
+  private want(id: LeaseId, rank: number): void {
+    if (this.trees.out.some((lease) => lease.want(id))) return;
+    const held = this.held.get(id);
+    const waiter = this.waiters.get(id);
+    if (!held && waiter) waiter.wantedRank = Math.min(waiter.wantedRank, rank);
+    if (!held) return;
+    held.want(rank);
+    const path = soloPath(held.entry);
+    if (path) this.queues.want(path);
+  }
+
+  /** How many requests wait here, and how many leases this replica has, used or kept. */
+  get counts(): { readonly waiting: number; readonly held: number } {
+    return { waiting: this.waiters.size, held: this.held.size + this.trees.out.length };
+  }
+
+  /** The requests that wait at this replica. */
+  *waiting(): Generator<Waiting> {
+    for (const waiter of this.waiters.values()) {
+      const { entry, sinceMs, mayDeadlock } = waiter;
+      const waitedMs = performance.now() - sinceMs;
+      yield { entry, waitedMs, mayDeadlock, fail: (error) => waiter.fail(error) };
+    }
+  }
+
+  /** Gives back kept leases, then waits until all leases are released and the servers know, or until `signal`. */
+  async quiet(signal: AbortSignal): Promise<void> {
+    this.queues.clear();
+    while ((this.counts.held > 0 || this.quorum.isReleasing) && !signal.aborted) {
+      for (const lease of this.trees.out) lease.end(); // a change that just ended may have led to a new one
+      await new Promise((resolve) => setTimeout(resolve, SETTLE_STEP_MS));
+    }
+  }
+
+  close(): void {
+    for (const server of this.quorum.servers) server.close();
+  }
+}

@@ -1,0 +1,181 @@
+import type { OperationId } from "../../model/operation.js";
+import type { FilePath } from "../../model/path.js";
+import type { Entry, Owner } from "./entry.js";
+import { conflict, pathTarget } from "./target.js";
+import type { Waiter } from "./waiter.js";
+
+/** A lease on one path, granted for it or lent from the volume's, for one operation of this replica after the other. */
+export interface PathLease {
+  readonly entry: Entry;
+  readonly lost: AbortSignal;
+  /** How long it may still be relied on. */
+  readonly remainingMs: number;
+  /** The last change of the path that was committed under it. */
+  lastOperation: OperationId | undefined;
+  /** The owner of the operation that uses it, or used it last. */
+  user: Owner | undefined;
+  /** Whether to keep it, unused, for the next operation. */
+  readonly mayBeKept: boolean;
+  /** Whether no request at another replica comes before `waiter`. */
+  mayPassTo(waiter: Waiter): boolean;
+  release(): Promise<boolean>;
+  leave(): Promise<void>;
+}
+
+/** One path: the operations of this replica that wait for it, by rank, and the lease on it if this replica has one. */
+interface PathQueue {
+  readonly waiters: Waiter[];
+  held: PathLease | undefined;
+}
+
+/** The part of `keepMs` by which giving back may be late, so that one timer gives back many leases together. */
+const LATE_PART = 1 / 8;
+
+/**
+ * Passes the lease of a path from one operation of this replica to the next without asking the lock servers. For the
+ * replica, a path is in one of these states:
+ *
+ * - free: the first waiter asks the lock servers (`mayAsk`), and `leave` notes the lease that it got.
+ * - used: other operations wait. `pass` hands the lease to the next one, unless another replica's request comes first.
+ * - idle: no operation here wants the lease. It is kept for `keepMs`, then given back; `want` gives it back at once.
+ */
+export class PathQueues {
+  private readonly queues = new Map<FilePath, PathQueue>();
+  /** Paths with an idle lease, and until when each is kept. Insertion order is the order of expiry. */
+  private readonly idle = new Map<FilePath, number>();
+  private sweeping: NodeJS.Timeout | undefined;
+
+  constructor(
+    private readonly keepMs: number,
+    private readonly keptMax: number,
+    private readonly giveBack: (held: PathLease) => void,
+  ) {}
+
+  /**
+   * Puts `waiter` into the queue by its rank. Once roused, it uses the lease it was handed, or asks the lock servers.
+   */
+  join(path: FilePath, waiter: Waiter): void {
+    const queue = this.queues.get(path) ?? { waiters: [], held: undefined };
+    this.queues.set(path, queue);
+    const at = queue.waiters.findIndex((other) => waiter.entry.rank < other.entry.rank);
+    queue.waiters.splice(at === -1 ? queue.waiters.length : at, 0, waiter);
+    if (!queue.held || !this.idle.has(path)) return;
+    // After a pause of the process, the lease may have run out before its timer fires.
+    if (queue.held.remainingMs > 0) this.move(path, queue, queue.held);
+    else this.drop(path, queue);
+  }
+
+  /** Whether `waiter` may ask the lock servers: it is first in the queue, and no operation here holds the path. */
+  mayAsk(path: FilePath, waiter: Waiter): boolean {
+    const queue = this.queues.get(path);
+    return queue !== undefined && queue.held === undefined && queue.waiters[0] === waiter;
+  }
+
+  /**
+   * Whether another operation here has asked the lock servers for the path. They may grant it at any time, so the path
+   * must not be lent from the volume's lease as well.
+   */
+  isAskedFor(path: FilePath, waiter: Waiter): boolean {
+    return this.queues.get(path)?.waiters.some((other) => other !== waiter && other.hasAsked) ?? false;
+  }
+
+  /** Takes `waiter` out of the queue. `held` is the lease that it got, if it got one. */
+  leave(path: FilePath, waiter: Waiter, held: PathLease | undefined): void {
+    const queue = this.queues.get(path);
+    if (!queue) return;
+    const at = queue.waiters.indexOf(waiter);
+    if (at !== -1) queue.waiters.splice(at, 1);
+    if (held) queue.held = held;
+    else if (at === 0) this.move(path, queue);
+  }
+
+  /** Called when an operation is done with `held`: hands it on, keeps it or gives it back. */
+  pass(path: FilePath, held: PathLease): void {
+    const queue = this.queues.get(path);
+    if (queue?.held !== held) {
+      this.giveBack(held);
+      return;
+    }
+    const [next] = queue.waiters;
+    const stays = next ? held.mayPassTo(next) : held.mayBeKept && this.idle.size < this.keptMax;
+    if (!stays || this.keepMs === 0) {
+      queue.held = undefined;
+      this.giveBack(held);
+    } else if (!next) {
+      this.idle.set(path, performance.now() + this.keepMs);
+      this.sweepIn(this.keepMs);
+    }
+    this.move(path, queue, held);
+  }
+
+  /** Wakes the first waiter if it can go on. `free` is a lease that is not in use. */
+  private move(path: FilePath, queue: PathQueue, free?: PathLease): void {
+    const [first] = queue.waiters;
+    if (first && free && queue.held === free) {
+      this.idle.delete(path);
+      queue.waiters.shift();
+      first.handed = free;
+    }
+    if (first && (first.handed || !queue.held)) first.rouse();
+    if (queue.waiters.length === 0 && !queue.held) this.queues.delete(path);
+  }
+
+  private sweepIn(ms: number): void {
+    this.sweeping ??= setTimeout(() => this.sweep(), ms + this.keepMs * LATE_PART).unref();
+  }
+
+  /** Gives back the idle leases whose time is over. */
+  private sweep(): void {
+    this.sweeping = undefined;
+    const nowMs = performance.now();
+    for (const [path, untilMs] of this.idle) {
+      if (untilMs > nowMs) {
+        this.sweepIn(untilMs - nowMs);
+        return;
+      }
+      this.drop(path, this.queues.get(path) as PathQueue);
+    }
+  }
+
+  /** Gives back the lease of a path if it is idle. */
+  private drop(path: FilePath, queue: PathQueue): void {
+    const { held } = queue;
+    if (!held || !this.idle.delete(path)) return;
+    queue.held = undefined;
+    this.giveBack(held);
+    this.move(path, queue);
+  }
+
+  /**
+   * Forgets a lease whose term ran out. Other replicas may have the path by this time, so waiters here ask the lock
+   * servers instead of waiting for the old lease's user.
+   */
+  lose(path: FilePath, held: PathLease): void {
+    const queue = this.queues.get(path);
+    if (queue?.held !== held) return;
+    if (this.idle.has(path)) this.drop(path, queue);
+    else {
+      queue.held = undefined;
+      this.move(path, queue);
+    }
+  }
+
+  /** Gives back an idle lease because another replica waits for the path. */
+  want(path: FilePath): void {
+    const queue = this.queues.get(path);
+    if (queue) this.drop(path, queue);
+  }
+
+  /** Gives back the idle leases that `entry` conflicts with. */
+  yieldTo(entry: Entry): void {
+    if (this.idle.size === 0) return;
+    for (const target of entry.targets) {
+      if (target.scope === "path") this.want(target.path as FilePath);
+      else for (const [path, queue] of [...this.queues]) if (conflict(pathTarget(path), target)) this.drop(path, queue);
+    }
+  }
+
+  clear(): void {
+    for (const [path, queue] of [...this.queues]) this.drop(path, queue);
+  }
+}

@@ -1,0 +1,268 @@
+import { createHash } from "node:crypto";
+import type { Redis } from "ioredis";
+import Redlock, { type Lock } from "redlock";
+import { RedisFailure } from "../../errors/index.js";
+import type { LeaseId } from "../../model/operation.js";
+import { type Entry, soloPath } from "./entry.js";
+import { type LockRow, type LockServer, parseRow, type Reply, textOf, tuplesOf } from "./server.js";
+import type { Target } from "./target.js";
+
+/** Redlock's own allowance for clocks that run at different speeds: a hundredth of the term and two milliseconds. */
+const DRIFT_FACTOR = 0.01;
+const DRIFT_MS = 2;
+const REACHED_STEP_MS = 5;
+
+/** Until when to rely on a lease that was asked for at `askedMs` with a term of `termMs`, by the monotonic clock. */
+export const endOf = (askedMs: number, termMs: number): number => askedMs + termMs * (1 - DRIFT_FACTOR) - DRIFT_MS;
+
+export interface Granted {
+  readonly is: "granted";
+  readonly lock: Lock;
+  /** Until when it may be relied on, by the monotonic clock. */
+  readonly endsMs: number;
+  /** The lowest rank of the waiters for it. */
+  readonly wanted: number | undefined;
+}
+
+/**
+ * Why an entry ended, as lock servers tell watchers. Watchers of other versions read it, so the words stay. What comes
+ * after a dot is base64url.
+ */
+export type EndReason = "releases" | "leaves" | "breaks" | `circles.${string}`;
+
+/** What a majority of the servers answered. */
+export type Vote =
+  | Granted
+  /** `blocker` is an entry in the way; `parties` says whether some party may hold leases while it waits for others. */
+  | { readonly is: "refused"; readonly blocker: LockRow | undefined; readonly parties: boolean }
+  /** The lease under which the request acts has ended. */
+  | { readonly is: "lost" }
+  /** A majority answers, but has no vote yet after a restart. */
+  | { readonly is: "early"; readonly error: unknown }
+  | { readonly is: "silent"; readonly error: unknown };
+
+export interface Renewed {
+  readonly lock: Lock;
+  readonly endsMs: number;
+  readonly wanted: number | undefined;
+  readonly missing: Promise<readonly LockServer[]>;
+}
+
+/** Releases that are sent to the servers together. */
+interface Releases {
+  readonly args: string[];
+  readonly known: PromiseWithResolvers<boolean>;
+}
+
+/** So many releases are sent at once: a server answers no other request while it runs the script. */
+const RELEASES_MAX = 64;
+
+/** The arguments of the script's verb `release`. */
+const releaseArgs = (id: LeaseId, why: EndReason | "ends", targets: readonly Target[]): [string, string, string] => [
+  id,
+  why,
+  JSON.stringify(tuplesOf(targets)),
+];
+
+interface Asking {
+  readonly entry: Entry;
+  /** As the lock table keeps it; not needed for a renewal. */
+  readonly text: string;
+  readonly waitMs: number;
+  readonly termMs: number;
+  readonly replies: Reply[];
+  /** Servers that did not grant it, where nothing has to be taken back. After a renewal: those that lack the lease. */
+  readonly without: Set<LockServer>;
+  /** Errors of servers that failed to answer the question at all. */
+  readonly failures: RedisFailure[];
+}
+
+const grants = (replies: readonly Reply[]): Reply[] => replies.filter(([result]) => result === 1);
+
+/** The lowest rank of the waiters for the lease, as far as the servers that granted it know. */
+function wantedOf({ replies }: Asking): number | undefined {
+  const ranks = grants(replies).flatMap(([, , , first]) => (first ? [Number(first)] : []));
+  return ranks.length > 0 ? Math.min(...ranks) : undefined;
+}
+
+const VERBS = ["acquire", "extend", "release"] as const;
+const verbOf = new Map(VERBS.map((verb) => [createHash("sha1").update(verb).digest("hex"), verb]));
+
+/**
+ * Holds a vote of all lock servers. `redlock` asks all of them at once, counts, and takes back what a minority granted.
+ * What a server does when asked is this project's own script (script.ts), so redlock's keys and values serve only to
+ * name the request.
+ */
+export class Quorum {
+  readonly majority: number;
+  private readonly redlock: Redlock;
+  private readonly asking = new Map<string, Asking>();
+  private releases: Releases | undefined;
+  private unanswered = 0;
+
+  constructor(
+    readonly servers: readonly LockServer[],
+    private readonly termMs: number,
+  ) {
+    this.majority = Math.floor(servers.length / 2) + 1;
+    const voters = servers.map((server) => ({
+      evalsha: (hash: string, _keys: number, [id = ""]: string[]) =>
+        this.vote(server, verbOf.get(hash) as (typeof VERBS)[number], id as LeaseId),
+    }));
+    const scripts = { acquireScript: () => "acquire", extendScript: () => "extend", releaseScript: () => "release" };
+    const settings = { retryCount: 0, driftFactor: DRIFT_FACTOR };
+    this.redlock = new Redlock(voters as unknown as Redis[], settings, scripts);
+    this.redlock.on("error", () => undefined); // refusals are counted anyway
+    this.redlock._random = () => ""; // saves 16 random bytes for each vote: the request's id is unique already
+  }
+
+  /** Asks once. A server that refuses keeps the request in its queue for `waitMs`; with 0 it keeps nothing. */
+  async acquire(entry: Entry, waitMs: number, termMs = this.termMs): Promise<Vote> {
+    this.sendReleases();
+    const askedMs = performance.now();
+    const text = textOf(entry);
+    const asking: Asking = { entry, text, waitMs, termMs, replies: [], without: new Set(), failures: [] };
+    this.asking.set(entry.id, asking);
+    try {
+      const lock = await this.redlock.acquire([entry.id], termMs, { retryCount: 0 });
+      return { is: "granted", lock, endsMs: this.endOf(askedMs, asking), wanted: wantedOf(asking) };
+    } catch (error) {
+      return this.refusal(asking, error);
+    } finally {
+      this.asking.delete(entry.id);
+    }
+  }
+
+  private refusal({ entry, replies, failures }: Asking, error: unknown): Vote {
+    const ended = replies.filter(([result]) => result === -2).length;
+    if (this.servers.length - ended < this.majority) return { is: "lost" };
+    // A server that answers with an error, as when its memory is full, would do so until the wait is over.
+    const refusing = failures.filter(({ isReply }) => isReply);
+    if (this.servers.length - refusing.length < this.majority) return { is: "silent", error: refusing[0] };
+    // redlock decides once two of three servers refuse, before the third has answered. So count those that could vote.
+    const voting = this.servers.filter(({ isVoting }) => isVoting).length;
+    if (voting < this.majority) {
+      const answering = this.servers.filter(({ isConnected }) => isConnected).length;
+      return { is: answering >= this.majority ? "early" : "silent", error: failures[0] ?? error };
+    }
+    for (const [result, , id, text, parties] of replies)
+      if (result === 0 && id !== entry.under)
+        return { is: "refused", blocker: parseRow(String(id), String(text), 0), parties: Number(parties) > 0 };
+    return { is: "refused", blocker: undefined, parties: false };
+  }
+
+  /**
+   * Begins the term anew. Returns until when the lease may be relied on, the lowest rank that waits for it, and the
+   * servers that lack it, once all have answered. Throws when no majority has it.
+   */
+  async renew(entry: Entry, lock: Lock, termMs: number): Promise<Renewed> {
+    const askedMs = performance.now();
+    const asking: Asking = { entry, text: "", waitMs: 0, termMs, replies: [], without: new Set(), failures: [] };
+    this.asking.set(entry.id, asking);
+    try {
+      // Disables redlock's check by the wall clock; `endsMs` goes by the monotonic one.
+      lock.expiration = Number.POSITIVE_INFINITY;
+      const renewed = await this.redlock.extend(lock, termMs, { retryCount: 0 });
+      const missing = Promise.all(renewed.attempts).then(() => [...asking.without]);
+      return { lock: renewed, endsMs: this.endOf(askedMs, asking), wanted: wantedOf(asking), missing };
+    } finally {
+      this.asking.delete(entry.id);
+    }
+  }
+
+  /**
+   * Puts a lease back on servers that lack it, because they were busy with another request or restarted. Otherwise one
+   * such server after the other would leave the lease with a minority. These servers count from the next renewal on.
+   */
+  async mend(entry: Entry, missing: readonly LockServer[], termMs: number): Promise<void> {
+    const text = textOf(entry);
+    await Promise.allSettled(missing.map((server) => server.ask("mend", entry.id, text, termMs)));
+  }
+
+  /** Whether a server has granted a request on which no majority has decided yet. */
+  get isGranting(): boolean {
+    return [...this.asking.values()].some(({ replies }) => replies.some(([result]) => result === 1));
+  }
+
+  /** A lease under another one ends with that one. */
+  private endOf(askedMs: number, { entry, termMs, replies }: Asking): number {
+    const ends =
+      entry.under === ""
+        ? []
+        : grants(replies).map(([, , remainingMs]) => endOf(askedMs, Math.max(0, Number(remainingMs))));
+    return Math.min(endOf(askedMs, termMs), ...ends);
+  }
+
+  private async vote(server: LockServer, verb: (typeof VERBS)[number], id: LeaseId): Promise<number> {
+    const asking = this.asking.get(id);
+    if (!asking) return 0;
+    const { entry, waitMs, termMs, replies, without } = asking;
+    if (verb === "release") {
+      if (without.has(server)) return 1;
+      const [result] =
+        waitMs > 0
+          ? await server.ask("yield", id, waitMs)
+          : await server.ask("release", ...releaseArgs(id, "ends", entry.targets));
+      return result;
+    }
+    // `LockServer.ask` sends nothing to a server that may not vote, so there is nothing to release. A release that a
+    // silent server never answers would only pile up.
+    if (verb === "acquire" && !server.isVoting) without.add(server);
+    const asked =
+      verb === "acquire"
+        ? server.ask("acquire", id, asking.text, termMs, waitMs, soloPath(entry) ?? "")
+        : server.ask("renew", id, termMs);
+    const reply = await asked.catch((error: unknown) => {
+      if (error instanceof RedisFailure) asking.failures.push(error);
+      throw error;
+    });
+    replies.push(reply);
+    if (reply[0] !== 1) without.add(server);
+    return reply[0] === 1 ? 1 : 0;
+  }
+
+  /**
+   * Removes `id` from all servers, whether it holds or waits. Releases of one turn of the event loop are sent together,
+   * before any other request. Resolves to whether a majority knows.
+   */
+  release(id: LeaseId, targets: readonly Target[], why: EndReason): Promise<boolean> {
+    if (!this.releases) {
+      this.releases = { args: [], known: Promise.withResolvers() };
+      queueMicrotask(() => this.sendReleases());
+    }
+    const { args, known } = this.releases;
+    args.push(...releaseArgs(id, why, targets));
+    if (args.length >= RELEASES_MAX * 3) this.sendReleases();
+    return known.promise;
+  }
+
+  private sendReleases(): void {
+    const { releases } = this;
+    if (!releases) return;
+    this.releases = undefined;
+    this.unanswered += 1;
+    void Promise.allSettled(this.servers.map((server) => server.ask("release", ...releases.args))).then((answers) => {
+      this.unanswered -= 1;
+      releases.known.resolve(answers.filter(({ status }) => status === "fulfilled").length >= this.majority);
+    });
+  }
+
+  /** Whether a release is under way that the servers have not answered. */
+  get isReleasing(): boolean {
+    return this.releases !== undefined || this.unanswered > 0;
+  }
+
+  /** Resolves once `isSo` holds for a majority of the servers. */
+  async reached(isSo: (server: LockServer) => boolean): Promise<void> {
+    while (this.servers.filter(isSo).length < this.majority)
+      await new Promise((resolve) => setTimeout(resolve, REACHED_STEP_MS));
+  }
+
+  /** The time by the median of the servers' clocks, in microseconds. If one of them is set, ranks stay comparable. */
+  nowUs(): number {
+    const offsets = this.servers.flatMap(({ offsetUs }) => (offsetUs === undefined ? [] : [offsetUs]));
+    offsets.sort((left, right) => left - right);
+    const offset = offsets[Math.floor(offsets.length / 2)] ?? performance.timeOrigin * 1000;
+    return Math.round(offset + performance.now() * 1000);
+  }
+}

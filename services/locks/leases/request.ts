@@ -1,0 +1,43 @@
+import type { LeaseId, OperationId } from "../../model/operation.js";
+import type { Entry, Owner } from "./entry.js";
+import type { Target } from "./target.js";
+
+export interface LeaseRequest {
+  readonly targets: readonly Target[];
+  /** The path that errors name. */
+  readonly path: string;
+  readonly waitMs: number;
+  readonly signal: AbortSignal;
+  readonly owner: Omit<Owner, "sinceMs" | "incarnation">;
+  /** The lease under which the request acts, mostly a client's lock. It covers the targets and does not block them. */
+  readonly under?: LeaseId | "";
+  /** Whether the change takes no longer than a flush. Then it may use the lease on the whole volume. */
+  readonly isBrief?: boolean;
+  /**
+   * Called when the lock servers are asked for the first time. Other questions sent at that moment cost no extra wait.
+   */
+  readonly onAsking?: () => void;
+}
+
+/** A lease as its user sees it. Leases give order and deadlines; safety never depends on them, only on batons. */
+export interface HeldLease {
+  readonly id: LeaseId;
+  readonly entry: Entry;
+  /** Aborted with LOCK_LOST when the term ran out, by the monotonic clock, before it could be renewed. */
+  readonly lost: AbortSignal;
+  /** Throws LOCK_LOST when the term has run out, even if the timer that aborts `lost` is late. */
+  assertHeld(): void;
+  readonly waitedMs: number;
+  /** Whether another holder or waiter was in the way. */
+  readonly hasWaited: boolean;
+  /** The holder or waiter in the way, as far as this replica saw it. */
+  readonly waitedFor: Owner | undefined;
+  /** Whether the replica had the lease already, so that no lock server was asked. */
+  readonly isKept: boolean;
+  /** For a single path: the last operation that was committed under this lease. Each one sets it when it commits. */
+  lastOperation: OperationId | undefined;
+  /** Gives it back without waiting for the lock servers. */
+  release(): void;
+  /** Stops renewing it and leaves it for its term: a client renews its own lock. */
+  leave(): Promise<void>;
+}

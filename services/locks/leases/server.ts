@@ -1,0 +1,344 @@
+import { createHash } from "node:crypto";
+import type { Redis, RedisOptions } from "ioredis";
+import { RedisFailure, type RedisServer, redisServer } from "../../errors/index.js";
+import type { LeaseId } from "../../model/operation.js";
+import { Gathering } from "../../redis/gathering.js";
+import { reconnectToPrimary, Trouble } from "../../redis/trouble.js";
+import type { Entry, Owner } from "./entry.js";
+import { BOOK } from "./script.js";
+import type { Mode, Scope, Target } from "./target.js";
+
+export interface ServerLimits {
+  /** Term of a lease. A server that may have forgotten leases does not vote for this long. */
+  readonly leaseMs: number;
+  /** How long a command may take before the server counts as silent. */
+  readonly commandTimeoutMs: number;
+}
+
+/** Receives what a server says to this replica's waiters and holders. */
+export interface Listener {
+  /** `id` may have become first in the queue of `server`. */
+  go(server: LockServer, id: LeaseId): void;
+  /** A request of rank `rank` waits for the lease `id`. */
+  want(id: LeaseId, rank: number): void;
+}
+
+/** What a server that may have forgotten leases needs before it votes again. */
+export interface Safety {
+  /** Whether no lease can be held anywhere, so that the server has forgotten nothing that counts. */
+  isNothingGranted(): Promise<boolean>;
+  /** Puts leases back that must outlive a server's memory: client locks, which are kept on the volume. */
+  restore(server: LockServer): Promise<void>;
+}
+
+/** The server answers but may not vote yet: it may have forgotten leases that replicas rely on. */
+export class NotVotingError extends Error {}
+
+/** Receives each change of a server's lock table. */
+export interface EventListener {
+  /** `text` is `<what> <id> <entry>`, as script.ts publishes it. */
+  event(server: LockServer, text: string): void;
+  /** Events may have been missed. */
+  missed(server: LockServer): void;
+}
+
+export type Verb = "acquire" | "renew" | "yield" | "release" | "install" | "look" | "list" | "bless" | "mend";
+/**
+ * `result` is 1 for yes and 0 for no; -1 when the server may not vote; -2 when the lease under which an entry acts has
+ * ended. Then the server's clock in microseconds, and what the verb returns.
+ */
+export type Reply = readonly [result: number, nowUs: number, ...rest: unknown[]];
+
+export interface LockRow {
+  readonly entry: Entry;
+  readonly state: "holding" | "waiting";
+  readonly remainingMs: number;
+}
+
+const SHA1 = createHash("sha1").update(BOOK).digest("hex");
+const BLESS_RETRY_MS = 50;
+const PROBE_MS = 100;
+
+/**
+ * One lock server, with a connection for commands and one for messages.
+ *
+ * - away: not connected, or silent since a command timed out. It is only probed, and left out of every vote.
+ * - forgetful: it answers, but may have lost leases in a restart or flush. `bless` repeats until it may vote.
+ * - voting: `votingRun` names the life of the Redis process in which it votes. `ask` notices when that is over.
+ */
+export class LockServer {
+  private readonly client: Redis;
+  private readonly subscriber: Redis;
+  private readonly prefix: string;
+  /** The `run_id` of the Redis process for which it may vote; undefined while it may not. */
+  private votingRun: string | undefined;
+  private silent = false;
+  private silentFromMs = 0;
+  private connections = 0;
+  private blessing: Promise<void> | undefined;
+  private readonly eventListeners = new Set<EventListener>();
+  private isClosed = false;
+  private readonly clock = new Clock();
+  /**
+   * Names the period in which the server may not vote, and says when this replica first saw it, by the monotonic clock.
+   */
+  private waiting = { since: "", fromMs: 0 };
+  private readonly gathering: Gathering;
+  private readonly name: RedisServer;
+  private readonly trouble: Trouble;
+  /** The error with which the server refuses the commands that would let it vote. */
+  private refusal: RedisFailure | undefined;
+
+  constructor(
+    /** May contain a password, so it never appears in logs, errors or traces (I15). */
+    readonly url: string,
+    volumeId: string,
+    private readonly limits: ServerLimits,
+    private readonly safety: Safety,
+    private readonly listener: Listener,
+    private readonly onError: (error: Error) => void,
+    connect: (to: string, options: RedisOptions) => Redis,
+  ) {
+    this.prefix = `safefile:{${volumeId}}:lock:`;
+    this.name = redisServer(url);
+    // A frozen server must cost one timeout, not a hang: no queue, no resending, no retries inside the client.
+    this.client = connect(url, {
+      commandTimeout: limits.commandTimeoutMs,
+      enableOfflineQueue: false,
+      maxRetriesPerRequest: 0,
+      autoResendUnfulfilledCommands: false,
+      retryStrategy: (attempt: number) => Math.min(50 * attempt, 1000),
+      reconnectOnError: reconnectToPrimary(),
+    });
+    this.trouble = new Trouble(this.name, this.client, onError);
+    const begin = (): void => {
+      this.connections += 1;
+      this.silent = false;
+      this.votingRun = undefined;
+      this.bless();
+    };
+    if (this.client.status === "ready") begin();
+    this.client.on("ready", begin);
+    // No limit of retries: a server that is unreachable at the start must be listened to once it is back.
+    this.subscriber = connect(url, { maxRetriesPerRequest: null });
+    new Trouble(this.name, this.subscriber, onError);
+    this.subscriber.on("message", (channel: string, message: string) => {
+      if (channel === `${this.prefix}e`) for (const each of this.eventListeners) each.event(this, message);
+      else this.hear(message);
+    });
+    this.gathering = new Gathering(this.client);
+    this.subscriber.on("close", () => {
+      for (const each of this.eventListeners) each.missed(this);
+    });
+    // Until it works, waiters ask again by themselves.
+    this.subscriber.subscribe(`${this.prefix}c`).catch(() => undefined);
+  }
+
+  get isConnected(): boolean {
+    return this.client.status === "ready" && !this.silent;
+  }
+
+  /** Whether there is no open connection, on which unanswered commands could pile up. */
+  get isLetGo(): boolean {
+    return this.client.status !== "ready";
+  }
+
+  /** Whether its vote counts at this moment. */
+  get isVoting(): boolean {
+    return this.votingRun !== undefined && this.isConnected;
+  }
+
+  /** The server's clock minus this process's monotonic clock, in microseconds. */
+  get offsetUs(): number | undefined {
+    return this.clock.offsetUs;
+  }
+
+  private hear(message: string): void {
+    const [what, id, rank] = message.split(" ");
+    if (what === "go") this.listener.go(this, id as LeaseId);
+    if (what === "want") this.listener.want(id as LeaseId, Number(rank));
+  }
+
+  /** Tells `listener` of grants, waits and ends from here on. Returns the function that stops this. */
+  async listen(listener: EventListener): Promise<() => Promise<void>> {
+    this.eventListeners.add(listener);
+    if (this.eventListeners.size === 1) await this.subscriber.subscribe(`${this.prefix}e`).catch(() => undefined);
+    return async () => {
+      this.eventListeners.delete(listener);
+      if (this.eventListeners.size === 0) await this.subscriber.unsubscribe(`${this.prefix}e`).catch(() => undefined);
+    };
+  }
+
+  /** Runs one verb of the script. Throws RedisFailure or NotVotingError. */
+  async ask(verb: Verb, ...args: (string | number)[]): Promise<Reply> {
+    if (verb === "acquire" || verb === "mend") {
+      if (this.silent) throw this.trouble.of(new Error("timed out"));
+      if (!this.votingRun && this.refusal) throw this.refusal;
+      if (!this.votingRun) throw new NotVotingError(`Redis at ${this.name} may not vote yet`);
+      args.unshift(this.votingRun);
+    }
+    const askedMs = performance.now();
+    const reply = await this.evaluate(verb, args);
+    this.clock.read(askedMs, reply[1], performance.now());
+    if (reply[0] === -1) {
+      this.votingRun = undefined;
+      this.bless();
+      throw new NotVotingError(`Redis at ${this.name} has forgotten what was granted`);
+    }
+    return reply;
+  }
+
+  private async evaluate(verb: Verb, args: (string | number)[]): Promise<Reply> {
+    this.gathering.begin();
+    try {
+      return (await this.client.evalsha(SHA1, 1, this.prefix, verb, ...args)) as unknown as Reply;
+    } catch (error) {
+      if (!(error instanceof Error && error.message.startsWith("NOSCRIPT"))) throw this.noteSilence(error);
+    }
+    try {
+      return (await this.client.eval(BOOK, 1, this.prefix, verb, ...args)) as unknown as Reply;
+    } catch (error) {
+      throw this.noteSilence(error);
+    }
+  }
+
+  /** After a timeout, no request waits for this server until it has answered a probe. */
+  private noteSilence(error: unknown): RedisFailure {
+    const failure = this.trouble.of(error);
+    this.trouble.tell(failure);
+    if (failure.code === "TIMEOUT" && !this.silent) {
+      this.silent = true;
+      this.silentFromMs = performance.now();
+      this.probe();
+    }
+    return failure;
+  }
+
+  private probe(): void {
+    if (this.isClosed || !this.silent) return;
+    // All leases granted there have ended. Reconnecting drops the commands that are still unsent.
+    if (this.client.status === "ready" && performance.now() - this.silentFromMs > this.limits.leaseMs) {
+      this.silentFromMs = performance.now();
+      this.client.disconnect(true);
+    }
+    this.client
+      .ping()
+      .then(() => {
+        this.silent = false;
+      })
+      .catch(() => setTimeout(() => this.probe(), PROBE_MS).unref());
+  }
+
+  /** Lets the server vote as soon as that is safe: when no lease that it may have forgotten can still be held. */
+  private bless(): void {
+    this.blessing ??= this.untilBlessed()
+      .catch((error: Error) => this.onError(error))
+      .finally(() => {
+        this.blessing = undefined;
+      });
+  }
+
+  private async untilBlessed(): Promise<void> {
+    let isFirst = true;
+    while (!this.isClosed && this.client.status === "ready") {
+      try {
+        if (await this.isBlessed(isFirst)) return;
+        isFirst = false;
+      } catch (error) {
+        this.noteRefusal(error); // it may be silent only for a moment
+      }
+      await new Promise((resolve) => setTimeout(resolve, BLESS_RETRY_MS).unref());
+    }
+  }
+
+  private noteRefusal(error: unknown): void {
+    if (!(error instanceof RedisFailure)) {
+      this.onError(error as Error); // of the volume, for example
+      return;
+    }
+    if (error.isReply) this.refusal = error;
+    this.trouble.tell(error);
+  }
+
+  /**
+   * Checks once whether the server may vote. The time for which it may not is measured by this process's monotonic
+   * clock: the server's own may be set right after a restart, which would end the time early.
+   */
+  private async isBlessed(isFirst: boolean): Promise<boolean> {
+    const { connections } = this;
+    const info = await this.client.info("server").catch((error: unknown) => {
+      throw this.trouble.of(error);
+    });
+    const run = runOf(info);
+    let [isReady, , since] = await this.ask("bless", run, "look");
+    if (isReady === 0) {
+      if (this.waiting.since !== since) this.waiting = { since: String(since), fromMs: performance.now() };
+      // At once, because clients may use and renew their locks before the server votes again.
+      if (isFirst) await this.safety.restore(this);
+      const isOver = performance.now() - this.waiting.fromMs >= this.limits.leaseMs;
+      if (!isOver && !(await this.safety.isNothingGranted())) return false;
+      await this.safety.restore(this);
+      [isReady] = await this.ask("bless", run, "vote");
+    }
+    // After a reconnect, `run` may name a process that is gone.
+    if (isReady !== 1 || this.connections !== connections) return false;
+    this.votingRun = run;
+    this.refusal = undefined;
+    return true;
+  }
+
+  close(): void {
+    this.isClosed = true;
+    for (const client of [this.client, this.subscriber]) {
+      client.removeAllListeners("error").on("error", () => undefined);
+      client.disconnect();
+    }
+  }
+}
+
+/**
+ * Estimates the offset between a server's clock and this process's monotonic clock. Each answer gives a lower and an
+ * upper bound, and the estimate keeps what all agree on, so a slow answer does no harm. When answers contradict each
+ * other, the server's clock was set, and only the last one counts.
+ */
+class Clock {
+  private fromUs = Number.NEGATIVE_INFINITY;
+  private toUs = Number.POSITIVE_INFINITY;
+
+  read(askedMs: number, serverUs: number, answeredMs: number): void {
+    const [fromUs, toUs] = [serverUs - answeredMs * 1000, serverUs - askedMs * 1000];
+    this.fromUs = Math.max(this.fromUs, fromUs);
+    this.toUs = Math.min(this.toUs, toUs);
+    if (this.fromUs > this.toUs) [this.fromUs, this.toUs] = [fromUs, toUs];
+  }
+
+  get offsetUs(): number | undefined {
+    return this.toUs === Number.POSITIVE_INFINITY ? undefined : (this.fromUs + this.toUs) / 2;
+  }
+}
+
+const runOf = (info: unknown): string => /^run_id:([0-9a-f]{40})\r?$/m.exec(String(info))?.[1] ?? "";
+
+/** Formats an entry for the lock table. */
+export function textOf({ targets, rank, under, owner }: Entry): string {
+  return JSON.stringify({ r: rank, u: under, p: owner.party, t: tuplesOf(targets), o: owner });
+}
+
+export const tuplesOf = (targets: readonly Target[]): [string, string, string][] =>
+  targets.map(({ path, scope, mode }) => [path, scope === "subtree" ? "s" : "p", mode === "shared" ? "s" : "x"]);
+
+/** Parses an entry of the lock table. Returns undefined for text that this service did not write. */
+export function parseRow(id: string, text: string, remainingMs: number): LockRow | undefined {
+  try {
+    const { r, u, t, o } = JSON.parse(text.slice(1)) as { r: number; u: LeaseId; t: string[][]; o: Owner };
+    const targets = t.map(([path, scope, mode]) => ({
+      path: path as Target["path"],
+      scope: (scope === "s" ? "subtree" : "path") as Scope,
+      mode: (mode === "s" ? "shared" : "exclusive") as Mode,
+    }));
+    const entry = { id: id as LeaseId, targets, rank: r, under: u, owner: o };
+    return { entry, state: text.startsWith("h") ? "holding" : "waiting", remainingMs };
+  } catch {
+    return undefined;
+  }
+}

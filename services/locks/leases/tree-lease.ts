@@ -1,0 +1,36 @@
+import type { Lease } from "../../model/operation-request.js";
+import type { FilePath } from "../../model/path.js";
+import type { Entry } from "./entry.js";
+import type { Leases } from "./leases.js";
+import { subtreeTarget } from "./target.js";
+
+export interface TreeLeaseRequest {
+  readonly waitMs: number;
+  readonly priority: number;
+  readonly traceId: string;
+  readonly signal: AbortSignal;
+  /** The client's lock under which the trees are changed. It does not block the lease, and must last. */
+  readonly lock?: Pick<Entry, "id" | "owner"> | undefined;
+}
+
+/** A lease on whole trees for a caller that changes them by several operations. Disposing of it gives it back. */
+export type TreeLease = Lease & Disposable;
+
+/** Waits until no other caller changes anything in `trees`. Throws like `Leases.acquire`. */
+export async function leaseTrees(
+  leases: Leases,
+  trees: readonly (FilePath | "")[],
+  { waitMs, priority, traceId, signal, lock }: TreeLeaseRequest,
+): Promise<TreeLease> {
+  const { party = "", name = "" } = lock?.owner ?? {};
+  const owner = { party, name, operation: "", traceId, spanId: "", isClientLock: false, priority };
+  const hold = await leases.acquire({
+    targets: trees.map(subtreeTarget),
+    path: trees[0] || "/",
+    waitMs,
+    signal,
+    owner,
+    under: lock?.id ?? "",
+  });
+  return { lost: hold.lost, assertHeld: () => hold.assertHeld(), [Symbol.dispose]: () => hold.release() };
+}

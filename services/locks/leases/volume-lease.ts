@@ -1,0 +1,274 @@
+import { LRUCache } from "lru-cache";
+import type { OperationId } from "../../model/operation.js";
+import type { FilePath } from "../../model/path.js";
+import type { Entry, Owner } from "./entry.js";
+import { GrantedLease } from "./granted-lease.js";
+import { LentLease } from "./lent-lease.js";
+import type { Quorum } from "./quorum.js";
+
+export interface VolumeLeaseLimits {
+  /** Its term: how long others wait when its holder dies. Never longer than `leaseMs`; 0 disables the lease. */
+  readonly volumeLeaseMs: number;
+  /** The pause between two attempts. It doubles when the lease was refused, or soon wanted by another replica. */
+  readonly volumeLeaseAfterMs: number;
+  /** How long a server that may have forgotten leases does not vote; also the term of all other leases. */
+  readonly leaseMs: number;
+  readonly leaseKeepMs: number;
+  readonly leasesKeptMax: number;
+}
+
+/** The pause between two attempts grows up to this many times `volumeLeaseAfterMs`. */
+const PAUSE_MAX = 64;
+/** A lease that lasted for this many pauses resets the pause. */
+const WORTH = 8;
+/** Changes that run longer than this while another replica waits get a lease on their own path. */
+const DETACH_MS = 50;
+/** Nothing more is lent in this last part of the term, so that changes under way can finish. */
+const LAST = 1 / 10;
+
+/**
+ * The lease on the whole volume, or on a tree of it, for a replica that is alone in changing anything there. Brief
+ * changes borrow single paths from it and ask no lock server.
+ *
+ * - none: `KeptTrees` asks for the lease once the lock servers grant one path after the other.
+ * - lending: `lend` gives out paths. Unused for `leaseKeepMs`, the lease is given back.
+ * - ending: another replica wants something, so nothing more is lent. The lease is given back when the last loan ends.
+ *   A change that still runs gets a lease on its own path (`detach`), so that other replicas need not wait for it.
+ * - lost: the term ran out. All loans end at once.
+ *
+ * This replica's leases on single paths do not conflict with it (`areKin`): `PathQueues` orders the changes of a path.
+ */
+export class VolumeLease {
+  private held: GrantedLease | undefined;
+  private asking: Entry | undefined;
+  private taking: Promise<void> | undefined;
+  private grantedMs = 0;
+  private readonly loans = new Set<LentLease>();
+  /** Loans that have a lease on their own path by now. */
+  private readonly detached = new Set<LentLease>();
+  /** Whether lending has stopped because another replica waits. */
+  private isEnding = false;
+  private isWantedEarly = false;
+  private hasRival = false;
+  private isMakingWay = false;
+  private usedMs = 0;
+  private askedMs = Number.NEGATIVE_INFINITY;
+  private pauseMs: number;
+  private nextMs: number;
+  private readonly lastOperations: LRUCache<FilePath, OperationId>;
+
+  constructor(
+    readonly tree: FilePath | "",
+    private readonly quorum: Quorum,
+    private readonly limits: VolumeLeaseLimits,
+    /** Makes the entry for the whole tree or, with `lent`, for a path whose loan gets a lease of its own. */
+    private readonly newEntry: (lent?: { readonly path: FilePath; readonly owner: Owner }) => Entry,
+    /** Called for each loan that ended early, with the lease. */
+    private readonly onLost: (loan: LentLease) => void,
+    /** Called when lending stops. */
+    private readonly onEnding: () => void,
+  ) {
+    this.pauseMs = limits.volumeLeaseAfterMs;
+    this.nextMs = tree === "" ? performance.now() + this.pauseMs : 0;
+    // With `max`, the cache would take all of its memory at once.
+    this.lastOperations = new LRUCache({ maxSize: Math.max(1, limits.leasesKeptMax), sizeCalculation: () => 1 });
+  }
+
+  private get termMs(): number {
+    return Math.min(this.limits.volumeLeaseMs, this.limits.leaseMs);
+  }
+
+  get isOut(): boolean {
+    return this.held !== undefined || this.asking !== undefined || this.detached.size > 0;
+  }
+
+  /** Whether another replica or a client's lock was in the tree lately, so that narrower trees are tried instead. */
+  get isShared(): boolean {
+    return this.hasRival && !this.held && performance.now() < this.nextMs;
+  }
+
+  /** Called after the lock servers have granted a path. Two such grants in a short time make this lease worthwhile. */
+  isDue(): boolean {
+    const nowMs = performance.now();
+    const isBusy = nowMs - this.askedMs < this.limits.leaseKeepMs;
+    this.askedMs = nowMs;
+    return this.limits.volumeLeaseMs > 0 && isBusy && !this.isOut && nowMs >= this.nextMs;
+  }
+
+  ask(): void {
+    this.hasRival = this.isMakingWay = false;
+    this.taking = this.take()
+      .catch(() => this.putOff())
+      .finally(() => {
+        this.taking = undefined;
+      });
+  }
+
+  /** Waits for an attempt under way. Returns whether paths can be lent. */
+  async ready(): Promise<boolean> {
+    await this.taking;
+    return this.isLending();
+  }
+
+  private async take(): Promise<void> {
+    const { termMs } = this;
+    const entry = this.newEntry();
+    this.asking = entry;
+    this.isWantedEarly = false;
+    try {
+      const vote = await this.quorum.acquire(entry, 0, termMs);
+      if (vote.is === "granted") {
+        // A waiter of low priority, for example, whose turn comes after this request.
+        if (vote.wanted !== undefined) this.isWantedEarly = true;
+        this.hold(new GrantedLease(this.quorum, entry, vote.lock, vote.endsMs, termMs, this.tree || "/"));
+      } else {
+        // This replica's own lease on several paths is in the way. It ends soon, so the pause does not grow.
+        const blocker = vote.is === "refused" ? vote.blocker?.entry : undefined;
+        const isOwn = blocker?.id.split(".")[0] === entry.id.split(".")[0] && !blocker?.owner.isClientLock;
+        this.hasRival = vote.is === "refused" && !isOwn;
+        if (isOwn) this.nextMs = performance.now() + this.pauseMs;
+        else this.putOff();
+      }
+    } finally {
+      this.asking = undefined;
+    }
+  }
+
+  private hold(held: GrantedLease): void {
+    this.held = held;
+    this.isEnding = this.isWantedEarly;
+    this.grantedMs = this.usedMs = performance.now();
+    this.lastOperations.clear();
+    held.lost.addEventListener("abort", () => this.lose(held), { once: true });
+    if (this.isEnding) this.endIfUnused();
+    else this.watch(held);
+  }
+
+  /** Lends the path to one operation, which must release it; undefined when nothing is lent. */
+  lend(path: FilePath): LentLease | undefined {
+    const { held } = this;
+    if (!held || !this.isLending()) return undefined;
+    const loan = new LentLease(path, held, this);
+    this.loans.add(loan);
+    return loan;
+  }
+
+  /** Whether paths can be lent; with `held`, whether they can still be lent from that lease. */
+  isLending(held = this.held): boolean {
+    if (!held || this.held !== held || this.isEnding) return false;
+    return held.remainingMs > this.termMs * LAST;
+  }
+
+  takeBack(loan: LentLease): void {
+    this.usedMs = performance.now();
+    this.detached.delete(loan);
+    if (this.loans.delete(loan) && this.isEnding) this.endIfUnused();
+  }
+
+  /** Called when another replica waits for `id`. Returns false if that is not this lease. */
+  want(id: string): boolean {
+    if (this.asking?.id === id) this.isWantedEarly = true;
+    else if (this.held?.entry.id === id) this.end();
+    else return false;
+    this.hasRival = true;
+    return true;
+  }
+
+  /** Stops lending, and gives the lease back once no loan is left. */
+  end(): void {
+    this.isWantedEarly = true;
+    const { held } = this;
+    if (!held || this.isEnding) return;
+    this.isEnding = true;
+    this.onEnding();
+    this.endIfUnused();
+    this.detachSoon(held);
+  }
+
+  /** Ends for an attempt at a wider tree. If that fails, this one may be taken again at once. */
+  makeWay(): void {
+    this.isMakingWay = true;
+    this.end();
+  }
+
+  /** One change that takes long, or hangs with its file system, must not keep other replicas from the whole volume. */
+  private detachSoon(held: GrantedLease): void {
+    if (this.held !== held) return;
+    setTimeout(() => {
+      if (this.held !== held) return;
+      void Promise.allSettled([...this.loans].map((loan) => this.detach(loan))).then(() => this.detachSoon(held));
+    }, DETACH_MS).unref();
+  }
+
+  /** Gets a lease on its own path for a change that still runs. No other replica can have one meanwhile. */
+  private async detach(loan: LentLease): Promise<void> {
+    const { path, user: owner } = loan;
+    if (!owner) return;
+    const entry = this.newEntry({ path, owner });
+    const vote = await this.quorum.acquire(entry, 0);
+    if (vote.is !== "granted") return;
+    const own = new GrantedLease(this.quorum, entry, vote.lock, vote.endsMs, this.limits.leaseMs, path);
+    if (!this.loans.delete(loan)) {
+      void own.release(); // the change ended meanwhile
+      return;
+    }
+    this.detached.add(loan);
+    loan.own = own;
+    own.lost.addEventListener("abort", () => this.onLost(loan), { once: true });
+    if (this.isEnding) this.endIfUnused();
+  }
+
+  private endIfUnused(): void {
+    if (this.loans.size > 0) return;
+    if (this.hasRival || !this.isMakingWay) this.putOff();
+    this.forget();
+  }
+
+  private forget(): void {
+    const { held } = this;
+    this.held = undefined;
+    this.lastOperations.clear();
+    this.isEnding = false;
+    void held?.release();
+    this.onEnding();
+  }
+
+  private putOff(): void {
+    const nowMs = performance.now();
+    const wasWorthIt = this.held !== undefined && nowMs - this.grantedMs > WORTH * this.pauseMs;
+    const { volumeLeaseAfterMs: leastMs } = this.limits;
+    this.pauseMs = wasWorthIt ? leastMs : Math.min(PAUSE_MAX * leastMs, 2 * this.pauseMs);
+    this.nextMs = nowMs + this.pauseMs;
+  }
+
+  /** Gives back a lease that is not used. The next attempt may follow at once. */
+  private watch(held: GrantedLease): void {
+    const { leaseKeepMs } = this.limits;
+    setTimeout(() => {
+      // Renewals also say that another replica waits, in case the message was lost.
+      if (this.held === held && held.wantedRank !== Number.POSITIVE_INFINITY) this.end();
+      if (this.held !== held) return;
+      const isUsed = this.loans.size > 0 || performance.now() - this.usedMs < leaseKeepMs;
+      if (isUsed || this.isEnding) this.watch(held);
+      else this.forget();
+    }, leaseKeepMs).unref();
+  }
+
+  private lose(held: GrantedLease): void {
+    if (this.held !== held) return;
+    const lost = [...this.loans];
+    this.loans.clear();
+    this.putOff();
+    this.forget();
+    for (const loan of lost) this.onLost(loan);
+  }
+
+  lastOperationOf(path: FilePath): OperationId | undefined {
+    return this.lastOperations.get(path);
+  }
+
+  noteOperation(path: FilePath, operation: OperationId | undefined): void {
+    if (operation) this.lastOperations.set(path, operation);
+    else this.lastOperations.delete(path);
+  }
+}

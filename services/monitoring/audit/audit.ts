@@ -1,0 +1,29 @@
+import type { Journals } from "../../storage/journal/journals.js";
+import type { JournalWriter } from "../../storage/journal/writer.js";
+import type { Batons } from "../../storage/protocol/batons.js";
+import type { Heads } from "../../storage/protocol/heads.js";
+import type { Volume } from "../../volume/volume.js";
+import { Catalog } from "./catalog.js";
+import type { RetentionLimits } from "./chain-writer.js";
+import { Completion } from "./completion.js";
+import { Trail, type TrailReport } from "./trail.js";
+
+/** The audit trail of a volume, as one replica sees it. Every replica can read it. */
+export interface Audit {
+  readonly catalog: Catalog;
+  readonly completion: Completion;
+  /** Undefined when this replica records nothing. */
+  readonly trail: Trail | undefined;
+}
+
+/** Joins the parts. Nothing is read or written yet. */
+export function buildAudit(
+  engine: { volume: Volume; writer: JournalWriter; journals: Journals; batons: Batons; heads: Heads },
+  settings: RetentionLimits & { readonly isRecording: boolean },
+  report: TrailReport,
+): Audit {
+  const { volume, writer, journals } = engine;
+  const catalog = new Catalog(volume);
+  const trail = settings.isRecording ? new Trail(catalog, journals.incarnation, writer, settings, report) : undefined;
+  return { catalog, completion: new Completion(catalog, engine, settings), trail };
+}

@@ -1,0 +1,84 @@
+import type { Volume } from "../../volume/volume.js";
+import { decodeEntry, recoveredChainOf, toAnchor } from "./entry.js";
+import { type Contents, chainsOn, readSegment, type Segment, segmentsOf } from "./segment.js";
+
+/** What is read of a segment at first, to find its last entries. */
+const TAIL_BYTES = 64 * 1024;
+/** How long a replica that was declared dead may still write to its chain, and how far clocks may differ. */
+export const LATE_MS = 600_000;
+
+/** A segment, and how it ends. */
+export interface Extent extends Segment {
+  readonly sizeBytes: number;
+  /** `firstSequence - 1` when it has no entry. */
+  readonly lastSequence: number;
+  readonly lastMs: number;
+  /** Of the newest entry that is known to be durable. A later one could vanish in a power cut, and look removed. */
+  readonly anchor: string | undefined;
+  readonly hasEnd: boolean;
+}
+
+export interface Chain {
+  readonly name: string;
+  /** Oldest first; never empty. */
+  readonly segments: readonly Extent[];
+  readonly last: Extent;
+  /** Whether no change is missing: its replica has ended it, or it was completed from the journal. */
+  readonly isComplete: boolean;
+  /** Whether it no longer grows. */
+  readonly isSettled: boolean;
+}
+
+/** Knows the chains of the volume and the extents of their segments. It reads again only what can have grown. */
+export class Catalog {
+  private known = new Map<string, Chain>();
+
+  constructor(readonly volume: Volume) {}
+
+  /** Without `isExact`, settled chains may still show segments that retention has removed. */
+  async chains({ isExact = false } = {}): Promise<Chain[]> {
+    const found = new Map<string, Chain>();
+    // Backwards, so that a recovered chain is known before the one that it completes.
+    for (const name of (await chainsOn(this.volume)).reverse()) {
+      const known = this.known.get(name);
+      const chain = known?.isSettled && !isExact ? known : await this.read(name, found.get(recoveredChainOf(name)));
+      if (chain) found.set(name, chain);
+    }
+    this.known = found;
+    return [...found.values()].reverse();
+  }
+
+  private async read(name: string, recovered: Chain | undefined): Promise<Chain | undefined> {
+    const known = this.known.get(name);
+    const closed = new Map(known?.segments.slice(0, known.isSettled ? undefined : -1).map((each) => [each.name, each]));
+    const segments: Extent[] = [];
+    for (const segment of await segmentsOf(this.volume, name)) {
+      const extent = closed.get(segment.name) ?? (await this.extentOf(segment));
+      if (extent) segments.push(extent);
+    }
+    const last = segments.at(-1);
+    if (!last) return undefined;
+    const isSettled = last.hasEnd || (recovered !== undefined && recovered.last.lastMs < Date.now() - LATE_MS);
+    return { name, segments, last, isComplete: last.hasEnd || recovered !== undefined, isSettled };
+  }
+
+  private async extentOf(segment: Segment): Promise<Extent | undefined> {
+    const tail = await readSegment(this.volume, segment, -TAIL_BYTES);
+    const contents = !tail || startOfLastWrite(tail) ? tail : await readSegment(this.volume, segment);
+    if (!contents) return undefined;
+    const [start, last] = [startOfLastWrite(contents), contents.frames.at(-1)];
+    const durable = start && start.sequence > 1 ? decodeEntry(start.payload)?.previous : undefined;
+    const entry = last && decodeEntry(last.payload);
+    return {
+      ...segment,
+      sizeBytes: contents.sizeBytes,
+      lastSequence: last?.sequence ?? segment.firstSequence - 1,
+      lastMs: entry?.timeMs ?? segment.firstMs,
+      anchor: start && durable && toAnchor(segment.chain, start.sequence - 1, durable),
+      hasEnd: entry?.kind === "end",
+    };
+  }
+}
+
+const startOfLastWrite = ({ frames }: Contents) =>
+  frames.findLast(({ sequence, durableSequence }) => sequence === durableSequence + 1);

@@ -1,0 +1,160 @@
+import { isOperationId, type OperationId } from "../../model/operation.js";
+import { type FilePath, pathHash } from "../../model/path.js";
+import type { ChangeKind, OperationRecord, PathChange } from "../../model/record.js";
+import type { Journals } from "../../storage/journal/journals.js";
+import type { Batons } from "../../storage/protocol/batons.js";
+import { type Heads, isDamage } from "../../storage/protocol/heads.js";
+import { closedName, removeTree } from "../../storage/protocol/names.js";
+import { succeeded } from "../../volume/volume.js";
+import type { Catalog, Chain } from "./catalog.js";
+import { ChainWriter, type RetentionLimits } from "./chain-writer.js";
+import { type CallEntry, type Coverage, decodeEntry, hashOf, recoveredChainOf, toAnchor } from "./entry.js";
+import { AUDIT_DIRECTORY, chainDirectory, incarnationOfChain, inTurns, readSegment } from "./segment.js";
+
+/** The journal does not name the RPC. These are the usual ones for each kind of change. */
+const METHODS: Readonly<Record<ChangeKind, string>> = {
+  WRITE: "FileOpsService/WriteFile",
+  DELETE: "FileOpsService/DeleteFile",
+  ROLLBACK: "RecoveryService/RollbackFile",
+  RESTORE: "RecoveryService/StartRestore",
+  MOVE: "FileOpsService/MoveFile",
+  COPY: "FileOpsService/CopyFile",
+  APPEND: "FileOpsService/AppendFile",
+  PATCH: "FileOpsService/PatchFile",
+  ATTRIBUTES: "FileOpsService/SetAttributes",
+  MAKE_DIRECTORY: "FileOpsService/MakeDirectory",
+  REMOVE_DIRECTORY: "FileOpsService/DeleteFile",
+};
+
+/** An operation with a record and without an entry, and the revision of one of its paths that it wanted to make. */
+interface Missing extends Pick<PathChange, "path" | "revision"> {
+  readonly timeMs: number;
+  readonly entry: CallEntry;
+}
+
+/**
+ * Adds the changes that a dead replica committed and did not record. They become a chain of their own, because a replica
+ * that only seemed dead may still write to the first one. That chain appears by one rename, so any number of survivors
+ * may do this at once, be killed, and repeat it.
+ */
+export class Completion {
+  constructor(
+    private readonly catalog: Catalog,
+    private readonly history: { readonly journals: Journals; readonly batons: Batons; readonly heads: Heads },
+    private readonly limits: RetentionLimits,
+  ) {}
+
+  /** Completes the chains of all closed incarnations. Returns how many changes this replica has added. */
+  async run(): Promise<number> {
+    const { volume } = this.catalog;
+    const failures: unknown[] = [];
+    let added = 0;
+    for (const chain of await this.catalog.chains()) {
+      // Only the operations of a closed incarnation are all resolved.
+      if (chain.isComplete || !(await volume.stat(volume.control(closedName(incarnationOfChain(chain.name))))))
+        continue;
+      try {
+        if (chain.name === incarnationOfChain(chain.name)) added += await this.complete(chain);
+      } catch (error) {
+        failures.push(error); // One damaged journal must not hold up the other chains.
+      }
+    }
+    if (failures.length > 0) throw failures[0];
+    return added;
+  }
+
+  private async complete(chain: Chain): Promise<number> {
+    const { journals } = this.history;
+    const { anchor, coverage, recorded } = await this.endOf(chain);
+    const missing = new Map<OperationId, Missing>();
+    const meet = (record: OperationRecord | undefined): void => {
+      if (record && !recorded.has(record.operation)) missing.set(record.operation, missingOf(record));
+    };
+    for await (const scanned of journals.scanSince(incarnationOfChain(chain.name), coverage.record))
+      if (scanned.type !== "abort" && scanned.sequence > coverage.record) meet(scanned.record);
+    for (const doubt of coverage.doubts.filter(isOperationId)) meet(await journals.find(doubt));
+    const changes: Missing[] = [];
+    // Only committed operations are packed. Retention may have taken them out of the history of their path.
+    for (const [operation, each] of missing) {
+      if (!(await journals.packed.find(operation))) continue;
+      changes.push(each);
+      missing.delete(operation);
+    }
+    for (const [path, some] of Map.groupBy(missing.values(), (each) => each.path))
+      changes.push(...(await this.committedOf(path, some)));
+    changes.sort((left, right) => left.timeMs - right.timeMs);
+    return (await this.publish(recoveredChainOf(chain.name), changes, anchor)) ? changes.length : 0;
+  }
+
+  /** Reads a chain backwards, as far as it can have entries of records that its last seal does not cover. */
+  private async endOf({ name, segments }: Chain) {
+    const recorded = new Set<string | undefined>();
+    let anchor: string | undefined;
+    let coverage: Coverage | undefined;
+    for (const segment of segments.toReversed()) {
+      const { frames = [] } = (await readSegment(this.catalog.volume, segment)) ?? {};
+      for await (const { sequence, payload } of inTurns(frames.toReversed())) {
+        anchor ??= toAnchor(name, sequence, hashOf(payload));
+        if (coverage && sequence <= coverage.entry) return { anchor, coverage, recorded };
+        const entry = decodeEntry(payload);
+        if (entry?.kind === "seal") coverage ??= entry.coverage;
+        if (entry?.kind === "call" && entry.outcome === "COMMITTED" && !entry.replayed) recorded.add(entry.operation);
+      }
+    }
+    return { anchor, coverage: coverage ?? { record: 0, entry: 0, doubts: [] }, recorded };
+  }
+
+  /** A record alone proves nothing, and its abort may be in any journal. The history of its path decides. */
+  private async committedOf(path: FilePath, missing: readonly Missing[]): Promise<Missing[]> {
+    const { batons, heads } = this.history;
+    const revisionMin = Math.min(...missing.map(({ revision }) => revision));
+    const wanted = new Map(missing.map((each) => [each.entry.operation, each]));
+    const committed: Missing[] = [];
+    try {
+      const baton = await batons.look(pathHash(path));
+      for (let head = baton && (await heads.headAt(path, baton.last)); head; ) {
+        const found = wanted.get(head.record.operation);
+        if (found) committed.push(found);
+        wanted.delete(head.record.operation);
+        head = head.change.baseRevision < revisionMin ? undefined : await heads.before(head.change);
+      }
+    } catch (error) {
+      if (!isDamage(error)) throw error;
+      for (const each of wanted.values()) committed.push({ ...each, entry: { ...each.entry, outcome: "UNKNOWN" } });
+    }
+    return committed;
+  }
+
+  /** Returns false when another survivor was first. */
+  private async publish(chain: string, changes: readonly Missing[], anchor: string | undefined): Promise<boolean> {
+    const { volume } = this.catalog;
+    // If this replica dies here, the end of its incarnation removes the draft.
+    const draft = `fenced/${this.history.journals.incarnation}.audit`;
+    await removeTree(volume, draft);
+    {
+      await using writer = new ChainWriter(volume, chain, this.limits, draft);
+      for (const { entry, timeMs } of changes) writer.append(entry, timeMs);
+      writer.append({ kind: "seal", anchors: anchor ? [anchor] : [] });
+      await writer.end();
+    }
+    const target = volume.control(chainDirectory(chain));
+    const isFirst = await succeeded(volume.rename(volume.control(draft), target), ["ENOTEMPTY", "EEXIST"]);
+    await volume.syncDirectory(volume.control(AUDIT_DIRECTORY));
+    if (!isFirst) await removeTree(volume, draft);
+    return isFirst;
+  }
+}
+
+function missingOf({ operation, identity, requestId, traceId, timeMs, changes }: OperationRecord): Missing {
+  const [{ path, revision }] = changes as [PathChange];
+  const about = { identity, method: methodOf(changes), paths: changes.map((each) => each.path) };
+  const ids = { operation, requestId, traceId };
+  return { path, revision, timeMs, entry: { kind: "call", ...about, ...ids, outcome: "COMMITTED", recovered: true } };
+}
+
+function methodOf(changes: readonly PathChange[]): string {
+  const only = (...kinds: ChangeKind[]): boolean => changes.every(({ kind }) => kinds.includes(kind));
+  const [{ kind }] = changes as [PathChange];
+  if (changes.length === 1 || only("DELETE", "REMOVE_DIRECTORY") || only("MAKE_DIRECTORY")) return METHODS[kind];
+  return only("MOVE", "MAKE_DIRECTORY", "REMOVE_DIRECTORY") ? METHODS.MOVE : "FileOpsService/ExecuteTransaction";
+}

@@ -1,0 +1,81 @@
+import { succeeded, type Volume } from "../../volume/volume.js";
+import { type Catalog, type Chain, type Extent, LATE_MS } from "./catalog.js";
+import type { ChainWriter, RetentionLimits } from "./chain-writer.js";
+import { type Removal, recoveredChainOf } from "./entry.js";
+import { bookkeepingIn, chainDirectory } from "./segment.js";
+
+/** How many segments one round removes. Each is read first, and a replica that drains waits for the round. */
+const SEGMENTS_MAX = 64;
+
+export interface Retained {
+  readonly segments: number;
+  /** Whether `auditBytesMax` took entries that `auditKeepMs` would have kept. */
+  readonly isEarly: boolean;
+}
+
+/**
+ * Removes the oldest segments of the trail: from complete chains, and from the chain of `writer` up to `ownSequence`.
+ * Other running replicas remove their own. It records each removal first, which tells it from a manipulation.
+ */
+export async function applyRetention(
+  catalog: Catalog,
+  writer: ChainWriter,
+  ownSequence: number,
+  limits: RetentionLimits,
+): Promise<Retained> {
+  const { volume } = catalog;
+  const chains = await catalog.chains({ isExact: true });
+  const nowMs = Date.now();
+  const removable = new Set(chains.filter(({ isComplete }) => isComplete).map(({ name }) => name));
+  // A recovered chain outlasts the one that it completes, which would otherwise be completed again.
+  for (const { name } of chains) removable.delete(recoveredChainOf(name));
+  const old = beyondLimits(chains, nowMs, limits)
+    .filter(({ chain, lastSequence }) => (chain === writer.chain ? lastSequence <= ownSequence : removable.has(chain)))
+    .slice(0, SEGMENTS_MAX);
+  if (old.length === 0) return { segments: 0, isEarly: false };
+  const removals = [
+    ...(await stillNeeded(volume, old, chains)),
+    ...old.map(({ chain, lastSequence, lastMs }) => ({ chain, sequence: lastSequence, lastMs, removedMs: nowMs })),
+  ];
+  writer.append({ kind: "retention", removals: [...furthest(removals).values()] });
+  await writer.flush();
+  for (const { name } of old) await succeeded(volume.unlink(volume.control(name)), ["ENOENT"]);
+  for (const { name } of chains.filter(({ last }) => old.includes(last)))
+    await succeeded(volume.removeDirectory(volume.control(chainDirectory(name))), ["ENOENT", "ENOTEMPTY", "EEXIST"]);
+  return { segments: old.length, isEarly: old.some(({ lastMs }) => lastMs >= nowMs - limits.auditKeepMs) };
+}
+
+/** The furthest removal of each chain. */
+export const furthest = (removals: readonly Removal[]): Map<string, Removal> =>
+  new Map(removals.toSorted((left, right) => left.sequence - right.sequence).map((each) => [each.chain, each]));
+
+/** The segments that are too old or too many, oldest first. */
+function beyondLimits(chains: readonly Chain[], nowMs: number, limits: RetentionLimits): Extent[] {
+  const dated = chains.flatMap(({ segments }) => {
+    // A chain loses only its beginning, also where its clock was set back.
+    let timeMs = 0;
+    return segments.map((segment) => {
+      timeMs = Math.max(timeMs, segment.lastMs);
+      return { segment, timeMs };
+    });
+  });
+  let sizeBytes = dated.reduce((sum, { segment }) => sum + segment.sizeBytes, 0);
+  const beyond: Extent[] = [];
+  for (const { segment, timeMs } of dated.sort((left, right) => left.timeMs - right.timeMs)) {
+    if (sizeBytes <= limits.auditBytesMax && timeMs >= nowMs - limits.auditKeepMs) break;
+    sizeBytes -= segment.sizeBytes;
+    beyond.push(segment);
+  }
+  return beyond;
+}
+
+/** The removals that `old` records, as far as their chains are still there or a seal may still name them. */
+async function stillNeeded(volume: Volume, old: readonly Extent[], chains: readonly Chain[]): Promise<Removal[]> {
+  const names = new Set(chains.map(({ name }) => name));
+  const startMs = Math.min(...chains.map(({ segments }) => segments[0]?.firstMs ?? 0));
+  const removals: Removal[] = [];
+  for (const segment of old)
+    for (const entry of await bookkeepingIn(volume, segment))
+      if (entry.kind === "retention") removals.push(...entry.removals);
+  return removals.filter(({ chain, removedMs }) => names.has(chain) || startMs <= removedMs + LATE_MS);
+}

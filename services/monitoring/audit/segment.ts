@@ -1,0 +1,106 @@
+/** One file of a chain: `audit/<chain>/<first sequence>.<first time>.log`. Within it, time never goes back. */
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { type IncarnationId, incarnationBytes } from "../../model/operation.js";
+import { decodeFrame, FRAME_HEADER_BYTES, type Frame } from "../../storage/journal/frame.js";
+import { unless, type Volume } from "../../volume/volume.js";
+import { CHAIN, decodeEntry, type Entry, isCall } from "./entry.js";
+
+export const AUDIT_DIRECTORY = "audit";
+const CHAIN_NAME = new RegExp(`^${CHAIN}$`);
+const LEAF = /^(\d{12,15})\.(\d{1,15})\.log$/;
+/** No replica writes a larger file. What lies beyond is not read, and counts as damage. */
+const READ_BYTES_MAX = 256 * 1024 * 1024;
+/** Where a frame has the id of its incarnation. */
+const ID_OFFSET = 24;
+/** How many entries are worked on before calls get their turn. */
+const ENTRIES_A_TURN = 256;
+
+export interface Segment {
+  readonly chain: string;
+  /** Below `.safefile/`. */
+  readonly name: string;
+  readonly firstSequence: number;
+  readonly firstMs: number;
+}
+
+export const chainDirectory = (chain: string): string => `${AUDIT_DIRECTORY}/${chain}`;
+export const incarnationOfChain = (chain: string): IncarnationId => chain.replace(/r$/, "") as IncarnationId;
+export const segmentLeaf = (sequence: number, timeMs: number): string =>
+  `${String(sequence).padStart(12, "0")}.${timeMs}.log`;
+
+export async function chainsOn(volume: Volume): Promise<string[]> {
+  const names = (await volume.list(volume.control(AUDIT_DIRECTORY))) ?? [];
+  return names.filter((name) => CHAIN_NAME.test(name)).sort();
+}
+
+/** The segments of a chain, oldest first. */
+export async function segmentsOf(volume: Volume, chain: string): Promise<Segment[]> {
+  const leaves = (await unless(["ENOTDIR"], volume.list(volume.control(chainDirectory(chain))))) ?? [];
+  const segments = leaves.flatMap((leaf) => {
+    const [, sequence, timeMs] = LEAF.exec(leaf) ?? [];
+    const name = `${chainDirectory(chain)}/${leaf}`;
+    return sequence ? { chain, name, firstSequence: Number(sequence), firstMs: Number(timeMs) } : [];
+  });
+  return segments.sort((left, right) => left.firstSequence - right.firstSequence);
+}
+
+export interface Contents {
+  readonly frames: readonly Frame[];
+  readonly sizeBytes: number;
+  /** The offset behind the last frame. What follows is a write that is under way, was torn by a crash, or is damaged. */
+  readonly endOffset: number;
+  /** Whether bytes between the frames are no valid frame. */
+  readonly isDamaged: boolean;
+}
+
+/** Reads a segment from `offset` on; a negative one counts from the end. Undefined when the segment has been removed. */
+export async function readSegment(volume: Volume, segment: Segment, offset = 0): Promise<Contents | undefined> {
+  const handle = await unless(["ENOENT"], volume.openFollowed(volume.control(segment.name)));
+  if (!handle) return undefined;
+  await using open = handle;
+  const { sizeBytes } = await open.stat();
+  const from = offset < 0 ? Math.max(0, sizeBytes + offset) : Math.min(offset, sizeBytes);
+  const room = Buffer.allocUnsafe(Math.min(sizeBytes - from, READ_BYTES_MAX));
+  const bytes = room.subarray(0, await open.read(room, from));
+  const found: { frame: Frame; at: number }[] = [];
+  for await (const each of inTurns(framesIn(bytes, segment))) found.push(each);
+  const durableSequence = found.at(-1)?.frame.durableSequence ?? 0;
+  const frames: Frame[] = [];
+  let end = offset < 0 && from > 0 ? (found[0]?.at ?? 0) : 0;
+  let isDamaged = false;
+  for (const { frame, at } of found) {
+    // Of a write that was never flushed, any pages may have reached the disk. A hole in it is the end, and no damage.
+    if (at !== end && durableSequence <= (frames.at(-1)?.sequence ?? segment.firstSequence - 1)) break;
+    isDamaged ||= at !== end;
+    frames.push(frame);
+    end = at + FRAME_HEADER_BYTES + frame.payload.length;
+  }
+  return { frames, sizeBytes, endOffset: from + end, isDamaged };
+}
+
+/** All valid frames, also those behind damage. No text of a caller can pass for one, since JSON has no zero bytes. */
+function* framesIn(bytes: Buffer, { chain }: Segment): Generator<{ frame: Frame; at: number }> {
+  const id = incarnationBytes(incarnationOfChain(chain));
+  for (let at = 0; at >= 0 && at < bytes.length; ) {
+    const frame = decodeFrame(bytes, at, id, READ_BYTES_MAX);
+    if (typeof frame === "object") {
+      yield { frame, at };
+      at += FRAME_HEADER_BYTES + frame.payload.length;
+    } else at = bytes.indexOf(id, at + ID_OFFSET + 1) - ID_OFFSET;
+  }
+}
+
+/** The entries of a segment that are about the trail itself: all but calls. */
+export async function bookkeepingIn(volume: Volume, segment: Segment): Promise<Entry[]> {
+  const { frames = [] } = (await readSegment(volume, segment)) ?? {};
+  return frames.flatMap(({ payload }) => (isCall(payload) ? [] : (decodeEntry(payload) ?? [])));
+}
+
+/** Yields the items, and lets the event loop serve calls in between. */
+export async function* inTurns<T>(items: Iterable<T>): AsyncGenerator<T> {
+  let count = 0;
+  for (const item of items) {
+    yield item;
+    if (++count % ENTRIES_A_TURN === 0) await nextTurn();
+  }
+}

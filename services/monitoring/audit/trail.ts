@@ -1,0 +1,137 @@
+import { AuditUnavailableError, type SafeOperationError } from "../../errors/index.js";
+import type { Catalog } from "./catalog.js";
+import { ChainWriter, type RetentionLimits } from "./chain-writer.js";
+import type { CallEntry, Coverage } from "./entry.js";
+import { Failures } from "./failures.js";
+import { applyRetention, type Retained } from "./retention.js";
+
+/** How long entries wait for others, to share a flush. */
+const FLUSH_MS = 100;
+/** How many bytes of entries may wait for a volume that takes none. Then changes are refused, and other calls counted. */
+const PENDING_BYTES_MAX = 16 * 1024 * 1024;
+/** How many operations with an unknown outcome a seal names. Further ones hold back its coverage. */
+const DOUBTS_MAX = 1_000;
+
+export interface TrailReport {
+  /** Receives each durable anchor, to keep it off the volume. */
+  anchored(anchor: string): void;
+  /** Entries cannot be written; they are tried again. Called once until `written`. */
+  failed(error: unknown): void;
+  written(): void;
+}
+
+/** Where journal and chain ended when a change began. */
+export type OpenChange = Pick<Coverage, "record" | "entry">;
+
+/** Records the calls of this replica in its chain. No change waits for its entry: the journal has what a crash loses. */
+export class Trail {
+  readonly failures = new Failures((entry) => this.record(entry));
+  private readonly writer: ChainWriter;
+  /** Changes that may have a record in the journal and have no entry yet, oldest first. */
+  private readonly open = new Set<OpenChange>();
+  private readonly doubts: string[] = [];
+  /** The anchors of other chains that a seal has already. */
+  private sealed = new Set<string>();
+  /** A completion would read the entries after this one, so retention must leave them. */
+  private coveredEntry = 0;
+  private dropped = 0;
+  private timer: NodeJS.Timeout | undefined;
+  private isFailing = false;
+  private isClosed = false;
+
+  constructor(
+    private readonly catalog: Catalog,
+    incarnation: string,
+    private readonly journal: { readonly end: { readonly sequence: number } },
+    private readonly limits: RetentionLimits,
+    private readonly report: TrailReport,
+  ) {
+    this.writer = new ChainWriter(catalog.volume, incarnation, limits);
+  }
+
+  record(entry: CallEntry): void {
+    if (this.isClosed) return;
+    const isChange = entry.outcome === "COMMITTED" && !entry.replayed;
+    if (this.writer.pendingBytes > PENDING_BYTES_MAX && !isChange) this.dropped += entry.count ?? 1;
+    else this.writer.append(entry);
+    this.flushSoon();
+  }
+
+  /** Why no change may begin. Without a chain on the volume, no survivor would look for this replica's changes. */
+  get refusal(): SafeOperationError | undefined {
+    const { durableSequence, pendingBytes } = this.writer;
+    return durableSequence === 0 || pendingBytes > PENDING_BYTES_MAX ? new AuditUnavailableError() : undefined;
+  }
+
+  /** Called before a change enters the pipeline. */
+  beginChange(): OpenChange {
+    const change = { record: this.journal.end.sequence, entry: this.writer.sequence };
+    this.open.add(change);
+    return change;
+  }
+
+  /** Called when the change has its entry, or has not committed; or with its operation, when that is not known. */
+  endChange(change: OpenChange, doubt?: string): void {
+    if (doubt !== undefined && this.doubts.length >= DOUBTS_MAX) return;
+    if (doubt !== undefined) this.doubts.push(doubt);
+    this.open.delete(change);
+  }
+
+  private flushSoon(): void {
+    this.timer ??= setTimeout(() => {
+      this.timer = undefined;
+      if (!this.isClosed) this.flush().catch(() => undefined); // `flush` reports it
+    }, FLUSH_MS).unref();
+  }
+
+  /** Resolves when all entries so far are durable. */
+  async flush(): Promise<void> {
+    try {
+      await this.writer.flush();
+    } catch (error) {
+      if (!this.isFailing) this.report.failed(error);
+      this.isFailing = true;
+      this.flushSoon();
+      throw error;
+    }
+    if (this.isFailing) this.report.written();
+    this.isFailing = false;
+    const count = this.dropped;
+    this.dropped = 0;
+    const note = "calls that changed no file were not recorded while the volume took no entries";
+    if (count > 0) this.record({ kind: "call", identity: "", method: "", paths: [], status: "UNKNOWN", note, count });
+  }
+
+  /** Records how far the other chains have come, so that none can be cut or removed unnoticed. Returns the anchor. */
+  async seal(): Promise<string> {
+    // Seals must not pile up while the volume takes nothing.
+    await this.flush();
+    const others = (await this.catalog.chains()).filter(({ name }) => name !== this.writer.chain);
+    const all = others.flatMap(({ segments }) => segments.findLast(({ anchor }) => anchor)?.anchor ?? []);
+    if (this.isClosed) throw new AuditUnavailableError();
+    const [oldest = { record: this.journal.end.sequence, entry: this.writer.sequence }] = this.open;
+    const anchors = all.filter((anchor) => !this.sealed.has(anchor));
+    this.writer.append({ kind: "seal", anchors, coverage: { ...oldest, doubts: this.doubts } });
+    this.sealed = new Set(all);
+    const { anchor } = this.writer;
+    await this.flush();
+    this.coveredEntry = oldest.entry;
+    if (!this.isClosed) this.writer.append({ kind: "anchor", anchor });
+    await this.flush();
+    this.report.anchored(anchor);
+    return anchor;
+  }
+
+  retain(): Promise<Retained> {
+    return applyRetention(this.catalog, this.writer, this.coveredEntry, this.limits);
+  }
+
+  /** Ends the chain. While the outcome of a change is open, it gets no end, so that a survivor completes it. */
+  async close(): Promise<void> {
+    this.failures.endWindow();
+    if (this.writer.sequence > 0) await this.seal();
+    this.isClosed = true;
+    await using writer = this.writer;
+    await (writer.sequence > 0 && this.open.size + this.doubts.length === 0 ? writer.end() : writer.flush());
+  }
+}

@@ -1,0 +1,137 @@
+import type { Volume } from "../../volume/volume.js";
+import { decodeEntry, fromAnchor, hashOf, type Removal } from "./entry.js";
+import { furthest } from "./retention.js";
+import { bookkeepingIn, chainsOn, inTurns, readSegment, segmentsOf } from "./segment.js";
+
+const PROBLEMS_MAX = 100;
+/** How many anchors of one chain are compared from the seals of another one. The newest cover the older ones. */
+const ANCHORS_MAX = 16;
+const GIVEN = "its anchor";
+
+export interface Verdict {
+  /** The first of them. */
+  problems: string[];
+  problemCount: number;
+  chainCount: number;
+  callCount: number;
+  startMs: number | undefined;
+  /** The time of the newest entry that retention has removed. */
+  removedMs: number | undefined;
+}
+
+/** Entries that are not there. That is a problem unless retention has removed them. */
+interface Absence {
+  readonly chain: string;
+  readonly from: number;
+  readonly to: number;
+}
+
+/** Reads the whole trail from the volume, and finds what was changed or removed. Replicas may write meanwhile. */
+export const verifyTrail = (volume: Volume, anchors: readonly string[], signal: AbortSignal): Promise<Verdict> =>
+  new Verifier(volume, signal).run(anchors);
+
+class Verifier {
+  private readonly verdict: Verdict = {
+    problems: [],
+    problemCount: 0,
+    chainCount: 0,
+    callCount: 0,
+    startMs: undefined,
+    removedMs: undefined,
+  };
+  /** The hashes that entries must have, by chain and sequence, each with its source. Compared ones are taken out. */
+  private readonly expected = new Map<string, Map<number, Map<string, string>>>();
+  private removals = new Map<string, Removal>();
+  private readonly absences: Absence[] = [];
+
+  constructor(
+    private readonly volume: Volume,
+    private readonly signal: AbortSignal,
+  ) {}
+
+  async run(anchors: readonly string[]): Promise<Verdict> {
+    // Seals are read first, so that all entries which they name are there when their chains are read.
+    await this.readBookkeeping((anchor, chain) => this.expect(anchor, `a seal in chain ${chain}`));
+    for (const anchor of anchors) this.expect(anchor, GIVEN);
+    for (const chain of new Set([...(await chainsOn(this.volume)), ...this.expected.keys()])) await this.check(chain);
+    const removedOf = (chain: string): number => this.removals.get(chain)?.sequence ?? 0;
+    const unexplained = (): Absence[] => this.absences.filter(({ chain, to }) => to > removedOf(chain));
+    // Retention may have run meanwhile.
+    if (unexplained().length > 0) await this.readBookkeeping(() => undefined);
+    for (const { chain, from, to } of unexplained())
+      this.problem(`Entries ${Math.max(from, removedOf(chain) + 1)} to ${to} of chain ${chain} are missing.`);
+    for (const { chain, sequence } of anchors.flatMap((anchor) => fromAnchor(anchor) ?? []))
+      if (this.expected.get(chain)?.has(sequence) && sequence <= removedOf(chain))
+        this.problem(`The anchor ${chain}.${sequence} cannot be compared: the trail says that retention removed it.`);
+    for (const { lastMs } of this.removals.values())
+      this.verdict.removedMs = Math.max(this.verdict.removedMs ?? 0, lastMs);
+    return this.verdict;
+  }
+
+  private problem(sentence: string): void {
+    if (++this.verdict.problemCount <= PROBLEMS_MAX) this.verdict.problems.push(sentence);
+  }
+
+  private expect(text: string, source: string): void {
+    const anchor = fromAnchor(text);
+    if (!anchor) return;
+    const ofChain = this.expected.get(anchor.chain) ?? new Map<number, Map<string, string>>();
+    const hashes = ofChain.get(anchor.sequence) ?? new Map<string, string>();
+    this.expected.set(anchor.chain, ofChain.set(anchor.sequence, hashes.set(anchor.sha256, source)));
+  }
+
+  private async readBookkeeping(onAnchor: (anchor: string, chain: string) => void): Promise<void> {
+    for (const chain of await chainsOn(this.volume)) {
+      const newest = new Map<string | undefined, string[]>();
+      for (const segment of await segmentsOf(this.volume, chain)) {
+        this.signal.throwIfAborted();
+        for (const entry of await bookkeepingIn(this.volume, segment)) {
+          if (entry.kind === "retention") this.removals = furthest([...this.removals.values(), ...entry.removals]);
+          for (const anchor of entry.kind === "seal" ? entry.anchors : []) {
+            const other = fromAnchor(anchor)?.chain;
+            newest.set(other, [...(newest.get(other) ?? []), anchor].slice(-ANCHORS_MAX));
+          }
+        }
+      }
+      for (const anchor of [...newest.values()].flat()) onAnchor(anchor, chain);
+    }
+  }
+
+  private async check(chain: string): Promise<void> {
+    const { verdict } = this;
+    const segments = await segmentsOf(this.volume, chain);
+    const expected = this.expected.get(chain);
+    let last = { sequence: 0, sha256: chain, isEnd: false };
+    if (segments.length > 0) verdict.chainCount += 1;
+    for (const segment of segments) {
+      this.signal.throwIfAborted();
+      const contents = await readSegment(this.volume, segment);
+      if (!contents) continue;
+      const file = `.safefile/${segment.name}`;
+      for await (const frame of inTurns(contents.frames)) {
+        const { sequence, payload } = frame;
+        const [entry, sha256] = [decodeEntry(payload), hashOf(payload)];
+        const wrong = (what: string): void => this.problem(`Entry ${sequence} in ${file} ${what}.`);
+        if (!entry) wrong("cannot be read");
+        else if (last.isEnd) wrong("follows the end of its chain");
+        else if (sequence <= last.sequence) wrong(`follows entry ${last.sequence}`);
+        else if (sequence > last.sequence + 1) this.absences.push({ chain, from: last.sequence + 1, to: sequence - 1 });
+        else if (entry.previous !== last.sha256) wrong("does not have the hash of the entry before it");
+        // Listings trust the name, so another one could hide entries from them.
+        const isAsNamed = sequence === segment.firstSequence && entry?.timeMs === segment.firstMs;
+        if (frame === contents.frames[0] && !isAsNamed) wrong("is not the first one that the file's name says");
+        for (const [wanted, source] of expected?.get(sequence) ?? [])
+          if (wanted !== sha256) wrong(`does not match ${source}: it or an entry before it was changed`);
+        expected?.delete(sequence);
+        if (entry?.kind === "call") verdict.callCount += 1;
+        if (entry) verdict.startMs = Math.min(verdict.startMs ?? entry.timeMs, entry.timeMs);
+        last = { sequence, sha256, isEnd: entry?.kind === "end" };
+      }
+      const mayBeTorn = segment === segments.at(-1) && !last.isEnd;
+      if (contents.isDamaged || (contents.endOffset < contents.sizeBytes && !mayBeTorn))
+        this.problem(`${file} has bytes that are no valid entry.`);
+    }
+    const to = Math.max((segments.at(-1)?.firstSequence ?? 1) - 1, ...(expected?.keys() ?? []));
+    if (to > last.sequence) this.absences.push({ chain, from: last.sequence + 1, to });
+  }
+}

@@ -1,0 +1,132 @@
+import { monitorEventLoopDelay } from "node:perf_hooks";
+import { VERSION } from "../../model/version.js";
+import type { ExpendableFiles } from "../../volume/expendable.js";
+import { Figures, type Group, takeFigures } from "../telemetry/figures.js";
+import { HOUR_MS, MINUTE_MS, type Page, pageName, type Status, startOf, WINDOW_MS_MAX } from "./page.js";
+
+/** How many pages wait for a volume that takes none: those of a day. */
+const UNWRITTEN_MAX = 144;
+/** How many pages the volume keeps: a week of 50 replicas. */
+export const PAGES_MAX = 50_000;
+/** The interval of the timer whose lateness is the delay of the event loop. */
+const RESOLUTION_MS = 20;
+
+/** What the parts of the replica say of themselves. */
+export interface Gauges {
+  readonly state: Status["state"];
+  readonly journalBytes: number;
+  readonly replayBytes: number;
+  readonly operations: number;
+  readonly waiting: number;
+  readonly streams: number;
+  readonly restores: number;
+}
+
+/** Sorts the figures of this replica into minutes, and keeps them on the volume, where all replicas read them. */
+export class Recorder {
+  /** The present page, and earlier ones that are not written yet; by name. */
+  readonly pages = new Map<string, Page>();
+  /** The delays of the event loop between the last two ticks. */
+  delay = { p99Ms: 0, maxMs: 0 };
+  private wroteInMs = 0;
+  private writing: { readonly sinceMs: number; readonly done: Promise<void> } | undefined;
+  private readonly loop = monitorEventLoopDelay({ resolution: RESOLUTION_MS });
+  private readonly startMs = Math.round(Date.now() - performance.now());
+  private minuteMs = startOf(Date.now(), MINUTE_MS);
+  private sampled = { uptimeMs: 0, processorMs: 0 };
+  private sinceTick = new Figures();
+  private rates = { callsPerSecond: 0, operationsPerSecond: 0, processorCores: 0 };
+  private pruneDueMs = 0;
+
+  constructor(
+    private readonly files: ExpendableFiles,
+    readonly incarnation: string,
+    private readonly host: string,
+    readonly gauges: () => Gauges,
+  ) {
+    this.loop.enable();
+  }
+
+  /** How long the volume took for the last page, or has taken for the one under way. */
+  get latencyMs(): number {
+    return Math.max(this.wroteInMs, this.writing ? performance.now() - this.writing.sinceMs : 0);
+  }
+
+  /** Adds what happened since the last sample to the minute of that sample. */
+  sample(): void {
+    const memoryBytes = process.memoryUsage.rss();
+    const { user, system } = process.cpuUsage();
+    const now = { uptimeMs: Math.round(performance.now()), processorMs: Math.round((user + system) / 1000) };
+    const taken = takeFigures();
+    taken.add("uptimeMs", now.uptimeMs - this.sampled.uptimeMs);
+    taken.add("processorMs", now.processorMs - this.sampled.processorMs);
+    taken.raise("memoryBytes", memoryBytes);
+    taken.raise("eventLoopDelayMs", lateMs(this.loop.max));
+    this.sampled = now;
+    this.sinceTick.merge(taken.toJSON());
+
+    const name = pageName(this.minuteMs, this.incarnation);
+    const minutes = new Map(this.pages.get(name)?.minutes);
+    const before = minutes.get(this.minuteMs);
+    minutes.set(this.minuteMs, (before ? taken.merge(before) : taken).toJSON());
+    const { state, journalBytes, ...underWay } = this.gauges();
+    const { host, startMs } = this;
+    const load = { ...underWay, memoryBytes, ...this.rates };
+    const status = { host, version: VERSION, state, startMs, timeMs: Date.now(), journalBytes, load };
+    this.pages.set(name, { status, minutes: [...minutes] });
+    if (this.pages.size > UNWRITTEN_MAX) this.pages.delete(this.pages.keys().next().value!);
+    // Never back, also when the clock is set: an earlier page would be overwritten.
+    this.minuteMs = Math.max(this.minuteMs, startOf(status.timeMs, MINUTE_MS));
+  }
+
+  /** Ends the interval that rates and delays are measured over, and writes unless the last write still lasts. */
+  async tick(): Promise<void> {
+    this.sample();
+    const { sinceTick } = this;
+    const ms = Math.max(1, sinceTick.sums.get("uptimeMs") ?? 0);
+    const rateOf = (group: Group): number =>
+      (1000 * sinceTick.members(group).reduce((sum, [, { count }]) => sum + count, 0)) / ms;
+    const processorCores = (sinceTick.sums.get("processorMs") ?? 0) / ms;
+    this.rates = { callsPerSecond: rateOf("call"), operationsPerSecond: rateOf("operation"), processorCores };
+    this.delay = { p99Ms: lateMs(this.loop.percentile(99)), maxMs: lateMs(this.loop.max) };
+    this.loop.reset();
+    this.sinceTick = new Figures();
+    if (this.writing) return;
+    await this.publish();
+    await this.prune();
+  }
+
+  /** Writes the present state, after the write that is under way. */
+  async publish(): Promise<void> {
+    while (this.writing) await this.writing.done.catch(() => undefined);
+    this.sample();
+    const sinceMs = performance.now();
+    const done = this.write().finally(() => {
+      this.wroteInMs = performance.now() - sinceMs;
+      this.writing = undefined;
+    });
+    this.writing = { sinceMs, done };
+    await done;
+  }
+
+  private async write(): Promise<void> {
+    for (const [name, page] of [...this.pages]) {
+      await this.files.replace(name, JSON.stringify(page));
+      const isOver = name !== pageName(this.minuteMs, this.incarnation);
+      if (isOver && this.pages.get(name) === page) this.pages.delete(name);
+    }
+  }
+
+  /** Removes the pages of all replicas that no window reaches any more, once an hour. */
+  private async prune(): Promise<void> {
+    if (performance.now() < this.pruneDueMs) return;
+    this.pruneDueMs = performance.now() + HOUR_MS;
+    const oldestMs = startOf(Date.now() - WINDOW_MS_MAX, HOUR_MS) - HOUR_MS;
+    const names = (await this.files.list()).sort().reverse();
+    for (const [at, name] of names.entries())
+      if (at >= PAGES_MAX || Number.parseInt(name, 10) < oldestMs) await this.files.remove(name);
+  }
+}
+
+/** Node measures the whole interval of its timer, in nanoseconds. */
+const lateMs = (ns: number): number => Math.max(0, ns / 1e6 - RESOLUTION_MS);

@@ -1,0 +1,103 @@
+import { LRUCache } from "lru-cache";
+import type { ExpendableFiles } from "../../volume/expendable.js";
+import { Figures } from "../telemetry/figures.js";
+import { HOUR_MS, MINUTE_MS, PAGE_MS, Page, parsePageName, type Status, startOf } from "./page.js";
+import { PAGES_MAX } from "./recorder.js";
+
+const READS_PARALLEL = 8;
+const CACHED_BYTES_MAX = 16 * 1024 * 1024;
+
+/** What all replicas did from `startMs` until now. */
+export interface Window {
+  readonly startMs: number;
+  readonly stepMs: number;
+  readonly total: Figures;
+  readonly steps: readonly Figures[];
+  /** By incarnation, each with the last status that it wrote. */
+  readonly replicas: ReadonlyMap<string, { readonly status: Status; readonly figures: Figures }>;
+  readonly warnings: readonly string[];
+}
+
+/** Adds up the pages on the volume. */
+export class Windows {
+  /** Pages that will not change any more, as JSON, each with its minutes added up. */
+  private readonly sums = new LRUCache<string, string>({
+    maxSize: CACHED_BYTES_MAX,
+    sizeCalculation: (text) => text.length,
+  });
+
+  constructor(private readonly files: ExpendableFiles) {}
+
+  /** `own` has pages that are newer than their files. */
+  async read(nowMs: number, lengthMs: number, own: ReadonlyMap<string, Page>, signal: AbortSignal): Promise<Window> {
+    const stepMs = lengthMs <= 6 * HOUR_MS ? MINUTE_MS : lengthMs <= 48 * HOUR_MS ? PAGE_MS : HOUR_MS;
+    const startMs = startOf(nowMs - lengthMs, stepMs);
+    const steps = Array.from({ length: Math.floor((nowMs - startMs) / stepMs) + 1 }, () => new Figures());
+    const replicas = new Map<string, { status: Status; figures: Figures }>();
+    const names = [...new Set([...(await this.files.list()), ...own.keys()])];
+    const wanted = names
+      .flatMap((name) => parsePageName(name) ?? [])
+      .filter((each) => each.startMs + PAGE_MS > startMs)
+      .sort((left, right) => left.startMs - right.startMs);
+    // A replica writes its pages in order, so only the last two may still change.
+    const byReplica = Map.groupBy(wanted, ({ incarnation }) => incarnation);
+    const changing = new Set([...byReplica.values()].flatMap((pages) => pages.slice(-2)));
+    const unreadable: string[] = [];
+    for (let at = 0; at < wanted.length; at += READS_PARALLEL) {
+      signal.throwIfAborted();
+      const some = wanted.slice(at, at + READS_PARALLEL);
+      const pages = await Promise.all(
+        some.map(async (each) => {
+          const needsMinutes = stepMs < PAGE_MS || changing.has(each);
+          return own.get(each.name) ?? (needsMinutes ? this.page(each.name) : this.sum(each.name, each.startMs));
+        }),
+      );
+      for (const [index, { name, incarnation }] of some.entries()) {
+        const page = pages[index];
+        if (!page) {
+          unreadable.push(name);
+          continue;
+        }
+        const figures = replicas.get(incarnation)?.figures ?? new Figures();
+        replicas.set(incarnation, { status: page.status, figures });
+        for (const [minuteMs, stored] of page.minutes) {
+          if (minuteMs < startMs) continue;
+          figures.merge(stored);
+          // The clock of another host may be ahead.
+          steps[Math.min(steps.length - 1, Math.floor((minuteMs - startMs) / stepMs))]!.merge(stored);
+        }
+      }
+      // Pages from the cache need no waiting, and would keep calls from being answered.
+      await new Promise(setImmediate);
+    }
+    const warnings: string[] = [];
+    if (unreadable.length > 0)
+      warnings.push(
+        `Figures are missing: ${unreadable.length} of the files in .safefile/reports cannot be read, such as ${unreadable[0]}.`,
+      );
+    if (names.length >= PAGES_MAX)
+      warnings.push(`The oldest figures may be missing: .safefile/reports keeps only ${PAGES_MAX} files.`);
+    const total = steps.reduce((sum, step) => sum.merge(step.toJSON()), new Figures());
+    return { startMs, stepMs, total, steps, replicas, warnings };
+  }
+
+  /** Undefined when the file cannot be read, as after a power cut. */
+  private async page(name: string): Promise<Page | undefined> {
+    try {
+      return Page.parse(JSON.parse(await this.files.read(name)));
+    } catch {
+      return undefined;
+    }
+  }
+
+  private async sum(name: string, startMs: number): Promise<Page | undefined> {
+    const cached = this.sums.get(name);
+    if (cached) return JSON.parse(cached) as Page;
+    const page = await this.page(name);
+    if (!page) return undefined;
+    const figures = page.minutes.reduce((sum, [, stored]) => sum.merge(stored), new Figures());
+    const sum: Page = { status: page.status, minutes: [[startMs, figures.toJSON()]] };
+    this.sums.set(name, JSON.stringify(sum));
+    return sum;
+  }
+}

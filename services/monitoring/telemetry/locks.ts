@@ -1,0 +1,89 @@
+import { metrics, type Span, TraceFlags } from "@opentelemetry/api";
+import type { LeaseWait } from "../../model/lease-wait.js";
+import { BOUNDARIES_SECONDS } from "./boundaries.js";
+import { figures } from "./figures.js";
+
+/** Reasons that end a wait for a lease. Other failures of the stage happen after the wait. */
+const ENDS_OF_WAITS = new Set(["LOCK_TIMEOUT", "LOCK_DEADLOCK", "LOCK_UNAVAILABLE"]);
+const SPAN_ID = /^(?!0{16})[0-9a-f]{16}$/;
+const TRACE_ID = /^(?!0{32})[0-9a-f]{32}$/;
+
+const meter = metrics.getMeter("safefile");
+const waits = meter.createHistogram("safefile.lock.wait", {
+  unit: "s",
+  description: "How long operations waited for their leases, by the reason that ended the wait, or OK.",
+  advice: { explicitBucketBoundaries: [...BOUNDARIES_SECONDS] },
+});
+const holds = meter.createHistogram("safefile.lock.hold", {
+  unit: "s",
+  description: "How long operations held their leases.",
+  advice: { explicitBucketBoundaries: [...BOUNDARIES_SECONDS] },
+});
+const requests = meter.createCounter("safefile.lock.requests", {
+  unit: "{request}",
+  description: "Leases that operations asked for, by whether they had to wait and by the reason it failed with, or OK.",
+});
+const queue = meter.createObservableGauge("safefile.lock.queue", {
+  unit: "{request}",
+  description: "Requests for leases that wait in this replica now.",
+});
+const leases = meter.createObservableGauge("safefile.lock.leases", {
+  unit: "{lease}",
+  description: "Leases that this replica holds now, those included that it keeps for the next operation.",
+});
+
+/** The part of the result of the stage `lock` that telemetry reads. */
+export interface Granted {
+  readonly wait: LeaseWait;
+  /** Called when the lease is released. */
+  onReleased: ((heldMs: number) => void) | undefined;
+}
+
+/** Registers the gauges for waiting requests and leases. They never name paths or holders (I15). */
+export function watchLeases(count: () => { readonly waiting: number; readonly held: number }): void {
+  queue.addCallback((result) => result.observe(count().waiting));
+  leases.addCallback((result) => result.observe(count().held));
+}
+
+/** Records a granted lease, and links its span to the call that was in the way, which may be of another replica. */
+export function granted(span: Span | undefined, lease: Granted): void {
+  const { waitedMs, hasWaited, isKept, holder } = lease.wait;
+  waits.record(waitedMs / 1000, { reason: "OK" });
+  requests.add(1, { waited: hasWaited, reason: "OK" });
+  figures.durationsOf("lockWait").record(waitedMs);
+  if (hasWaited) figures.add("locksContended");
+  lease.onReleased = released;
+  if (!span?.isRecording()) return;
+  span.setAttributes({
+    "safefile.lock.wait_ms": Math.round(waitedMs * 1000) / 1000,
+    "safefile.lock.waited": hasWaited,
+    "safefile.lock.kept": isKept,
+  });
+  // The holder's ids come from Redis. An invalid one would make some collectors reject the whole span.
+  if (!hasWaited || !holder || !TRACE_ID.test(holder.traceId) || !SPAN_ID.test(holder.spanId)) return;
+  const { traceId, spanId } = holder;
+  const context = { traceId, spanId, traceFlags: TraceFlags.NONE, isRemote: true };
+  span.addLink({ context, attributes: { "safefile.link": "lock.holder" } });
+}
+
+function released(heldMs: number): void {
+  holds.record(heldMs / 1000);
+  figures.durationsOf("lockHold").record(heldMs);
+}
+
+/** Records that the stage `lock` failed. */
+export function refused(waitedMs: number, reason: string): void {
+  const isWait = ENDS_OF_WAITS.has(reason);
+  const waited = isWait && reason !== "LOCK_UNAVAILABLE";
+  requests.add(1, { waited, reason });
+  if (!isWait) return;
+  waits.record(waitedMs / 1000, { reason });
+  figures.durationsOf("lockWait").record(waitedMs);
+  if (waited) figures.add("locksContended");
+}
+
+/** Undefined when the stage's result has no lease. */
+export function grantedIn(result: unknown): Granted | undefined {
+  if (typeof result !== "object" || result === null || !("wait" in result)) return undefined;
+  return result as Granted;
+}

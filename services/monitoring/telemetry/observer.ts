@@ -1,0 +1,109 @@
+import { type Attributes, context, metrics, ROOT_CONTEXT, type Span, SpanStatusCode, trace } from "@opentelemetry/api";
+import { SafeOperationError } from "../../errors/index.js";
+import type { Operation } from "../../model/operation-request.js";
+import { pathHash } from "../../model/path.js";
+import type { StageName } from "../../model/receipt.js";
+import { changeOf, type OperationRecord } from "../../model/record.js";
+import type { Observer } from "../../write/pipeline/pipeline.js";
+import { BOUNDARIES_SECONDS } from "./boundaries.js";
+import { nowMs } from "./clock.js";
+import { granted, grantedIn, refused } from "./locks.js";
+import { recovered } from "./operations.js";
+import { reasonOf } from "./reason.js";
+import { spanBudget } from "./span-budget.js";
+
+const tracer = trace.getTracer("safefile");
+const durations = metrics.getMeter("safefile").createHistogram("safefile.stage.duration", {
+  unit: "s",
+  description: "How long a stage of the pipeline took, by stage and by the reason it failed with, or OK.",
+  advice: { explicitBucketBoundaries: [...BOUNDARIES_SECONDS] },
+});
+
+/** Used when nothing is exported. It watches only the stages that the report needs. */
+export const unobserved: Observer = {
+  stage: (stage, operation, call) =>
+    stage === "lock" || stage === "recover" ? measured(stage, operation, call, undefined) : call(),
+};
+
+/** Measures each stage, and makes a span of it when its call is traced. Spans of Redis commands are its children. */
+export const observer: Observer = {
+  stage(stage, operation, call) {
+    const parent = trace.getActiveSpan();
+    if (!parent) return measured(stage, operation, call, undefined);
+    if (!spanBudget.admitsStage(parent))
+      return context.with(ROOT_CONTEXT, () => measured(stage, operation, call, undefined));
+    const options = { startTime: nowMs(), attributes: attributesOf(operation) };
+    return tracer.startActiveSpan(stage, options, (span) => measured(stage, operation, call, span));
+  },
+};
+
+async function measured<T>(
+  stage: StageName,
+  operation: Operation,
+  call: () => Promise<T>,
+  span: Span | undefined,
+): Promise<T> {
+  const startMs = performance.now();
+  let reason = "OK";
+  try {
+    const result = await call();
+    const lease = stage === "lock" ? grantedIn(result) : undefined;
+    if (lease) granted(span, lease);
+    if (stage === "recover") recovered();
+    if (stage === "commit" || stage === "recover") span?.setAttributes(outcomeOf(recordIn(result), operation));
+    return result;
+  } catch (error) {
+    reason = reasonOf(error);
+    if (stage === "lock") refused(performance.now() - startMs, reason);
+    if (stage === "recover") recovered(error);
+    if (span) describe(span, error, stage, operation);
+    throw error;
+  } finally {
+    span?.end(nowMs());
+    durations.record((performance.now() - startMs) / 1000, { stage, reason });
+  }
+}
+
+/** Hashes and sizes only, since a path may reveal as much as the content of its file (I15). */
+function attributesOf({ id, intents }: Operation): Attributes {
+  const sizes = intents.flatMap(({ source }) => {
+    if (source === undefined) return [];
+    if (source.from === "bytes" || source.from === "append") return [source.bytes.length];
+    if (source.from === "upload") return [source.sizeBytes];
+    return source.from === "revision" ? [source.sizeBytes] : [];
+  });
+  const [first] = intents;
+  return {
+    "safefile.operation.id": id,
+    "safefile.paths": intents.length,
+    ...(first && { "safefile.path.hash": pathHash(first.path) }),
+    ...(sizes.length > 0 && { "safefile.bytes": sizes.reduce((sum, size) => sum + size, 0) }),
+  };
+}
+
+function outcomeOf(record: OperationRecord | undefined, { intents }: Operation): Attributes {
+  if (record === undefined) return {};
+  const [first] = intents;
+  const revision = first && changeOf(record, first.path)?.revision;
+  return { "safefile.outcome": "COMMITTED", ...(revision !== undefined && { "safefile.revision": revision }) };
+}
+
+function describe(span: Span, error: unknown, stage: StageName, operation: Operation): void {
+  const reason = reasonOf(error);
+  if (reason === "OK") {
+    // Not a failure: an earlier call with the same request_id made the change, and the stage has found its record.
+    span.setAttributes({ "safefile.replayed": true, ...outcomeOf(recordIn(error), operation) });
+    return;
+  }
+  // The error's message names the path, so only the reason leaves the process (I15).
+  span.setStatus({ code: SpanStatusCode.ERROR, message: reason });
+  span.setAttribute("error.type", reason);
+  if (error instanceof SafeOperationError && (stage === "commit" || stage === "recover"))
+    span.setAttribute("safefile.outcome", error.outcome);
+}
+
+/** The record in a receipt or an EarlierOutcome; undefined for anything else. */
+function recordIn(value: unknown): OperationRecord | undefined {
+  if (typeof value !== "object" || value === null || !("record" in value)) return undefined;
+  return value.record as OperationRecord | undefined;
+}

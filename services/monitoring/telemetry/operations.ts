@@ -1,0 +1,67 @@
+import { metrics } from "@opentelemetry/api";
+import { SafeOperationError } from "../../errors/index.js";
+import type { Submit, Wanted } from "../../write/pipeline/submit.js";
+import { BOUNDARIES_SECONDS } from "./boundaries.js";
+import { figures } from "./figures.js";
+import { reasonOf, resultOf } from "./reason.js";
+
+const meter = metrics.getMeter("safefile");
+const durations = meter.createHistogram("safefile.operation.duration", {
+  unit: "s",
+  description: "How long operations took, by kind, result, and the reason that they failed with, or OK.",
+  advice: { explicitBucketBoundaries: [...BOUNDARIES_SECONDS] },
+});
+const written = meter.createCounter("safefile.operation.written", {
+  unit: "By",
+  description: "The size of the contents that operations committed.",
+});
+const recoveries = meter.createCounter("safefile.recoveries", {
+  unit: "{operation}",
+  description: "Operations that met a fault after they had their lease, by what became of them.",
+});
+// Prometheus sees no increase in a series that begins above zero.
+for (const outcome of ["COMMITTED", "NOT_COMMITTED", "UNKNOWN"]) recoveries.add(0, { outcome });
+
+/** Counts and times every operation that passes `submit`. */
+export const measuring =
+  (submit: Submit): Submit =>
+  async (wanted, onBegin) => {
+    if (wanted.validateOnly) return submit(wanted, onBegin);
+    const startMs = performance.now();
+    const kind = kindOf(wanted);
+    const attributes = { kind, reason: "OK", result: "succeeded" };
+    try {
+      const finished = await submit(wanted, onBegin);
+      const { record, replayed } = finished.receipt;
+      if (record && !replayed) {
+        const bytes = record.changes.reduce((sum, { content }) => sum + (content?.sizeBytes ?? 0), 0);
+        figures.add("writtenBytes", bytes);
+        written.add(bytes);
+      }
+      return finished;
+    } catch (error) {
+      const [result, reason] = [resultOf(error), reasonOf(error)];
+      figures.add(`operation ${kind} ${result} ${reason}`);
+      Object.assign(attributes, { reason, result });
+      throw error;
+    } finally {
+      const ms = performance.now() - startMs;
+      figures.durationsOf(`operation ${kind}`).record(ms);
+      durations.record(ms / 1000, attributes);
+    }
+  };
+
+/** The kind of the one change. An operation on several paths that is no move of a file is a transaction. */
+function kindOf({ intents }: Wanted): string {
+  if (intents.length === 1) return intents[0]!.kind;
+  return intents.length === 2 && intents.some(({ kind }) => kind === "MOVE") ? "MOVE" : "TRANSACTION";
+}
+
+/** Counts a run of the stage `recover`, unless it only cleaned up after a rejected or repeated request. */
+export function recovered(error?: unknown): void {
+  if (error !== undefined && (reasonOf(error) === "OK" || resultOf(error) === "rejected")) return;
+  const outcome = error === undefined ? "COMMITTED" : error instanceof SafeOperationError ? error.outcome : "UNKNOWN";
+  figures.add("recoveries");
+  if (outcome === "UNKNOWN") figures.add("recoveriesInDoubt");
+  recoveries.add(1, { outcome });
+}

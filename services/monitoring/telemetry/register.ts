@@ -1,0 +1,103 @@
+/**
+ * Starts OpenTelemetry before the service is loaded: `node --import ./dist/services/monitoring/telemetry/register.js main.js`.
+ *
+ * The standard variables (OTEL_TRACES_EXPORTER, OTEL_EXPORTER_OTLP_ENDPOINT, …) say what is exported. When they name no
+ * exporter, the SDK is not loaded and no spans are made. Calls have a trace id all the same (`rpc.ts`).
+ */
+import { register } from "node:module";
+import { setTimeout as sleep } from "node:timers/promises";
+import { isMainThread } from "node:worker_threads";
+import { spanBudget } from "./span-budget.js";
+
+const { env } = process;
+
+/** How long a shutdown waits for the last spans, so that an unreachable collector does not delay it. */
+const FLUSH_MS_MAX = 2_000;
+
+/**
+ * How long one export may take with its retries, since it keeps the process from ending. OpenTelemetry's default is 10
+ * s; OTEL_EXPORTER_OTLP_TIMEOUT overrides this one.
+ */
+const EXPORT_MS_MAX = 2_000;
+
+/** Whether traces or metrics are exported or printed. */
+export let isMeasured = false;
+export let isTraced = false;
+
+let shutdown: () => Promise<void> = async () => undefined;
+
+/** Exports what is left, for a bounded time, and stops. Never throws, so that telemetry cannot disturb a shutdown. */
+export async function shutdownTelemetry(): Promise<void> {
+  const timer = new AbortController();
+  const limit = sleep(FLUSH_MS_MAX, undefined, { signal: timer.signal }).catch(() => undefined);
+  await Promise.race([shutdown().catch(() => undefined), limit]);
+  timer.abort();
+}
+
+/** Whether `signal` is exported. An exporter without an endpoint uses the default one of OTLP. */
+function exports(signal: "TRACES" | "METRICS"): boolean {
+  const exporter = env[`OTEL_${signal}_EXPORTER`]?.trim();
+  if (exporter) return exporter !== "none";
+  return Boolean(env.OTEL_EXPORTER_OTLP_ENDPOINT || env[`OTEL_EXPORTER_OTLP_${signal}_ENDPOINT`]);
+}
+
+async function start(): Promise<void> {
+  const onConsole = env.SAFEFILE_TRACE_CONSOLE === "1" || env.SAFEFILE_TRACE_CONSOLE === "only";
+  const traces = onConsole || exports("TRACES");
+  const metrics = exports("METRICS");
+  if (env.OTEL_SDK_DISABLED?.toLowerCase() === "true" || !(traces || metrics)) return;
+
+  // The detector `process` is left out: it would export the command line, which may name paths (I15).
+  env.OTEL_NODE_RESOURCE_DETECTORS ??= "host,serviceinstance,env";
+  env.OTEL_EXPORTER_OTLP_TIMEOUT ??= String(EXPORT_MS_MAX);
+  // Loopback only, because there is no authentication. OpenTelemetry's default is every interface.
+  env.OTEL_EXPORTER_PROMETHEUS_HOST ??= "127.0.0.1";
+  const named = env.OTEL_SERVICE_NAME || env.OTEL_RESOURCE_ATTRIBUTES?.includes("service.name=");
+
+  // The hook must be registered before anything imports ioredis. It leaves all other modules alone.
+  if (traces) register("@opentelemetry/instrumentation/hook.mjs", import.meta.url, { data: { include: ["ioredis"] } });
+  const { NodeSDK } = await import("@opentelemetry/sdk-node");
+  if (metrics && !env.OTEL_LOG_LEVEL) await warnOfClosedPort();
+  const sdk = new NodeSDK({
+    ...(named ? {} : { serviceName: "safefile" }),
+    ...(onConsole ? { spanProcessors: [await consoleTraces()] } : traces ? {} : { spanProcessors: [] }),
+    ...(metrics ? {} : { metricReaders: [] }),
+    ...(onConsole || env.OTEL_TRACES_SAMPLER?.trim() ? {} : { sampler: await defaultSampler() }),
+    logRecordProcessors: [],
+    instrumentations: traces ? [(await import("./redis.js")).redisSpans()] : [],
+  });
+  sdk.start();
+  isMeasured = true;
+  isTraced = traces;
+  shutdown = () => sdk.shutdown();
+}
+
+/** Follows the decision of a caller that traces, and the budget otherwise. */
+async function defaultSampler() {
+  const { ParentBasedSampler, SamplingDecision } = await import("@opentelemetry/sdk-trace");
+  spanBudget.isInUse = true;
+  const shouldSample = () => ({
+    decision: spanBudget.admitsCall() ? SamplingDecision.RECORD_AND_SAMPLED : SamplingDecision.NOT_RECORD,
+  });
+  return new ParentBasedSampler({ root: { shouldSample, toString: () => "SpanBudget" } });
+}
+
+/** OpenTelemetry tells only its own log, which is off, that it cannot open the Prometheus endpoint. */
+async function warnOfClosedPort(): Promise<void> {
+  const { diag, DiagLogLevel } = await import("@opentelemetry/api");
+  const error = (problem: unknown): void => {
+    if (problem instanceof Error && "syscall" in problem && problem.syscall === "listen")
+      process.emitWarning(`Metrics are not served: ${problem.message}. Set OTEL_EXPORTER_PROMETHEUS_PORT or _HOST.`);
+  };
+  diag.setLogger({ error, warn: error, info: error, debug: error, verbose: error }, DiagLogLevel.ERROR);
+}
+
+async function consoleTraces() {
+  if (exports("TRACES"))
+    process.emitWarning("SAFEFILE_TRACE_CONSOLE prints traces instead of exporting them: unset one of the two.");
+  const { TraceConsole } = await import("./console.js");
+  return new TraceConsole({ operationsOnly: env.SAFEFILE_TRACE_CONSOLE === "only" });
+}
+
+// Worker threads load this module as well, but measure nothing.
+if (isMainThread) await start();

@@ -1,0 +1,73 @@
+import { createHmac } from "node:crypto";
+import { NamedFileError, type NamedFiles } from "../../config/named-files.js";
+import { VERSION } from "../../model/version.js";
+
+const REQUEST_MS_MAX = 15_000;
+const SECRET = /^(?:whsec_)?([A-Za-z0-9+/]{32,86}={0,2})$/;
+
+export interface EndpointSettings {
+  readonly webhookUrl?: string | undefined;
+  readonly webhookSecretFile?: string | undefined;
+}
+
+/** The header `webhook-signature` of Standard Webhooks, with one signature for each key. */
+export const signatureOf = (keys: readonly Buffer[], id: string, timestamp: string, body: string): string =>
+  keys.map((key) => `v1,${createHmac("sha256", key).update(`${id}.${timestamp}.${body}`).digest("base64")}`).join(" ");
+
+/** The receiver of the webhook. Its URL may hold a token, so no message repeats it. */
+export class Endpoint {
+  private constructor(
+    private readonly url: URL,
+    private readonly keys: { readonly value: readonly Buffer[] },
+  ) {}
+
+  /** Undefined when no webhook is configured. Throws NamedFileError. */
+  static async open(settings: EndpointSettings, files: NamedFiles): Promise<Endpoint | undefined> {
+    const { webhookUrl, webhookSecretFile: file } = settings;
+    if (webhookUrl === undefined && file === undefined) return undefined;
+    const url = URL.parse(webhookUrl ?? "");
+    if (!url || !/^https?:$/.test(url.protocol) || url.username || url.password)
+      throw new NamedFileError("webhookUrl", "must be an http or https URL without user and password");
+    const setting = "webhookSecretFile";
+    if (file === undefined) throw new NamedFileError(setting, "must be set with webhookUrl, to sign the requests");
+    const keys = await files.open(setting, async (read) => {
+      const lines = (await read(setting, file)).toString().trim().split(/\s+/);
+      return lines.map((line) => {
+        const key = SECRET.exec(line)?.[1];
+        if (key !== undefined) return Buffer.from(key, "base64");
+        throw new NamedFileError(
+          setting,
+          `each line of ${file} must be whsec_ and 24 to 64 bytes in base64, in UTF-8; make one with: echo "whsec_$(openssl rand -base64 32)"`,
+        );
+      });
+    });
+    return new Endpoint(url, keys);
+  }
+
+  /** Sends one event. Returns why the receiver has not taken it, or undefined when it has. */
+  async send(id: string, body: string): Promise<string | undefined> {
+    const timestamp = String(Math.floor(Date.now() / 1000));
+    try {
+      const response = await fetch(this.url, {
+        method: "POST",
+        headers: {
+          "content-type": "application/json",
+          "user-agent": `safefile/${VERSION}`,
+          "webhook-id": id,
+          "webhook-timestamp": timestamp,
+          "webhook-signature": signatureOf(this.keys.value, id, timestamp, body),
+        },
+        body,
+        // Incidents name paths, so they go to the configured receiver alone.
+        redirect: "manual",
+        signal: AbortSignal.timeout(REQUEST_MS_MAX),
+      });
+      await response.body?.cancel();
+      return response.ok ? undefined : `HTTP status ${response.status}`;
+    } catch (error) {
+      const { name, cause } = error as Error & { cause?: NodeJS.ErrnoException };
+      if (name === "TimeoutError") return `no answer within ${REQUEST_MS_MAX} ms`;
+      return cause?.code ?? cause?.message ?? name;
+    }
+  }
+}

@@ -1,0 +1,130 @@
+import { decodeTime } from "ulid";
+import type { ExpendableFiles } from "../../volume/expendable.js";
+import type { Incidents } from "../incidents/incidents.js";
+import type { Endpoint } from "./endpoint.js";
+import { bodyOf, eventOf, type WebhookEvent } from "./event.js";
+
+/** An older event is given up. */
+const AGE_MS_MAX = 24 * 3_600_000;
+const PAUSE_MS_MAX = 300_000;
+/** How many events wait in memory. Further ones are found on the volume when there is room. */
+const PENDING_MAX = 1_000;
+/** Begins the name of the file that says when the volume first had a webhook. */
+const SINCE = "since.";
+
+export interface WebhookOutside {
+  /** The incarnations that are not closed. */
+  incarnations(): Promise<readonly string[]>;
+  warn(what: string, facts: object): void;
+}
+
+/**
+ * Sends each incident at least once. An event is
+ *
+ *     recorded   in the ledger; `look` finds those of this replica, and those that ended replicas have left
+ *     pending    in memory; a condition starts here, since a full or hung volume records nothing
+ *     taken      the receiver has answered with 2xx
+ *     noted      `look` has made its file in `.safefile/notified/`, so that no replica sends it again
+ */
+export class Webhook {
+  private readonly pending = new Map<string, { readonly event: WebhookEvent; failures: number; dueMs: number }>();
+  private readonly taken = new Set<string>();
+  private readonly startMs = Math.floor(Date.now() - performance.now());
+  private sending: Promise<void> | undefined;
+  private looking: Promise<void> | undefined;
+
+  constructor(
+    private readonly endpoint: Endpoint,
+    private readonly incidents: Incidents,
+    private readonly notes: ExpendableFiles,
+    private readonly settings: { readonly volumeName: string; readonly webhookRetryMs: number },
+    private readonly outside: WebhookOutside,
+  ) {
+    incidents.onCondition = (incident) => this.add(eventOf(incident, true));
+  }
+
+  get size(): number {
+    return this.pending.size;
+  }
+
+  /** Sends what is due, and looks for more. Neither waits for the other, since both volume and receiver may hang. */
+  async tick(): Promise<void> {
+    this.sending ??= this.send().finally(() => {
+      this.sending = undefined;
+    });
+    if (this.looking) return;
+    this.looking = this.look().finally(() => {
+      this.looking = undefined;
+    });
+    await this.looking;
+  }
+
+  /** Sends what is due a last time, and notes it. Another replica sends the rest. */
+  async close(): Promise<void> {
+    await Promise.allSettled([this.sending, this.looking]);
+    await this.look();
+    await this.send();
+    await this.note();
+  }
+
+  private add(event: WebhookEvent): void {
+    if (this.pending.has(event.id) || this.taken.has(event.id) || this.pending.size >= PENDING_MAX) return;
+    this.pending.set(event.id, { event, failures: 0, dueMs: 0 });
+  }
+
+  private async send(): Promise<void> {
+    const { volumeName, webhookRetryMs } = this.settings;
+    /** Incidents with an earlier event that waits: an end must not overtake its beginning. */
+    const waiting = new Set<string>();
+    for (const [id, each] of this.pending) {
+      const { event } = each;
+      if (Date.now() - event.timeMs > AGE_MS_MAX) {
+        this.pending.delete(id);
+        this.outside.warn("the webhook has not taken an event for a day; it is given up", { event: id });
+      } else if (each.dueMs <= performance.now() && !waiting.has(event.incident.id)) {
+        const error = await this.endpoint.send(id, bodyOf(event, volumeName));
+        if (error === undefined) {
+          this.pending.delete(id);
+          if (this.taken.size < PENDING_MAX) this.taken.add(id);
+        } else {
+          each.dueMs = performance.now() + Math.min(PAUSE_MS_MAX, webhookRetryMs * 2 ** each.failures++);
+          this.outside.warn("the webhook has not taken an event; it is sent again", { event: id, error });
+        }
+      }
+      if (this.pending.has(id)) waiting.add(event.incident.id);
+    }
+  }
+
+  private async note(): Promise<void> {
+    for (const id of this.taken) {
+      await this.notes.write(id, "");
+      this.taken.delete(id);
+    }
+  }
+
+  private async look(): Promise<void> {
+    await this.note();
+    const { incarnation, ledger } = this.incidents;
+    const open = await this.outside.incarnations();
+    const noted = new Set(await this.notes.list());
+    const entries = await ledger.all();
+    const starts = [...noted].filter((name) => name.startsWith(SINCE)).map((name) => Number(name.slice(SINCE.length)));
+    if (starts.length === 0) await this.notes.write(`${SINCE}${this.startMs}`, "");
+    const sinceMs = Math.max(Date.now() - AGE_MS_MAX, Math.min(this.startMs, ...starts));
+    // The newest replica sends for those that have ended: during a rollout it has the newest settings.
+    const isHeir = open.every((other) => other <= incarnation);
+    for (const { incident, resolvedMs } of entries.toReversed()) {
+      if (incident.incarnation !== incarnation && (!isHeir || open.includes(incident.incarnation))) continue;
+      const events = [eventOf(incident, resolvedMs !== undefined)];
+      if (resolvedMs !== undefined) events.unshift(eventOf({ ...incident, resolveTimeMs: undefined }, true));
+      for (const event of events) if (event.timeMs >= sinceMs && !noted.has(event.id)) this.add(event);
+    }
+    const kept = new Set(entries.map(({ incident }) => incident.id));
+    for (const name of noted) {
+      this.pending.delete(name);
+      const id = /^([0-7][0-9A-HJKMNP-TV-Z]{25})_/.exec(name)?.[1];
+      // A recent incident may be noted before it is recorded.
+      if (id && !kept.has(id) && Date.now() - decodeTime(id) > AGE_MS_MAX) await this.notes.remove(name);
+    }
+  }
+}

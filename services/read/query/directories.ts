@@ -1,0 +1,91 @@
+import { LRUCache } from "lru-cache";
+import { LimitExceededError } from "../../errors/index.js";
+import type { FilePath } from "../../model/path.js";
+import { bytesOf, type LiveEntry } from "../../volume/live-entries.js";
+import type { Stat, Volume } from "../../volume/volume.js";
+
+/** A smaller directory takes less time to read again than one page takes to describe. */
+const LARGE_ENTRIES = 2_000;
+/** How long the names wait for the call for the next page. */
+const KEEP_MS = 30_000;
+/** Change times are as coarse as a second on some file systems. A second change within that time would not show. */
+const QUIET_MS = 2_000;
+/** A time with a fraction of a second comes from the kernel's clock, which ticks at least every 10 ms. */
+const QUIET_FINE_MS = 100;
+
+interface Sorted {
+  readonly entries: readonly LiveEntry[];
+  /** The directory as it was while its entries were read; undefined when that is not certain. */
+  readonly stat: Stat | undefined;
+}
+
+/**
+ * Reads live directories, sorted by the bytes of their names. A large one on a local volume is kept while its change time
+ * stays the same. Otherwise each page would read and sort all of it.
+ */
+export class Directories {
+  private readonly large: LRUCache<string, Sorted>;
+
+  constructor(
+    private readonly volume: Volume,
+    /** The most entries of one directory, and of all that are kept. A larger one is refused with LIMIT_EXCEEDED. */
+    private readonly entriesMax: number,
+    private readonly nowMs = (): number => Date.now(),
+  ) {
+    const sizeCalculation = ({ entries }: Sorted): number => entries.length;
+    this.large = new LRUCache({
+      maxSize: entriesMax,
+      sizeCalculation,
+      ttl: KEEP_MS,
+      ttlAutopurge: true,
+      updateAgeOnGet: true,
+    });
+  }
+
+  /** The entries from the name `from` on. Throws as `Volume.listLive` does. */
+  async read(directory: FilePath | "", from: Uint8Array): Promise<readonly LiveEntry[]> {
+    const entries = await this.sorted(directory);
+    let [low, high] = [0, entries.length];
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      if (Buffer.compare(bytesOf(entries[middle] as LiveEntry), from) < 0) low = middle + 1;
+      else high = middle;
+    }
+    return entries.slice(low);
+  }
+
+  private async sorted(directory: FilePath | ""): Promise<readonly LiveEntry[]> {
+    const known = this.large.get(directory);
+    const startMs = this.nowMs();
+    const look = () => this.volume.peek(directory as FilePath);
+    // `listLive` reports what is wrong with the path.
+    const before = this.volume.kind === "local" ? await look().catch(() => undefined) : undefined;
+    if (known && isSame(known.stat, before)) return known.entries;
+    const found = await this.volume.listLive(directory);
+    if (found.length > this.entriesMax)
+      throw new LimitExceededError({ field: "path", limit: `${this.entriesMax} entries in one directory` });
+    const entries = byBytes(found);
+    if (entries.length < LARGE_ENTRIES || this.volume.kind !== "local") this.large.delete(directory);
+    else {
+      const isQuiet = before && quietFromMs(before) < startMs;
+      this.large.set(directory, { entries, stat: isQuiet && isSame(before, await look()) ? before : undefined });
+    }
+    return entries;
+  }
+}
+
+const quietFromMs = ({ ctimeNs }: Stat): number =>
+  Number(ctimeNs / 1_000_000n) + (ctimeNs % 1_000_000_000n === 0n ? QUIET_MS : QUIET_FINE_MS);
+
+const isSame = (one: Stat | undefined, other: Stat | undefined): boolean =>
+  one !== undefined && one.inode === other?.inode && one.device === other.device && one.ctimeNs === other.ctimeNs;
+
+/** Sorts as page tokens are compared. JavaScript sorts by UTF-16, which differs beyond U+FFFF, so a key has a character for each byte. */
+function byBytes(entries: readonly LiveEntry[]): LiveEntry[] {
+  const keyOf = (entry: LiveEntry): string =>
+    /^[ -~]*$/.test(entry.name) ? entry.name : Buffer.from(bytesOf(entry)).toString("latin1");
+  return entries
+    .map((entry) => ({ entry, key: keyOf(entry) }))
+    .sort((left, right) => (left.key < right.key ? -1 : 1))
+    .map(({ entry }) => entry);
+}

@@ -1,0 +1,250 @@
+import { PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
+import { eachOf } from "../../model/each.js";
+import type { FileInfo } from "../../model/file-info.js";
+import { type FilePath, pathHash } from "../../model/path.js";
+import { batonDirectory, newestBaton } from "../../storage/protocol/baton.js";
+import type { Batons } from "../../storage/protocol/batons.js";
+import { etagOf, type Head, type Heads, ignoreMissing, isDamage, outsideEtagOf } from "../../storage/protocol/heads.js";
+import { isStale } from "../../volume/steady.js";
+import {
+  type Handle,
+  type LiveName,
+  NotPlainError,
+  type Stat,
+  type Surveyed,
+  unless,
+  type Volume,
+} from "../../volume/volume.js";
+import type { Lineage } from "./lineage.js";
+
+/** How often a path is looked at again when its file was replaced between the look and the search for its revision. */
+const LOOKS_MAX = 5;
+/** The volume's thread returns at most this much with one call, so only smaller files are read in one. */
+const WHOLE_BYTES_MAX = 64 * 1024;
+/** Paths of one trip to the volume's thread. Changes wait behind it, for about a millisecond. */
+const SURVEY_PATHS = 125;
+/** The thread makes one survey while the event loop reads another. */
+const SURVEY_PARALLEL = 2;
+/** Enough single looks to keep the volume's thread and the event loop busy at the same time. */
+const PEEK_PARALLEL = 32;
+
+/** Looks at live files for readers. The volume has the file; its baton and the journals tell which revision it is. */
+export class Files {
+  constructor(
+    private readonly volume: Volume,
+    private readonly batons: Batons,
+    private readonly heads: Heads,
+    private readonly lineage: Lineage,
+  ) {}
+
+  /** Describes a file or directory ("" is the root). Throws PATH_NOT_FOUND, or PATH_INVALID for links and devices. */
+  async stat(path: FilePath | ""): Promise<FileInfo> {
+    if (path === "") return { ...directory, path };
+    const known = await this.glance(path, 0);
+    if (known) return known.info;
+    const info = await this.describe(path, (live) => this.volume.stat(live), true).catch(asInvalid(path));
+    if (!info) throw new PathNotFoundError({ path });
+    if (info.type === "symlink" || info.type === "other") throw new PathNotPlainError({ path, what: info.type });
+    return info;
+  }
+
+  /** Like `stat`, for listings: also describes links and special files, and returns undefined when nothing is there. */
+  async peek(path: FilePath): Promise<FileInfo | undefined> {
+    return await this.describe(path, (live) => this.volume.stat(live), false).catch(gone);
+  }
+
+  /** `peekAnyway` for each path, with few trips to the volume. */
+  async peekAll(paths: readonly FilePath[]): Promise<(FileInfo | undefined)[]> {
+    const infos: (FileInfo | undefined)[] = paths.map(() => undefined);
+    const open: [at: number, path: FilePath, found: Surveyed | undefined][] = [];
+    const starts = Array.from({ length: Math.ceil(paths.length / SURVEY_PATHS) }, (_, at) => at * SURVEY_PATHS);
+    await eachOf(starts, SURVEY_PARALLEL, async (start) => {
+      const some = paths.slice(start, start + SURVEY_PATHS);
+      const lists = some.map((path) => batonDirectory(pathHash(path)));
+      const surveyed = await this.volume.survey?.(some, lists);
+      for (const [at, path] of some.entries()) {
+        const found = surveyed?.[at];
+        infos[start + at] = found && withoutHistory(path, found);
+        if (!infos[start + at]) open.push([start + at, path, found]);
+      }
+    });
+    await eachOf(open, PEEK_PARALLEL, async ([at, path, found]) => {
+      infos[at] = await this.peekCloser(path, found);
+    });
+    return infos;
+  }
+
+  /** Like `peek`, but one damaged record does not fail the whole listing: its file is reported with revision 0. */
+  async peekAnyway(path: FilePath): Promise<FileInfo | undefined> {
+    return (await this.peekAll([path]))[0];
+  }
+
+  private async peekCloser(path: FilePath, found: Surveyed | undefined): Promise<FileInfo | undefined> {
+    try {
+      return (found && (await this.seenBefore(path, found))) ?? (await this.peek(path));
+    } catch (error) {
+      if (!isDamage(error)) throw error;
+    }
+    await using live = await unless(["ENOENT", "ENOTDIR"], this.volume.locate(path)).catch(gone);
+    const stats = live && (await this.volume.stat(live));
+    return stats && noRevisionOf(path, stats, true);
+  }
+
+  /** The revision that this replica has seen the file to be. Undefined for all other files. */
+  private async seenBefore(path: FilePath, { stat, names }: Surveyed): Promise<FileInfo | undefined> {
+    const baton = newestBaton(pathHash(path), names);
+    const head = baton && (await this.heads.headAt(path, baton.last).catch(ignoreMissing));
+    return head && this.heads.hasSeen(head, stat) ? { ...plainOf(path, stat), ...revisionOf(head) } : undefined;
+  }
+
+  /** Opens the live file and finds out which revision it is. The caller has to close the handle. */
+  async open(path: FilePath): Promise<{ handle: Handle; info: FileInfo }> {
+    let handle: Handle | undefined;
+    const open = async (live: LiveName): Promise<Stat | undefined> => {
+      await handle?.[Symbol.asyncDispose]();
+      handle = undefined;
+      handle = await unless(["ENOENT"], this.volume.openRead(live));
+      return await handle?.stat();
+    };
+    try {
+      const info = await this.describe(path, open, true);
+      if (handle && info) return { handle, info };
+    } catch (error) {
+      await handle?.[Symbol.asyncDispose]();
+      asInvalid(path)(error);
+    }
+    throw new PathNotFoundError({ path });
+  }
+
+  /**
+   * Reads a whole small file by two calls to the volume at the same time. This works only when this replica has seen
+   * before which revision the file is. Otherwise, and in any unusual case, it returns undefined: use `open` or `stat`.
+   */
+  async whole(path: FilePath): Promise<{ info: FileInfo; bytes: Uint8Array } | undefined> {
+    const known = await this.glance(path, WHOLE_BYTES_MAX);
+    return known?.info.sizeBytes === known?.bytes.length ? known : undefined;
+  }
+
+  private async glance(path: FilePath, bytesMax: number) {
+    // A network volume has no such call, and the look at the baton would be wasted trips.
+    if (this.volume.kind === "network") return undefined;
+    // The order of the two calls does not matter. The file is this revision because its attributes are still those that
+    // it had when its bytes were compared; and if it is replaced between the calls, it was this revision until then.
+    const [found, baton] = await Promise.all([this.volume.glance(path, bytesMax), this.batons.see(pathHash(path))]);
+    if (!found || !baton) return undefined;
+    const { stat, xattrs, bytes } = found;
+    const head = await this.heads.headAt(path, baton.last).catch(ignoreMissing);
+    if (!head || !this.heads.hasSeen(head, stat)) return undefined;
+    return { info: { ...plainOf(path, stat), ...revisionOf(head), xattrs }, bytes };
+  }
+
+  /**
+   * Describes what `look` finds at `path`; undefined when nothing is there. On a network volume the first look counts
+   * only if it finds the newest revision: anything else may come from a cache, and is looked up behind that.
+   */
+  private async describe(
+    path: FilePath,
+    look: (live: LiveName) => Promise<Stat | undefined>,
+    withXattrs: boolean,
+  ): Promise<FileInfo | undefined> {
+    for (let looks = 1; ; looks++) {
+      await using live = await unless(["ENOENT", "ENOTDIR"], this.volume.locate(path));
+      const found = await this.lookAt(live, look).catch((error: unknown) => againIfStale(error, looks));
+      if (found === "replaced") continue;
+      const { stats, origin } = found;
+      if (looks === 1 && this.volume.kind === "network" && !(origin?.by === "SERVICE" && origin.isNewest)) {
+        await this.volume.refresh(path);
+        continue;
+      }
+      if (!stats) return undefined;
+      const { type, mode, mtimeNs, owner } = stats;
+      if (!origin) return { ...directory, path, type, mode, mtimeNs, owner };
+      // The attributes are taken from the record: by now the path may hold a later revision with others.
+      if (origin.by === "SERVICE") {
+        const { xattrs } = origin.head.change.content ?? {};
+        return { ...plainOf(path, stats), ...revisionOf(origin.head), ...(withXattrs && { xattrs }) };
+      }
+      if (origin.by === "OVERTAKEN" && looks < LOOKS_MAX) continue;
+      const xattrs = withXattrs && { xattrs: await this.volume.xattrs(live as LiveName) };
+      return { ...noRevisionOf(path, stats, origin.by === "OVERTAKEN" || origin.isManaged), ...xattrs };
+    }
+  }
+
+  private async lookAt(live: LiveName | undefined, look: (live: LiveName) => Promise<Stat | undefined>) {
+    const stats = live && (await look(live));
+    return { stats, origin: live && stats?.type === "file" ? await this.lineage.originOf(live, stats) : undefined };
+  }
+}
+
+const directory: Omit<FileInfo, "path"> = {
+  type: "directory",
+  sizeBytes: 0,
+  mode: 0o755,
+  mtimeNs: 0n,
+  etag: "",
+  revision: 0,
+  operation: undefined,
+  sha256: undefined,
+  externallyChanged: false,
+};
+
+const plainOf = (path: FilePath, { sizeBytes, mode, mtimeNs, owner }: Stat) => ({
+  path,
+  type: "file" as const,
+  sizeBytes,
+  mode,
+  mtimeNs,
+  owner,
+});
+
+// Written out: spreading objects would be most of a large listing's time.
+const noRevisionOf = (path: FilePath, stats: Stat, externallyChanged: boolean): FileInfo => ({
+  path,
+  type: "file",
+  sizeBytes: stats.sizeBytes,
+  mode: stats.mode,
+  mtimeNs: stats.mtimeNs,
+  owner: stats.owner,
+  revision: 0,
+  operation: undefined,
+  sha256: undefined,
+  inode: stats.inode,
+  ctimeNs: stats.ctimeNs,
+  etag: outsideEtagOf(stats),
+  externallyChanged,
+});
+
+/** Describes an entry that needs no record. Undefined for a file with a baton, or with the trace of one. */
+function withoutHistory(path: FilePath, { stat, names }: Surveyed): FileInfo | undefined {
+  const { type, mode, mtimeNs, owner } = stat;
+  if (type !== "file") return { ...directory, path, type, mode, mtimeNs, owner };
+  // The names were listed after the look at the file: a change that made it has left a baton by then.
+  return names.some((name) => name.startsWith(pathHash(path))) ? undefined : noRevisionOf(path, stat, false);
+}
+
+const revisionOf = ({ change: { revision, content }, record: { operation } }: Head) => ({
+  etag: etagOf(operation),
+  revision,
+  operation,
+  sha256: content?.sha256,
+  externallyChanged: false,
+});
+
+/** The file of a network volume was replaced between two calls of a look. */
+function againIfStale(error: unknown, looks: number): "replaced" {
+  if (!isStale(error) || looks >= LOOKS_MAX) throw error;
+  return "replaced";
+}
+
+/** Names the path that the caller sent: the volume knows the file by another name. */
+const asInvalid =
+  (path: FilePath) =>
+  (error: unknown): never => {
+    if (error instanceof NotPlainError) throw new PathNotPlainError({ path, what: error.what });
+    throw error;
+  };
+
+function gone(error: unknown): undefined {
+  if (!(error instanceof NotPlainError)) throw error;
+  return undefined;
+}

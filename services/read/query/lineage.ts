@@ -1,0 +1,89 @@
+import { pathHash } from "../../model/path.js";
+import { changeOf } from "../../model/record.js";
+import type { Journals } from "../../storage/journal/journals.js";
+import { type Baton, type Batons, isFinished } from "../../storage/protocol/batons.js";
+import { type Head, type Heads, MissingRecordError, sameRights } from "../../storage/protocol/heads.js";
+import type { LiveName, Stat, Volume } from "../../volume/volume.js";
+
+/** How many changes back a file is searched for that was replaced while a reader looked at it. */
+const CHANGES_MAX = 256;
+
+/**
+ * Where a file comes from. SERVICE: the change `head` made it, which is certainly the newest one if `isNewest`. OUTSIDE: another
+ * program made it; `isManaged` says that the path has a history. OVERTAKEN: it was replaced, and no recent change made
+ * it. The reader then looks again.
+ */
+export type Origin =
+  | { readonly by: "SERVICE"; readonly head: Head; readonly isNewest: boolean }
+  | { readonly by: "OUTSIDE"; readonly isManaged: boolean }
+  | { readonly by: "OVERTAKEN" };
+
+/**
+ * Finds the change that made the file which a reader found at a path. The path may have changed several times since,
+ * and the reader's file is a whole revision all the same (I2).
+ */
+export class Lineage {
+  constructor(
+    private readonly volume: Volume,
+    private readonly journals: Journals,
+    private readonly batons: Batons,
+    private readonly heads: Heads,
+  ) {}
+
+  /** `stats` describes the regular file that the reader found at `live`. */
+  async originOf(live: LiveName, stats: Stat): Promise<Origin> {
+    // The baton is read after the file was found. So the change that made the file owns the baton, or owned it before.
+    const baton = await this.batons.see(pathHash(live.path));
+    if (!baton) return { by: "OUTSIDE", isManaged: false };
+    const newest = await this.newest(baton, live).catch(async (error: unknown) => {
+      // Since the look, the path may have changed and retention may have removed what was its head (H6).
+      const now = error instanceof MissingRecordError && (await this.batons.look(baton.hash));
+      if (!now || now.last === baton.last) throw error;
+    });
+    if (!newest) return { by: "OVERTAKEN" };
+    // The owner may have written the same bytes again. Then only the inode tells its file from the one before.
+    for (const head of newest[1]?.change.inode === stats.inode ? newest.toReversed() : newest)
+      if (head.change.content && (await this.heads.isLive(head, live, stats)))
+        return { by: "SERVICE", head, isNewest: head.record.operation === baton.owner };
+    const isThere = await this.isThere(live, stats);
+    // A file that is still there and is not the head is from outside.
+    const found = isThere ? undefined : await this.earlier(newest, stats);
+    if (found) return { by: "SERVICE", head: found, isNewest: false };
+    return isThere ? { by: "OUTSIDE", isManaged: !isFinished(baton) || baton.last !== "-" } : { by: "OVERTAKEN" };
+  }
+
+  /** The changes that may have left the live file: the last finished one, and one published but not finished yet. */
+  private async newest(baton: Baton, { path }: LiveName): Promise<Head[]> {
+    const last = await this.heads.headAt(path, baton.last);
+    const record = isFinished(baton) ? undefined : await this.journals.find(baton.owner, path);
+    const change = record && changeOf(record, path);
+    return [...(last ? [last] : []), ...(record && change ? [{ record, change }] : [])];
+  }
+
+  private async isThere(live: LiveName, stats: Stat): Promise<boolean> {
+    await this.volume.refresh(live.path);
+    const now = await this.volume.stat(live);
+    return now?.inode === stats.inode && now.mtimeNs === stats.mtimeNs && now.ctimeNs === stats.ctimeNs;
+  }
+
+  /** Searches the history backwards for the change whose record fits the file's attributes. */
+  private async earlier(newest: readonly Head[], stats: Stat): Promise<Head | undefined> {
+    const made = newest.find((head) => isMadeBy(head, stats));
+    if (made) return made;
+    let [at] = newest;
+    for (let looked = 0; at && looked < CHANGES_MAX; looked++) {
+      // A file of another program may equal an earlier revision in all attributes, inode and times included.
+      if (at.change.external?.deleted === false) return undefined;
+      at = await this.heads.before(at.change);
+      if (at && isMadeBy(at, stats)) return at;
+    }
+    return undefined;
+  }
+}
+
+const isMadeBy = ({ change: { content, inode, mtimeNs } }: Head, stats: Stat): boolean =>
+  content !== undefined &&
+  inode === stats.inode &&
+  mtimeNs === stats.mtimeNs &&
+  content.sizeBytes === stats.sizeBytes &&
+  sameRights(content, stats);

@@ -1,0 +1,138 @@
+import { PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
+import { problemOfName } from "../../model/entry-name.js";
+import type { FileInfo } from "../../model/file-info.js";
+import { type FilePath, problemOfPath } from "../../model/path.js";
+import { bytesOf, type LiveEntry } from "../../volume/live-entries.js";
+import { type EntryType, NotPlainError, unless, type Volume } from "../../volume/volume.js";
+import { Directories } from "./directories.js";
+import type { Files } from "./files.js";
+
+/** Entries are handed on in runs, because a step of an asynchronous generator costs more than an entry. */
+const RUN_ENTRIES = 128;
+
+/** An entry of another program whose name no request can carry. Listings report it, and AdoptFile gives it a path. */
+export interface LeftOut {
+  readonly directory: FilePath | "";
+  /** The bytes of the name in the file system. */
+  readonly name: Uint8Array;
+  readonly type: EntryType;
+  /** What is wrong with the name, worded to follow "it". */
+  readonly problem: string;
+}
+
+export interface Page {
+  readonly files: FileInfo[];
+  readonly leftOut: LeftOut[];
+  /** The last path of this page, after which the next page begins; undefined on the last page. */
+  readonly next: Uint8Array | undefined;
+}
+
+export type Found = { readonly path: FilePath } | LeftOut;
+
+/** Lists live directories in pages. Paths are sorted by component, so a directory comes right before its content. */
+export class Listing {
+  private readonly directories: Directories;
+
+  constructor(
+    volume: Volume,
+    private readonly files: Files,
+    /** The most entries of one directory; a larger one is refused with LIMIT_EXCEEDED. */
+    entriesMax: number,
+  ) {
+    this.directories = new Directories(volume, entriesMax);
+  }
+
+  /** Returns up to `count` entries after `after`. Entries with unusable names count and are reported, never skipped. */
+  async page(
+    directory: FilePath | "",
+    options: { recursive: boolean; after: Uint8Array; count: number },
+  ): Promise<Page> {
+    const found: Found[] = [];
+    for await (const run of this.runsBelow(directory, options.recursive, options.after)) {
+      found.push(...run);
+      if (found.length > options.count) break;
+    }
+    const wanted = found.slice(0, options.count);
+    const paths = wanted.flatMap((each) => (isLeftOut(each) ? [] : [each.path]));
+    const files = (await this.files.peekAll(paths)).filter((info) => info !== undefined);
+    // Entries removed meanwhile are missing from the page. The next page begins after the last name that was found.
+    const last = found.length > options.count ? wanted.at(-1) : undefined;
+    return { files, leftOut: wanted.filter(isLeftOut), next: last && bytesOfPath(last) };
+  }
+
+  /** All paths below `directory` after `after` ("" for all), in order. Leaves out names that no request can carry. */
+  async *walk(directory: FilePath | "", recursive: boolean, after: string): AsyncGenerator<FilePath> {
+    for await (const each of this.entriesBelow(directory, recursive, Buffer.from(after)))
+      if (!isLeftOut(each)) yield each.path;
+  }
+
+  /** All entries below `directory` after the path `after`, in order, with those that no request can name. */
+  async *entriesBelow(directory: FilePath | "", recursive: boolean, after: Uint8Array): AsyncGenerator<Found> {
+    for await (const run of this.runsBelow(directory, recursive, after)) yield* run;
+  }
+
+  /** The same, several at a time. */
+  private runsBelow(directory: FilePath | "", recursive: boolean, after: Uint8Array): AsyncGenerator<Found[]> {
+    const within = directory === "" ? after : after.subarray(Buffer.byteLength(directory) + 1);
+    return this.below(directory, recursive, within.length === 0 ? [] : namesIn(within), true);
+  }
+
+  private async *below(
+    directory: FilePath | "",
+    recursive: boolean,
+    after: readonly Uint8Array[],
+    isTop: boolean,
+  ): AsyncGenerator<Found[]> {
+    const [from = NOTHING, ...rest] = after;
+    const entries = await this.entries(directory, from, isTop);
+    const run: Found[] = [];
+    for (const entry of entries) {
+      const isListed = entry === entries[0] && Buffer.compare(bytesOf(entry), from) === 0;
+      const found = inDirectory(directory, entry);
+      if (!isListed) run.push(found);
+      const isEntered = recursive && entry.type === "directory" && !isLeftOut(found);
+      if (isEntered || run.length === RUN_ENTRIES) yield run.splice(0);
+      if (isEntered) yield* this.below(found.path, true, isListed ? rest : [], false);
+    }
+    yield run;
+  }
+
+  private async entries(directory: FilePath | "", from: Uint8Array, isTop: boolean): Promise<readonly LiveEntry[]> {
+    try {
+      return (await unless(isTop ? [] : ["ENOENT", "ENOTDIR"], this.directories.read(directory, from))) ?? [];
+    } catch (error) {
+      if (error instanceof NotPlainError && !isTop) return [];
+      if (error instanceof NotPlainError) throw new PathNotPlainError({ path: directory, what: error.what });
+      if (error instanceof Error && "code" in error) {
+        if (error.code === "ENOENT") throw new PathNotFoundError({ path: directory });
+        if (error.code === "ENOTDIR") throw new PathNotPlainError({ path: directory, what: "file" });
+      }
+      throw error;
+    }
+  }
+}
+
+const NOTHING = new Uint8Array();
+const SLASH = "/".charCodeAt(0);
+
+export const isLeftOut = (found: Found): found is LeftOut => "problem" in found;
+
+/** Turns an entry of `directory` into a path, or says why no request can name it. */
+function inDirectory(directory: FilePath | "", entry: LiveEntry): Found {
+  const path = directory === "" ? entry.name : `${directory}/${entry.name}`;
+  const problem = (entry.bytes ? problemOfName(entry.bytes) : problemOfPath(entry.name)) ?? problemOfPath(path);
+  if (problem === undefined) return { path: path as FilePath };
+  return { directory, name: bytesOf(entry), type: entry.type, problem };
+}
+
+function bytesOfPath(found: Found): Uint8Array {
+  if (!isLeftOut(found)) return Buffer.from(found.path);
+  const { directory, name } = found;
+  return directory === "" ? name : Buffer.concat([Buffer.from(`${directory}/`), name]);
+}
+
+/** Splits a path into its components. */
+function namesIn(path: Uint8Array): Uint8Array[] {
+  const end = path.indexOf(SLASH);
+  return end < 0 ? [path] : [path.subarray(0, end), ...namesIn(path.subarray(end + 1))];
+}

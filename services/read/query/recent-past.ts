@@ -1,0 +1,55 @@
+import type { RevisionInfo } from "../../model/file-info.js";
+import type { FilePath } from "../../model/path.js";
+import type { Head } from "../../storage/protocol/heads.js";
+import { type Revisions, revisionsOf } from "./revisions.js";
+import { isPossible, type Point, type Then } from "./timeline.js";
+
+/** How many changes it goes back. For more, the index spares `Timeline` the walk from record to record. */
+const CHANGES_MAX = 4;
+
+/** A path on its way back to the point. */
+interface Walk {
+  /** Its place among the paths. */
+  readonly at: number;
+  readonly head: Head;
+  next: RevisionInfo | undefined;
+}
+
+/**
+ * `Timeline.at` for many paths, which go back together, one change at a time. It answers the usual case: the path is at
+ * rest, has changed a few times at most since the point, and its dates are possible. Ask `Timeline` for the others.
+ */
+export async function recentPast(
+  revisions: Pick<Revisions, "headsOf" | "basesOf">,
+  paths: readonly FilePath[],
+  point: Point,
+): Promise<(Then | undefined)[]> {
+  const thens: (Then | undefined)[] = paths.map(() => undefined);
+  if (point.operation) return thens;
+  let found = await revisions.headsOf(paths);
+  let walks = found.map((head, at): Walk | undefined => head && { at, head, next: undefined });
+  for (let changes = 1; ; changes++) {
+    const open: [Walk, Head][] = [];
+    for (const [index, walk] of walks.entries()) {
+      const from = found[index];
+      if (!walk || !from) continue;
+      const then = passed(walk, from, point);
+      if (then === "older") open.push([walk, from]);
+      else thens[walk.at] = then;
+    }
+    if (open.length === 0 || changes === CHANGES_MAX) return thens;
+    walks = open.map(([walk]) => walk);
+    found = await revisions.basesOf(open.map(([, { change }]) => change));
+  }
+}
+
+/** Goes back over the revisions of one change. Undefined at an impossible date. */
+function passed(walk: Walk, from: Head, point: Point): Then | "older" | undefined {
+  const { head } = walk;
+  for (const revision of revisionsOf(from.change.path, from).reverse()) {
+    if (!isPossible(revision, point.askedMs)) return undefined;
+    if (revision.timeMs <= point.timeMs) return { head, revision, next: walk.next, undated: undefined };
+    walk.next = revision;
+  }
+  return from.change.baseRevision > 0 ? "older" : { head, revision: undefined, next: walk.next, undated: undefined };
+}

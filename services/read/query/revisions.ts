@@ -1,0 +1,276 @@
+import { BackupVersionError, PathNotPlainError } from "../../errors/index.js";
+import { entriesOf, type RevisionEntry } from "../../index/redis/entries.js";
+import type { Index } from "../../index/redis/index.js";
+import type { Content } from "../../model/content.js";
+import type { RevisionInfo } from "../../model/file-info.js";
+import type { OperationId } from "../../model/operation.js";
+import { type FilePath, pathHash } from "../../model/path.js";
+import { changeOf, type OperationRecord, type PathChange } from "../../model/record.js";
+import { type Gap, gapAt } from "../../storage/journal/packed.js";
+import { type Batons, batonName, isFinished } from "../../storage/protocol/batons.js";
+import { type Head, type Heads, ignoreMissing, isDamage, MissingRecordError } from "../../storage/protocol/heads.js";
+import type { Resolver } from "../../storage/protocol/resolver.js";
+import type { Files } from "./files.js";
+import { RevisionRemovedError } from "./removed.js";
+
+/** How many records of a page are read at the same time. */
+const READ_PARALLEL = 16;
+const BACK_PAGE_MAX = 256;
+/** How often the baton of a busy path is read again when its owner has changed and has not committed yet. */
+const LOOKS_MAX = 16;
+
+/**
+ * Reads the history of paths. A path's baton names the head, and each record names the one before it. The index only
+ * saves walking that chain through the journals, and whatever it lacks is read from there (I8).
+ */
+export class Revisions {
+  constructor(
+    private readonly index: Index,
+    private readonly batons: Batons,
+    private readonly heads: Heads,
+    private readonly resolver: Resolver,
+    private readonly files: Files,
+  ) {}
+
+  /** The newest committed change of `path`; undefined when the service never changed it. */
+  async head(path: FilePath): Promise<Head | undefined> {
+    const hash = pathHash(path);
+    let baton = await this.batons.see(hash);
+    for (let looks = 1; baton && !isFinished(baton) && looks < LOOKS_MAX; looks++) {
+      const decided = await this.decidedBy(baton.owner, path);
+      if (decided) return decided;
+      // When the owner's incarnation was closed meanwhile, its names are gone and do not tell whether it committed. But
+      // the baton was passed on before that. So the answer counts only if the baton is still the same.
+      const now = await this.batons.look(hash);
+      if (now && batonName(now) === batonName(baton)) break;
+      baton = now;
+    }
+    try {
+      return baton && (await this.heads.headAt(path, baton.last));
+    } catch (error) {
+      // Since the look, the path may have changed and retention may have removed what was its head (H6).
+      const now = error instanceof MissingRecordError && (await this.batons.look(hash));
+      if (!now || now.last === baton?.last) throw error;
+      return await this.head(path);
+    }
+  }
+
+  /** The heads of many paths, by few trips. Where an answer is missing, `head` has it. See `Journals.findAll`. */
+  async headsOf(paths: readonly FilePath[]): Promise<(Head | undefined)[]> {
+    const batons = await this.batons.seeFinished(paths.map(pathHash));
+    return await this.heads.headsAt(batons.map((baton, at) => baton && { operation: baton.last, path: paths[at]! }));
+  }
+
+  /** As `headsOf`, for the change right before each of `changes`. Undefined also where retention has removed it. */
+  async basesOf(changes: readonly PathChange[]): Promise<(Head | undefined)[]> {
+    const gaps = await this.heads.gapsOfAll(changes.map(({ path }) => path));
+    return await this.heads.headsAt(
+      changes.map(({ path, baseOperation: operation, baseRevision: revision }, at) =>
+        gaps[at]?.some(({ last }) => last >= revision - 1) ? undefined : { operation, path, revision },
+      ),
+    );
+  }
+
+  /** The change of `path` by `owner`; undefined when it has not committed, or does not change this path. */
+  private async decidedBy(owner: OperationId, path: FilePath): Promise<Head | undefined> {
+    if (!(await this.resolver.hasCommitted(owner))) return undefined;
+    // Deletions and changes of several paths commit before they are published. The change is published here first,
+    // because a caller that hears of it must not find the old file. If that fails, the change is reported all the same.
+    await this.resolver.finish(owner, path).catch(() => undefined);
+    return this.heads.headAt(path, owner).catch(ignoreMissing);
+  }
+
+  /** Up to `count` revisions, newest first, below revision `before` (0 for all). Throws PATH_NOT_FOUND. */
+  async page(path: FilePath, before: number, count: number): Promise<{ revisions: RevisionInfo[]; more: boolean }> {
+    const revisions: RevisionInfo[] = [];
+    for await (const some of this.newest(path, before, count)) revisions.push(...some);
+    return { revisions, more: await this.hasOlder(path, revisions.at(-1)?.revision ?? 1) };
+  }
+
+  /** Whether a revision before `revision` is kept. */
+  async hasOlder(path: FilePath, revision: number): Promise<boolean> {
+    return revision > 1 && keptBelow(await this.heads.gapsOf(path), revision, 1).length > 0;
+  }
+
+  /**
+   * Like `page`, but yields a few revisions at a time. Each holds its whole record, which may have a megabyte, so a
+   * caller that needs less than that can drop them as it goes (I14).
+   */
+  async *newest(path: FilePath, before: number, count: number): AsyncGenerator<RevisionInfo[]> {
+    const head = await this.head(path);
+    if (!head) {
+      // `stat` throws when nothing is there. A file that the service never changed has no revisions yet.
+      const { type } = await this.files.stat(path);
+      if (type !== "file") throw new PathNotPlainError({ path, what: type });
+      return;
+    }
+    yield* this.below(head, Math.min(before > 0 ? before : Number.POSITIVE_INFINITY, head.change.revision + 1), count);
+  }
+
+  /** All kept revisions from `head` on, newest first. It reads little at first, since most callers need only a few. */
+  async *back(path: FilePath, head: Head | undefined): AsyncGenerator<RevisionInfo> {
+    if (!head) return;
+    yield* revisionsOf(path, head).reverse();
+    let from = head;
+    for (let before = head.change.baseRevision + 1, count = 1; before > 1; count = Math.min(BACK_PAGE_MAX, 4 * count)) {
+      const page = this.below(from, before, count);
+      before = 0;
+      for await (const some of page)
+        for (const each of some) {
+          yield each;
+          before = each.revision;
+          from = headOf(each);
+        }
+    }
+  }
+
+  /** Up to `count` kept revisions below `before`, none of which is newer than `head`. */
+  private async *below(head: Head, before: number, count: number): AsyncGenerator<RevisionInfo[]> {
+    const { path } = head.change;
+    const wanted = keptBelow(await this.heads.gapsOf(path), before, count);
+    const cached = this.cached(head, wanted);
+    if (cached) return yield cached;
+    const [newest = 0] = wanted;
+    const known =
+      wanted.length > 1 ? await this.index.revisions(path, newest, count).catch(() => undefined) : undefined;
+    let from = head;
+    let missed = 0;
+    for (let at = 0; at < wanted.length; at += READ_PARALLEL) {
+      const some = wanted.slice(at, at + READ_PARALLEL);
+      const reads = some.map((revision) => this.full(path, revision, from, known?.get(revision)).catch(ignoreRemoved));
+      const found = (await Promise.all(reads)).flat();
+      missed += some.length - found.length;
+      yield found;
+      // The next revisions are older, so a walk along the chain can begin here instead of at the head.
+      const last = found.at(-1);
+      if (last) from = headOf(last);
+    }
+    if (missed > 0) yield* this.below(from, wanted.at(-1) ?? 0, missed);
+  }
+
+  /** The `wanted` revisions if they are the newest ones and all in memory, as those of a busy path are. */
+  private cached(head: Head, wanted: readonly number[]): RevisionInfo[] | undefined {
+    const found: RevisionInfo[] = [];
+    for (const at of this.heads.cachedFrom(head))
+      for (const info of revisionsOf(head.change.path, at).reverse()) {
+        if (info.revision !== wanted[found.length]) return undefined;
+        if (found.push(info) === wanted.length) return found;
+      }
+    return undefined;
+  }
+
+  /** Reads one revision from its record. `hint` is the operation that the index names for it, which may be wrong. */
+  private async full(path: FilePath, revision: number, head: Head, hint?: OperationId): Promise<RevisionInfo> {
+    const hinted = hint && (await this.heads.headAt(path, hint, revision).catch(ignoreMissing));
+    const entry = hinted && entryOf(hinted, revision);
+    const found = hinted && entry ? { entry, ...hinted } : await this.fromChain(path, revision, head);
+    return infoOf(path, found);
+  }
+
+  /** Finds one revision; 0 means the newest. Throws BACKUP_VERSION when the path has no such revision. */
+  async find(path: FilePath, revision: number): Promise<RevisionInfo> {
+    const head = await this.head(path);
+    const wanted = revision === 0 ? (head?.change.revision ?? 0) : revision;
+    if (!head || wanted < 1 || wanted > head.change.revision) throw new BackupVersionError({ path, revision });
+    const newest = entryOf(head, wanted);
+    if (newest) return infoOf(path, { entry: newest, ...head });
+    await this.refuseRemoved(path, wanted);
+    return await this.full(path, wanted, head);
+  }
+
+  private async refuseRemoved(path: FilePath, revision: number): Promise<void> {
+    const gap = gapAt(await this.heads.gapsOf(path), revision);
+    if (gap) throw new RevisionRemovedError(path, gap, revision);
+  }
+
+  /** The removed revisions right before `revision`; undefined when the one before it is kept. */
+  async gapBefore(path: FilePath, revision: number): Promise<Gap | undefined> {
+    return gapAt(await this.heads.gapsOf(path), revision - 1);
+  }
+
+  /** Finds the record that made `revision`: by the index if its answer fits the record, otherwise along the chain. */
+  private async fromChain(path: FilePath, revision: number, head: Head): Promise<Found> {
+    const newest = entryOf(head, revision);
+    if (newest) return { entry: newest, ...head };
+    if (head.change.baseRevision === revision) {
+      const base = await this.heads.headAt(path, head.change.baseOperation, revision).catch(ignoreMissing);
+      const entry = base && entryOf(base, revision);
+      if (entry) return { entry, ...base };
+    }
+    const near = await this.index.revisions(path, revision + 1, 2).catch(() => new Map<number, OperationId>());
+    for (const operation of [near.get(revision), near.get(revision + 1)]) {
+      const hinted = operation && (await this.heads.headAt(path, operation, revision).catch(ignoreMissing));
+      const entry = hinted && entryOf(hinted, revision);
+      if (entry) return { entry, ...hinted };
+    }
+    const from = (await this.heads.packedAt(path, revision).catch(ignoreDamage)) ?? head;
+    for (
+      let at: Head | undefined = from;
+      at && at.change.revision >= revision;
+      at = await this.heads.before(at.change)
+    ) {
+      const entry = entryOf(at, revision);
+      if (entry) return { entry, ...at };
+    }
+    await this.refuseRemoved(path, revision);
+    throw new BackupVersionError({ path, revision });
+  }
+}
+
+const entryOf = ({ record, change }: Head, revision: number): RevisionEntry | undefined =>
+  entriesOf(record, change).find((entry) => entry.revision === revision);
+
+const headOf = ({ path, record }: RevisionInfo): Head => ({ record, change: changeOf(record, path) as PathChange });
+
+interface Found {
+  readonly entry: RevisionEntry;
+  readonly record: OperationRecord;
+  readonly change: PathChange;
+}
+
+const infoOf = (path: FilePath, { entry, record, change }: Found): RevisionInfo => ({
+  path,
+  revision: entry.revision,
+  kind: entry.kind,
+  operation: entry.operation,
+  timeMs: entry.timeMs,
+  sizeBytes: entry.sizeBytes,
+  mode: entry.mode,
+  mtimeNs: entry.mtimeNs,
+  sha256: entry.sha256.length > 0 ? entry.sha256 : undefined,
+  record,
+  content: contentOf(change, entry.revision),
+});
+
+/** The revisions that one change added, oldest first: a change from outside that it found, then its own. */
+export const revisionsOf = (path: FilePath, { record, change }: Head): RevisionInfo[] =>
+  entriesOf(record, change).map((entry) => infoOf(path, { entry, record, change }));
+
+/** The content of `revision`, which is the change's own or that of the change from outside that it found. */
+function contentOf(change: PathChange, revision: number): Content | undefined {
+  if (revision === change.revision) return change.content;
+  return change.external?.deleted === false ? change.external.content : undefined;
+}
+
+/** A damaged pack need not be the one that is asked for. If it is, the walk along the chain meets it again. */
+function ignoreDamage(error: unknown): undefined {
+  if (!isDamage(error)) throw error;
+  return undefined;
+}
+
+/** Retention has removed the revision since the look at the gaps. */
+function ignoreRemoved(error: unknown): [] {
+  if (!(error instanceof RevisionRemovedError)) throw error;
+  return [];
+}
+
+/** Up to `count` revisions below `before` that lie in no gap, newest first. */
+function keptBelow(gaps: readonly Gap[], before: number, count: number): number[] {
+  const kept: number[] = [];
+  for (let revision = before - 1; revision > 0 && kept.length < count; revision--) {
+    const gap = gapAt(gaps, revision);
+    if (gap) revision = gap.first;
+    else kept.push(revision);
+  }
+  return kept;
+}

@@ -1,0 +1,107 @@
+import type { RevisionInfo } from "../../model/file-info.js";
+import { partsOf } from "../../model/operation.js";
+import type { FilePath } from "../../model/path.js";
+import { changeOf, type OperationRecord } from "../../model/record.js";
+import { journalDirectory } from "../../storage/journal/position.js";
+import { DIFFERENCE_MS_MAX } from "../../storage/protocol/clock.js";
+import type { Head } from "../../storage/protocol/heads.js";
+import type { Volume } from "../../volume/volume.js";
+import { RevisionRemovedError } from "./removed.js";
+import type { Revisions } from "./revisions.js";
+
+/** A point in the past to which a restore goes back. */
+export interface Point {
+  readonly timeMs: number;
+  /** When the restore was requested. Every revision that exists by then was made before, whatever its date says. */
+  readonly askedMs: number;
+  /** When given, the paths that this operation changed go back to exactly what it left. */
+  readonly operation?: OperationRecord | undefined;
+}
+
+/** What a path held at a point. */
+export interface Then {
+  /** The newest change of the path at present. */
+  readonly head?: Head | undefined;
+  /** The newest revision at that point; undefined when the path had none yet. */
+  readonly revision: RevisionInfo | undefined;
+  /** The revision after that one. */
+  readonly next: RevisionInfo | undefined;
+  /** The newest revision with an impossible date that may have been made before the point, or after it. */
+  readonly undated: RevisionInfo | undefined;
+}
+
+/** No revision is older than Safefile. An earlier date comes from a host whose clock was reset while it was off. */
+export const FIRST_MS = Date.UTC(2025, 0, 1);
+
+/**
+ * Finds what paths held at a point in time. Numbers give the order of revisions. Their dates come from the clocks of
+ * many hosts, any of which may have been wrong for a while. So a revision counts as made no later than the one after
+ * it, and one with an impossible date as made at the same time as the one after it.
+ */
+export class Timeline {
+  constructor(
+    private readonly revisions: Pick<Revisions, "head" | "back" | "gapBefore">,
+    /** The times of its files help to date revisions whose own date is impossible. */
+    private readonly volume?: Pick<Volume, "control" | "list" | "peek" | "stat">,
+  ) {}
+
+  /** Throws RevisionRemovedError if retention has removed the revision of that point: an older one would be wrong. */
+  async at(path: FilePath, point: Point): Promise<Then> {
+    const head = await this.revisions.head(path);
+    const named = point.operation && changeOf(point.operation, path)?.revision;
+    let next: RevisionInfo | undefined;
+    let undated: RevisionInfo | undefined;
+    const refuseRemoved = async (older: number): Promise<void> => {
+      const gap = next && next.revision > older + 1 && (await this.revisions.gapBefore(path, next.revision));
+      if (gap && (named === undefined ? gap.fromMs <= point.timeMs : gap.first <= named))
+        throw new RevisionRemovedError(path, gap);
+    };
+    for await (const revision of this.revisions.back(path, head)) {
+      await refuseRemoved(revision.revision);
+      const datedMs = isPossible(revision, point.askedMs) ? revision.timeMs : await this.publishedMs(revision, head);
+      // Without a possible date, only a bound is known: the last write to the journal that holds the revision.
+      const madeMs = datedMs ?? Math.min(point.askedMs, await this.journaledMs(revision));
+      const isMade = named === undefined ? madeMs <= point.timeMs : revision.revision <= named;
+      if (isMade) return { head, revision, next, undated };
+      if (datedMs === undefined && named === undefined) undated ??= revision;
+      next = revision;
+    }
+    await refuseRemoved(0);
+    return { head, revision: undefined, next, undated };
+  }
+
+  /** The time right after `record` committed. A later revision with an earlier date shows that its clock was ahead. */
+  async timeOf(record: OperationRecord, nowMs: number): Promise<number> {
+    let timeMs = record.timeMs > nowMs + DIFFERENCE_MS_MAX ? nowMs : record.timeMs;
+    for (const { path, revision: made } of record.changes)
+      for await (const revision of this.revisions.back(path, await this.revisions.head(path))) {
+        if (revision.revision <= made) break;
+        if (isPossible(revision, nowMs)) timeMs = Math.min(timeMs, revision.timeMs);
+      }
+    return timeMs;
+  }
+
+  /** When the revision was published, if it is the live file: the file's change time, which programs cannot set. */
+  private async publishedMs({ revision }: RevisionInfo, head: Head | undefined): Promise<number | undefined> {
+    if (!head?.change.content || head.change.revision !== revision) return undefined;
+    const stats = await this.volume?.peek(head.change.path).catch(() => undefined);
+    const isHead = stats?.inode === head.change.inode && stats.mtimeNs === head.change.mtimeNs;
+    const madeMs = isHead ? Number(stats.ctimeNs / 1_000_000n) : 0;
+    return madeMs >= FIRST_MS ? madeMs : undefined;
+  }
+
+  /** When the journal that holds the revision was last written. The revision was made no later than that. */
+  private async journaledMs({ record }: RevisionInfo): Promise<number> {
+    const { volume } = this;
+    if (!volume) return Number.POSITIVE_INFINITY;
+    const directory = journalDirectory(partsOf(record.operation).incarnation);
+    const newest = (await volume.list(volume.control(directory)))?.sort().at(-1);
+    const stats = newest && (await volume.stat(volume.control(`${directory}/${newest}`)));
+    const writtenMs = stats ? Number(stats.mtimeNs / 1_000_000n) : 0;
+    return writtenMs >= FIRST_MS ? writtenMs : Number.POSITIVE_INFINITY;
+  }
+}
+
+/** Whether a date can be right. A file that another program wrote may be older than Safefile. */
+export const isPossible = ({ timeMs, kind }: RevisionInfo, nowMs: number): boolean =>
+  timeMs <= nowMs + DIFFERENCE_MS_MAX && (timeMs >= FIRST_MS || kind === "EXTERNAL");

@@ -1,0 +1,68 @@
+import { LRUCache } from "lru-cache";
+import type { OperationId } from "../../model/operation.js";
+import { type FilePath, pathHash } from "../../model/path.js";
+import { gapAt } from "../../storage/journal/packed.js";
+import { type Head, type Heads, MissingRecordError } from "../../storage/protocol/heads.js";
+import type { Revisions } from "../query/revisions.js";
+
+/** How many operations are remembered as part of their path's history. They stay part of it, so entries stay valid. */
+const PROVEN_MAX = 100_000;
+/** How often the head is read until it is as new as the hint. A network file system's cache may show an older one. */
+const LOOKS_MAX = 10;
+const LOOK_MS = 50;
+
+/** Looks up on the volume the changes that Redis announced, since Redis may be wrong (I8). */
+export class Chains {
+  private readonly proven = new LRUCache<string, true>({ max: PROVEN_MAX });
+
+  constructor(
+    private readonly revisions: Pick<Revisions, "head">,
+    private readonly heads: Pick<Heads, "headAt" | "gapsOf">,
+  ) {}
+
+  /** The change that made `revision` of `path`; undefined when `operation` is not in the path's history. */
+  async find(path: FilePath, operation: OperationId, revision: number): Promise<Head | undefined> {
+    const found = await this.heads.headAt(path, operation, revision).catch(async (error: unknown) => {
+      // A revision that retention has removed did happen, so the watch must report that it misses one.
+      if (!(error instanceof MissingRecordError) || gapAt(await this.heads.gapsOf(path), revision)) throw error;
+      return undefined;
+    });
+    if (found?.change.revision !== revision) return undefined;
+    if (this.proven.has(keyOf(path, operation))) return found;
+    for (let look = 1; ; look++) {
+      const head = await this.revisions.head(path);
+      if (head && head.change.revision >= revision)
+        return (await this.leadsTo(head, operation, revision)) ? found : undefined;
+      if (look === LOOKS_MAX) return undefined;
+      await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
+    }
+  }
+
+  private async leadsTo(head: Head, operation: OperationId, revision: number): Promise<boolean> {
+    const { path } = head.change;
+    const met: string[] = [];
+    for (let at: Head | undefined = head; at && at.change.revision >= revision; at = await this.before(at)) {
+      met.push(keyOf(path, at.record.operation));
+      if (at.record.operation !== operation) continue;
+      for (const each of met) this.proven.set(each, true);
+      return true;
+    }
+    return false;
+  }
+
+  /** The changes between revision `after` and `head`, oldest first; undefined when there are more than `countMax`. */
+  async between(after: number, head: Head, countMax: number): Promise<Head[] | undefined> {
+    const found: Head[] = [];
+    for (let at = await this.before(head); at && at.change.revision > after; at = await this.before(at)) {
+      if (found.length === countMax) return undefined;
+      found.push(at);
+    }
+    return found.reverse();
+  }
+
+  private before({ change }: Head): Promise<Head | undefined> {
+    return this.heads.headAt(change.path, change.baseOperation, change.baseRevision);
+  }
+}
+
+const keyOf = (path: FilePath, operation: OperationId): string => `${operation} ${pathHash(path)}`;

@@ -1,0 +1,125 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import {
+  type ChangeHint,
+  type ChangesPage,
+  type ChangesTail,
+  type Position,
+  sameLog,
+} from "../../index/redis/changes.js";
+
+/** Receives changes from the feed. Its methods must not block, since the feed serves all watches of the replica. */
+export interface Listener {
+  /** Receives new changes. With them, the listener has received everything up to `position`. */
+  hear(hints: readonly ChangeHint[], position: Position): void;
+  /** Reports a gap: changes up to `position` may be missing. The feed continues after it. */
+  miss(position: Position): void;
+}
+
+/** The part of the index that the feed uses. */
+export interface ChangesSource {
+  followChanges(waitMsMax: number): Pick<ChangesTail, "end" | "after" | "close">;
+  /** Called when the index is missing, so that a replica rebuilds it. */
+  onMissing(): void;
+}
+
+const PAGE_MAX = 1_000;
+/** How long one read waits for changes. A rebuild of the index is noticed between two reads. */
+const WAIT_MS = 500;
+const RETRY_MS = 100;
+
+/**
+ * Follows the log of changes in Redis once for all watches of this replica.
+ *
+ *     idle       no listeners, no connection; `listen` starts `follow`
+ *     starting   `position` is undefined until Redis has named the end of its log; `listen` waits for `begun`
+ *     following  `tell` passes on each page; `begin` reports a gap when a rebuild or a restart of Redis made a new log
+ *     failing    `answering` is false; the log is read again until Redis answers
+ *
+ * When the last listener has left, the feed is idle again.
+ */
+export class Feed {
+  private readonly listeners = new Set<Listener>();
+  private position: Position | undefined;
+  private begun = Promise.withResolvers<void>();
+  private running: Promise<void> | undefined;
+  private answering = false;
+
+  constructor(
+    private readonly source: ChangesSource,
+    private readonly onError: (error: unknown) => void,
+  ) {}
+
+  /** Whether the last read from Redis succeeded, so that silence means that nothing has changed. */
+  get isCurrent(): boolean {
+    return this.answering;
+  }
+
+  /** Sends `listener` all changes after the returned position, until that is disposed. */
+  async listen(listener: Listener, signal: AbortSignal): Promise<Position & Disposable> {
+    this.listeners.add(listener);
+    const end = (): void => void this.listeners.delete(listener);
+    this.running ??= this.follow();
+    const left = Promise.withResolvers<void>();
+    signal.addEventListener("abort", () => left.resolve(), { once: true });
+    if (signal.aborted) left.resolve();
+    await Promise.race([this.begun.promise, left.promise]);
+    if (!this.position) {
+      end();
+      throw signal.reason;
+    }
+    return { ...this.position, [Symbol.dispose]: end };
+  }
+
+  private async follow(): Promise<void> {
+    const tail = this.source.followChanges(WAIT_MS);
+    try {
+      while (this.listeners.size > 0) {
+        try {
+          await this.look(tail);
+        } catch (error) {
+          if (this.answering) this.onError(error);
+          this.answering = false;
+          await sleep(RETRY_MS);
+        }
+      }
+    } finally {
+      tail.close();
+      this.position = undefined;
+      this.answering = false;
+      this.begun = Promise.withResolvers();
+      this.running = undefined;
+    }
+  }
+
+  private async look(tail: Pick<ChangesTail, "end" | "after">): Promise<void> {
+    const page = this.position && (await tail.after(this.position, PAGE_MAX, WAIT_MS));
+    if (page) this.tell(page);
+    else await this.begin(tail);
+  }
+
+  private tell({ hints, position, missed }: ChangesPage): void {
+    this.answering = true;
+    this.position = position;
+    for (const listener of this.listeners) {
+      if (missed) listener.miss({ ...position, sequence: (hints[0]?.sequence ?? position.sequence + 1) - 1 });
+      listener.hear(hints, position);
+    }
+  }
+
+  /** Starts at the end of the log. When it replaced an older log, the changes between the two are lost: a gap. */
+  private async begin(tail: Pick<ChangesTail, "end">): Promise<void> {
+    const position = await tail.end();
+    if (!position) {
+      this.answering = false;
+      this.source.onMissing();
+      await sleep(RETRY_MS);
+      return;
+    }
+    const before = this.position;
+    this.answering = true;
+    if (before && sameLog(before, position)) return;
+    this.position = position;
+    if (!before) this.begun.resolve();
+    else for (const listener of this.listeners) listener.miss(position);
+  }
+}

@@ -1,0 +1,166 @@
+import { LRUCache } from "lru-cache";
+import { IndexUnavailableError } from "../../errors/index.js";
+import { type ChangeHint, type ChangesReader, type Position, sameLog } from "../../index/redis/changes.js";
+import type { RevisionInfo } from "../../model/file-info.js";
+import type { FilePath } from "../../model/path.js";
+import { type Head, isDamage } from "../../storage/protocol/heads.js";
+import { revisionsOf } from "../query/revisions.js";
+import type { Chains } from "./chains.js";
+import type { Feed } from "./feed.js";
+import { Inbox } from "./inbox.js";
+import { covers, type Scope } from "./scope.js";
+
+/** `position` becomes the event's resume token: a later watch continues after it. */
+export type WatchEvent =
+  | { readonly kind: "change"; readonly position: Position; readonly revision: RevisionInfo }
+  | { readonly kind: "gap" | "heartbeat"; readonly position: Position };
+
+/** For how many paths one watch remembers the last revision that it sent. */
+const SENT_MAX = 10_000;
+/** How many missing revisions are filled in before an announced one. With more, the watch reports a gap. */
+const FILLED_MAX = 1_000;
+const PAGE_MAX = 500;
+
+/**
+ * One watch. Sends each path's revisions in their order, in three steps:
+ *
+ *     catch up   with a resume token, `catchUp` reads the log in Redis from there to its end
+ *     join       the feed begins to fill the inbox, and `pages` reads what lies between the two
+ *     follow     `run` takes changes from the inbox, and sends heartbeats while it is empty
+ *
+ * A gap at any step means that changes may be missing, and that the caller has to list the files again.
+ */
+export class Watcher {
+  private readonly inbox: Inbox;
+  private readonly sent = new LRUCache<FilePath, number>({ max: SENT_MAX });
+
+  constructor(
+    private readonly feed: Feed,
+    private readonly changes: ChangesReader,
+    private readonly chains: Chains,
+    private readonly scope: Scope,
+    private readonly limits: { readonly watchBufferMax: number; readonly watchHeartbeatMs: number },
+    private readonly onError: (error: unknown) => void,
+  ) {
+    this.inbox = new Inbox(scope, limits.watchBufferMax);
+  }
+
+  async *run(from: Position | undefined, signal: AbortSignal): AsyncGenerator<WatchEvent> {
+    const at = from && (yield* this.catchUp(from, signal));
+    using heard = await this.feed.listen(this.inbox, signal);
+    // Without a token, the watch begins at the end of the log. The feed may be behind and still send older changes.
+    let { position } = at ? { position: at } : await this.now();
+    if (at) {
+      // Reads what lies between the last page and the start of the feed. Later changes are in the inbox.
+      const missing = sameLog(at, heard) ? yield* this.pages(at, signal, heard.sequence) : undefined;
+      position = missing ?? { generation: heard.generation, run: heard.run, sequence: heard.sequence };
+      if (!missing) yield this.gap(position);
+    }
+    yield { kind: "heartbeat", position };
+    const begin = position;
+    const { watchHeartbeatMs } = this.limits;
+    while (!signal.aborted) {
+      const arrival = this.inbox.take();
+      if (!arrival) {
+        const quietSinceMs = performance.now();
+        await this.inbox.wait(watchHeartbeatMs, signal);
+        // A change may have arrived since the wait ended. A heartbeat's token would point past it and skip it.
+        if (signal.aborted || !this.inbox.isEmpty || performance.now() - quietSinceMs < watchHeartbeatMs) continue;
+        const quiet = this.inbox.position ?? begin;
+        // While Redis does not answer, silence does not mean that nothing has changed, so no heartbeat is sent.
+        if (this.feed.isCurrent) yield { kind: "heartbeat", position: later(begin, quiet) };
+      } else if ("gap" in arrival) yield this.gap(arrival.gap);
+      else {
+        const { generation, run } = this.inbox.position ?? begin;
+        const isOld = sameLog(begin, { generation, run, sequence: 0 }) && arrival.hint.sequence <= begin.sequence;
+        if (!isOld) yield* this.tell(arrival.hint, { generation, run, sequence: arrival.hint.sequence });
+      }
+    }
+  }
+
+  /** Sends what the log holds after the token `from`, and returns the position reached. */
+  private async *catchUp(from: Position, signal: AbortSignal): AsyncGenerator<WatchEvent, Position> {
+    const { position: end } = await this.now();
+    if (sameLog(from, end) && from.sequence <= end.sequence) {
+      const reached = yield* this.pages(from, signal, end.sequence);
+      if (reached) return reached;
+    }
+    // The token belongs to an older log, or its position does not exist in this one.
+    const { position } = await this.now();
+    yield this.gap(position);
+    return position;
+  }
+
+  /** Sends the changes from `from` up to `until`. Returns undefined when the log was replaced meanwhile. */
+  private async *pages(
+    from: Position,
+    signal: AbortSignal,
+    until: number,
+  ): AsyncGenerator<WatchEvent, Position | undefined> {
+    let position = from;
+    while (position.sequence < until && !signal.aborted) {
+      const page = await this.changes.after(position, PAGE_MAX);
+      if (!page) return undefined;
+      if (page.missed) yield this.gap({ ...position, sequence: (page.hints[0]?.sequence ?? until + 1) - 1 });
+      for (const hint of page.hints) {
+        if (hint.sequence > until) return { ...position, sequence: until };
+        if (covers(this.scope, hint.path)) yield* this.tell(hint, { ...position, sequence: hint.sequence });
+      }
+      if (page.position.sequence === position.sequence) return position;
+      position = page.position;
+    }
+    return position;
+  }
+
+  private async now(): Promise<{ position: Position }> {
+    const position = await this.changes.end();
+    if (!position) throw new IndexUnavailableError();
+    return { position };
+  }
+
+  /** After a gap the caller lists the files again, so the memory of what was sent to it starts anew. */
+  private gap(position: Position): WatchEvent {
+    this.sent.clear();
+    return { kind: "gap", position };
+  }
+
+  /** Reads the announced change from the volume and sends it, after revisions of its path that were not sent yet. */
+  private async *tell(hint: ChangeHint, position: Position): AsyncGenerator<WatchEvent> {
+    const { path } = hint;
+    const last = this.sent.get(path);
+    if (last !== undefined && hint.revision <= last) return;
+    let revisions: RevisionInfo[] | undefined;
+    try {
+      const head = await this.chains.find(path, hint.operation, hint.revision);
+      if (!head) {
+        this.onError(
+          new Error(
+            `the index names operation ${hint.operation} for revision ${hint.revision} of a path, but the path's history does not; the change was not sent to watches`,
+          ),
+        );
+        return;
+      }
+      const before = last === undefined ? [] : await this.chains.between(last, head, FILLED_MAX);
+      if (!before) yield this.gap({ ...position, sequence: position.sequence - 1 });
+      revisions = [...(before ?? []), head].flatMap((each: Head) => revisionsOf(path, each));
+    } catch (error) {
+      if (!isDamage(error)) throw error;
+      // A damaged record becomes an incident elsewhere. This caller gets a gap, so that it lists the files itself.
+      this.onError(error);
+      yield this.gap(position);
+      return;
+    }
+    const due = revisions.filter(({ revision }) => revision > (last ?? 0));
+    for (const [at, revision] of due.entries()) {
+      // All these revisions belong to one position of the log. The tokens of all but the last point before it, so that
+      // a watch that resumes in the middle gets all of them again and misses none.
+      const sequence = position.sequence - (at < due.length - 1 ? 1 : 0);
+      this.sent.set(path, revision.revision);
+      yield { kind: "change", position: { ...position, sequence }, revision };
+    }
+  }
+}
+
+/** The later of two positions; in different logs, `now`. */
+const later = (begin: Position, now: Position): Position =>
+  sameLog(begin, now) && begin.sequence > now.sequence ? begin : now;

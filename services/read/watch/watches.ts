@@ -1,0 +1,64 @@
+import { DrainingError, IndexUnavailableError, OverloadedError } from "../../errors/index.js";
+import type { ChangesReader, Position } from "../../index/redis/changes.js";
+import type { Chains } from "./chains.js";
+import type { Feed } from "./feed.js";
+import type { Scope } from "./scope.js";
+import { type WatchEvent, Watcher } from "./watcher.js";
+
+export interface WatchLimits {
+  readonly watchersMax: number;
+  readonly watchBufferMax: number;
+  readonly watchHeartbeatMs: number;
+  /** How long Redis may take until a watch sends its first event. */
+  readonly indexTimeoutMs: number;
+}
+
+/** Runs the WatchFiles calls of this replica, up to their limit. */
+export class Watches {
+  private underWay = 0;
+  private readonly leaving = new AbortController();
+
+  constructor(
+    private readonly feed: Feed,
+    private readonly changes: ChangesReader,
+    private readonly chains: Chains,
+    private readonly limits: WatchLimits,
+    private readonly onError: (error: unknown) => void,
+    /** Resolves when the log in Redis has all that this replica has acknowledged. */
+    private readonly caughtUp: (signal: AbortSignal) => Promise<void>,
+  ) {}
+
+  /** Yields the changes in `scope` after `from`, or new ones only, until `signal` is aborted. */
+  async *watch(scope: Scope, from: Position | undefined, signal: AbortSignal): AsyncGenerator<WatchEvent> {
+    const { watchersMax, indexTimeoutMs } = this.limits;
+    if (this.leaving.signal.aborted) throw new DrainingError();
+    if (this.underWay >= watchersMax) throw new OverloadedError({ what: "watches of files", limit: watchersMax });
+    this.underWay += 1;
+    const ended = new AbortController();
+    const end = (): void => ended.abort(this.leaving.signal.aborted ? new DrainingError() : signal.reason);
+    for (const each of [signal, this.leaving.signal]) each.addEventListener("abort", end, { once: true });
+    if (signal.aborted) end();
+    const slow = setTimeout(() => ended.abort(new IndexUnavailableError()), indexTimeoutMs);
+    try {
+      // Otherwise a new watch would report changes that its caller made just before.
+      if (!from) await this.caughtUp(ended.signal);
+      const watcher = new Watcher(this.feed, this.changes, this.chains, scope, this.limits, this.onError);
+      for await (const event of watcher.run(from, ended.signal)) {
+        clearTimeout(slow);
+        yield event;
+      }
+      if (ended.signal.aborted) throw ended.signal.reason;
+    } finally {
+      clearTimeout(slow);
+      for (const each of [signal, this.leaving.signal]) each.removeEventListener("abort", end);
+      this.underWay -= 1;
+      // Ends waits of the watcher that are still pending.
+      ended.abort(signal.reason);
+    }
+  }
+
+  /** Ends all watches and refuses new ones, so that their callers resume on another replica. */
+  close(): void {
+    this.leaving.abort();
+  }
+}

@@ -1,0 +1,327 @@
+import type { Logger } from "pino";
+import { type Access, openAccess } from "../access/access.js";
+import { openRedisLogin } from "../access/redis-login.js";
+import type { Drains } from "../api/admin/drain-replica.js";
+import { adminService } from "../api/admin/service.js";
+import { Copies } from "../api/file-ops/copies.js";
+import { fileOpsService } from "../api/file-ops/service.js";
+import { Calls } from "../api/grpc/call.js";
+import { withinShare } from "../api/grpc/caller-limits.js";
+import { Server, type Services } from "../api/grpc/server.js";
+import { lockService } from "../api/locks/service.js";
+import { type Gate, Mutations } from "../api/mutations.js";
+import { Reading } from "../api/reading.js";
+import { recoveryService } from "../api/recovery/service.js";
+import type { Config } from "../config/config.js";
+import { NamedFiles } from "../config/named-files.js";
+import { meaningOf, type SafeOperationError } from "../errors/index.js";
+import { Verifier } from "../history/verify/verifier.js";
+import { Index } from "../index/redis/index.js";
+import type { Broken } from "../locks/client-locks/broken.js";
+import { LockFeed } from "../locks/client-locks/feed.js";
+import { LockRecords } from "../locks/client-locks/records.js";
+import { Leases } from "../locks/leases/leases.js";
+import { type Audit, buildAudit } from "../monitoring/audit/audit.js";
+import { Ledger } from "../monitoring/incidents/ledger.js";
+import type { Reports } from "../monitoring/report/reports.js";
+import { watchLeases } from "../monitoring/telemetry/locks.js";
+import { observer, unobserved } from "../monitoring/telemetry/observer.js";
+import { measuring } from "../monitoring/telemetry/operations.js";
+import { isMeasured } from "../monitoring/telemetry/register.js";
+import { Endpoint } from "../monitoring/webhook/endpoint.js";
+import { Outcomes } from "../read/query/outcomes.js";
+import { Timeline } from "../read/query/timeline.js";
+import { Trees } from "../read/query/tree.js";
+import { Chains } from "../read/watch/chains.js";
+import { Feed } from "../read/watch/feed.js";
+import { Watches } from "../read/watch/watches.js";
+import { connectAs } from "../redis/connecting.js";
+import { Servers } from "../redis/servers.js";
+import type { Restores } from "../restore/restores.js";
+import { Exports } from "../restore/tar/exports.js";
+import { Imports } from "../restore/tar/imports.js";
+import { openFormat } from "../storage/protocol/format.js";
+import { isAlone } from "../storage/protocol/incarnation.js";
+import type { OnDurabilityError } from "../volume/handle.js";
+import { PosixVolume } from "../volume/posix.js";
+import { thisHost } from "../volume/process.js";
+import { codeOf, type DurabilityError } from "../volume/volume.js";
+import { ContentRules } from "../write/content-rules/content-rules.js";
+import { clockNotices } from "./clock-notices.js";
+import { buildEngine, type Engine } from "./engine.js";
+import { Monitoring } from "./monitoring.js";
+import { Notices } from "./notices.js";
+import { readPackKeys } from "./pack-keys.js";
+import { buildRestores } from "./restore-jobs.js";
+
+/** The largest directory that MoveFile and DeleteFile accept, as the protos state it. */
+const TREE_ENTRIES_MAX = 1000;
+
+/** How much the times of files lag behind the clock of the same host. */
+const CLOCK_MS = 50;
+
+/** The parts that `Replica` starts, watches and stops. */
+export interface Parts {
+  readonly engine: Engine;
+  readonly server: Server;
+  readonly restores: Restores;
+  readonly imports: Imports;
+  readonly watches: Watches;
+  readonly volume: PosixVolume;
+  readonly notices: Notices;
+  readonly monitoring: Monitoring;
+  readonly redis: Servers;
+  readonly files: NamedFiles;
+  readonly audit: Audit;
+  readonly verifier: Verifier;
+}
+
+/** The replica, as far as its parts depend on its state. */
+export interface Life extends Gate, Drains {
+  /** Aborted when changes that have not reached the journal must stop. */
+  readonly aborting: AbortSignal;
+  readonly volumeAnswers: boolean;
+  readonly hasRecovered: boolean;
+  /** Why a call is refused before the volume is recovered. */
+  refusalOf(method: string, request: { readonly path?: string } | undefined): SafeOperationError | undefined;
+  /** Ends the process at once, because nothing more may be acknowledged (I10). */
+  leave(reason: string): void;
+}
+
+/** How long the end of the process waits for the incident. A volume that takes no flush may not take that either. */
+const FAIL_STOP_MS = 500;
+
+const VOLUME_RETRY_MS = 500;
+
+/** Opens the volume. While its file server does not answer, as after a power cut of all machines, this waits. */
+async function openVolume(config: Config, log: Logger, onDurabilityError: OnDurabilityError): Promise<PosixVolume> {
+  for (let isFirst = true; ; isFirst = false) {
+    try {
+      return await PosixVolume.open(config.volumeRoot, config.volumeKind, onDurabilityError);
+    } catch (error) {
+      if (meaningOf(codeOf(error) ?? "") !== "disconnected") throw error;
+      if (isFirst) log.warn({ error: String(error) }, "the file server of the volume does not answer; waiting for it");
+      await new Promise((resolve) => setTimeout(resolve, VOLUME_RETRY_MS));
+    }
+  }
+}
+
+/** Builds all parts of a replica and joins them; nothing is served or recovered yet. */
+export async function assemble(config: Config, log: Logger, life: Life): Promise<Parts> {
+  let parts: Parts | undefined;
+  const files = new NamedFiles({
+    renewed: (what) => log.info({ what }, "changed files are in use"),
+    refused: (what, error) => {
+      log.error({ error }, "changed files cannot be used; the replica keeps what it had");
+      parts?.notices.fileRefused(what, error);
+    },
+    accepted: (what) => parts?.notices.fileAccepted(what),
+  });
+  // Before anything is begun, because a replica with a wrong file must not start.
+  const access = await openAccess(config, files);
+  const redisLogin = await openRedisLogin(config, files);
+  const contentRules = await ContentRules.open(config, files);
+  const endpoint = await Endpoint.open(config, files);
+  const packs = { keys: await readPackKeys(config) };
+  const connect = connectAs(() => redisLogin.value);
+  const failStop = (reason: string): void => {
+    if (!parts) {
+      life.leave(reason);
+      return;
+    }
+    // Without connections nothing can be acknowledged any more (I10), so there is time to record an incident.
+    parts.server.cut();
+    setTimeout(() => life.leave(reason), FAIL_STOP_MS);
+    parts.notices
+      .durabilityLost()
+      .then(() => life.leave(reason))
+      .catch(() => life.leave(reason));
+  };
+  const onDurabilityError = (error: DurabilityError): void =>
+    failStop(`a file cannot be made durable: ${String(error.cause)}`);
+  const volume = await openVolume(config, log, onDurabilityError);
+  log.info({ kind: volume.kind, why: volume.kindReason }, `the volume counts as a ${volume.kind} one`);
+  const { volumeId } = await openFormat(volume);
+  const onRedisError = (error: Error): void => log.warn({ error: error.message }, "redis");
+  const indexUrl = config.indexUrl ?? (config.redisUrls[0] as string);
+  const indexLimits = { ...config, commandTimeoutMs: config.indexTimeoutMs };
+  const index = new Index(indexUrl, volumeId, indexLimits, onRedisError, connect);
+  const redis = new Servers({ ...config, indexUrl, timeoutMs: config.redisTimeoutMs }, volumeId, onRedisError, connect);
+  const lockRecords = new LockRecords(volume);
+  const leases = new Leases(
+    config.redisUrls,
+    volumeId,
+    { ...config, commandTimeoutMs: config.redisTimeoutMs },
+    {
+      isNothingGranted: () => isAlone(volume, leases.incarnation),
+      restore: (server) => lockRecords.restore(server, volume.kind === "local" ? CLOCK_MS : config.leaseMs),
+    },
+    onRedisError,
+    connect,
+  );
+  watchLeases(() => leases.counts);
+  const notices = new Notices(new Ledger(volume, config.incidentsMax), config, (incident, error) =>
+    log.warn({ incident, error: String(error) }, "an incident cannot be recorded"),
+  );
+  const watched = notices.observer(isMeasured ? observer : unobserved);
+  const engine = await buildEngine(
+    { volume, host: thisHost(volume.bootId), index, leases, lockRecords, observer: watched, contentRules, packs },
+    config,
+    {
+      leave: failStop,
+      warn: (what, error) => {
+        notices.failed(error);
+        log.warn({ error: String(error) }, what);
+      },
+      stuck: (incarnation, error) => {
+        notices.failed(error, "", incarnation);
+        log.error({ incarnation, error: String(error) }, "a dead incarnation cannot be ended yet");
+      },
+      clock: clockNotices(notices.incidents),
+      died: (incarnation) => notices.incidents.died(incarnation),
+      rebuilt: (rebuilt) => notices.rebuilt(rebuilt),
+      unfinished: () => {
+        notices.allResolved = false;
+      },
+    },
+  );
+  notices.incidents.incarnation = engine.incarnation.id;
+  engine.submit = measuring(engine.submit);
+  const underWay = () => ({ streams: parts?.server.calls.streams ?? 0, restores: parts?.restores.active ?? 0 });
+  const { incidents } = notices;
+  const monitoring = new Monitoring({ engine, incidents, redis, life, endpoint, underWay }, config, log);
+  parts = {
+    engine,
+    volume,
+    notices,
+    monitoring,
+    redis,
+    files,
+    ...serve(engine, notices, monitoring.reports, config, log, life, access),
+  };
+  return parts;
+}
+
+function auditOf(engine: Engine, notices: Notices, config: Config, log: Logger, { callers, policies }: Access): Audit {
+  const isRecording =
+    config.audit === "auto" ? Boolean(callers || policies || config.auditReads) : config.audit === "on";
+  return buildAudit(
+    engine,
+    { ...config, isRecording },
+    {
+      anchored: (anchor) => log.info({ anchor }, "the audit trail is sealed"),
+      failed: (error) => {
+        log.error({ error: String(error) }, "the audit trail cannot be written; it is tried again");
+        notices.auditFailed();
+      },
+      written: () => notices.auditWritten(),
+    },
+  );
+}
+
+/** Joins the engine to the handlers of the four services. */
+function serve(
+  engine: Engine,
+  notices: Notices,
+  reports: Reports,
+  config: Config,
+  log: Logger,
+  life: Life,
+  access: Access,
+) {
+  const { incarnation, journals, index, leases, heads, files, listing, revisions, clientLocks, breaking } = engine;
+  const { volumeName, auditReads } = config;
+  const audit = auditOf(engine, notices, config, log, access);
+  const { trail } = audit;
+  const submit = access.callers ? withinShare(engine.submit, config.operationsMax) : engine.submit;
+  const imports = new Imports(engine, config);
+  const around = { trail, policies: access.policies, aborting: life.aborting, archives: imports, log };
+  const restores = buildRestores(engine, config, around);
+  const mutations = new Mutations(
+    volumeName,
+    config,
+    submit,
+    engine.uploads,
+    files,
+    life,
+    leases,
+    clientLocks,
+    engine.contents,
+  );
+  const reading = new Reading(volumeName, files, revisions, engine.store, config.readsMax);
+  const onWatchError = (error: unknown): void => log.warn({ error: String(error) }, "watches of files");
+  const chains = new Chains(revisions, heads);
+  const caughtUp = (signal: AbortSignal): Promise<void> => engine.announcer.caughtUp(signal);
+  const watches = new Watches(new Feed(index, onWatchError), index.changes, chains, config, onWatchError, caughtUp);
+  const onBroken = (broken: Broken, traceId: string): Promise<void> => {
+    const { line, outcome, reason, requestId } = broken;
+    const { id: lock, targets } = line.entry;
+    log.warn({ lock, targets, reason, outcome, requestId, traceId }, "a lock was broken");
+    return notices.lockBroken(broken, traceId);
+  };
+  const { incidents } = notices;
+  const verifier = new Verifier(engine, config, incidents, {
+    verified: (counts) => log.info(counts, "the store was verified"),
+    warn: (what, error) => log.warn({ error: String(error) }, what),
+  });
+  const services: Services = {
+    fileOps: fileOpsService({
+      mutations,
+      listing,
+      reading,
+      copies: new Copies(files, revisions),
+      trees: new Trees(engine.volume, TREE_ENTRIES_MAX),
+      revisions,
+      outcomes: new Outcomes(index, journals, heads, revisions),
+      watches,
+      limits: config,
+      aborting: life.aborting,
+    }),
+    recovery: recoveryService({
+      mutations,
+      revisions,
+      reading,
+      rebuild: engine.rebuild,
+      history: engine.history,
+      exports: new Exports({ ...engine, timeline: new Timeline(revisions, engine.volume), managed: restores.managed }),
+      imports,
+      limits: config,
+      verifier,
+      restores,
+      incarnation,
+      incidents,
+    }),
+    locks: lockService({
+      volumeName,
+      limits: config,
+      locks: clientLocks,
+      gate: life,
+      leases,
+      records: clientLocks.records,
+      breaking,
+      feed: new LockFeed(leases, clientLocks.records, config),
+      onBroken,
+    }),
+    admin: adminService({ volumeName, replica: life, incidents, reports, audit, limits: config }),
+  };
+  const calls = new Calls(
+    { ...config, callsMax: config.operationsMax + config.readsMax + config.watchersMax },
+    {
+      error: (error, method) => log.error({ err: error, method }, "unexpected failure"),
+      failed: (failure, traceId) => {
+        // Calls before the end of recovery are refused although nothing is wrong with the volume.
+        if (life.hasRecovered) notices.failed(failure, traceId);
+      },
+      callers: access.callers,
+      policies: access.policies,
+      auditing: trail && { trail, auditReads },
+      get volumeAnswers() {
+        return life.volumeAnswers;
+      },
+      refusalOf: (method, request) => life.refusalOf(method, request),
+    },
+  );
+  const server = new Server(calls, services, config, access.tls);
+  server.console.onListening = (url) => log.info({ url }, "the console listens");
+  return { audit, restores, imports, verifier, watches, server };
+}

@@ -1,0 +1,29 @@
+import type { Logger } from "pino";
+import type { Audit } from "../monitoring/audit/audit.js";
+
+type Repeat = (what: string, signal: AbortSignal, work: () => Promise<void>, everyMs?: number) => void;
+
+/** Begins this replica's chain, then seals, completes and shortens the audit trail until `signal` is aborted. */
+export async function tendAudit(
+  { trail, completion }: Audit,
+  config: { readonly auditSealMs: number },
+  log: Logger,
+  signal: AbortSignal,
+  repeat: Repeat,
+): Promise<void> {
+  if (!trail) return;
+  const complete = async (): Promise<void> => {
+    const changes = await completion.run();
+    if (changes > 0) log.info({ changes }, "added the last changes of dead replicas to the audit trail");
+  };
+  const sealed = Promise.withResolvers<void>();
+  const seal = async (): Promise<void> => {
+    await trail.seal().finally(sealed.resolve);
+    const { segments, isEarly } = await trail.retain();
+    if (isEarly) log.warn({ segments }, "auditBytesMax removed audit entries that are younger than auditKeepMs");
+  };
+  repeat("completion of the audit trail", signal, complete);
+  repeat("sealing of the audit trail", signal, seal, config.auditSealMs);
+  // Changes are refused until the chain is on the volume. If that fails, reads are served all the same.
+  if (!signal.aborted) await sealed.promise;
+}

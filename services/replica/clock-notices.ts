@@ -1,0 +1,34 @@
+import type { Incidents } from "../monitoring/incidents/incidents.js";
+import type { ClockReport } from "../storage/protocol/clock.js";
+
+/** Records an incident for a wrong clock, and for each revision that such a clock dated in the future. */
+export const clockNotices = (incidents: Incidents): ClockReport => ({
+  differs: (aheadMs) => {
+    const message = `The clock of this replica is ${lengthOf(aheadMs)} ${aheadMs > 0 ? "ahead of" : "behind"} the volume's. Set the clocks of both hosts by NTP.`;
+    incidents.open("clock", { kind: "CLOCK", message });
+  },
+  agrees: () => incidents.close("clock"),
+  // Recorded as resolved: the change that met this revision gives the path a newer one with the right date.
+  ahead: ({ operation, path, revision, aheadMs }) =>
+    incidents.report(
+      {
+        kind: "CLOCK",
+        message: `Revision ${revision} of ${path} is dated ${lengthOf(aheadMs)} in the future: the clock of the replica that made it was wrong. Restores go by the order of revisions.`,
+        ...{ operation, path, revision },
+      },
+      `${path}@${revision}`,
+    ),
+});
+
+const UNITS = [
+  ["days", 86_400_000],
+  ["hours", 3_600_000],
+  ["minutes", 60_000],
+] as const;
+
+/** The length in words, in the largest unit of which there are at least two. */
+function lengthOf(differenceMs: number): string {
+  const ms = Math.abs(differenceMs);
+  const [unit, unitMs] = UNITS.find(([, each]) => ms >= 2 * each) ?? ["seconds", 1_000];
+  return `${Math.round(ms / unitMs)} ${unit}`;
+}

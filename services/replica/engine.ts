@@ -1,0 +1,268 @@
+import type { Config } from "../config/config.js";
+import { Archive } from "../history/archive.js";
+import { History } from "../history/history.js";
+import { Manifests } from "../history/manifests.js";
+import { Packs } from "../history/packs/packs.js";
+import { Announcer } from "../index/feed/announcer.js";
+import { Rebuild, type Rebuilt } from "../index/feed/rebuild.js";
+import { Repair } from "../index/feed/repair.js";
+import { Tails } from "../index/feed/tails.js";
+import type { Index } from "../index/redis/index.js";
+import { Breaking } from "../locks/client-locks/breaking.js";
+import { ClientLocks } from "../locks/client-locks/client-locks.js";
+import { Fence } from "../locks/client-locks/fence.js";
+import { LockRecords } from "../locks/client-locks/records.js";
+import type { Leases } from "../locks/leases/leases.js";
+import type { IncarnationId } from "../model/operation.js";
+import { DIRECTORY_MODE, type Intent, isCreateOnly, type Operation } from "../model/operation-request.js";
+import type { FilePath } from "../model/path.js";
+import { Files } from "../read/query/files.js";
+import { Lineage } from "../read/query/lineage.js";
+import { Listing } from "../read/query/listing.js";
+import { Outcomes } from "../read/query/outcomes.js";
+import { Revisions } from "../read/query/revisions.js";
+import { Checkpointer } from "../storage/checkpoint/checkpointer.js";
+import { Checkpoints } from "../storage/checkpoint/checkpoints.js";
+import { Journals } from "../storage/journal/journals.js";
+import { OpenOperations } from "../storage/journal/open-operations.js";
+import { JournalWriter } from "../storage/journal/writer.js";
+import { Store } from "../storage/objects/store.js";
+import { Attempt } from "../storage/protocol/attempt.js";
+import { Batons } from "../storage/protocol/batons.js";
+import { Clock, type ClockReport } from "../storage/protocol/clock.js";
+import { layoutOf } from "../storage/protocol/format.js";
+import { Heads } from "../storage/protocol/heads.js";
+import { Incarnation } from "../storage/protocol/incarnation.js";
+import { incarnationName } from "../storage/protocol/names.js";
+import type { Part } from "../storage/protocol/part.js";
+import { Resolver } from "../storage/protocol/resolver.js";
+import { stagedNameIn } from "../storage/protocol/staging.js";
+import { Replay } from "../storage/recovery/replay.js";
+import { Survivor } from "../storage/recovery/survivor.js";
+import type { Host } from "../volume/process.js";
+import type { Volume } from "../volume/volume.js";
+import type { ContentRules } from "../write/content-rules/content-rules.js";
+import { Backup } from "../write/pipeline/backup.js";
+import { Commit } from "../write/pipeline/commit.js";
+import { Contents } from "../write/pipeline/contents.js";
+import { Drafts } from "../write/pipeline/drafts.js";
+import { Execute } from "../write/pipeline/execute.js";
+import { Lock } from "../write/pipeline/lock.js";
+import { type Observer, Pipeline } from "../write/pipeline/pipeline.js";
+import { Recover } from "../write/pipeline/recover.js";
+import { submitTo } from "../write/pipeline/submit.js";
+import { Validate } from "../write/pipeline/validate.js";
+import { Verify } from "../write/pipeline/verify.js";
+import { Uploads } from "../write/uploads/uploads.js";
+
+/** What the engine works on. A replica passes real volumes and servers, a simulation passes models of them. */
+export interface Outside {
+  readonly volume: Volume;
+  readonly host: Host;
+  readonly index: Index;
+  readonly leases: Leases;
+  /** The files of client locks on the volume. Lock servers that lost their data get the locks back from them. */
+  readonly lockRecords?: LockRecords;
+  readonly observer: Observer;
+  readonly contentRules?: ContentRules | undefined;
+  /** The keys of packs, and where they are compressed. */
+  readonly packs?: ConstructorParameters<typeof Packs>[1];
+}
+
+/** Receives what the engine has to report outside of any call. */
+export interface Told {
+  /** Must end the process at once. After a failed flush nothing more may be acknowledged (I10). */
+  leave(reason: string): void;
+  /** Something failed, and is tried again. */
+  warn(what: string, error: unknown): void;
+  /** A dead incarnation cannot be ended yet. */
+  stuck(incarnation: IncarnationId, error: unknown): void;
+  /** The operations of a dead incarnation are resolved, and it is about to be closed. */
+  died?(incarnation: IncarnationId): Promise<void>;
+  /** The index was missing, and was rebuilt. */
+  rebuilt?(rebuilt: Rebuilt): void;
+  /** An operation has ended, but left something on the volume that has to be published or removed. */
+  unfinished?(): void;
+  /** Receives what is found out about wrong clocks. */
+  clock?: ClockReport;
+}
+
+export type Engine = Awaited<ReturnType<typeof buildEngine>>;
+
+/** Builds all that lies between the API and the volume: stages, journal, index, reads. It recovers nothing yet. */
+export async function buildEngine(outside: Outside, config: Config, told: Told) {
+  const { volume, host, index, leases, observer, contentRules, lockRecords = new LockRecords(volume) } = outside;
+  const incarnation = await Incarnation.begin(volume, host, await layoutOf(volume));
+  leases.incarnation = incarnation.id;
+  const writer = await JournalWriter.open(
+    volume,
+    incarnation.id,
+    {
+      segmentBytesMax: config.segmentBytesMax,
+      growBytes: config.journalGrowBytes,
+      reserveBytes: config.journalReserveBytes,
+      recordBytesMax: config.recordBytesMax,
+    },
+    (error) => told.leave(`the journal cannot be made durable: ${String((error as Error).cause ?? error)}`),
+  );
+  const manifests = new Manifests(volume, () => incarnation.nextOperation());
+  const archive = new Archive(manifests, new Packs(volume, outside.packs ?? {}));
+  await archive.refresh();
+  const journals = new Journals(volume, incarnation.id, writer, config, archive);
+  const batons = new Batons(volume, config.headsCachedMax, config.batonKeepMs);
+  const resolver = new Resolver(volume, journals);
+  const heads = new Heads(volume, journals, config.headsCachedMax);
+  const store = new Store(volume, archive);
+  const openOperations = new OpenOperations(writer);
+  const checkpoints = new Checkpoints(volume, incarnation.id, config.recordBytesMax, archive);
+  const checkpointer = new Checkpointer(journals, openOperations, checkpoints, writer, config, (error) =>
+    told.warn("a checkpoint failed; it is tried again", error),
+  );
+  const announcer = new Announcer(index, openOperations, incarnation.id, config, (error) =>
+    told.warn("committed changes could not be indexed; they are sent again", error),
+  );
+
+  const files = new Files(volume, batons, heads, new Lineage(volume, journals, batons, heads));
+  const listing = new Listing(volume, files, config.listEntriesMax);
+  const revisions = new Revisions(index, batons, heads, resolver, files);
+  const contents =
+    contentRules && new Contents(contentRules, volume, store, files, new Outcomes(index, journals, heads, revisions));
+
+  const validate = new Validate(volume, batons, contents);
+  const recover = new Recover(volume, store, (error) => {
+    told.unfinished?.();
+    told.warn("a change has ended, but what it left on the volume is not finished yet", error);
+  });
+  const repairPath = (path: FilePath): Promise<unknown> => replay.repair(path);
+  const begin = (operation: Operation): Attempt =>
+    new Attempt(
+      volume,
+      journals,
+      batons,
+      resolver,
+      operation.id,
+      operation.intents.map(partOf),
+      operation.checks.map(({ path }) => path),
+      repairPath,
+      stagedNameIn(incarnation.layout, operation.id),
+    );
+  const fence = new Fence(volume, batons, resolver, () => incarnation.nextOperation(), repairPath);
+  const clientLocks = new ClientLocks(leases, lockRecords, fence, config);
+  const drafts = new Drafts(volume, batons, heads, config.inlineBytesMax);
+  const lock = new Lock(leases, index, announcer, begin, recover.run.bind(recover), clientLocks, drafts);
+  const backup = new Backup(volume, journals, heads, store, config);
+  const execute = new Execute(volume, store, config, contents);
+  const verify = new Verify(contents);
+  const clock = new Clock(
+    volume,
+    volume.control(incarnationName(incarnation.id)),
+    told.clock ?? { differs: () => undefined, agrees: () => undefined, ahead: () => undefined },
+  );
+  await clock.look();
+  const commit = new Commit(journals, heads, announcer, clock, volume.kind);
+  const pipeline = new Pipeline(
+    {
+      validate: validate.run.bind(validate),
+      lock: lock.run.bind(lock),
+      backup: backup.run.bind(backup),
+      execute: execute.run.bind(execute),
+      verify: verify.run.bind(verify),
+      commit: commit.run.bind(commit),
+      recover: recover.run.bind(recover),
+    },
+    observer,
+    config.operationsMax,
+  );
+
+  const rebuild = new Rebuild(index, journals, checkpoints, batons, resolver, heads, config.recoverParallel);
+  // The caller reads the record next, and meets a failure then.
+  index.hasExpired = async (operation) => (await journals.receiptOf(operation).catch(() => undefined)) === "expired";
+  index.onMissing = () => {
+    rebuild
+      .runIfMissing()
+      .then((rebuilt) => rebuilt && told.rebuilt?.(rebuilt))
+      .catch((error: unknown) => told.warn("the index could not be rebuilt; it is tried again", error));
+  };
+  const tails = new Tails(index, journals, checkpoints, batons, heads, config.recoverParallel);
+  const survivor = new Survivor(
+    volume,
+    journals,
+    checkpoints,
+    index,
+    batons,
+    tails,
+    resolver,
+    incarnation,
+    config.incarnationDeadMs,
+    told.stuck,
+    async (dead) => await told.died?.(dead),
+  );
+  const repair = new Repair(index, journals, incarnation.id, announcer, tails);
+  const replay = new Replay(
+    volume,
+    journals,
+    checkpoints,
+    batons,
+    heads,
+    store,
+    incarnation,
+    survivor,
+    config.recoverParallel,
+  );
+  const uploads = new Uploads(volume, incarnation, config);
+  const history = new History({
+    volume,
+    incarnation,
+    archive,
+    journals,
+    checkpoints,
+    batons,
+    heads,
+    store,
+    limits: config,
+    checkpoint: () => checkpointer.run(),
+    forget: (path, removed) => index.forget(path, removed),
+    warn: told.warn,
+  });
+  return {
+    volume,
+    history,
+    index,
+    leases,
+    clientLocks,
+    breaking: new Breaking(leases, lockRecords, fence),
+    incarnation,
+    writer,
+    journals,
+    batons,
+    heads,
+    store,
+    announcer,
+    pipeline,
+    submit: submitTo(pipeline, incarnation),
+    files,
+    listing,
+    revisions,
+    rebuild,
+    repair,
+    tails,
+    survivor,
+    replay,
+    checkpoints,
+    checkpointer,
+    uploads,
+    contents,
+  };
+}
+
+const partOf = (intent: Intent): Part => {
+  const { path, kind, source } = intent;
+  const isDirectory = kind === "MAKE_DIRECTORY";
+  return {
+    path,
+    makes: isDirectory ? "directory" : source ? "file" : "nothing",
+    mode: isDirectory ? (intent.mode ?? DIRECTORY_MODE) : undefined,
+    createOnly: isCreateOnly(intent),
+    uploadId: source?.from === "upload" ? source.uploadId : undefined,
+  };
+};

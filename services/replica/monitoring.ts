@@ -1,0 +1,153 @@
+import type { Logger } from "pino";
+import type { Config } from "../config/config.js";
+import { DrainingError, redisServer } from "../errors/index.js";
+import { everyone } from "../locks/client-locks/seen.js";
+import type { Incidents } from "../monitoring/incidents/incidents.js";
+import { exportState } from "../monitoring/report/exported.js";
+import { Probe } from "../monitoring/report/probe.js";
+import { type Gauges, Recorder } from "../monitoring/report/recorder.js";
+import { type RedisState, Reports, type Sources } from "../monitoring/report/reports.js";
+import { Windows } from "../monitoring/report/windows.js";
+import { onExport } from "../monitoring/telemetry/gauges.js";
+import type { Endpoint } from "../monitoring/webhook/endpoint.js";
+import { Webhook } from "../monitoring/webhook/webhook.js";
+import type { Servers } from "../redis/servers.js";
+import { openFormat } from "../storage/protocol/format.js";
+import { namesIn } from "../storage/protocol/names.js";
+import { ExpendableFiles } from "../volume/expendable.js";
+import { fileSystemOf } from "../volume/file-system.js";
+import type { Life } from "./assembly.js";
+import type { Engine } from "./engine.js";
+import { within } from "./within.js";
+
+/** Counting the history takes at most a hundredth of the time. */
+const COUNT_PAUSE_FACTOR = 100;
+const PING_MS_MAX = 2_000;
+
+/** The parts of a replica that are monitored. */
+export interface Monitored {
+  readonly engine: Engine;
+  readonly incidents: Incidents;
+  readonly redis: Servers;
+  readonly life: Life;
+  readonly endpoint: Endpoint | undefined;
+  underWay(): Pick<Gauges, "streams" | "restores">;
+}
+
+/** Joins report, metrics and webhook to a replica. Their failures are logged, and never disturb it. */
+export class Monitoring {
+  readonly reports: Reports;
+  private readonly recorder: Recorder;
+  private readonly webhook: Webhook | undefined;
+  private readonly failing = new Set<string>();
+  private isClosed = false;
+
+  constructor(
+    private readonly parts: Monitored,
+    private readonly config: Config,
+    private readonly log: Logger,
+  ) {
+    const { engine, incidents, endpoint, life } = parts;
+    const { volume, incarnation, leases } = engine;
+    const pages = new ExpendableFiles(volume, "reports");
+    const incarnations = (): Promise<string[]> => namesIn(volume, "incarnations");
+    this.recorder = new Recorder(pages, incarnation.id, incarnation.host.identity.host, () => this.gauges());
+    const sources: Sources = {
+      recorder: this.recorder,
+      fileSystem: new Probe(() => fileSystemOf(volume)),
+      backup: new Probe(async () => {
+        if (!life.hasRecovered) throw new Error("the history is counted once the volume is recovered");
+        return await engine.history.usage();
+      }, COUNT_PAUSE_FACTOR),
+      incidents: new Probe(async () => (await incidents.ledger.all()).map(({ incident }) => incident)),
+      locks: new Probe(async () => {
+        const rows = await everyone(leases.quorum);
+        const held = rows.filter(({ state }) => state === "holding").length;
+        return { held, waiting: rows.length - held };
+      }),
+      redis: () => this.redis(),
+      format: () => openFormat(volume),
+      incarnations,
+    };
+    this.reports = new Reports(sources, new Windows(pages), 2 * config.reportMs + config.incarnationDeadMs);
+    const outside = { incarnations, warn: (what: string, facts: object) => log.warn(facts, what) };
+    this.webhook =
+      endpoint && new Webhook(endpoint, incidents, new ExpendableFiles(volume, "notified"), config, outside);
+    exportState(sources);
+    onExport((observe) => {
+      observe("serving", Number(this.state === "SERVING" && life.volumeAnswers));
+      observe("backlog", engine.announcer.backlog);
+      observe("webhook", this.webhook?.size ?? 0);
+    });
+  }
+
+  /** Begins before the volume is recovered, so that other replicas show a long recovery. */
+  start(): void {
+    const { recorder, webhook, config } = this;
+    this.repeat("writing the figures of the report", config.reportMs, () => recorder.tick());
+    if (webhook) this.repeat("the search for events of the webhook", config.watchPollMs, () => webhook.tick());
+  }
+
+  /** Shows a new state to the other replicas at once. When that fails, the next tick does it. */
+  announce(): void {
+    this.recorder.publish().catch(() => undefined);
+  }
+
+  /** Writes the last figures and sends the last events, within a bounded time. */
+  async close(): Promise<void> {
+    this.isClosed = true;
+    const { hasRecovered, volumeAnswers } = this.parts.life;
+    if (!hasRecovered || !volumeAnswers) return;
+    const last = Promise.allSettled([this.recorder.publish(), this.webhook?.close()]);
+    await within(this.config.drainGraceMs / 2, last).catch(() => undefined);
+  }
+
+  /** Runs at multiples of `everyMs` by the clock, so that an interval does not straddle two minutes. */
+  private repeat(what: string, everyMs: number, work: () => Promise<void>): void {
+    const run = (): void => {
+      if (this.isClosed) return;
+      this.repeat(what, everyMs, work);
+      work().then(
+        () => this.failing.delete(what),
+        (error: unknown) => {
+          if (!this.failing.has(what)) this.log.warn({ error: String(error) }, `${what} failed; it is tried again`);
+          this.failing.add(what);
+        },
+      );
+    };
+    // A timer may fire a millisecond early.
+    setTimeout(run, everyMs - (Date.now() % everyMs) + 2).unref();
+  }
+
+  private get state(): Gauges["state"] {
+    const { life } = this.parts;
+    if (this.isClosed) return "STOPPED";
+    if (!life.hasRecovered) return "RECOVERING";
+    return life.refusal() instanceof DrainingError ? "DRAINING" : "SERVING";
+  }
+
+  private gauges(): Gauges {
+    const { writer, checkpointer, pipeline, leases } = this.parts.engine;
+    return {
+      state: this.state,
+      journalBytes: writer.end.bytes,
+      replayBytes: checkpointer.replayBytes,
+      operations: pipeline.size,
+      waiting: leases.counts.waiting,
+      ...this.parts.underWay(),
+    };
+  }
+
+  private redis(): Promise<RedisState[]> {
+    const { redisUrls, indexUrl = redisUrls[0]! } = this.config;
+    const { redis, engine } = this.parts;
+    return Promise.all(
+      [...new Set([...redisUrls, indexUrl])].map(async (url) => {
+        const latencyMs = await within(PING_MS_MAX, redis.ping(url)).catch(() => undefined);
+        const voter = engine.leases.quorum.servers[redisUrls.indexOf(url)];
+        const role = [voter && "lock", url === indexUrl && "index"].filter(Boolean).join(",");
+        return { address: redisServer(url), role, isVoting: latencyMs !== undefined && !!voter?.isVoting, latencyMs };
+      }),
+    );
+  }
+}

@@ -1,0 +1,180 @@
+import { SafeOperationError } from "../errors/index.js";
+import type { Rebuilt } from "../index/feed/rebuild.js";
+import type { Broken } from "../locks/client-locks/broken.js";
+import type { Operation } from "../model/operation-request.js";
+import type { StageName } from "../model/receipt.js";
+import type { OperationRecord } from "../model/record.js";
+import { type IncidentLimits, Incidents } from "../monitoring/incidents/incidents.js";
+import type { Ledger } from "../monitoring/incidents/ledger.js";
+import { volumeError } from "../storage/protocol/client-error.js";
+import type { Replayed } from "../storage/recovery/replay.js";
+import type { Observer } from "../write/pipeline/pipeline.js";
+
+/** How many damaged contents this replica remembers, to report each once. Beyond that it reports no more. */
+const DAMAGES_MAX = 1_000;
+const VOLUME_REASONS: Readonly<Record<string, string>> = {
+  VOLUME_FULL: "The volume is full: changes are refused.",
+  VOLUME_READ_ONLY: "The volume is read-only: changes are refused.",
+  VOLUME_UNAVAILABLE: "The volume answers with errors.",
+};
+
+/**
+ * Turns what the parts of a replica report anyway into incidents: results of stages, failed calls, replay, rebuild. So
+ * no stage needs to know of incidents, and no operation waits for one.
+ */
+export class Notices {
+  private readonly damages = new Set<string>();
+  /** Changes that were stopped because the replica drains. */
+  aborted = 0;
+  /** Whether the outcome of every operation is certain. If one is in doubt, another replica has to resolve it (I7). */
+  allResolved = true;
+
+  readonly incidents: Incidents;
+
+  constructor(ledger: Ledger, limits: IncidentLimits, onError: (incident: string, error: unknown) => void) {
+    this.incidents = new Incidents(ledger, limits, onError);
+  }
+
+  /** Wraps `inner`, and records incidents from the results and failures of stages. */
+  observer(inner: Observer): Observer {
+    return {
+      stage: async (stage, operation, call) => {
+        try {
+          const result = await inner.stage(stage, operation, call);
+          if (stage === "lock") this.incidents.close("lock");
+          if (stage === "commit" || stage === "recover") this.committed(operation, recordIn(result));
+          return result;
+        } catch (error) {
+          this.stageFailed(stage, operation, error);
+          throw error;
+        }
+      },
+    };
+  }
+
+  /** Records the failure of a call, or of work in the background. */
+  failed(error: unknown, traceId = "", subject = ""): void {
+    const failure = error instanceof SafeOperationError ? error : volumeError(error);
+    if (!failure) return;
+    const { path = "", revision = "0", where = "" } = failure.metadata;
+    const volume = VOLUME_REASONS[failure.reason];
+    if (volume) this.incidents.open(failure.reason, { kind: "VOLUME", message: volume, traceId });
+    if (failure.reason === "LOCK_UNAVAILABLE")
+      this.incidents.open("lock", { kind: "INDEX", message: "No majority of the lock servers answers.", traceId });
+    if (failure.reason !== "REVISION_CORRUPT") return;
+    const key = `${path}@${revision} ${where}`;
+    if (this.damages.has(key) || this.damages.size >= DAMAGES_MAX) return;
+    this.damages.add(key);
+    const about = { path, revision: Number(revision) || 0, traceId, subject, resolveTimeMs: undefined };
+    this.incidents.report({ kind: "CORRUPTION", message: failure.message, ...about }, key);
+  }
+
+  /** Records a failed flush before the process ends. If that fails, too, survivors still record its death. */
+  durabilityLost(): Promise<void> {
+    const message = "A write to the volume could not be made durable, so the replica ended at once.";
+    this.incidents.report({ kind: "DURABILITY", message }, "durability");
+    return this.incidents.written();
+  }
+
+  replayed({ paths, republished, leftOut, refused = [] }: Replayed): void {
+    const message = `Recovered after a restart of the host: ${paths} paths checked, ${republished} files published again, ${leftOut} changes left out that were never acknowledged.`;
+    const [path = ""] = refused;
+    const more = refused.length > 1 ? ` and ${refused.length - 1} more` : "";
+    const left = ` The file system refuses to change ${path}${more}, so the acknowledged content is missing there. Correct the permission, flag or mount, then write the file again.`;
+    this.incidents.report({ kind: "REPLAY", message: path ? message + left : message, path });
+  }
+
+  rebuilt({ paths, records }: Rebuilt): void {
+    if (records === 0) return; // A new volume has no index yet.
+    const message = `Redis had lost its data; the index of ${paths} paths was rebuilt from the volume.`;
+    this.incidents.report({ kind: "INDEX", message });
+  }
+
+  /** Records that a lock was broken. Resolves once the incident is written, or cannot be. */
+  async lockBroken({ line, record, outcome, reason }: Broken, traceId: string): Promise<void> {
+    const { id, targets, owner } = line.entry;
+    const whose = owner.isClientLock ? owner.name || "a client" : `operation ${owner.operation}`;
+    const [first] = targets;
+    const more = targets.length > 1 ? ` and ${targets.length - 1} more` : "";
+    const message = `The lock ${id} of ${whose} on ${first?.path || "/"}${more} was broken: ${reason}`;
+    const about = { subject: owner.incarnation, operation: owner.operation, path: first?.path ?? "", traceId };
+    const token = record?.tokens[0] ?? 0;
+    await this.incidents.record({
+      ...{ kind: "LOCK_BROKEN", message: token > 0 ? `${message} (fencing token ${token})` : message, ...about },
+      ...(outcome && { outcome }),
+    });
+  }
+
+  /** Records that a file which a setting names was changed and cannot be used. `what` names the file. */
+  fileRefused(what: string, problem: string): void {
+    const message = `A changed file cannot be used, so the replica keeps what it had read before. ${problem}`;
+    this.incidents.open(`file ${what}`, { kind: "ACCESS", message });
+  }
+
+  fileAccepted(what: string): void {
+    this.incidents.close(`file ${what}`);
+  }
+
+  auditFailed(): void {
+    const message =
+      "The audit trail cannot be written: entries wait in memory, and changes are refused when too many do.";
+    this.incidents.open("audit", { kind: "VOLUME", message });
+  }
+
+  auditWritten(): void {
+    this.incidents.close("audit");
+  }
+
+  indexAway(): void {
+    this.incidents.open("index", { kind: "INDEX", message: "The Redis that holds the index does not answer." });
+  }
+
+  indexAnswers(): void {
+    this.incidents.close("index");
+  }
+
+  /** The incident is written once the volume answers again. */
+  volumeSilent(): void {
+    this.incidents.open("silent", { kind: "VOLUME", message: "The volume did not answer: calls were refused." }, false);
+  }
+
+  volumeAnswers(): void {
+    this.incidents.close("silent");
+  }
+
+  private stageFailed(stage: StageName, operation: Operation, error: unknown): void {
+    // `recover` throws the failures of the stages in between again.
+    if (stage !== "lock" && stage !== "recover") return;
+    if (!(error instanceof SafeOperationError)) {
+      this.allResolved &&= error instanceof Error && error.name === "EarlierOutcome";
+      return;
+    }
+    if (error.outcome === "UNKNOWN" || error.reason === "INTERNAL") this.allResolved = false;
+    if (error.reason === "REPLICA_DRAINING") this.aborted += 1;
+    this.failed(error, operation.traceId);
+    if (error.reason !== "LOCK_FENCED") return;
+    const path = operation.intents[0]?.path ?? "";
+    const about = { operation: operation.id, path, outcome: "NOT_COMMITTED" as const, traceId: operation.traceId };
+    this.incidents.report({ kind: "OPERATION_FENCED", message: error.message, ...about }, operation.id);
+  }
+
+  private committed(operation: Operation, record: OperationRecord | undefined): void {
+    for (const reason of Object.keys(VOLUME_REASONS)) this.incidents.close(reason);
+    if (record?.operation !== operation.id) return;
+    for (const { path, external, revision } of record.changes) {
+      if (!external) continue;
+      const what = external.deleted ? "removed" : "changed";
+      this.incidents.report({
+        kind: "EXTERNAL_CHANGE",
+        message: `${path} had been ${what} from outside; that is kept as its revision ${revision - 1}.`,
+        ...{ path, revision: revision - 1, operation: operation.id, outcome: "COMMITTED", traceId: operation.traceId },
+      });
+    }
+  }
+}
+
+/** The record in a receipt; undefined for the results of other stages. */
+function recordIn(result: unknown): OperationRecord | undefined {
+  if (typeof result !== "object" || result === null || !("record" in result)) return undefined;
+  return result.record as OperationRecord | undefined;
+}

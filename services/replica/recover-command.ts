@@ -1,0 +1,46 @@
+import type { Config } from "../config/config.js";
+import { type Recovered, recoverVolume } from "./recover-volume.js";
+
+/** The exit code of a replica that could not go on. Nothing is lost, and the command may be run again. */
+const EXIT_FAILED = 70;
+
+const files = (count: number): string => (count === 1 ? "1 file" : `${count} files`);
+
+const refusedText = ([first, ...others]: readonly string[]): string =>
+  first === undefined
+    ? ""
+    : `; the file system refuses to change ${JSON.stringify(first)}${others.length > 0 ? ` and ${others.length} more` : ""}, where a right, a flag or a mount is in the way`;
+
+function sentenceOf(recovered: Recovered): string {
+  switch (recovered) {
+    case "CURRENT":
+      return "is up to date: it was recovered since this host started";
+    case "NEW":
+      return "is up to date: nothing on it was changed before this host started";
+    case "KEPT":
+      return "is a network volume: its server keeps what it acknowledged, and there is nothing to recover. For a disk of this host, set volumeKind to local";
+    case "NO_VOLUME":
+      return "holds no volume: no replica has served it yet";
+    default: {
+      const { paths, republished, leftOut, refused = [] } = recovered;
+      const left = leftOut > 0 ? `, and left out ${leftOut} changes that were never acknowledged` : "";
+      return `is recovered: of ${files(paths)} changed last before this host started, ${republished} had gone back and ${republished === 1 ? "is" : "are"} as acknowledged again${left}${refusedText(refused)}`;
+    }
+  }
+}
+
+/** Runs `main.js recover`: prints one line about the result, and returns the exit code. */
+export async function runRecover(config: Config): Promise<number> {
+  const { volumeRoot } = config;
+  try {
+    process.stdout.write(`${volumeRoot} ${sentenceOf(await recoverVolume(config))}\n`);
+    return 0;
+  } catch (error) {
+    const { message, cause } = error instanceof Error ? error : new Error(String(error));
+    const why = cause instanceof Error ? `${message} (${cause.message})` : message;
+    process.stderr.write(
+      `${volumeRoot} is not recovered: ${why}\nFiles changed last may be as they were before. Nothing is lost; run this again when the cause is gone.\n`,
+    );
+    return EXIT_FAILED;
+  }
+}

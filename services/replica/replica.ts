@@ -1,0 +1,409 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Logger } from "pino";
+import type { Drained } from "../api/admin/drain-replica.js";
+import type { Config } from "../config/config.js";
+import {
+  DrainingError,
+  IndexUnavailableError,
+  OverloadedError,
+  type SafeOperationError,
+  VolumeUnavailableError,
+} from "../errors/index.js";
+import { Deadlocks } from "../locks/deadlocks/deadlocks.js";
+import { toClientError } from "../storage/protocol/client-error.js";
+import { UnfinishedReplayError } from "../storage/recovery/unfinished.js";
+import { pulse } from "../volume/pulse.js";
+import { assemble, type Life, type Parts } from "./assembly.js";
+import { tendAudit } from "./audit-upkeep.js";
+import { within } from "./within.js";
+
+const DRAIN_STEP_MS = 10;
+/** How many times as long as an attempt to recover a full volume the pause after it is. */
+const PAUSE_FACTOR = 10;
+/** Calls that are answered while files cannot be brought back, as far as they read none of those. */
+const READS: ReadonlySet<string> = new Set([
+  ...["StatFile", "ReadFile", "ListFiles", "ListRevisions", "GetRevision", "ReadRevision", "DiffRevisions"],
+  ...["ListIncidents", "ListAuditEvents", "VerifyAudit", "DrainReplica", "GetVersion", "GetReport"],
+]);
+/** How many times within `volumeSilentMs` the replica checks whether the volume answers. */
+const LOOKS = 5;
+/** How often the files that settings name are read again: certificates, identities, the password of Redis. */
+const FILES_MS = 10_000;
+
+/**
+ * The life of one replica:
+ *
+ *     built ──serve()──▶ recovering ──▶ serving ──drain()──▶ draining ──▶ stopping ──▶ closed
+ *
+ *   built        All parts exist, and the port is closed.
+ *   recovering   The port is open, health says NOT_SERVING, and calls are refused. The volume is recovered first, which
+ *                needs no Redis; then dead incarnations are resolved, and the index is completed.
+ *   serving      Calls are answered. Only while the volume is `silent`, they are refused. So are changes while the
+ *                recovery of a full or read-only volume is `unfinished`, and reads of what it has not brought back.
+ *   draining     New changes are refused. Those under way, and reads, go on.
+ *   stopping     Changes that have not reached the journal stop. The others finish.
+ *   closed       The leases are released. The incarnation is closed, unless a survivor has to resolve something of it.
+ *
+ * A signal and DrainReplica begin to drain. `stop()` does the same, then waits for `closed` and ends reads and
+ * connections. After a failed flush, or when another replica has declared this one dead, `leave` ends the process from
+ * any state.
+ */
+export class Replica implements Life {
+  /** Aborted when the replica begins to drain. */
+  private readonly draining = new AbortController();
+  /** Aborted when changes that have not reached the journal must stop. */
+  private readonly stopping = new AbortController();
+  /** Aborted when no change is under way. The heartbeat goes on until then, or others would stop the changes. */
+  private readonly closing = new AbortController();
+  private readonly loops: Promise<void>[] = [];
+  private beats = 0;
+  private isConnected = false;
+  private serving = false;
+  private recovered = false;
+  private silent = false;
+  /** What the volume takes too little for, so that the replica serves reads alone. Undefined once it is recovered. */
+  private unfinished: UnfinishedReplayError | undefined;
+  private takesChanges = false;
+  private drained: Promise<Drained> | undefined;
+  /** When the time for draining is over, by the monotonic clock. */
+  private drainedByMs = 0;
+  private parts!: Parts;
+
+  private constructor(
+    private readonly config: Config,
+    private readonly log: Logger,
+    readonly leave: (reason: string) => void,
+    private readonly onDrained: () => void,
+  ) {}
+
+  /** Builds a replica, which `serve` then starts. `onDrained` is called when an administrator drains it. */
+  static async start(
+    config: Config,
+    log: Logger,
+    leave: (reason: string) => void,
+    onDrained: () => void,
+  ): Promise<Replica> {
+    const replica = new Replica(config, log, leave, onDrained);
+    replica.parts = await assemble(config, log, replica);
+    return replica;
+  }
+
+  get id(): string {
+    return this.parts.engine.incarnation.id;
+  }
+
+  get aborting(): AbortSignal {
+    return this.stopping.signal;
+  }
+
+  get volumeAnswers(): boolean {
+    return !this.silent;
+  }
+
+  get hasRecovered(): boolean {
+    return this.recovered;
+  }
+
+  /** Recovers, then serves. Returns the addresses. */
+  async serve(): Promise<string[]> {
+    const { server, engine } = this.parts;
+    const { index, leases } = engine;
+    // The heartbeat comes first: recovery may take longer than other replicas wait for one.
+    this.repeat("beat", this.closing.signal, () => this.beat());
+    // Listens before it recovers, which may take long. So health and refused calls tell the reason meanwhile.
+    const addresses = await server.listen(this.config.listen);
+    if (this.config.healthListen !== undefined) await server.listenForHealth(this.config.healthListen);
+    this.repeat("reading the files of settings", this.closing.signal, () => this.parts.files.look(), FILES_MS);
+    this.parts.monitoring.start();
+    // Recovery does not wait for Redis: it needs only the volume, and other programs read these files already.
+    await this.replay();
+    await this.parts.redis.usable();
+    await index.connected();
+    this.isConnected = true;
+    await leases.connected();
+    const deadlocks = new Deadlocks(leases, this.config);
+    const look = async (): Promise<void> => {
+      const ended = await deadlocks.look(this.closing.signal);
+      if (ended > 0) this.log.info({ ended }, "broke deadlocks by ending waits");
+    };
+    this.repeat("the search for deadlocks", this.closing.signal, look, this.config.deadlockLookMs);
+    if (this.unfinished) this.loops.push(this.takePartLater());
+    else await this.takePart();
+    this.recovered = true;
+    setInterval(() => this.lookAtVolume(), this.config.volumeSilentMs / LOOKS).unref();
+    this.serving = true;
+    server.setServing(!this.silent);
+    this.parts.monitoring.announce();
+    return addresses;
+  }
+
+  /** Replays after a restart of the host. What a full or read-only volume keeps from that stays in `unfinished`. */
+  private async replay(): Promise<void> {
+    const { engine, notices } = this.parts;
+    try {
+      const replayed = await engine.replay.runIfNeeded();
+      this.unfinished = undefined;
+      if (!replayed) return;
+      notices.replayed(replayed);
+      this.log.info(replayed, "replayed after a restart of the host");
+    } catch (error) {
+      if (!(error instanceof UnfinishedReplayError)) throw error;
+      this.unfinished = error;
+      notices.failed(error);
+      this.log.error({ error: error.message }, "the volume is not recovered yet; the replica tries again");
+    }
+  }
+
+  /** Begins what a replica does beside reads, once the volume is recovered: changes, and care for other replicas. */
+  private async takePart(): Promise<void> {
+    const { engine } = this.parts;
+    await this.patiently(() => this.lookAfterOthers());
+    // Earlier incarnations may have committed changes that they did not send to Redis. The index and watches need them.
+    await this.patiently(() => engine.tails.indexAll());
+    await tendAudit(this.parts.audit, this.config, this.log, this.draining.signal, this.repeat.bind(this));
+    engine.checkpointer.start();
+    this.takesChanges = true;
+    this.loops.push(engine.history.run(this.draining.signal));
+    this.repeat("the check of Redis' settings", this.closing.signal, () => this.parts.redis.look());
+    this.repeat("recovery", this.draining.signal, () => this.lookAfterOthers());
+    this.repeat("repair of the index", this.draining.signal, () => this.lookAfterIndex());
+    this.repeat("the takeover of restores", this.draining.signal, () => this.parts.restores.look());
+    this.repeat("cleaning of archives", this.draining.signal, () => this.parts.imports.clean(this.parts.restores));
+    this.repeat("cleaning of uploads", this.draining.signal, () => this.cleanUploads(), this.config.uploadCleanMs);
+    const { verifier } = this.parts;
+    this.repeat("verification", this.draining.signal, () => verifier.runIfDue(this.draining.signal), verifier.lookMs);
+    this.repeat("cleaning of locks", this.draining.signal, () => this.cleanLocks(), this.config.lockCleanMs);
+  }
+
+  /** Serves reads alone until the replay ends, then takes part. */
+  private async takePartLater(): Promise<void> {
+    try {
+      for (let tookMs = 0; this.unfinished; ) {
+        // An attempt may write much before it finds the volume full, so the pause after it is longer than it took.
+        const pauseMs = Math.max(this.config.heartbeatMs, PAUSE_FACTOR * tookMs);
+        await sleep(pauseMs, undefined, { signal: this.draining.signal });
+        const startMs = performance.now();
+        await this.replay();
+        tookMs = performance.now() - startMs;
+      }
+      await this.takePart();
+      this.log.info("the volume is recovered, and the replica takes changes");
+    } catch (error) {
+      if (!this.draining.signal.aborted) this.leave(`the volume cannot be recovered: ${String(error)}`);
+    }
+  }
+
+  refusalOf(method: string, request: { readonly path?: string } | undefined): SafeOperationError | undefined {
+    if (!this.recovered)
+      return new VolumeUnavailableError(undefined, "This replica starts: it recovers the volume, then awaits Redis.");
+    const { unfinished } = this;
+    if (!unfinished || unfinished.paths.length === 0) return undefined;
+    if (!READS.has(method)) return toClientError(unfinished) as SafeOperationError;
+    return request?.path === undefined ? undefined : unfinished.refusalOf(request.path);
+  }
+
+  refusal(): SafeOperationError | undefined {
+    if (this.draining.signal.aborted) return new DrainingError();
+    if (this.unfinished) return toClientError(this.unfinished) as SafeOperationError;
+    if (!this.takesChanges) return new IndexUnavailableError();
+    if (this.parts.engine.announcer.isFull)
+      return new OverloadedError({ what: "changes that Redis has not heard of", limit: this.config.indexBacklogMax });
+    return this.parts.redis.refusal;
+  }
+
+  /** Repeats `work` until Redis answers, because Redis may go away again while a replica starts. */
+  private async patiently(work: () => Promise<unknown>): Promise<void> {
+    for (;;) {
+      try {
+        await work();
+        return;
+      } catch (error) {
+        if (!(error instanceof IndexUnavailableError)) throw error;
+        this.log.warn({ error: error.message }, "the start waits for Redis");
+        await sleep(this.config.heartbeatMs);
+      }
+    }
+  }
+
+  private async beat(): Promise<void> {
+    const { incarnation, index } = this.parts.engine;
+    const isAlive = await pulse.probe(() => incarnation.beat());
+    if (!isAlive && !this.closing.signal.aborted) {
+      this.leave("this incarnation was declared dead by another replica");
+      return;
+    }
+    // Without Redis, the heartbeat on the volume is enough.
+    if (!this.isConnected) return;
+    this.beats += 1;
+    try {
+      await index.beat(incarnation.id, this.beats, 2 * this.config.incarnationDeadMs);
+    } catch (error) {
+      this.parts.notices.indexAway();
+      throw error;
+    }
+    this.parts.notices.indexAnswers();
+  }
+
+  private async lookAfterOthers(): Promise<void> {
+    const { index, rebuild, survivor } = this.parts.engine;
+    await index.noteOlder(await survivor.others());
+    const rebuilt = await rebuild.runIfMissing();
+    if (rebuilt) this.parts.notices.rebuilt(rebuilt);
+    const ended = await survivor.look();
+    if (ended.length === 0) return;
+    this.log.info({ incarnations: ended }, "ended dead incarnations");
+  }
+
+  private async lookAfterIndex(): Promise<void> {
+    const records = await this.parts.engine.repair.look();
+    if (records > 0) this.log.warn({ records }, "Redis had lost recent changes; they are indexed again");
+  }
+
+  private async cleanUploads(): Promise<void> {
+    const removed = await this.parts.engine.uploads.clean();
+    if (removed > 0) this.log.info({ removed }, "removed unfinished uploads that were not resumed in time");
+  }
+
+  private async cleanLocks(): Promise<void> {
+    const removed = await this.parts.engine.clientLocks.clean();
+    if (removed > 0) this.log.info({ removed }, "removed the files of expired locks");
+  }
+
+  /**
+   * Refuses calls while the volume does not answer, and answers those that wait for it. Their threads hang, but the
+   * event loop does not, so health checks go on (I14).
+   */
+  private lookAtVolume(): void {
+    const isSilent = pulse.silentMs > this.config.volumeSilentMs;
+    if (isSilent === this.silent) return;
+    this.silent = isSilent;
+    const { server, notices } = this.parts;
+    if (isSilent) {
+      this.log.error({ pending: pulse.pending }, "the volume does not answer; calls are refused until it does");
+      notices.volumeSilent();
+      server.calls.answerAll(new VolumeUnavailableError(new Error("it does not answer")));
+    } else {
+      this.log.info("the volume answers again");
+      notices.volumeAnswers();
+    }
+    server.setServing(this.serving && !isSilent);
+  }
+
+  /** Does `work` every `everyMs` until `signal` is aborted. */
+  private repeat(
+    what: string,
+    signal: AbortSignal,
+    work: () => Promise<void>,
+    everyMs = this.config.heartbeatMs,
+  ): void {
+    const loop = async (): Promise<void> => {
+      while (!signal.aborted) {
+        await work().catch((error: unknown) => {
+          this.parts.notices.failed(error);
+          this.log.warn({ error: String(error) }, `${what} failed; it is tried again`);
+        });
+        await sleep(everyMs, undefined, { signal, ref: false }).catch(() => undefined);
+      }
+    };
+    this.loops.push(loop().catch((error: unknown) => this.log.error({ err: error }, what)));
+  }
+
+  onDrain(reason: string): void {
+    this.log.info({ reason }, "an administrator drains this replica");
+    this.onDrained();
+  }
+
+  drain(drainMs: number): Promise<Drained> {
+    this.drained ??= this.finishOrAbort(drainMs);
+    return this.drained;
+  }
+
+  /**
+   * Takes no new changes, and gives those under way `drainMs` to finish. Then those that have not reached the journal
+   * stop, and the others get `drainGraceMs` more. So it always ends.
+   */
+  private async finishOrAbort(drainMs: number): Promise<Drained> {
+    const { server, restores, watches, notices } = this.parts;
+    const { pipeline, uploads } = this.parts.engine;
+    const underWay = pipeline.size;
+    this.drainedByMs = performance.now() + drainMs;
+    this.draining.abort();
+    this.serving = false;
+    server.setServing(false);
+    uploads.leave();
+    server.calls.drainStreams();
+    restores.close();
+    watches.close();
+    await this.untilIdle(drainMs);
+    this.stopping.abort(new DrainingError());
+    server.calls.abortChanges();
+    await this.untilIdle(this.config.drainGraceMs / 2);
+    const aborted = Math.min(underWay, notices.aborted + pipeline.size);
+    await within(this.config.drainGraceMs / 2, this.handOver()).catch((error: unknown) =>
+      this.log.warn({ error: String(error) }, "another replica has to resolve what is left of this one"),
+    );
+    return { finished: underWay - aborted, aborted };
+  }
+
+  private async untilIdle(ms: number): Promise<void> {
+    const { pipeline, uploads } = this.parts.engine;
+    const untilMs = performance.now() + ms;
+    while (pipeline.size + uploads.size > 0 && performance.now() < untilMs) await sleep(DRAIN_STEP_MS);
+  }
+
+  /**
+   * Releases the leases and closes the incarnation, so that no other replica has to wait until they expire. If the
+   * outcome of a change is in doubt, the incarnation stays open and a survivor resolves it. In a closed one, the change
+   * would count as not committed even if it was (I1, I7).
+   */
+  private async handOver(): Promise<void> {
+    const { pipeline, announcer, checkpointer, writer, leases, survivor } = this.parts.engine;
+    const { notices } = this.parts;
+    const limit = AbortSignal.timeout(this.config.drainGraceMs);
+    await leases.quiet(limit);
+    await this.parts.engine.batons.kept.passAllOn();
+    await announcer.drained(limit);
+    this.closing.abort();
+    await Promise.all(this.loops);
+    notices.incidents.closeAll();
+    await notices.incidents.written();
+    if (pipeline.size > 0) throw new Error(`${pipeline.size} changes have not ended`);
+    const left = whatIsLeft(announcer.backlog, notices.allResolved);
+    // Survivors add what the chain of a closed incarnation lacks, also when this fails.
+    await this.parts.audit.trail?.flush().catch(() => undefined);
+    await checkpointer.stop(left ? "next" : "final");
+    await writer.close();
+    if (left) throw new Error(left);
+    if (!(await survivor.closeOwn())) throw new Error("a staged file is left");
+    this.log.info("closed this incarnation; nothing of it is left to resolve");
+  }
+
+  /** Drains, then closes everything, within a bounded time. Returns false when something did not end. */
+  async stop(): Promise<boolean> {
+    const { server, volume } = this.parts;
+    const { leases, index } = this.parts.engine;
+    await this.drain(this.config.drainMs);
+    // New reads are answered until here. Those under way may finish while there is time.
+    await server.close(Math.max(0, this.drainedByMs - performance.now()));
+    const { trail } = this.parts.audit;
+    if (trail)
+      await within(this.config.drainGraceMs / 2, trail.close()).catch((error: unknown) =>
+        this.log.warn({ error: String(error) }, "another replica has to complete the audit trail"),
+      );
+    await this.parts.monitoring.close();
+    leases.close();
+    index.close();
+    this.parts.redis.close();
+    const closed = await within(
+      this.config.drainGraceMs,
+      volume.close().then(() => true),
+    ).catch(() => false);
+    return closed && this.parts.engine.pipeline.size === 0;
+  }
+}
+
+/** Why a survivor has to resolve this incarnation although its changes have ended; undefined when none has to. */
+function whatIsLeft(backlog: number, allResolved: boolean): string | undefined {
+  if (backlog > 0) return "Redis does not have all changes yet";
+  return allResolved ? undefined : "the outcome of a change is in doubt";
+}

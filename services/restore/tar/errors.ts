@@ -1,0 +1,45 @@
+import { SafeOperationError, ValidationError } from "../../errors/index.js";
+
+/** An archive cannot be imported. */
+export class ArchiveInvalidError extends ValidationError {
+  constructor(problem: string, advice = "make the archive again") {
+    super("ARGUMENT_INVALID", "INVALID_ARGUMENT", `The archive ${problem}. Nothing was changed; ${advice}.`, {
+      metadata: { field: "chunk.data", problem },
+      fields: [{ field: "chunk.data", description: problem }],
+    });
+  }
+}
+
+/** An export would not have all that it was asked for. */
+export class ExportIncompleteError extends ValidationError {
+  constructor(problem: string) {
+    super(
+      "PRECONDITION_FAILED",
+      "ABORTED",
+      `The archive would be incomplete: ${problem}. Nothing was exported; exclude that, or leave out all such entries with allow_incomplete (--allow-incomplete).`,
+    );
+  }
+}
+
+/** A file without a revision changed between its selection and its last byte. */
+export class ExportOvertakenError extends ValidationError {
+  constructor(details: { path: string }) {
+    super(
+      "PRECONDITION_FAILED",
+      "ABORTED",
+      `${details.path} has no revision, and was changed while it was exported. The archive is cut off there; export again, or exclude the file.`,
+      { metadata: details },
+    );
+  }
+}
+
+/** The copy of an archive that a job reads is damaged or gone. */
+export class SpoolDamagedError extends SafeOperationError {
+  constructor() {
+    super(
+      "RECOVERY_RESTORE",
+      "DATA_LOSS",
+      "The received archive was damaged on the volume before it was imported. The damaged part was not used; import it again, and have an administrator check the disk.",
+    );
+  }
+}

@@ -1,0 +1,89 @@
+import { RevisionCorruptError } from "../../errors/index.js";
+import { eachOf } from "../../model/each.js";
+import type { FilePath } from "../../model/path.js";
+import { ContentCorruptError, readHandle, type Store } from "../../storage/objects/store.js";
+import { outsideEtagOf } from "../../storage/protocol/heads.js";
+import { unless } from "../../volume/volume.js";
+import { ExportOvertakenError } from "./errors.js";
+import { ExportPlan, type ExportRequest, type Planned, type PlanParts } from "./export-plan.js";
+import { archivedBytesOf, END_BYTES, type WrittenEntry, writeTar } from "./tar-writer.js";
+
+/** Entries that are looked up together. Each may hold a record of a megabyte. */
+const PARALLEL = 16;
+
+export interface Export {
+  readonly sizeBytes: number;
+  readonly warnings: string[];
+  readonly chunks: AsyncIterable<Uint8Array>;
+}
+
+/** Makes tar archives of trees. Takes no lease: a revision never changes, and any other file is checked as it is read. */
+export class Exports {
+  constructor(private readonly parts: PlanParts & { readonly store: Store }) {}
+
+  async open(request: ExportRequest, signal: AbortSignal): Promise<Export> {
+    const plan = new ExportPlan(this.parts, request, signal);
+    const planned = await plan.select();
+    const sizes: number[] = [];
+    for await (const entry of this.entriesOf(planned, signal)) sizes.push(archivedBytesOf(entry));
+    const sizeBytes = sizes.reduce((sum, each) => sum + each, END_BYTES);
+    const chunks = writeTar(ofSizes(this.entriesOf(planned, signal), sizes));
+    return { sizeBytes, warnings: plan.warnings.sentences, chunks };
+  }
+
+  private async *entriesOf(planned: readonly Planned[], signal: AbortSignal): AsyncGenerator<WrittenEntry> {
+    for (let from = 0; from < planned.length; from += PARALLEL) {
+      signal.throwIfAborted();
+      const entries: WrittenEntry[] = [];
+      await eachOf(planned.slice(from, from + PARALLEL), PARALLEL, async (each, at) => {
+        if (each.from === "directory") entries[at] = each.entry;
+        else
+          entries[at] = await (each.from === "live"
+            ? this.live(each.path, each.etag)
+            : this.stored(each.path, each.revision));
+      });
+      yield* entries;
+    }
+  }
+
+  private async stored(path: FilePath, revision: number): Promise<WrittenEntry> {
+    const { revisions, store } = this.parts;
+    const { content, timeMs, mtimeNs = BigInt(timeMs) * 1_000_000n } = await revisions.find(path, revision);
+    if (!content) throw new Error(`revision ${revision} was selected, and has no content`);
+    const read = async function* (): AsyncGenerator<Uint8Array> {
+      try {
+        yield* store.read(content);
+      } catch (error) {
+        if (!(error instanceof ContentCorruptError)) throw error;
+        throw new RevisionCorruptError({ path, revision, where: error.where }, error);
+      }
+    };
+    return { ...content, path, type: "file", mtimeNs, read };
+  }
+
+  private async live(path: FilePath, etag: string): Promise<WrittenEntry> {
+    const { volume } = this.parts;
+    await using name = await unless(["ENOENT", "ENOTDIR"], volume.locate(path));
+    const stat = name && (await volume.stat(name));
+    if (!name || !stat || outsideEtagOf(stat) !== etag) throw new ExportOvertakenError({ path });
+    const read = () => this.readLive(path, etag, stat.sizeBytes);
+    return { ...stat, path, type: "file", xattrs: await volume.xattrs(name), acl: await volume.acl(name), read };
+  }
+
+  private async *readLive(path: FilePath, etag: string, sizeBytes: number): AsyncGenerator<Uint8Array> {
+    const { volume } = this.parts;
+    await using name = await unless(["ENOENT", "ENOTDIR"], volume.locate(path));
+    await using handle = name && (await unless(["ENOENT"], volume.openRead(name)));
+    if (handle) yield* readHandle(handle, 0, sizeBytes);
+    if (!handle || outsideEtagOf(await handle.stat()) !== etag) throw new ExportOvertakenError({ path });
+  }
+}
+
+/** The size of the archive has been announced. An etag does not cover attributes, which could change it. */
+async function* ofSizes(entries: AsyncIterable<WrittenEntry>, sizes: readonly number[]): AsyncGenerator<WrittenEntry> {
+  let at = 0;
+  for await (const entry of entries) {
+    if (archivedBytesOf(entry) !== sizes[at++]) throw new ExportOvertakenError({ path: entry.path });
+    yield entry;
+  }
+}

@@ -1,0 +1,119 @@
+import { isOperationId, partsOf } from "../../model/operation.js";
+import type { Intent, Source } from "../../model/operation-request.js";
+import type { FilePath } from "../../model/path.js";
+import type { Incarnation } from "../../storage/protocol/incarnation.js";
+import { incarnationName } from "../../storage/protocol/names.js";
+import { succeeded, unless, type Volume } from "../../volume/volume.js";
+import type { ArchiveEntry, Archives } from "../archives.js";
+import type { RestoreRequest } from "../request.js";
+import type { Restores } from "../restores.js";
+import { SpoolDamagedError } from "./errors.js";
+import { type ImportRequest, Reception } from "./reception.js";
+import { Spool, type Spooled } from "./spool.js";
+
+const DIRECTORY = "imports";
+const precondition = { etag: undefined, ifRevision: undefined };
+
+/** Keeps received archives on the volume, where any replica can go on with their jobs. */
+export class Imports implements Archives {
+  private readonly volume: Volume;
+
+  constructor(
+    private readonly parts: { readonly volume: Volume; readonly incarnation: Incarnation },
+    private readonly limits: { readonly inlineBytesMax: number; readonly uploadBytesMax: number },
+  ) {
+    this.volume = parts.volume;
+  }
+
+  /** Receives and checks a whole archive. Returns the name of its durable spool. */
+  async receive(
+    request: ImportRequest,
+    chunks: AsyncIterator<Uint8Array>,
+    signal: AbortSignal,
+  ): Promise<{ name: string; warnings: string[] }> {
+    const { volume, incarnation } = this.parts;
+    // Other replicas remove the spools of an incarnation that is not on the volume.
+    await incarnation.enter();
+    await succeeded(volume.makeDirectory(volume.control(DIRECTORY)), ["EEXIST"]);
+    const name = `${DIRECTORY}/${incarnation.nextOperation()}`;
+    try {
+      await using spool = new Spool(await volume.create(volume.control(name)));
+      const reception = new Reception(request, spool, this.limits.uploadBytesMax);
+      await reception.receive(chunks, signal);
+      for (const directory of [DIRECTORY, ""]) await volume.syncDirectory(volume.control(directory));
+      return { name, warnings: reception.warnings.sentences };
+    } catch (error) {
+      await this.discard(name);
+      throw error;
+    }
+  }
+
+  /** Never throws: `clean` removes what is left. */
+  async discard(name: string): Promise<void> {
+    await this.volume.unlink(this.volume.control(name)).catch(() => undefined);
+  }
+
+  async remove({ archive }: RestoreRequest): Promise<void> {
+    if (archive) await this.discard(archive.name);
+  }
+
+  /** Removes the spools of ended incarnations that no job needs. */
+  async clean(restores: Pick<Restores, "list">): Promise<void> {
+    const { volume } = this;
+    const left = new Set<string>();
+    for (const id of (await volume.list(volume.control(DIRECTORY))) ?? [])
+      if (isOperationId(id) && !(await volume.isThere(volume.control(incarnationName(partsOf(id).incarnation)))))
+        left.add(`${DIRECTORY}/${id}`);
+    if (left.size === 0) return;
+    for await (const { job } of restores.list("", true, () => true)) left.delete(job.request.archive?.name ?? "");
+    for (const name of left) await this.discard(name);
+  }
+
+  async *select(request: RestoreRequest): AsyncGenerator<ArchiveEntry> {
+    await using spool = await this.open(request);
+    for (const at of await spool.positions()) {
+      const { target, type, sizeBytes, mode, mtimeNs, sha256 } = await spool.entryAt(at);
+      const content = type === "file" ? { sizeBytes, sha256: Buffer.from(sha256, "hex") } : { sizeBytes: 0 };
+      yield { target, type, mode, mtimeNs: BigInt(mtimeNs), at, ...content };
+    }
+  }
+
+  async intent(request: RestoreRequest, path: FilePath, at: number): Promise<Intent> {
+    await using spool = await this.open(request);
+    const entry = await spool.entryAt(at);
+    const plain = {
+      path,
+      mode: entry.mode,
+      owner: request.archive?.keepOwners ? entry.owner : undefined,
+      precondition,
+    };
+    if (entry.type === "directory") return { ...plain, kind: "MAKE_DIRECTORY", source: undefined };
+    const source =
+      entry.sizeBytes <= this.limits.inlineBytesMax ? await inMemory(spool, entry) : this.streamed(request, entry);
+    const set = Object.fromEntries(entry.xattrs.map(([name, value]) => [name, Buffer.from(value, "base64")]));
+    const xattrs = entry.xattrs.length > 0 && { xattrs: { set, remove: [] } };
+    return { ...plain, kind: "WRITE", source, hasDigest: true, mtimeNs: BigInt(entry.mtimeNs), ...xattrs };
+  }
+
+  private streamed(request: RestoreRequest, entry: Spooled): Source {
+    const copied = { content: undefined, attributes: undefined, read: () => this.read(request, entry) };
+    return { from: "copy", path: entry.target, revision: 0, check: async () => undefined, open: async () => copied };
+  }
+
+  private async *read(request: RestoreRequest, entry: Spooled): AsyncGenerator<Uint8Array> {
+    await using spool = await this.open(request);
+    yield* spool.contentOf(entry);
+  }
+
+  private async open({ archive }: RestoreRequest): Promise<Spool> {
+    const handle = archive && (await unless(["ENOENT"], this.volume.openRead(this.volume.control(archive.name))));
+    if (!handle) throw new SpoolDamagedError();
+    return new Spool(handle);
+  }
+}
+
+async function inMemory(spool: Spool, entry: Spooled): Promise<Source> {
+  const chunks: Uint8Array[] = [];
+  for await (const chunk of spool.contentOf(entry)) chunks.push(chunk);
+  return { from: "bytes", bytes: Buffer.concat(chunks), sha256: Buffer.from(entry.sha256, "hex") };
+}

@@ -1,0 +1,146 @@
+import { ChecksumMismatchError, LimitExceededError } from "../../errors/index.js";
+import { type FilePath, problemOfPath } from "../../model/path.js";
+import { XATTR_BYTES_MAX } from "../../volume/volume.js";
+import { decompressed } from "./compression.js";
+import { directoriesOver, ENTRIES_MAX } from "./entry.js";
+import { ArchiveInvalidError } from "./errors.js";
+import type { Spool, Spooled } from "./spool.js";
+import { quoted, type ReadEntry, readTar } from "./tar-reader.js";
+import { Warnings } from "./warnings.js";
+
+/** Linux allows 255 bytes, with "user." in front. */
+const XATTR_NAME_BYTES_MAX = 250;
+/** All paths of an archive are in memory at once. */
+const PATH_LENGTHS_MAX = 256 * 1024 * 1024;
+
+export interface ImportRequest {
+  readonly path: FilePath | "";
+  readonly stripComponents: number;
+  readonly allowIncomplete: boolean;
+}
+
+interface Taken {
+  readonly at: number;
+  readonly type: Spooled["type"];
+  /** The path before it was normalized. */
+  readonly spelled: string;
+}
+
+/** Checks one archive as it arrives, and keeps its entries in a spool. */
+export class Reception {
+  readonly warnings = new Warnings();
+  /** Of several entries with one path the last counts, as `tar --append` means it. */
+  private readonly taken = new Map<string, Taken>();
+  private unpackedBytes = 0;
+
+  constructor(
+    private readonly request: ImportRequest,
+    private readonly spool: Spool,
+    private readonly bytesMax: number,
+  ) {}
+
+  async receive(chunks: AsyncIterator<Uint8Array>, signal: AbortSignal): Promise<void> {
+    const { taken } = this;
+    let [entries, pathLengths] = [0, 0];
+    await using bytes = this.counted(decompressed(chunks), signal);
+    for await (const entry of readTar(bytes)) {
+      pathLengths += this.request.path.length + entry.path.length;
+      if (++entries > ENTRIES_MAX || pathLengths > PATH_LENGTHS_MAX)
+        throw new LimitExceededError({
+          field: "chunk",
+          limit: `${ENTRIES_MAX} entries, or 256 MiB of paths, in one archive`,
+        });
+      const problem = await this.take(entry);
+      if (problem) this.leaveOut(`${quoted(entry.path)} ${problem}`);
+    }
+    for (const path of taken.keys())
+      for (const parent of directoriesOver(path))
+        if (taken.get(parent)?.type === "file")
+          throw new ArchiveInvalidError(`has ${quoted(parent)} as a file, and ${quoted(path)} in it`);
+    if (taken.size === 0)
+      throw new ArchiveInvalidError("has no file or directory to import", "check the archive, and strip_components");
+    await this.spool.finish(Array.from(taken.values(), ({ at }) => at));
+  }
+
+  /** A few compressed bytes may stand for very many. */
+  private async *counted(chunks: AsyncIterable<Uint8Array>, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+    for await (const chunk of chunks) {
+      signal.throwIfAborted();
+      this.count(chunk.length);
+      yield chunk;
+    }
+  }
+
+  private count(sizeBytes: number): void {
+    this.unpackedBytes += sizeBytes;
+    if (this.unpackedBytes > this.bytesMax)
+      throw new LimitExceededError({ field: "chunk", limit: `${this.bytesMax} unpacked bytes in one archive` });
+  }
+
+  /** Returns why the entry cannot be imported. */
+  private async take(entry: ReadEntry): Promise<string | undefined> {
+    const { spool, taken } = this;
+    const spelled = this.placeOf(entry.path);
+    const isTop = spelled === this.request.path;
+    if (spelled === undefined || (isTop && spelled === "" && entry.type === "directory")) return undefined;
+    if (entry.type === "symbolic link" || entry.type === "special file") return `is a ${entry.type}`;
+    if (isTop && entry.type !== "directory") return "has no name";
+    // macOS writes names with decomposed letters.
+    const target = spelled.normalize("NFC") as FilePath;
+    const problem =
+      (target.includes("\ufffd") && "has a name that is not UTF-8") || problemOfPath(target) || problemOfXattrs(entry);
+    if (problem) return problem;
+    if ((taken.get(target)?.spelled ?? spelled) !== spelled) return "is another Unicode spelling of an earlier entry";
+    const spooled =
+      entry.type === "hard link" ? await this.linked(entry) : await this.stored(entry, entry.type, target);
+    if (!spooled) return `is a hard link to ${quoted(entry.linkPath)}, which is not imported`;
+    if (entry.hasAcl) this.warnings.add(`the ACL of ${quoted(entry.path)} is not imported`);
+    taken.set(target, { at: await spool.addFrame({ ...spooled, target }), type: spooled.type, spelled });
+    return undefined;
+  }
+
+  /** Undefined when nothing is left of the name. As in GNU tar, a leading "/" is dropped, and "." counts as a name. */
+  private placeOf(name: string): string | undefined {
+    const { path, stripComponents } = this.request;
+    const names = name.split("/").filter((each) => each !== "");
+    if (stripComponents > 0 && names.length <= stripComponents) return undefined;
+    return [path || ".", ...names.slice(stripComponents)].filter((each) => each !== ".").join("/");
+  }
+
+  private async stored(entry: ReadEntry, type: Spooled["type"], target: FilePath): Promise<Spooled> {
+    const { mode, owner, mtimeNs, sha256 } = entry;
+    const content = await this.spool.addContent(entry.content);
+    if (sha256 && Buffer.from(sha256).toString("hex") !== content.sha256)
+      throw new ChecksumMismatchError({ field: "the digest in the archive", path: target });
+    const xattrs = Object.entries(entry.xattrs).map(
+      ([name, value]) => [name, Buffer.from(value).toString("base64")] as const,
+    );
+    return { ...content, target, type, mode, owner, mtimeNs: String(mtimeNs), xattrs };
+  }
+
+  /** A hard link becomes a copy. */
+  private async linked({ linkPath }: ReadEntry): Promise<Spooled | undefined> {
+    const first = this.taken.get(this.placeOf(linkPath)?.normalize("NFC") ?? "");
+    if (first?.type !== "file") return undefined;
+    const spooled = await this.spool.entryAt(first.at);
+    this.count(spooled.sizeBytes + JSON.stringify(spooled.xattrs).length);
+    return spooled;
+  }
+
+  private leaveOut(problem: string): void {
+    const advice = "remove it, or leave out all such entries with allow_incomplete (--allow-incomplete)";
+    if (!this.request.allowIncomplete)
+      throw new ArchiveInvalidError(`has an entry that cannot be imported: ${problem}`, advice);
+    this.warnings.add(`left out: ${problem}`);
+  }
+}
+
+function problemOfXattrs({ xattrs }: ReadEntry): string | undefined {
+  let sizeBytes = 0;
+  for (const [name, value] of Object.entries(xattrs)) {
+    if (/^$|[\0\ufffd]/.test(name) || Buffer.byteLength(name) > XATTR_NAME_BYTES_MAX)
+      return `has an extended attribute with the invalid name ${quoted(name)}`;
+    sizeBytes += Buffer.byteLength(name) + value.length;
+  }
+  return sizeBytes > XATTR_BYTES_MAX ? `has over ${XATTR_BYTES_MAX} bytes of extended attributes` : undefined;
+}

@@ -1,0 +1,123 @@
+/**
+ * The file in which a received archive waits for its job. It has the content of each entry followed by a frame that
+ * describes it, then a frame with the positions of those frames, and last the position of that one, as a double. A frame
+ * is a length and a CRC-32C, both u32, and that many bytes of JSON. Numbers are little endian.
+ */
+import { createHash } from "node:crypto";
+import { crc32c } from "@node-rs/crc32";
+import type { FilePath } from "../../model/path.js";
+import { readHandle } from "../../storage/objects/store.js";
+import { appendWithHoles } from "../../volume/holes.js";
+import type { Handle } from "../../volume/volume.js";
+import type { Entry } from "./entry.js";
+import { SpoolDamagedError } from "./errors.js";
+
+const HEAD_BYTES = 8;
+/** Most frames fit, and are read by one call. */
+const FIRST_READ_BYTES = 1024;
+/** The positions of a million entries fit. */
+const FRAME_BYTES_MAX = 32 * 1024 * 1024;
+const WRITE_BYTES = 1024 * 1024;
+
+export interface SpooledContent {
+  readonly contentAt: number;
+  readonly sizeBytes: number;
+  /** In hex. */
+  readonly sha256: string;
+}
+
+export interface Spooled extends SpooledContent, Pick<Entry, "type" | "mode" | "owner"> {
+  readonly target: FilePath;
+  readonly mtimeNs: string;
+  /** Values in base64. */
+  readonly xattrs: readonly (readonly [name: string, value: string])[];
+}
+
+export class Spool implements AsyncDisposable {
+  private readonly held: Uint8Array[] = [];
+  private writtenBytes = 0;
+  private sizeBytes = 0;
+
+  constructor(private readonly handle: Handle) {}
+
+  async addContent(chunks: AsyncIterable<Uint8Array>): Promise<SpooledContent> {
+    const contentAt = this.sizeBytes;
+    const digest = createHash("sha256");
+    for await (const chunk of chunks) {
+      digest.update(chunk);
+      await this.append(chunk);
+    }
+    return { contentAt, sizeBytes: this.sizeBytes - contentAt, sha256: digest.digest("hex") };
+  }
+
+  /** Returns the position of the frame. */
+  async addFrame(value: Spooled | readonly number[]): Promise<number> {
+    const at = this.sizeBytes;
+    const frame = Buffer.concat([Buffer.alloc(HEAD_BYTES), Buffer.from(JSON.stringify(value))]);
+    frame.writeUInt32LE(frame.length - HEAD_BYTES, 0);
+    frame.writeUInt32LE(crc32c(frame.subarray(HEAD_BYTES)), 4);
+    await this.append(frame);
+    return at;
+  }
+
+  /** Adds the positions of the entries that count, and makes the file durable. */
+  async finish(positions: readonly number[]): Promise<void> {
+    const end = Buffer.alloc(HEAD_BYTES);
+    end.writeDoubleLE(await this.addFrame(positions));
+    await this.append(end);
+    await this.write();
+    await this.handle.sync();
+  }
+
+  async positions(): Promise<number[]> {
+    const end = await this.read((await this.handle.stat()).sizeBytes - HEAD_BYTES, HEAD_BYTES);
+    return (await this.frameAt(end.readDoubleLE())) as number[];
+  }
+
+  async entryAt(at: number): Promise<Spooled> {
+    if (this.held.length > 0) await this.write();
+    return (await this.frameAt(at)) as Spooled;
+  }
+
+  /** Throws after the last chunk when the digest differs. */
+  async *contentOf({ contentAt, sizeBytes, sha256 }: SpooledContent): AsyncGenerator<Uint8Array> {
+    const digest = createHash("sha256");
+    for await (const chunk of readHandle(this.handle, contentAt, contentAt + sizeBytes)) {
+      digest.update(chunk);
+      yield chunk;
+    }
+    if (digest.digest("hex") !== sha256) throw new SpoolDamagedError();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.handle[Symbol.asyncDispose]();
+  }
+
+  private async append(bytes: Uint8Array): Promise<void> {
+    // A copy, because a few bytes of a chunk would keep all of it in memory.
+    this.held.push(Buffer.from(bytes));
+    this.sizeBytes += bytes.length;
+    if (this.sizeBytes - this.writtenBytes >= WRITE_BYTES) await this.write();
+  }
+
+  private async write(): Promise<void> {
+    await appendWithHoles(this.handle, Buffer.concat(this.held.splice(0)), this.writtenBytes);
+    this.writtenBytes = this.sizeBytes;
+  }
+
+  private async frameAt(at: number): Promise<unknown> {
+    const first = await this.read(at, FIRST_READ_BYTES);
+    const end = HEAD_BYTES + first.readUInt32LE(0);
+    const json = (end <= first.length ? first : await this.read(at, end)).subarray(HEAD_BYTES, end);
+    if (json.length === 0 || crc32c(json) !== first.readUInt32LE(4)) throw new SpoolDamagedError();
+    return JSON.parse(json.toString());
+  }
+
+  /** Bytes behind the end of the file are zeros. */
+  private async read(at: number, sizeBytes: number): Promise<Buffer> {
+    if (!Number.isSafeInteger(at) || at < 0 || sizeBytes > FRAME_BYTES_MAX) throw new SpoolDamagedError();
+    const bytes = Buffer.alloc(sizeBytes);
+    await this.handle.read(bytes, at);
+    return bytes;
+  }
+}

@@ -1,0 +1,80 @@
+import { Header } from "tar";
+import { hasEntries, textOfAcl } from "../../model/acl.js";
+import type { Entry } from "./entry.js";
+import { ACCESS_ACL, BLOCK_BYTES, DEFAULT_ACL, DIGEST, encodeRecord, encodeTime, paddingOf, XATTR } from "./pax.js";
+
+const CHUNK_BYTES = 256 * 1024;
+/** Two blocks of zeros end an archive. */
+export const END_BYTES = 2 * BLOCK_BYTES;
+const ZEROS = Buffer.alloc(END_BYTES);
+
+export interface WrittenEntry extends Entry {
+  /** In the kernel's form. */
+  readonly acl?: Uint8Array | undefined;
+  readonly defaultAcl?: Uint8Array | undefined;
+  /** Exactly `sizeBytes` bytes. It may throw after the last one. */
+  readonly read?: () => AsyncIterable<Uint8Array>;
+}
+
+/** How many bytes the entry takes in an archive. */
+export function archivedBytesOf(entry: WrittenEntry): number {
+  const padded = (sizeBytes: number): number => sizeBytes + paddingOf(sizeBytes);
+  return 2 * BLOCK_BYTES + padded(recordsOf(entry).length) + padded(entry.sizeBytes);
+}
+
+/**
+ * Writes an archive in the pax format. GNU tar takes an archive that stops between two entries for a complete one. So
+ * each chunk ends before the last byte of a content or of an extended header, where every tar program reports a cut.
+ * That also keeps a content from being complete before its digest has been compared (I9).
+ */
+export async function* writeTar(entries: AsyncIterable<WrittenEntry>): AsyncGenerator<Uint8Array> {
+  const held: Uint8Array[] = [];
+  let heldBytes = 0;
+  const hold = (bytes: Uint8Array): void => {
+    held.push(bytes);
+    heldBytes += bytes.length;
+  };
+  function* pass(data: Uint8Array): Generator<Uint8Array> {
+    let rest = data;
+    while (rest.length > 0 && heldBytes + rest.length > CHUNK_BYTES) {
+      const taken = Math.max(0, CHUNK_BYTES - heldBytes);
+      yield Buffer.concat([...held.splice(0), rest.subarray(0, taken)]);
+      heldBytes = 0;
+      rest = rest.subarray(taken);
+    }
+    hold(rest);
+  }
+  for await (const entry of entries) {
+    const { type, mode, owner, sizeBytes, mtimeNs } = entry;
+    const records = recordsOf(entry);
+    const fields = { mode, ...owner, mtime: new Date(Math.max(0, Number(mtimeNs / 1_000_000n))) };
+    hold(blockOf(new Header({ ...fields, path: "PaxHeader", type: "ExtendedHeader", size: records.length })));
+    yield* pass(records);
+    hold(ZEROS.subarray(0, paddingOf(records.length)));
+    // Programs that know no pax get a name that is ASCII.
+    const path = nameOf(entry).replace(/[^ -~]/g, "_");
+    hold(blockOf(new Header({ ...fields, path, type: type === "file" ? "File" : "Directory", size: sizeBytes })));
+    for await (const data of entry.read?.() ?? []) yield* pass(data);
+    hold(ZEROS.subarray(0, paddingOf(sizeBytes)));
+  }
+  yield Buffer.concat([...held, ZEROS]);
+}
+
+const nameOf = ({ path, type }: Entry): string => (type === "file" ? path : `${path}/`);
+
+function blockOf(header: Header): Uint8Array {
+  const block = Buffer.alloc(BLOCK_BYTES);
+  header.encode(block);
+  return block;
+}
+
+function recordsOf(entry: WrittenEntry): Buffer {
+  const { mtimeNs, sizeBytes: size, owner, sha256, xattrs, acl, defaultAcl } = entry;
+  const plain = { path: nameOf(entry), mtime: encodeTime(mtimeNs), size, uid: owner.uid, gid: owner.gid };
+  const records = Object.entries(plain).map(([key, value]) => encodeRecord(key, String(value)));
+  if (sha256) records.push(encodeRecord("comment", DIGEST + Buffer.from(sha256).toString("hex")));
+  if (acl && hasEntries(acl)) records.push(encodeRecord(ACCESS_ACL, textOfAcl(acl)));
+  if (defaultAcl && hasEntries(defaultAcl)) records.push(encodeRecord(DEFAULT_ACL, textOfAcl(defaultAcl)));
+  for (const name of Object.keys(xattrs).sort()) records.push(encodeRecord(XATTR + name, xattrs[name] as Uint8Array));
+  return Buffer.concat(records);
+}

@@ -1,0 +1,116 @@
+import { type IncarnationId, incarnationBytes, type OperationId, partsOf } from "../../model/operation.js";
+import { type Name, succeeded, unless, type Volume } from "../../volume/volume.js";
+import { decodeFrame, encodeHeader, FrameType } from "../journal/frame.js";
+import type { Packed } from "../journal/packed.js";
+import { type Mark, segmentName } from "../journal/position.js";
+import { type Checkpoint, decodeCheckpoint, encodeCheckpoint } from "../journal/record.js";
+import { checkpointDraftName, checkpointName } from "../protocol/names.js";
+
+/**
+ * Reads and writes the files that say up to where a journal is resolved (storage.proto, Checkpoint). A missing or
+ * damaged one, or one of another incarnation, counts as none: reading that journal from its start, or from
+ * the mark up to which it is packed, is always right.
+ */
+export class Checkpoints {
+  private drafts = 0;
+
+  constructor(
+    private readonly volume: Volume,
+    private readonly own: IncarnationId,
+    private readonly recordBytesMax: number,
+    private readonly packed: Packed,
+  ) {}
+
+  /** The checkpoint of `incarnation`; undefined if there is none, or none to be trusted. */
+  async read(incarnation: IncarnationId): Promise<Checkpoint | undefined> {
+    if (this.packed.markOf(incarnation)?.isFinal) return this.packed.markOf(incarnation);
+    const written = await this.readFile(incarnation);
+    await this.packed.refresh();
+    const mark = this.packed.markOf(incarnation);
+    return mark && (!written || mark.isFinal || mark.at.sequence > written.at.sequence) ? mark : written;
+  }
+
+  private async readFile(incarnation: IncarnationId): Promise<Checkpoint | undefined> {
+    const handle = await unless(["ENOENT"], this.volume.openRead(this.volume.control(checkpointName(incarnation))));
+    if (!handle) return undefined;
+    await using open = handle;
+    const { sizeBytes } = await open.stat();
+    if (sizeBytes > 2 * this.recordBytesMax) return undefined;
+    const bytes = Buffer.alloc(sizeBytes);
+    await open.read(bytes, 0);
+    const frame = decodeFrame(bytes, 0, incarnationBytes(incarnation), this.recordBytesMax);
+    if (typeof frame !== "object" || frame.type !== FrameType.checkpoint) return undefined;
+    const checkpoint = decodeCheckpoint(frame.sequence, frame.payload);
+    return (await this.isReached(incarnation, checkpoint.at)) ? checkpoint : undefined;
+  }
+
+  /** The sequence of the last record of each incarnation that has ended. */
+  async ends(incarnations: readonly IncarnationId[]): Promise<Map<IncarnationId, number>> {
+    const ends = new Map<IncarnationId, number>();
+    for (const incarnation of incarnations) {
+      const last = await this.read(incarnation);
+      if (last?.isFinal) ends.set(incarnation, last.at.sequence);
+    }
+    return ends;
+  }
+
+  /** Whether the journal reaches that place. If it was cut off, its reader has to meet the damage, not skip it (I9). */
+  private async isReached(incarnation: IncarnationId, { sequence, segment, offset }: Mark): Promise<boolean> {
+    if (sequence === 0) return true;
+    const stats = await this.volume.stat(this.volume.control(segmentName(incarnation, segment)));
+    return stats !== undefined && stats.sizeBytes >= offset;
+  }
+
+  /**
+   * Replaces the checkpoint of `incarnation`, durably. What it vouches for must be durable already.
+   *
+   * The draft lies in this replica's staging directory, under a name that is used once. A survivor that declares this
+   * replica dead removes that directory before it writes the final checkpoint, so a late rename fails with ENOENT. An
+   * older checkpoint in place of the final one would be true as well, but because of the final one other replicas may
+   * have forgotten aborts that it would need.
+   */
+  async write(incarnation: IncarnationId, checkpoint: Checkpoint): Promise<void> {
+    const payload = encodeCheckpoint(checkpoint);
+    const { sequence } = checkpoint.at;
+    const frame = { type: FrameType.checkpoint, sequence, durableSequence: sequence, payload };
+    this.drafts += 1;
+    const draft = this.volume.control(checkpointDraftName(this.own, this.drafts));
+    const directory = this.volume.control("checkpoints");
+    try {
+      await this.fill(draft, [encodeHeader(frame, incarnationBytes(incarnation)), payload]);
+      // Volumes that were made before there were checkpoints have no directory for them.
+      if (await succeeded(this.volume.makeDirectory(directory), ["EEXIST"]))
+        await this.volume.syncDirectory(this.volume.control("."));
+      await this.volume.rename(draft, this.volume.control(checkpointName(incarnation)));
+    } catch (error) {
+      await succeeded(this.volume.unlink(draft), ["ENOENT"]).catch(() => undefined);
+      throw error;
+    }
+    await this.volume.syncDirectory(directory);
+  }
+
+  private async fill(draft: Name, bytes: Uint8Array[]): Promise<void> {
+    await using handle = await this.volume.create(draft);
+    await handle.writeAll(bytes, 0);
+    await handle.sync();
+  }
+
+  /** Makes durable what was done so far, so that a checkpoint may vouch for it. Throws DurabilityError (I10). */
+  async syncNames(): Promise<void> {
+    // On a network volume the server keeps every name it answered for, and contents were synced before publishing.
+    if (this.volume.kind === "local") await this.volume.syncAll();
+  }
+
+  /**
+   * The aborts that a checkpoint still has to name: those of incarnations without a final checkpoint, whose journals
+   * may be read again from before the aborted records.
+   */
+  async stillNeeded(aborted: readonly OperationId[]): Promise<OperationId[]> {
+    const over = new Map<IncarnationId, boolean>();
+    for (const operation of aborted) {
+      const { incarnation } = partsOf(operation);
+      if (!over.has(incarnation)) over.set(incarnation, (await this.read(incarnation))?.isFinal ?? false);
+    }
+    return aborted.filter((operation) => !over.get(partsOf(operation).incarnation));
+  }
+}

@@ -1,0 +1,83 @@
+import { incarnationBytes } from "../../model/operation.js";
+import type { Volume } from "../../volume/volume.js";
+import { decodeFrame, type Frame } from "./frame.js";
+import { type Position, segmentName } from "./position.js";
+import { readFrameAt } from "./reader.js";
+
+/** To read this much in between costs about as much as a read of its own. */
+const GAP_BYTES_MAX = 128 * 1024;
+const SPAN_BYTES_MAX = 1024 * 1024;
+
+interface Wanted {
+  readonly at: Position;
+  readonly mayShare: boolean;
+  readonly resolve: (frame: Frame | Promise<Frame>) => void;
+}
+
+/**
+ * Reads single frames. Those that are asked for at the same time and lie near each other share one read, as the records
+ * of a tree do that was written in one go.
+ */
+export class FrameReads {
+  private wanted: Wanted[] = [];
+
+  constructor(
+    private readonly volume: Volume,
+    private readonly recordBytesMax: number,
+  ) {}
+
+  /**
+   * As `readFrameAt`, with a payload that has a buffer of its own. With `mayShare` it may lie in one with its neighbours, if
+   * they fill at least half of that.
+   */
+  at(at: Position, mayShare = false): Promise<Frame> {
+    // A tick that a promise job asks for comes after all other promise jobs.
+    if (this.wanted.length === 0) process.nextTick(() => this.readAll());
+    return new Promise((resolve) => this.wanted.push({ at, mayShare, resolve }));
+  }
+
+  private readAll(): void {
+    const all = this.wanted.splice(0);
+    for (const some of Map.groupBy(all, ({ at }) => segmentName(at.incarnation, at.segment)).values())
+      for (const run of runsOf(some)) void this.readRun(run);
+  }
+
+  private async readRun(run: readonly Wanted[]): Promise<void> {
+    const { volume, recordBytesMax } = this;
+    const { incarnation, segment, offset: from } = (run[0] as Wanted).at;
+    const spanBytes = (run.at(-1) as Wanted).at.offset - from;
+    const name = volume.control(segmentName(incarnation, segment));
+    // The last frame is taken to be about as long as the others. A frame that is not read whole is read again by itself,
+    // which also reports what is wrong.
+    const sizeBytes = spanBytes + Math.ceil((2 * spanBytes) / run.length);
+    const piece = spanBytes > 0 ? await volume.readPiece(name, sizeBytes, from).catch(() => undefined) : undefined;
+    const bytes = piece && Buffer.from(piece.buffer, piece.byteOffset, piece.length);
+    const id = incarnationBytes(incarnation);
+    const frames = run.map(({ at }) => bytes && decodeFrame(bytes, at.offset - from, id, recordBytesMax));
+    const usedBytes = frames.reduce((sum, frame) => sum + (typeof frame === "object" ? frame.payload.length : 0), 0);
+    const isDense = bytes !== undefined && 2 * usedBytes >= bytes.buffer.byteLength;
+    for (const [index, { at, mayShare, resolve }] of run.entries()) {
+      const frame = frames[index];
+      if (typeof frame !== "object") resolve(readFrameAt(volume, at, recordBytesMax).then(copied));
+      else resolve(mayShare && isDense ? frame : copied(frame));
+    }
+  }
+}
+
+const copied = (frame: Frame): Frame => ({ ...frame, payload: new Uint8Array(frame.payload) });
+
+/** Sorts the frames of one segment into runs of neighbours. */
+function runsOf(some: Wanted[]): Wanted[][] {
+  const runs: Wanted[][] = [];
+  let [start, last] = [0, 0];
+  for (const each of some.sort((left, right) => left.at.offset - right.at.offset)) {
+    const { offset } = each.at;
+    if (runs.length === 0 || offset - last > GAP_BYTES_MAX || offset - start > SPAN_BYTES_MAX) {
+      runs.push([]);
+      start = offset;
+    }
+    runs.at(-1)?.push(each);
+    last = offset;
+  }
+  return runs;
+}

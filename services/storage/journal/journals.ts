@@ -1,0 +1,336 @@
+import assert from "node:assert/strict";
+import { LRUCache } from "lru-cache";
+import { type IncarnationId, type OperationId, partsOf } from "../../model/operation.js";
+import type { FilePath } from "../../model/path.js";
+import type { OperationRecord } from "../../model/record.js";
+import type { Volume } from "../../volume/volume.js";
+import { Followed } from "./followed.js";
+import { FRAME_HEADER_BYTES, FrameType } from "./frame.js";
+import { FrameReads } from "./frame-reads.js";
+import { NOTHING_PACKED, type Packed, type PackedReceipt } from "./packed.js";
+import { Passing } from "./passing.js";
+import { incarnationName, JOURNAL_START, journalDirectory, type Mark, type Position, segmentOf } from "./position.js";
+import { JournalCorruptError, JournalReader, type Reading, readFrameAt, type Span } from "./reader.js";
+import { type Checkpoint, decodeAbort, decodeOperation, encodeAbort } from "./record.js";
+import { encodeInPieces } from "./record-pieces.js";
+import { Table } from "./table.js";
+import type { Appended, JournalWriter } from "./writer.js";
+
+const FINAL_WINDOW_BYTES = 64 * 1024;
+
+/** The change of a path by an operation. A known `revision` spares a search in packs. */
+export interface Wanted {
+  readonly operation: OperationId;
+  readonly path: FilePath;
+  readonly revision?: number;
+}
+
+export interface JournalsLimits {
+  readonly recordBytesMax: number;
+  /** How much memory decoded records may take, so that the base of a busy path is not read again. */
+  readonly recordsCachedBytesMax: number;
+}
+
+/**
+ * All journals of the volume as one: it appends to this replica's journal, and finds the record of any operation in any
+ * journal or pack. Every record comes from the volume or from this process; hints from elsewhere, as from Redis, are not
+ * used.
+ *
+ * Compaction moves a journal's mark, then removes the segments before it, which read as empty from then on. So a miss,
+ * a failure or the end of a journal counts only if the mark is still the same afterwards (H6).
+ */
+export class Journals {
+  private readonly own = new Table();
+  private readonly followed = new Map<IncarnationId, Followed>();
+  private readonly aborts = new Set<OperationId>();
+  private readonly cache: LRUCache<string, OperationRecord>;
+  private readonly passing: Passing;
+  private readonly frames: FrameReads;
+  private readonly reading = new Map<OperationId, Promise<OperationRecord>>();
+  /** The sequence of the record that `seal` wrote last. */
+  private sealed = 0;
+
+  constructor(
+    private readonly volume: Volume,
+    readonly incarnation: IncarnationId,
+    private readonly writer: JournalWriter,
+    private readonly limits: JournalsLimits,
+    readonly packed: Packed = NOTHING_PACKED,
+  ) {
+    this.frames = new FrameReads(volume, limits.recordBytesMax);
+    this.passing = new Passing(limits.recordsCachedBytesMax);
+    this.cache = new LRUCache({
+      maxSize: limits.recordsCachedBytesMax,
+      sizeCalculation: (record) => 512 + inlineBytes(record),
+    });
+  }
+
+  /** Resolves when the record is durable. Rejects as JournalWriter.append does. */
+  async append(record: OperationRecord): Promise<Appended> {
+    const appended = await this.writer.append(FrameType.operation, encodeInPieces(record));
+    this.own.set(partsOf(record.operation).sequence, appended);
+    // The groups of a restore would push all else out, and their contents may lie in buffers of `findAll`.
+    if (record.changes[1]?.kind !== "RESTORE") this.cache.set(record.operation, record);
+    return appended;
+  }
+
+  /** Resolves when the abort of `operation` is durable: from then on no replay can bring the operation back. */
+  async abort(operation: OperationId, reason: string): Promise<void> {
+    // Noted before the abort is durable, so that no checkpoint can leave the abort record behind without naming it. The
+    // operation is fenced already, so this is true from now on.
+    const isForeign = partsOf(operation).incarnation !== this.incarnation;
+    if (isForeign) this.aborts.add(operation);
+    if (isForeign) await this.assertKnown();
+    await this.writer.append(FrameType.abort, encodeAbort(operation, reason), "reserve");
+  }
+
+  /**
+   * Throws ENOSPC as long as a replica that found its volume full has no file in `incarnations/`. A replay would take a
+   * journal without that file for one from before a power cut.
+   */
+  private async assertKnown(): Promise<void> {
+    const name = this.volume.control(incarnationName(this.incarnation));
+    if (this.writer.end.sequence === 0 && !(await this.volume.stat(name)))
+      throw Object.assign(new Error("ENOSPC: this incarnation is not on the volume yet"), { code: "ENOSPC" });
+  }
+
+  /** Begins a new segment if this one holds anything. Its first record aborts `unused`, which no operation has as its id. */
+  async seal(unused: OperationId): Promise<void> {
+    await this.packed.refresh();
+    this.own.forgetBefore(this.firstSegmentOf(this.incarnation));
+    for (const other of this.followed.keys()) if (this.packed.markOf(other)?.isFinal) this.followed.delete(other);
+    if (this.writer.end.sequence === this.sealed) return;
+    this.writer.seal();
+    const { sequence, offset } = await this.writer.append(FrameType.abort, encodeAbort(unused, "begins a segment"));
+    if (offset === 0) this.sealed = sequence;
+  }
+
+  /** The operations of other incarnations that this replica's journal aborts. */
+  get foreignAborts(): readonly OperationId[] {
+    return [...this.aborts];
+  }
+
+  /** Forgets the aborts for which `isOver` is true, because no checkpoint has to name them any more. */
+  forgetAborts(isOver: (operation: OperationId) => boolean): void {
+    for (const operation of this.aborts) if (isOver(operation)) this.aborts.delete(operation);
+  }
+
+  /**
+   * The record of `operation`; undefined when no journal or pack holds one. Of a packed record it is the part that
+   * `Packed.find` describes. Throws JournalCorruptError or HistoryDamagedError.
+   */
+  async find(operation: OperationId, path?: FilePath, revision?: number): Promise<OperationRecord | undefined> {
+    const cached = this.cached(operation, path);
+    if (cached) return cached;
+    const { incarnation } = partsOf(operation);
+    for (;;) {
+      const mark = this.packed.markOf(incarnation);
+      const packed = this.packed.mayHave(operation) && (await this.packed.find(operation, path, revision));
+      if (packed && path) this.cache.set(`${operation} ${path}`, packed);
+      if (packed) return packed;
+      try {
+        const record = mark?.isFinal ? undefined : await this.findInJournal(operation);
+        if (record || !(await this.hasMoved(incarnation, mark))) return record;
+      } catch (error) {
+        if (!(await this.hasMoved(incarnation, mark))) throw error;
+      }
+    }
+  }
+
+  /**
+   * As `find`, for a pass over many paths. What it reads from journals stays only in `Passing`, so a caller must not keep
+   * these records. Undefined also where a record cannot be read: `find` then reports the cause.
+   */
+  async findAll(wanted: readonly Wanted[]): Promise<(OperationRecord | undefined)[]> {
+    const reads = new Map<OperationId, Promise<OperationRecord | undefined>>();
+    const records = wanted.map(({ operation, path, revision }) => {
+      const known = this.cached(operation, path) ?? reads.get(operation);
+      if (known) return known;
+      if (this.packed.mayHave(operation)) return this.find(operation, path, revision).catch(() => undefined);
+      const read = this.readPassing(operation);
+      reads.set(operation, read);
+      return read;
+    });
+    return await Promise.all(records).finally(() => this.passing.trim());
+  }
+
+  private async readPassing(operation: OperationId): Promise<OperationRecord | undefined> {
+    try {
+      const at = await this.positionOf(operation);
+      if (!at) return undefined;
+      const { payload } = await this.frames.at(at, true);
+      const record = decodeOperation(payload);
+      if (record.operation !== operation) return undefined;
+      this.passing.add(record, payload.length);
+      return record;
+    } catch {
+      return undefined;
+    }
+  }
+
+  /** As `find`, but only in memory. */
+  cached(operation: OperationId, path?: FilePath): OperationRecord | undefined {
+    return this.cache.get(operation) ?? this.passing.get(operation) ?? (path && this.cache.get(`${operation} ${path}`));
+  }
+
+  /** The whole record of a committed operation, to answer a repeated request. "expired": packs keep it no longer. */
+  async receiptOf(operation: OperationId): Promise<OperationRecord | "expired" | undefined> {
+    const record = await this.find(operation);
+    return !record?.requestId && this.packed.mayHave(operation) ? "expired" : record;
+  }
+
+  /** Undefined when no journal has the record, or its segment may be gone. */
+  private async positionOf(operation: OperationId): Promise<Position | undefined> {
+    const { incarnation, sequence } = partsOf(operation);
+    const isOwn = incarnation === this.incarnation;
+    const place = isOwn ? this.own.get(sequence) : await this.follow(incarnation).find(sequence);
+    if (!place || place.segment < this.firstSegmentOf(incarnation)) return undefined;
+    return { incarnation, segment: place.segment, offset: place.offset };
+  }
+
+  private async findInJournal(operation: OperationId): Promise<OperationRecord | undefined> {
+    const at = await this.positionOf(operation);
+    if (!at) return undefined;
+    // The paths of a transaction are often asked for at the same time.
+    let reading = this.reading.get(operation);
+    if (!reading) {
+      reading = this.readRecord(operation, at).finally(() => this.reading.delete(operation));
+      this.reading.set(operation, reading);
+    }
+    return await reading;
+  }
+
+  private async readRecord(operation: OperationId, at: Position): Promise<OperationRecord> {
+    const record = decodeOperation((await this.frames.at(at)).payload);
+    if (record.operation !== operation)
+      throw new JournalCorruptError(at, `${record.operation} instead of ${operation}`);
+    this.cache.set(operation, record);
+    return record;
+  }
+
+  /** Whether `incarnation` is this one, and its journal has no durable record after `sequence`. */
+  endsAt(incarnation: IncarnationId, sequence: number): boolean {
+    return incarnation === this.incarnation && this.writer.end.sequence <= sequence;
+  }
+
+  /** The incarnations that have a journal on the volume or in packs, oldest first. */
+  async incarnations(): Promise<IncarnationId[]> {
+    const names = await this.volume.list(this.volume.control("journal"));
+    // This replica's journal is in it. A volume that lost its journals must not pass for a new one (I9).
+    assert(names, "the directory of the journals is gone");
+    await this.packed.refresh();
+    return [...new Set([...names, ...this.packed.incarnations()])].sort() as IncarnationId[];
+  }
+
+  /**
+   * Every record of one journal that is not packed, in the order written, after the checkpoint `from` if given. Throws
+   * JournalCorruptError. After a final checkpoint it reads only a little: hardly anything follows there, and no
+   * acknowledged change does.
+   */
+  scan(incarnation: IncarnationId, from?: Checkpoint): AsyncGenerator<Scanned> {
+    const span = { from: from?.at ?? JOURNAL_START, ...(from?.isFinal ? { windowBytes: FINAL_WINDOW_BYTES } : {}) };
+    return this.read(incarnation, from?.isFinal ? "following" : "strict", span);
+  }
+
+  /**
+   * As `scan`, for every record after `sequence`; damage up to that record is passed over. Then come the receipts of
+   * those that are packed, which may repeat some.
+   */
+  async *scanSince(incarnation: IncarnationId, sequence: number): AsyncGenerator<Scanned | PackedReceipt> {
+    const names = (await this.volume.list(this.volume.control(journalDirectory(incarnation)))) ?? [];
+    let segment = Math.max(1, ...names.flatMap((name) => segmentOf(name) ?? []));
+    while (segment > this.firstSegmentOf(incarnation) && !(await this.beginsBy(incarnation, segment, sequence)))
+      segment -= 1;
+    let from: Span["from"] = segment === 1 ? JOURNAL_START : { sequence: undefined, segment, offset: 0 };
+    for await (const scanned of this.read(incarnation, "salvaging", { from })) {
+      if (scanned.sequence > sequence + 1) break;
+      from = scanned.next;
+      if (scanned.sequence <= sequence) continue;
+      // Strict reading begins behind the first wanted record: the one before it may be damaged.
+      yield scanned;
+      break;
+    }
+    yield* this.read(incarnation, "strict", { from });
+    yield* this.packed.since(incarnation, sequence);
+  }
+
+  /**
+   * Whether the first record of a segment is not after `sequence`. False for a damaged one: then reading begins a
+   * segment earlier, and meets the damage.
+   */
+  private async beginsBy(incarnation: IncarnationId, segment: number, sequence: number): Promise<boolean> {
+    const at = { incarnation, segment, offset: 0 };
+    const first = await readFrameAt(this.volume, at, this.limits.recordBytesMax).catch(async (error: unknown) => {
+      if (error instanceof JournalCorruptError) return undefined;
+      await this.packed.refresh();
+      if (segment < this.firstSegmentOf(incarnation)) return undefined;
+      throw error;
+    });
+    return first !== undefined && first.sequence <= sequence;
+  }
+
+  /** The segments before this one may be gone. */
+  private firstSegmentOf(incarnation: IncarnationId): number {
+    const mark = this.packed.markOf(incarnation);
+    return mark?.isFinal ? Number.POSITIVE_INFINITY : (mark?.at.segment ?? 1);
+  }
+
+  private async hasMoved(incarnation: IncarnationId, mark: Checkpoint | undefined): Promise<boolean> {
+    await this.packed.refresh();
+    const now = this.packed.markOf(incarnation);
+    return now?.at.sequence !== mark?.at.sequence || now?.isFinal !== mark?.isFinal;
+  }
+
+  private async *read(incarnation: IncarnationId, reading: Reading, span: Span): AsyncGenerator<Scanned> {
+    for (let from = span.from ?? JOURNAL_START; ; ) {
+      const mark = this.packed.markOf(incarnation);
+      if (mark?.isFinal) return;
+      if (mark && (mark.at.segment - from.segment || mark.at.offset - from.offset) > 0) from = mark.at;
+      try {
+        for await (const scanned of this.readSegments(incarnation, reading, { ...span, from })) {
+          from = scanned.next;
+          yield scanned;
+        }
+        if (!(await this.hasMoved(incarnation, mark))) return;
+      } catch (error) {
+        if (!(await this.hasMoved(incarnation, mark))) throw error;
+      }
+    }
+  }
+
+  private async *readSegments(incarnation: IncarnationId, reading: Reading, span: Span): AsyncGenerator<Scanned> {
+    const reader = new JournalReader(this.volume, incarnation, this.limits.recordBytesMax, reading, span);
+    for await (const frames of reader.readOn()) {
+      for (const { type, sequence, payload, at } of frames) {
+        const next = { sequence, segment: at.segment, offset: at.offset + FRAME_HEADER_BYTES + payload.length };
+        if (type === FrameType.operation) {
+          const record = decodeOperation(payload);
+          if (incarnation !== this.incarnation) this.follow(incarnation).note(partsOf(record.operation).sequence, at);
+          yield { type: "operation", sequence, next, record };
+        } else if (type === FrameType.abort) {
+          yield { type: "abort", sequence, next, operation: decodeAbort(payload) };
+        } else if (type !== FrameType.end)
+          throw new JournalCorruptError(at, `record of type ${type}, which this version does not know`);
+      }
+    }
+  }
+
+  private follow(incarnation: IncarnationId): Followed {
+    let followed = this.followed.get(incarnation);
+    const lowest = this.packed.markOf(incarnation)?.at.segment ?? 1;
+    // A reader whose segment is gone would never find the next one.
+    if (followed?.lowest !== lowest) {
+      followed = new Followed(this.volume, incarnation, this.limits.recordBytesMax, lowest);
+      this.followed.set(incarnation, followed);
+    }
+    return followed;
+  }
+}
+
+/** A record, and where reading goes on after it. */
+export type Scanned =
+  | { readonly type: "operation"; readonly sequence: number; readonly next: Mark; readonly record: OperationRecord }
+  | { readonly type: "abort"; readonly sequence: number; readonly next: Mark; readonly operation: OperationId };
+
+const inlineBytes = (record: OperationRecord): number =>
+  record.changes.reduce((sum, { content }) => sum + (content && "inline" in content.body ? content.sizeBytes : 0), 0);

@@ -1,0 +1,67 @@
+import type { IncarnationId, OperationId } from "../../model/operation.js";
+import type { FilePath } from "../../model/path.js";
+import type { OperationRecord } from "../../model/record.js";
+import type { Checkpoint } from "./record.js";
+
+/** Consecutive revisions of a path that retention has removed. All revisions before a gap are packed (H11). */
+export interface Gap {
+  readonly first: number;
+  readonly last: number;
+  /** The time of revision `first`. */
+  readonly fromMs: number;
+}
+
+export const gapAt = (gaps: readonly Gap[], revision: number): Gap | undefined =>
+  gaps.find(({ first, last }) => first <= revision && revision <= last);
+
+/** The receipt of a committed operation, with the sequence that its record had in the journal. */
+export interface PackedReceipt {
+  readonly type: "packed";
+  readonly sequence: number;
+  readonly record: OperationRecord;
+}
+
+/** The records that compaction has moved from journals into packs. Calls throw HistoryDamagedError. */
+export interface Packed {
+  /** Looks whether packs or marks have changed, and returns a number that grows when they do. */
+  refresh(): Promise<number>;
+  /** Up to where a journal was packed at the last look. Reading may begin there as at a checkpoint. */
+  markOf(incarnation: IncarnationId): Checkpoint | undefined;
+  /** The incarnations that had a mark at the last look. */
+  incarnations(): IncarnationId[];
+  /** False if `operation` was certainly not packed at the last look. */
+  mayHave(operation: OperationId): boolean;
+  /**
+   * With `path`, the record reduced to that path; a known `revision` spares a search. Without it, the receipt: the record
+   * without bodies, or only its time, paths and revisions once its request id has expired.
+   */
+  find(operation: OperationId, path?: FilePath, revision?: number): Promise<OperationRecord | undefined>;
+  /** The record that made `revision`, reduced to `path`. */
+  at(path: FilePath, revision: number): Promise<OperationRecord | undefined>;
+  /** Oldest first. "known" goes by the last look. */
+  gapsOf(path: FilePath, look?: "known"): Promise<readonly Gap[]>;
+  /** The receipts of the records after `sequence` in a journal, in any order. */
+  since(incarnation: IncarnationId, sequence: number): AsyncIterable<PackedReceipt>;
+  /** What the index needs: a record for each kept change, and one without changes for each valid request id. */
+  records(): AsyncIterable<OperationRecord>;
+}
+
+async function* nothing(): AsyncGenerator<never> {}
+
+/** For readers of journals alone. */
+export const NOTHING_PACKED: Packed = {
+  refresh: async () => 0,
+  markOf: () => undefined,
+  incarnations: () => [],
+  mayHave: () => false,
+  find: async () => undefined,
+  at: async () => undefined,
+  gapsOf: async () => [],
+  since: nothing,
+  records: nothing,
+};
+
+/** The manifest, or a pack that it names, is missing or does not read back as it was written (I9). */
+export class HistoryDamagedError extends Error {
+  override readonly name = "HistoryDamagedError";
+}

@@ -1,0 +1,194 @@
+import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
+import * as stored from "../../gen/safefile/storage/v1/storage_pb.js";
+import { type DirectoryRights, NO_ACL } from "../../model/acl.js";
+import type { Content } from "../../model/content.js";
+import type { OperationId } from "../../model/operation.js";
+import type { FilePath } from "../../model/path.js";
+import type { ChangeKind, ExternalChange, OperationRecord, PathChange } from "../../model/record.js";
+import type { Mark } from "./position.js";
+
+/** What a checkpoint says of one journal (storage.proto). */
+export interface Checkpoint {
+  /** Every operation up to here is resolved, durably. A replay begins to read here. */
+  readonly at: Mark;
+  readonly isFinal: boolean;
+  readonly foreignAborts: readonly OperationId[];
+}
+
+const KINDS: Record<ChangeKind, stored.ChangeKind> = {
+  WRITE: stored.ChangeKind.WRITE,
+  DELETE: stored.ChangeKind.DELETE,
+  ROLLBACK: stored.ChangeKind.ROLLBACK,
+  RESTORE: stored.ChangeKind.RESTORE,
+  MOVE: stored.ChangeKind.MOVE,
+  COPY: stored.ChangeKind.COPY,
+  APPEND: stored.ChangeKind.APPEND,
+  PATCH: stored.ChangeKind.PATCH,
+  ATTRIBUTES: stored.ChangeKind.ATTRIBUTES,
+  MAKE_DIRECTORY: stored.ChangeKind.MAKE_DIRECTORY,
+  REMOVE_DIRECTORY: stored.ChangeKind.REMOVE_DIRECTORY,
+};
+const kindOf = (kind: stored.ChangeKind): ChangeKind => {
+  const found = (Object.keys(KINDS) as ChangeKind[]).find((name) => KINDS[name] === kind);
+  if (!found) throw new RangeError(`the record has a change of kind ${kind}, which this version does not know`);
+  return found;
+};
+
+const NO_BYTES = new Uint8Array();
+
+export function encodeContent(content: Content): stored.Content {
+  const body: stored.Content["body"] =
+    "inline" in content.body
+      ? { case: "inline", value: content.body.inline }
+      : { case: "object", value: content.body.object };
+  return {
+    $typeName: "safefile.storage.v1.Content",
+    sha256: content.sha256,
+    sizeBytes: BigInt(content.sizeBytes),
+    mode: content.mode,
+    uid: content.owner.uid,
+    gid: content.owner.gid,
+    xattrs: content.xattrs,
+    acl: content.acl ?? NO_BYTES,
+    body,
+  };
+}
+
+/** An ACL without entries becomes the shared NO_ACL, so that a record does not keep the buffer it was read into. */
+function decodeAcl(acl: Uint8Array): Uint8Array | undefined {
+  if (acl.length === 0) return undefined;
+  return acl.length === NO_ACL.length ? NO_ACL : acl;
+}
+
+function decodeContent(content: stored.Content): Content {
+  const { case: where, value } = content.body;
+  if (where === undefined) throw new RangeError("the record has a content without a body");
+  return {
+    sha256: content.sha256,
+    sizeBytes: Number(content.sizeBytes),
+    mode: content.mode,
+    owner: { uid: content.uid, gid: content.gid },
+    xattrs: content.xattrs,
+    acl: decodeAcl(content.acl),
+    body: where === "inline" ? { inline: value } : { object: value },
+  };
+}
+
+const encodeExternal = (external: ExternalChange): stored.ExternalChange => ({
+  $typeName: "safefile.storage.v1.ExternalChange",
+  deleted: external.deleted,
+  content: external.deleted ? undefined : encodeContent(external.content),
+  timeMs: external.deleted ? 0n : BigInt(external.timeMs),
+  ...(!external.deleted && external.mtimeNs !== undefined && { mtimeNs: external.mtimeNs }),
+});
+
+function decodeExternal(external: stored.ExternalChange): ExternalChange {
+  if (external.deleted) return { deleted: true };
+  if (!external.content) throw new RangeError("the record has an external change without content");
+  const { timeMs, mtimeNs } = external;
+  return { deleted: false, content: decodeContent(external.content), timeMs: Number(timeMs), mtimeNs };
+}
+
+const decodeChange = (change: stored.PathChange): PathChange => ({
+  path: change.path as FilePath,
+  kind: kindOf(change.kind),
+  epoch: Number(change.epoch),
+  baseOperation: change.baseOperationId as OperationId,
+  baseRevision: Number(change.baseRevision),
+  external: change.external && decodeExternal(change.external),
+  revision: Number(change.revision),
+  content: change.content && decodeContent(change.content),
+  createOnly: change.createOnly,
+  inode: change.inode,
+  mtimeNs: change.mtimeNs,
+  sourceRevision: Number(change.sourceRevision),
+  backupRevision: Number(change.backupRevision),
+  directoryMode: change.directoryMode,
+  directoryRights: change.directoryRights && decodeRights(change.directoryRights),
+});
+
+const decodeRights = ({ uid, gid, setgid, acl, defaultAcl }: stored.DirectoryRights): DirectoryRights => ({
+  owner: { uid, gid },
+  setgid,
+  acl: decodeAcl(acl) ?? NO_ACL,
+  defaultAcl: decodeAcl(defaultAcl) ?? NO_ACL,
+});
+
+const encodeRights = ({ owner, setgid, acl, defaultAcl }: DirectoryRights): stored.DirectoryRights => ({
+  $typeName: "safefile.storage.v1.DirectoryRights",
+  ...owner,
+  setgid,
+  acl,
+  defaultAcl,
+});
+
+export const encodeChange = (change: PathChange): stored.PathChange => ({
+  $typeName: "safefile.storage.v1.PathChange",
+  path: change.path,
+  kind: KINDS[change.kind],
+  epoch: BigInt(change.epoch),
+  baseOperationId: change.baseOperation,
+  baseRevision: BigInt(change.baseRevision),
+  external: change.external && encodeExternal(change.external),
+  revision: BigInt(change.revision),
+  content: change.content && encodeContent(change.content),
+  createOnly: change.createOnly,
+  inode: change.inode,
+  mtimeNs: change.mtimeNs,
+  sourceRevision: BigInt(change.sourceRevision),
+  backupRevision: BigInt(change.backupRevision),
+  directoryMode: change.directoryMode,
+  directoryRights: change.directoryRights && encodeRights(change.directoryRights),
+});
+
+/** The payload of an OPERATION frame. Its messages are literals, because `create` takes as long as the encoding. */
+export const encodeOperation = (record: OperationRecord): Uint8Array =>
+  toBinary(stored.OperationRecordSchema, {
+    $typeName: "safefile.storage.v1.OperationRecord",
+    operationId: record.operation,
+    requestId: record.requestId,
+    identity: record.identity,
+    requestSha256: record.requestSha256,
+    timeMs: BigInt(record.timeMs),
+    labels: record.labels,
+    traceId: Buffer.from(record.traceId, "hex"),
+    changes: record.changes.map(encodeChange),
+  });
+
+/** Throws RangeError for a value that only a newer version of Safefile knows. */
+export function decodeOperation(payload: Uint8Array): OperationRecord {
+  const record = fromBinary(stored.OperationRecordSchema, payload);
+  return {
+    operation: record.operationId as OperationId,
+    requestId: record.requestId,
+    identity: record.identity,
+    requestSha256: record.requestSha256,
+    timeMs: Number(record.timeMs),
+    changes: record.changes.map(decodeChange),
+    labels: record.labels,
+    traceId: Buffer.from(record.traceId).toString("hex"),
+  };
+}
+
+export const encodeAbort = (operation: OperationId, reason: string): Uint8Array =>
+  toBinary(stored.AbortRecordSchema, create(stored.AbortRecordSchema, { operationId: operation, reason }));
+
+/** The payload of a checkpoint's frame, whose sequence is `checkpoint.at.sequence`. */
+export const encodeCheckpoint = ({ at, isFinal, foreignAborts }: Checkpoint): Uint8Array =>
+  toBinary(
+    stored.CheckpointSchema,
+    create(stored.CheckpointSchema, {
+      segment: at.segment,
+      offset: BigInt(at.offset),
+      isFinal,
+      foreignAborts: [...foreignAborts],
+    }),
+  );
+
+export function decodeCheckpoint(sequence: number, payload: Uint8Array): Checkpoint {
+  const { segment, offset, isFinal, foreignAborts } = fromBinary(stored.CheckpointSchema, payload);
+  return { at: { sequence, segment, offset: Number(offset) }, isFinal, foreignAborts: foreignAborts as OperationId[] };
+}
+
+export const decodeAbort = (payload: Uint8Array): OperationId =>
+  fromBinary(stored.AbortRecordSchema, payload).operationId as OperationId;

@@ -1,0 +1,296 @@
+import assert from "node:assert/strict";
+import { isRefusal, meaningOf } from "../../errors/index.js";
+import { type IncarnationId, incarnationBytes } from "../../model/operation.js";
+import { codeOf, DurabilityError, type Handle, type Volume } from "../../volume/volume.js";
+import { bytesIn, encodeHeader, FRAME_HEADER_BYTES, FrameType, type Payload, piecesOf } from "./frame.js";
+import { incarnationName, journalDirectory, type Mark, type Position, segmentName } from "./position.js";
+
+export interface JournalLimits {
+  /** A segment past this size is sealed and the next one begun. */
+  readonly segmentBytesMax: number;
+  /** How much space is zeroed ahead at a time, so that most flushes need not record a new file size. */
+  readonly growBytes: number;
+  /** Space that stays zeroed for the records that a full volume must take, too: aborts, and the end of the journal. */
+  readonly reserveBytes: number;
+  /** Largest payload of one record; a reader trusts no length above it. */
+  readonly recordBytesMax: number;
+}
+
+export interface Appended extends Position {
+  readonly sequence: number;
+  /** Bytes of all records before it, in all segments. */
+  readonly bytesBefore: number;
+}
+
+/** The end of the durable part of a journal that is being written. */
+export interface JournalEnd extends Mark {
+  /** Bytes of all records up to there, in all segments. */
+  readonly bytes: number;
+}
+
+/** Whether a record may use the space that is kept for a full volume. */
+type Space = "ordinary" | "reserve";
+
+interface Waiting {
+  readonly type: FrameType;
+  readonly payload: Payload;
+  /** Of the whole frame. */
+  readonly sizeBytes: number;
+  readonly space: Space;
+  readonly done: (appended: Appended) => void;
+  readonly failed: (error: unknown) => void;
+}
+
+/**
+ * The write-ahead log of this incarnation. It has one writer, and all records that wait share one fdatasync (group
+ * commit): a record that finds no flush under way is flushed at once, and all that come meanwhile share the next flush.
+ *
+ * Space is zeroed before a group is written. So a full volume shows before any byte of a record is written, and the
+ * group is refused cleanly (I11). A file system that writes nothing in place (btrfs, or one with snapshots) may find no
+ * room even then: what was written of the group is cut off again. Any other failure may have left records behind, and
+ * ends this incarnation (I10).
+ *
+ *     not begun   the volume was full or read-only: there is no file, and each group tries to `begin` one
+ *     open        groups are written and flushed
+ *     failed      a write, flush or close failed: every append is rejected, and `onFailure` ends the process
+ *     closed      `close` has written the end frame: every append is rejected
+ */
+export class JournalWriter {
+  private waiting: Waiting[] = [];
+  private flushing: Promise<void> | undefined;
+  private failure: unknown;
+  private closing = false;
+  private sealed = 0;
+  private sequence = 0;
+  private durableSequence = 0;
+  private segment = 0;
+  private offset = 0;
+  private bytes = 0;
+  private allocatedBytes = 0;
+  private handle: Handle | undefined;
+  private readonly id: Buffer;
+  private readonly zeros: Uint8Array;
+
+  private constructor(
+    private readonly volume: Volume,
+    private readonly incarnation: IncarnationId,
+    private readonly limits: JournalLimits,
+    private readonly onFailure: (error: unknown) => void,
+  ) {
+    this.id = incarnationBytes(incarnation);
+    this.zeros = new Uint8Array(limits.growBytes);
+  }
+
+  /**
+   * On a full or read-only volume, the journal begins with the first record that finds room. It never begins before
+   * `incarnations/<id>` exists, which says whose it is.
+   */
+  static async open(
+    volume: Volume,
+    incarnation: IncarnationId,
+    limits: JournalLimits,
+    onFailure: (error: unknown) => void,
+  ): Promise<JournalWriter> {
+    const writer = new JournalWriter(volume, incarnation, limits, onFailure);
+    if (await volume.stat(volume.control(incarnationName(incarnation))))
+      await writer.begin().catch((error: unknown) => {
+        if (!isRefusal(codeOf(error))) throw error;
+      });
+    return writer;
+  }
+
+  private async begin(): Promise<void> {
+    const directory = this.volume.control(journalDirectory(this.incarnation));
+    await this.volume.makeDirectory(directory);
+    try {
+      await this.volume.syncDirectory(this.volume.control("journal"));
+      await this.beginSegment(this.limits.reserveBytes);
+    } catch (error) {
+      await this.volume.removeDirectory(directory).catch(() => undefined);
+      throw error;
+    }
+  }
+
+  get end(): JournalEnd {
+    return { sequence: this.sequence, segment: Math.max(1, this.segment), offset: this.offset, bytes: this.bytes };
+  }
+
+  /**
+   * Resolves when the record is durable (I1). Rejects with ENOSPC, EDQUOT or EROFS when nothing of it was written.
+   * Rejects with DurabilityError when that is uncertain, and from then on for every record.
+   */
+  append(type: FrameType, payload: Payload, space: Space = "ordinary"): Promise<Appended> {
+    if (this.failure) return Promise.reject(this.failure);
+    if (this.closing) return Promise.reject(new DurabilityError(new Error("the journal is closed")));
+    const payloadBytes = bytesIn(payload);
+    if (payloadBytes > this.limits.recordBytesMax)
+      return Promise.reject(new RangeError(`${this.limits.recordBytesMax} bytes in one journal record`));
+    return new Promise((done, failed) => {
+      this.waiting.push({ type, payload, sizeBytes: FRAME_HEADER_BYTES + payloadBytes, space, done, failed });
+      this.flushing ??= this.flush();
+    });
+  }
+
+  /** Makes the next ordinary record begin a new segment, so that compaction can remove this one. */
+  seal(): void {
+    this.sealed = this.segment;
+  }
+
+  /** Waits for the flush under way, writes the end frame and closes the file. A failed close ends the process (I10). */
+  async close(): Promise<void> {
+    const end = this.handle && this.append(FrameType.end, new Uint8Array(), "reserve");
+    this.closing = true;
+    await end?.catch(() => undefined); // the end frame only vouches for what is durable already
+    await this.flushing;
+    await this.handle?.[Symbol.asyncDispose]();
+    this.handle = undefined;
+  }
+
+  private async flush(): Promise<void> {
+    // One turn of the event loop lets requests that arrived together share the first flush.
+    await new Promise(setImmediate);
+    while (this.waiting.length > 0) {
+      let group = this.waiting;
+      this.waiting = [];
+      try {
+        if (!this.handle) await this.begin();
+      } catch (error) {
+        for (const each of group) each.failed(error);
+        continue;
+      }
+      const ordinary = group.filter((each) => each.space === "ordinary");
+      try {
+        await this.makeRoom(ordinary);
+      } catch (error) {
+        for (const each of ordinary) each.failed(error);
+        group = group.filter((each) => each.space === "reserve");
+      }
+      try {
+        if (group.length > 0) await this.writeGroup(group);
+      } catch (error) {
+        for (const each of group) each.failed(error);
+      }
+    }
+    this.flushing = undefined;
+  }
+
+  /** Makes room for `group` beside the reserve. Throws the volume's error when it is full. */
+  private async makeRoom(group: readonly Waiting[]): Promise<void> {
+    if (this.failure) throw this.failure;
+    const sizeBytes = sizeOf(group);
+    if (sizeBytes === 0) return;
+    const wantedBytes = sizeBytes + this.limits.reserveBytes;
+    const isSealed = this.sealed === this.segment || this.offset + sizeBytes > this.limits.segmentBytesMax;
+    // Tried once: on a full volume, later records may still fit into this segment.
+    this.sealed = 0;
+    if (this.offset > 0 && isSealed) await this.beginSegment(wantedBytes);
+    await this.grow(wantedBytes);
+  }
+
+  private async writeGroup(group: Waiting[]): Promise<void> {
+    if (this.failure) throw this.failure;
+    await this.grow(sizeOf(group));
+    const buffers: Uint8Array[] = [];
+    const appended: Appended[] = [];
+    let offset = this.offset;
+    let sequence = this.sequence;
+    let bytes = this.bytes;
+    for (const each of group) {
+      sequence += 1;
+      const frame = { ...each, sequence, durableSequence: this.durableSequence };
+      buffers.push(encodeHeader(frame, this.id), ...piecesOf(each.payload));
+      appended.push({ incarnation: this.incarnation, segment: this.segment, offset, sequence, bytesBefore: bytes });
+      offset += each.sizeBytes;
+      bytes += each.sizeBytes;
+    }
+    try {
+      await this.open.writeAll(buffers, this.offset);
+    } catch (error) {
+      if (isFull(error) && (await this.takeBack())) throw error;
+      throw this.fail(error);
+    }
+    try {
+      await this.open.sync();
+    } catch (error) {
+      throw this.fail(error);
+    }
+    this.offset = offset;
+    this.sequence = sequence;
+    this.bytes = bytes;
+    this.durableSequence = sequence;
+    for (const [at, each] of group.entries()) each.done(appended[at] as Appended);
+  }
+
+  /**
+   * Removes what was written of a group that found no room and was not flushed. True when none of its records can be in
+   * the journal, also after a power cut.
+   */
+  private async takeBack(): Promise<boolean> {
+    try {
+      const header = Buffer.alloc(FRAME_HEADER_BYTES, 1);
+      await this.open.read(header, this.offset);
+      if (header.every((byte) => byte === 0)) return true;
+      await this.open.truncate(this.offset);
+      this.allocatedBytes = this.offset;
+      await this.open.sync();
+      return true;
+    } catch {
+      return false;
+    }
+  }
+
+  private get open(): Handle {
+    assert(this.handle, "a journal is written only before its close");
+    return this.handle;
+  }
+
+  /** Zeroes ahead until `sizeBytes` more fit. Throws the volume's error when it is full; no record is lost then. */
+  private async grow(sizeBytes: number): Promise<void> {
+    while (this.offset + sizeBytes > this.allocatedBytes) {
+      await this.open.write(this.zeros, this.allocatedBytes);
+      this.allocatedBytes += this.zeros.length;
+    }
+  }
+
+  /**
+   * Goes on in a new segment with room for `sizeBytes`. If there is no room, it throws the volume's error and stays in
+   * the old segment, whose reserve is still needed for aborts.
+   */
+  private async beginSegment(sizeBytes: number): Promise<void> {
+    const segment = this.segment + 1;
+    const name = this.volume.control(segmentName(this.incarnation, segment));
+    const handle = await this.volume.create(name);
+    let allocatedBytes = 0;
+    try {
+      for (; allocatedBytes < sizeBytes; allocatedBytes += this.zeros.length)
+        await handle.write(this.zeros, allocatedBytes);
+    } catch (error) {
+      await handle[Symbol.asyncDispose]();
+      await this.volume.unlink(name);
+      throw error;
+    }
+    try {
+      await this.volume.syncDirectory(this.volume.control(journalDirectory(this.incarnation)));
+      await this.handle?.[Symbol.asyncDispose]();
+    } catch (error) {
+      throw this.fail(error);
+    }
+    this.handle = handle;
+    this.segment = segment;
+    this.offset = 0;
+    this.allocatedBytes = allocatedBytes;
+  }
+
+  private fail(cause: unknown): DurabilityError {
+    const failure = cause instanceof DurabilityError ? cause : new DurabilityError(cause);
+    if (!this.failure) {
+      this.failure = failure;
+      this.onFailure(failure);
+    }
+    return failure;
+  }
+}
+
+const isFull = (error: unknown): boolean => ["full", "quota"].includes(meaningOf(codeOf(error) ?? "") ?? "");
+
+const sizeOf = (group: readonly Waiting[]): number => group.reduce((sum, each) => sum + each.sizeBytes, 0);

@@ -1,0 +1,34 @@
+import {
+  errnoError,
+  InternalError,
+  JournalDamagedError,
+  LimitExceededError,
+  PathNotPlainError,
+  SafeOperationError,
+  VolumeUnavailableError,
+} from "../../errors/index.js";
+import { codeOf, DurabilityError, NotPlainError, XattrRefusedError } from "../../volume/volume.js";
+import { EarlierOutcome } from "./earlier-outcome.js";
+import { isDamage } from "./heads.js";
+
+/** Maps a failure of the volume or of the journal to the error for clients; undefined for any other failure. */
+export function volumeError(failure: unknown): SafeOperationError | undefined {
+  if (isDamage(failure)) return new JournalDamagedError({ where: (failure as Error).message }, failure);
+  if (failure instanceof DurabilityError)
+    return new VolumeUnavailableError(failure, "A flush to the volume failed, so this replica stops.");
+  const code = codeOf(failure);
+  // Errors of sockets have some of the same codes, as in "connect ECONNREFUSED 127.0.0.1:6379".
+  return code === undefined || isOfSocket(failure as NodeJS.ErrnoException) ? undefined : errnoError(code, failure);
+}
+
+const isOfSocket = ({ syscall, code, message }: NodeJS.ErrnoException): boolean =>
+  syscall !== undefined && message.startsWith(`${syscall} ${code}`);
+
+/** Maps an internal error to the client error for an operation that changed nothing. */
+export function toClientError(failure: unknown): unknown {
+  if (failure instanceof SafeOperationError || failure instanceof EarlierOutcome) return failure;
+  if (failure instanceof NotPlainError) return new PathNotPlainError({ path: failure.path, what: failure.what });
+  if (failure instanceof XattrRefusedError)
+    return new LimitExceededError({ field: "set_xattrs", limit: "what the file system keeps with one file" });
+  return volumeError(failure) ?? new InternalError(failure, "NOT_COMMITTED");
+}

@@ -1,0 +1,97 @@
+import type { OperationId } from "../../model/operation.js";
+import type { FilePath } from "../../model/path.js";
+import type { OperationRecord, PathChange } from "../../model/record.js";
+import { type Name, unless, type Volume } from "../../volume/volume.js";
+
+/** Clocks that are synchronised differ by less. A comparison that takes longer than half of this proves nothing. */
+export const DIFFERENCE_MS_MAX = 10_000;
+/** How long a clock that agreed with the volume's is trusted until the next comparison. */
+const LOOK_AGAIN_MS = 60_000;
+/** The shortest time between two comparisons while the clocks differ. */
+const LOOKS_APART_MS = 1_000;
+/** How far ahead of the clock a base may be dated for the next revision to be dated after it. */
+const SKEW_MS_MAX = 1_000;
+
+/**
+ * Dates a revision that is made at `nowMs` on bases dated `basesMs`: later than each base, so that the times of a path
+ * rise although the replicas' clocks differ a little. A base further ahead was dated by a wrong clock and is ignored.
+ */
+export const timeAfter = (nowMs: number, basesMs: readonly number[]): number =>
+  Math.max(nowMs, ...basesMs.filter((each) => each - nowMs <= SKEW_MS_MAX).map((each) => each + 1));
+
+/** Receives what `Clock` finds out about wrong clocks. */
+export interface ClockReport {
+  /** This host's clock is ahead of the volume's; behind it if `aheadMs` is negative. */
+  differs(aheadMs: number): void;
+  /** This host's clock agrees with the volume's. */
+  agrees(): void;
+  /** A revision is dated in the future, so the clock of the replica that made it was wrong. */
+  ahead(revision: { operation: OperationId; path: FilePath; revision: number; aheadMs: number }): void;
+}
+
+/**
+ * The clock that dates revisions. It compares this process's clock with the change times that the volume gives to
+ * files, because no program can set those. If they differ, the volume's time counts on a local volume, where the kernel
+ * sets it. On a network volume nothing tells whether the server's clock or this host's is wrong, and this host's
+ * counts.
+ */
+export class Clock {
+  /** The time that the last comparison found, and the monotonic clock's reading then. */
+  private seen: { readonly timeMs: number; readonly atMs: number } | undefined;
+
+  /** Whether the clocks differed at the last comparison. Then the next one comes sooner, to notice a correction. */
+  private differed = false;
+
+  constructor(
+    private readonly volume: Volume,
+    /** A control file of this replica, which a comparison touches. */
+    private readonly file: Name,
+    private readonly report: ClockReport,
+  ) {}
+
+  /** Compares the clocks only when this process's clock has jumped, or when the last comparison is too old. */
+  async nowMs(): Promise<number> {
+    const ageMs = performance.now() - (this.seen?.atMs ?? Number.NEGATIVE_INFINITY);
+    const isDue = this.isRight() && !this.differed ? ageMs > LOOK_AGAIN_MS : ageMs > LOOKS_APART_MS;
+    if (isDue) await this.look();
+    const { seen } = this;
+    if (this.isRight() || !seen) return Date.now();
+    // The last comparison lags by the time that its answer took, and would date a change before its request.
+    const volumeMs = this.volume.kind === "local" ? await this.volumeMs().catch(() => undefined) : undefined;
+    return Math.max(this.expectedMs(seen), volumeMs ?? 0);
+  }
+
+  /** Reports the revision that a change is about to replace, if it is dated in the future. */
+  meet({ operation, timeMs }: OperationRecord, { path, revision }: PathChange, nowMs: number): void {
+    const aheadMs = timeMs - nowMs;
+    if (aheadMs > DIFFERENCE_MS_MAX) this.report.ahead({ operation, path, revision, aheadMs });
+  }
+
+  private isRight(): boolean {
+    return this.seen !== undefined && Math.abs(Date.now() - this.expectedMs(this.seen)) <= DIFFERENCE_MS_MAX;
+  }
+
+  private expectedMs({ timeMs, atMs }: NonNullable<typeof this.seen>): number {
+    return Math.round(timeMs + performance.now() - atMs);
+  }
+
+  /** Compares the clocks; never throws. If the volume fails or answers too late, this process's clock counts. */
+  async look(): Promise<void> {
+    const askedMs = performance.now();
+    const volumeMs = await this.volumeMs().catch(() => undefined);
+    const atMs = performance.now();
+    const nowMs = Date.now();
+    this.seen = { timeMs: nowMs, atMs };
+    if (volumeMs === undefined || atMs - askedMs > DIFFERENCE_MS_MAX / 2) return;
+    this.differed = Math.abs(nowMs - volumeMs) > DIFFERENCE_MS_MAX;
+    if (!this.differed) return this.report.agrees();
+    this.report.differs(nowMs - volumeMs);
+    if (this.volume.kind === "local") this.seen = { timeMs: volumeMs, atMs };
+  }
+
+  private async volumeMs(): Promise<number | undefined> {
+    await unless(["ENOENT"], this.volume.touch(this.file));
+    const stats = await this.volume.stat(this.file);
+    return stats && Number(stats.ctimeNs / 1_000_000n);
+  }
+}

@@ -1,0 +1,74 @@
+import { ulid } from "ulid";
+import { z } from "zod";
+import type { OperationId } from "../../model/operation.js";
+import { succeeded, type Volume } from "../../volume/volume.js";
+import { TOP_DIRECTORIES } from "./names.js";
+import type { Layout } from "./staging.js";
+
+/** `.safefile/format`: what the volume is, and which version of this software may write to it. */
+const Format = z.strictObject({
+  volumeId: z.string().regex(/^[0-9A-HJKMNP-TV-Z]{26}$/),
+  version: z.number().int().positive(),
+  features: z.array(z.string()),
+});
+export type Format = z.infer<typeof Format>;
+
+export const VERSION = 2;
+/** The volume was made with format 1, so it begins without a retention policy. */
+export const UPGRADED = "upgraded";
+/** Allows the layout `spread`. A version that does not know it would take a staged operation for a committed one. */
+const SPREAD_STAGING = "spread-staging";
+const FEATURES = [SPREAD_STAGING, UPGRADED];
+
+export class FormatError extends Error {}
+
+/** Reads the format, or creates it on a new volume. Throws FormatError if this version cannot serve the volume. */
+export async function openFormat(volume: Volume): Promise<Format> {
+  const name = volume.control("format");
+  const existing = await volume.readSmall(name);
+  if (existing !== undefined) return check(existing);
+  for (const directory of TOP_DIRECTORIES) await succeeded(volume.makeDirectory(volume.control(directory)), ["EEXIST"]);
+  const features = volume.kind === "network" ? [SPREAD_STAGING] : [];
+  const format: Format = { volumeId: ulid(), version: VERSION, features };
+  // Complete before it gets its name, so that no replica reads half of it. The first of several creators wins.
+  const draft = volume.control(`format.${format.volumeId}`);
+  await volume.createWith(draft, `${JSON.stringify(format)}\n`, true);
+  await succeeded(volume.link(draft, name), ["EEXIST"]);
+  await volume.unlink(draft);
+  await volume.syncDirectory(volume.control("."));
+  return check((await volume.readSmall(name)) ?? "");
+}
+
+/** Replaces format 1 by format 2, durably. All replicas that do so write the same. */
+export async function upgradeFormat(volume: Volume, operation: OperationId): Promise<void> {
+  const { volumeId, version, features } = await openFormat(volume);
+  if (version === 1) {
+    const format: Format = { volumeId, version: 2, features: [...features, UPGRADED] };
+    const draft = volume.control(`fenced/${operation}.format`);
+    await volume.createWith(draft, `${JSON.stringify(format)}\n`, true);
+    await volume.rename(draft, volume.control("format"));
+  }
+  await volume.syncDirectory(volume.control("."));
+}
+
+/** How a new incarnation lays out its staged names on this volume. */
+export async function layoutOf(volume: Volume): Promise<Layout> {
+  return volume.kind === "network" && (await openFormat(volume)).features.includes(SPREAD_STAGING) ? "spread" : "flat";
+}
+
+function check(text: string): Format {
+  let format: Format;
+  try {
+    format = Format.parse(JSON.parse(text));
+  } catch (error) {
+    throw new FormatError(
+      ".safefile/format is damaged, so the volume was not opened; put that file back from a backup of this volume",
+      { cause: error },
+    );
+  }
+  if (format.version > VERSION || format.features.some((feature) => !FEATURES.includes(feature)))
+    throw new FormatError(
+      `the volume has format ${format.version} with features [${format.features}], and this version of Safefile knows format ${VERSION} with [${FEATURES}]; start a newer version`,
+    );
+  return format;
+}

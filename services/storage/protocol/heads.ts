@@ -1,0 +1,231 @@
+import { LRUCache } from "lru-cache";
+import { type Content, sameAcl, sameBytes, sameXattrs } from "../../model/content.js";
+import { allOf } from "../../model/each.js";
+import { NO_OPERATION, type OperationId } from "../../model/operation.js";
+import type { FilePath } from "../../model/path.js";
+import { changeOf, leavesNothing, type OperationRecord, type PathChange, withoutBytes } from "../../model/record.js";
+import { type Name, NotPlainError, type Stat, unless, type Volume } from "../../volume/volume.js";
+import type { Journals, Wanted } from "../journal/journals.js";
+import { type Gap, gapAt, HistoryDamagedError } from "../journal/packed.js";
+import { JournalCorruptError } from "../journal/reader.js";
+import { digestOf } from "../objects/store.js";
+import { timeAfter } from "./clock.js";
+
+/** The longest that a client of a network file system shows an old name by default: 60 s with NFS. */
+const CACHED_MS_MAX = 60_000;
+
+/** The newest committed change of a path. */
+export interface Head {
+  readonly record: OperationRecord;
+  readonly change: PathChange;
+}
+
+/** A comparison of a live file with what `operation` published there: how the file looked then, and the result. */
+interface Seen {
+  readonly operation: OperationId;
+  /** The change time alone does not identify a file: a rename gives the same one to the file that it replaces. */
+  readonly inode: bigint;
+  readonly ctimeNs: bigint;
+  /** Tells files apart where the file system reuses inode numbers at once and its clock is coarse. */
+  readonly mtimeNs: bigint;
+  /** Whether they are the same. A mismatch is remembered as well, because it takes as long to find. */
+  readonly matches: boolean;
+}
+
+/**
+ * Tells whether a live file still is what an operation published. The record holds inode, size and modification time,
+ * and this class remembers change times that this replica saw. Where these do not prove it, the bytes are compared.
+ */
+export class Heads {
+  private readonly seen: LRUCache<FilePath, Seen>;
+
+  constructor(
+    private readonly volume: Volume,
+    private readonly journals: Journals,
+    entriesMax: number,
+  ) {
+    this.seen = new LRUCache({ max: entriesMax });
+  }
+
+  /** The change of `path` by `operation`; undefined for NO_OPERATION. Throws when its record is missing (I9). */
+  async headAt(path: FilePath, operation: OperationId, revision?: number): Promise<Head | undefined> {
+    if (operation === NO_OPERATION) return undefined;
+    const record = await this.journals.find(operation, path, revision);
+    const change = record && changeOf(record, path);
+    if (!record || !change) throw new MissingRecordError(operation);
+    return { record, change };
+  }
+
+  /** `headAt` by `Journals.findAll`. Where an answer is missing, `headAt` has it, or the cause. */
+  async headsAt(wanted: readonly (Wanted | undefined)[]): Promise<(Head | undefined)[]> {
+    const asked = wanted.filter((each): each is Wanted => each !== undefined && each.operation !== NO_OPERATION);
+    const records = await this.journals.findAll(asked);
+    let next = 0;
+    return wanted.map((each) => {
+      const record = each && each === asked[next] ? records[next++] : undefined;
+      const change = each && record && changeOf(record, each.path);
+      return record && change && { record, change };
+    });
+  }
+
+  /** `head` and the changes before it, newest first, as far as their records are in memory. */
+  *cachedFrom(head: Head): Generator<Head> {
+    const { path } = head.change;
+    for (let at: Head | undefined = head; at; ) {
+      yield at;
+      const record: OperationRecord | undefined = this.journals.cached(at.change.baseOperation, path);
+      const change: PathChange | undefined = record && changeOf(record, path);
+      at = record && change && { record, change };
+    }
+  }
+
+  /** The change before `change`; if retention has removed its record, the newest one before that gap. */
+  async before(change: Pick<PathChange, "path" | "baseOperation" | "baseRevision">): Promise<Head | undefined> {
+    const { path, baseOperation, baseRevision } = change;
+    try {
+      return await this.headAt(path, baseOperation, baseRevision);
+    } catch (error) {
+      if (!(error instanceof MissingRecordError)) throw error;
+      // The gap may grow between the two looks.
+      for (let revision = baseRevision; revision > 0; ) {
+        const gap = gapAt(await this.gapsOf(path), revision);
+        if (!gap) throw error;
+        revision = gap.first - 1;
+        const found = revision > 0 && (await this.packedAt(path, revision));
+        if (found) return found;
+      }
+      return undefined;
+    }
+  }
+
+  /** The change that made `revision`, if a pack has it. */
+  async packedAt(path: FilePath, revision: number): Promise<Head | undefined> {
+    const record = await this.journals.packed.at(path, revision);
+    return record && { record, change: record.changes[0] as PathChange };
+  }
+
+  /** The revisions of `path` that retention has removed, oldest first. Their records may still be found for a while. */
+  gapsOf(path: FilePath): Promise<readonly Gap[]> {
+    return this.journals.packed.gapsOf(path);
+  }
+
+  /** `gapsOf` for each path, with one look at the manifest. */
+  async gapsOfAll(paths: readonly FilePath[]): Promise<(readonly Gap[])[]> {
+    const { packed } = this.journals;
+    await packed.refresh();
+    return await Promise.all(paths.map((path) => packed.gapsOf(path, "known")));
+  }
+
+  /** Whether a look that found `stats`, or nothing, found what was there before `head`, as a cache may show it. */
+  async isFromBefore({ record, change }: Head, stats: Stat | undefined): Promise<boolean> {
+    if (record.timeMs + CACHED_MS_MAX < Date.now()) return false;
+    const before = await this.headAt(change.path, change.baseOperation).catch((error: unknown) => {
+      if (!isDamage(error)) throw error;
+      return undefined;
+    });
+    const content = before?.change.content;
+    if (!stats || !content) return !stats && !content;
+    return before.change.inode === stats.inode && before.change.mtimeNs === stats.mtimeNs;
+  }
+
+  /** Remembers how the file of `operation` looked right after it was published. */
+  remember(path: FilePath, operation: OperationId, stats: Stat): void {
+    this.see(path, operation, stats, true);
+  }
+
+  private see(path: FilePath, operation: OperationId, { inode, ctimeNs, mtimeNs }: Stat, matches: boolean): void {
+    this.seen.set(path, { operation, inode, ctimeNs, mtimeNs, matches });
+  }
+
+  /** Whether the plain file with `stats` is unchanged since this replica found it to be what `head` left. */
+  hasSeen({ record, change: { path, content } }: Head, stats: Stat): boolean {
+    const seen = this.seen.get(path);
+    const matches = seen !== undefined && isOf(seen, record.operation, stats) && seen.matches;
+    return matches && stats.sizeBytes === content?.sizeBytes && sameRights(content, stats);
+  }
+
+  /**
+   * Whether `live` still holds what `head` left there. `head` is undefined for a path without a history, and `stats`
+   * where nothing is.
+   */
+  async isLive(head: Head | undefined, live: Name, stats: Stat | undefined): Promise<boolean> {
+    const content = head?.change.content;
+    // Parents are made and removed along with files, without a revision, so a directory here is no change from outside.
+    if (!content && stats?.type === "directory") return true;
+    if (!head || !content) return stats === undefined && (!head || leavesNothing(head.change));
+    if (stats?.type !== "file" || stats.sizeBytes !== content.sizeBytes || !sameRights(content, stats)) return false;
+    if (this.hasSeen(head, stats)) return true;
+    const { path, inode, mtimeNs } = head.change;
+    const { operation } = head.record;
+    const seen = this.seen.get(path);
+    if (seen && isOf(seen, operation, stats) && !seen.matches) return false;
+    // Changed extended attributes and ACLs show in the change time only, which no record holds.
+    const [xattrs, acl] = await allOf([this.volume.xattrs(live), this.volume.acl(live)]);
+    if (!sameXattrs(xattrs, content.xattrs) || !sameAcl(content, acl)) return false;
+    if (seen?.operation === operation || inode !== stats.inode || mtimeNs !== stats.mtimeNs) {
+      const handle = await unless(["ENOENT"], this.volume.openRead(live)).catch(ignoreNotPlain);
+      if (!handle) return false;
+      await using open = handle;
+      // Another program has replaced the file meanwhile; the new one may have the same inode number.
+      const now = await open.stat();
+      if (now.inode !== stats.inode || now.mtimeNs !== stats.mtimeNs) return false;
+      const matches = sameBytes(await digestOf(open, stats.sizeBytes), content.sha256);
+      this.see(path, operation, stats, matches);
+      return matches;
+    }
+    this.remember(path, operation, stats);
+    return true;
+  }
+}
+
+/** The record of `head` for the index, which takes `before` as its base and so passes over removed revisions. */
+export const bridged = ({ record, change }: Head, before: Head | undefined): OperationRecord =>
+  withoutBytes({ ...record, changes: [{ ...change, baseRevision: before?.change.revision ?? 0 }] });
+
+const isOf = (seen: Seen, operation: OperationId, { inode, ctimeNs, mtimeNs }: Stat): boolean =>
+  seen.operation === operation && seen.inode === inode && seen.ctimeNs === ctimeNs && seen.mtimeNs === mtimeNs;
+
+/** Whether the file has the mode and the owner of `content`. */
+export const sameRights = ({ mode, owner }: Pick<Content, "mode" | "owner">, stats: Stat): boolean =>
+  stats.mode === mode && stats.owner.uid === owner.uid && stats.owner.gid === owner.gid;
+
+/** A baton or a record names an operation that no journal holds. */
+export class MissingRecordError extends Error {
+  constructor(readonly operation: OperationId) {
+    super(`no journal holds the record of operation ${operation}`);
+    this.name = "MissingRecordError";
+  }
+}
+
+/** Whether the error means that a record is damaged or missing, so that the revision it made is unknown. */
+export const isDamage = (error: unknown): boolean =>
+  error instanceof JournalCorruptError || error instanceof MissingRecordError || error instanceof HistoryDamagedError;
+
+export function ignoreMissing(error: unknown): undefined {
+  if (!(error instanceof MissingRecordError)) throw error;
+  return undefined;
+}
+
+function ignoreNotPlain(error: unknown): undefined {
+  if (!(error instanceof NotPlainError)) throw error;
+  return undefined;
+}
+
+/**
+ * Since when a path has held a change from outside over `head`, in milliseconds since 1970. That is the modification
+ * time of a file written in place, and the change time of one that was renamed there, which may have been written
+ * earlier. Programs can set any modification time, but not the change time, so one that is later is not believed.
+ */
+export function outsideSinceMs(found: Pick<Stat, "inode" | "mtimeNs" | "ctimeNs">, head: Head | undefined): number {
+  const changedMs = Number(found.ctimeNs / 1_000_000n);
+  const writtenMs = Math.min(Number(found.mtimeNs / 1_000_000n), changedMs);
+  if (!head) return Math.max(1, writtenMs);
+  const { timeMs } = head.record;
+  const isInPlace = leavesNothing(head.change) || head.change.inode === found.inode;
+  return isInPlace && writtenMs > timeMs ? writtenMs : timeAfter(changedMs, [timeMs]);
+}
+
+/** Etags, quoted (RFC 9110): of a revision, and of what another program put at a path. */
+export const etagOf = (operation: OperationId): string => `"${operation}"`;
+export const outsideEtagOf = (stats: Stat): string =>
+  `"x-${stats.inode.toString(36)}-${stats.sizeBytes.toString(36)}-${stats.mtimeNs.toString(36)}"`;

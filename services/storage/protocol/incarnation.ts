@@ -1,0 +1,171 @@
+import { ulid } from "ulid";
+import { z } from "zod";
+import { isRefusal, meaningOf } from "../../errors/index.js";
+import { type IncarnationId, type OperationId, operationId, repairId } from "../../model/operation.js";
+import type { Host } from "../../volume/process.js";
+import { codeOf, succeeded, type Volume } from "../../volume/volume.js";
+import { toClientError } from "./client-error.js";
+import { VERSION } from "./format.js";
+import { closedName, incarnationName, namesIn, probeName, stagingOf } from "./names.js";
+import { innerDirectories, type Layout } from "./staging.js";
+
+const Identity = z.object({
+  host: z.string(),
+  bootId: z.string(),
+  pidNamespace: z.string(),
+  pid: z.number(),
+  startTicks: z.string(),
+  /** The newest format that the process knows; missing for 1. */
+  format: z.number().optional(),
+});
+
+/**
+ * One run of this replica. It gives out operation ids, and shows on the volume that the replica is alive.
+ *
+ *     kept off   the volume is full or read-only: only reads work, and every change and `beat` tries to `enter` again
+ *        ↓       `enter` makes `incarnations/<id>`, then `staging/<id>`
+ *     entered    operations may begin, and `beat` touches `incarnations/<id>`
+ *        ↓       another replica finds this one silent for too long, and removes these names
+ *     dead       `beat` returns false, and the process must end
+ */
+export class Incarnation {
+  private sequence = 0;
+  private isIdentified = false;
+  private hasStaging = false;
+  /** The error that keeps this incarnation off the volume; undefined once it has entered. */
+  private obstacle: unknown;
+  private entering: Promise<void> | undefined;
+
+  private constructor(
+    private readonly volume: Volume,
+    readonly id: IncarnationId,
+    readonly host: Host,
+    readonly layout: Layout,
+  ) {}
+
+  /** On a full or read-only volume the replica serves reads alone until `enter` succeeds. */
+  static async begin(volume: Volume, host: Host, layout: Layout = "flat"): Promise<Incarnation> {
+    const incarnation = new Incarnation(volume, ulid() as IncarnationId, host, layout);
+    await incarnation.enter().catch((error: unknown) => {
+      if (!isRefusal(codeOf(error))) throw error;
+    });
+    return incarnation;
+  }
+
+  /** Makes the names of this incarnation unless they are there. Throws the volume's error. */
+  enter(): Promise<void> {
+    this.entering ??= this.makeNames().then(
+      () => {
+        this.obstacle = undefined;
+      },
+      (error: unknown) => {
+        this.obstacle = error;
+        this.entering = undefined;
+        throw error;
+      },
+    );
+    return this.entering;
+  }
+
+  /**
+   * `incarnations/<id>` comes before any other name: a replay after a power cut tells by its boot id whether an
+   * incarnation is from before the cut or has just started.
+   */
+  private async makeNames(): Promise<void> {
+    const name = this.volume.control(incarnationName(this.id));
+    if (!this.isIdentified) {
+      try {
+        await this.volume.createWith(name, JSON.stringify({ ...this.host.identity, format: VERSION }), true);
+      } catch (error) {
+        await this.volume.unlink(name).catch(() => undefined);
+        throw error;
+      }
+      this.isIdentified = true;
+    }
+    await this.volume.syncDirectory(this.volume.control("incarnations"));
+    // Made only once. If it is gone, this incarnation was declared dead, which the next `beat` finds.
+    if (!this.hasStaging) await this.volume.makeDirectory(this.volume.control(stagingOf(this.id)));
+    this.hasStaging = true;
+    for (const inner of innerDirectories(this.layout, this.id))
+      await succeeded(this.volume.makeDirectory(this.volume.control(inner)), ["EEXIST", "ENOENT"]);
+  }
+
+  /** Throws while this incarnation is kept off the volume: other replicas could not tell whose its names are. */
+  nextOperation(): OperationId {
+    this.assertEntered();
+    this.sequence += 1;
+    return operationId(this.id, this.sequence);
+  }
+
+  nextRepair(): OperationId {
+    this.assertEntered();
+    this.sequence += 1;
+    return repairId(this.id, this.sequence);
+  }
+
+  private assertEntered(): void {
+    if (this.obstacle === undefined) return;
+    const { obstacle } = this;
+    // The volume may have room again: this attempt is for the next caller.
+    this.enter().catch(() => undefined);
+    throw toClientError(obstacle);
+  }
+
+  /** Renews the heartbeat on the volume; false when another replica has declared this one dead, so that it must end. */
+  async beat(): Promise<boolean> {
+    if (this.obstacle !== undefined) {
+      await this.enter();
+      return true;
+    }
+    const alive = await succeeded(this.volume.touch(this.volume.control(incarnationName(this.id))), ["ENOENT"]);
+    const [firstToGo = stagingOf(this.id)] = innerDirectories(this.layout, this.id);
+    return alive && (await this.volume.stat(this.volume.control(firstToGo))) !== undefined;
+  }
+
+  /**
+   * Whether the volume carries out a change of this replica. Reads do not tell: while the server of a network file system
+   * is away, they may be answered from a cache. No cache answers for a link.
+   */
+  async reachesVolume(): Promise<boolean> {
+    const probe = this.volume.control(probeName(this.id));
+    const link = (): Promise<void> => this.volume.link(this.volume.control("format"), probe);
+    try {
+      // The name is there when an earlier attempt broke off.
+      if (!(await succeeded(link(), ["EEXIST"]))) {
+        await this.volume.unlink(probe);
+        await link();
+      }
+      await this.volume.unlink(probe);
+      return true;
+    } catch (error) {
+      const code = codeOf(error);
+      // A volume without room has answered. On a read-only one, no replica can show that it is alive.
+      return isRefusal(code) && meaningOf(code ?? "") !== "readOnly";
+    }
+  }
+}
+
+/** Whether no incarnation but `own` may be alive: all others have ended and been closed. */
+export async function isAlone(volume: Volume, own: string): Promise<boolean> {
+  return (await namesIn(volume, "incarnations")).every((incarnation) => incarnation === own);
+}
+
+/** The process that runs, or ran, as `incarnation`; undefined when its file is gone or cannot be read. */
+export async function identityOf(
+  volume: Volume,
+  incarnation: IncarnationId,
+): Promise<z.infer<typeof Identity> | undefined> {
+  const text =
+    (await volume.readSmall(volume.control(incarnationName(incarnation)))) ??
+    (await volume.readSmall(volume.control(closedName(incarnation))));
+  if (!text) return undefined;
+  try {
+    return Identity.parse(JSON.parse(text));
+  } catch {
+    return undefined; // torn by a power cut: only its silence can show that it is dead
+  }
+}
+
+/** Whether `incarnation` is certainly of a version that reads packs. */
+export const knowsPacks = async (volume: Volume, incarnation: IncarnationId): Promise<boolean> =>
+  ((await identityOf(volume, incarnation))?.format ?? 1) >= 2;

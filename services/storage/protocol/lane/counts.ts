@@ -1,0 +1,2 @@
+/** How many operations of this process the lane has finished, how many on the volume's thread, and with a kept baton. */
+export const laneCounts = { finished: 0, onThread: 0, kept: 0 };

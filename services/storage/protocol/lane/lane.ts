@@ -1,0 +1,20 @@
+import { threadVolumes } from "../../../volume/thread.js";
+import type { Volume } from "../../../volume/volume.js";
+import { enter } from "./enter.js";
+import type { Lane } from "./jobs.js";
+import { publish } from "./publish.js";
+import { ThreadLane } from "./thread-lane.js";
+
+const lanes = new WeakMap<Volume, Lane>();
+
+/** The lane of a volume: on the volume's thread where it has one, and otherwise call by call. */
+export function laneOf(volume: Volume): Lane {
+  let lane = lanes.get(volume);
+  if (lane) return lane;
+  const onThread = threadVolumes.get(volume);
+  lane = onThread
+    ? new ThreadLane(onThread)
+    : { enter: (entry) => enter(volume, entry), publish: (publication) => publish(volume, publication) };
+  lanes.set(volume, lane);
+  return lane;
+}

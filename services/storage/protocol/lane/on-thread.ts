@@ -1,0 +1,65 @@
+/** The lane's end on the volume's thread. `thread-lane.ts` is the other one. */
+import { workerData } from "node:worker_threads";
+import { releaseNow } from "../../../volume/now.js";
+import { packInspected, packStat } from "../../../volume/stat.js";
+import { SyncDisk, SyncFile, SyncLive } from "../../../volume/sync-disk.js";
+import { DurabilityError } from "../../../volume/volume.js";
+import { enter } from "./enter.js";
+import type { Draft, Entry, Publication } from "./jobs.js";
+import { publish } from "./publish.js";
+import type { SentDraft, SentEntered, SentError, SentLive, SentPublished } from "./wire.js";
+
+const draftOf = ([place, sizeBytes, mode, mtimeNs, uid, gid]: SentDraft): Draft => ({
+  bytes: typeof place === "number" ? new Uint8Array(workerData as SharedArrayBuffer, place, sizeBytes) : place,
+  mode,
+  mtimeNs,
+  owner: uid === undefined || gid === undefined ? undefined : { uid, gid },
+});
+
+function sentError(error: unknown): SentError | undefined {
+  if (error === undefined) return undefined;
+  const losesData = error instanceof DurabilityError;
+  const { code = "EIO", message } = (losesData ? error.cause : error) as NodeJS.ErrnoException;
+  return [code, message, losesData];
+}
+
+export const JOBS = {
+  async enter(root: number, control: number, entry: Entry<SentDraft>): Promise<SentEntered> {
+    const parts = entry.parts.map(
+      ([name, path, isFile, draft]) => [name, path, isFile, draft && draftOf(draft)] as const,
+    );
+    using disk = new SyncDisk(root, control);
+    const { files, batons, looks, isStillStaged = false, error } = await enter(disk, { ...entry, parts });
+    return [
+      files.map((file) => file?.fd),
+      batons.map(({ epoch, last }) => [epoch, last]),
+      looks.map(({ live, stat, isChangeable, inheritsNothing, filled }) => [
+        live?.directory,
+        stat && packStat(stat),
+        isChangeable,
+        inheritsNothing,
+        filled && packInspected(filled),
+      ]),
+      isStillStaged,
+      sentError(error),
+    ];
+  },
+
+  async publish(root: number, control: number, sent: Publication<number, SentLive>): Promise<SentPublished> {
+    const files = sent.files.map((fd) => new SyncFile(fd));
+    const target =
+      sent.target.by === "directory" ? sent.target : { by: sent.target.by, live: new SyncLive(...sent.target.live) };
+    using disk = new SyncDisk(root, control);
+    let { reached, stats, error } = await publish(disk, { ...sent, files, target });
+    if (reached === "finished") {
+      if (target.by !== "directory") releaseNow(target.live.directory);
+      for (const file of files)
+        try {
+          file.close();
+        } catch (failure) {
+          error = failure;
+        }
+    }
+    return [reached, stats.map(packStat), sentError(error)];
+  },
+};

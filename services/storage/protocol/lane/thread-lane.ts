@@ -1,0 +1,92 @@
+import { baseNameOf, type FilePath, type PathHash } from "../../../model/path.js";
+import { failed, PosixHandle } from "../../../volume/handle.js";
+import { HeldName } from "../../../volume/held-name.js";
+import { unpackInspected, unpackStat } from "../../../volume/stat.js";
+import { loadJobs, sendJob, slots, type ThreadVolume, thread } from "../../../volume/thread.js";
+import { laneCounts } from "./counts.js";
+import type { Draft, Entered, Entry, Lane, Publication, Published } from "./jobs.js";
+import type { SentDraft, SentEntered, SentError, SentLive, SentPublished } from "./wire.js";
+
+const sentDraft = ({ bytes, mode, mtimeNs, owner }: Draft): SentDraft => [
+  slots.put(bytes),
+  bytes.length,
+  mode,
+  mtimeNs,
+  owner?.uid,
+  owner?.gid,
+];
+
+/** The lane of a local volume. The jobs of one turn of the event loop go to the volume's thread in groups. */
+export class ThreadLane implements Lane {
+  constructor(private readonly volume: ThreadVolume) {
+    // A failure is an unhandled rejection: without its jobs a replica cannot go on.
+    void loadJobs(new URL("./on-thread.js", import.meta.url));
+  }
+
+  async enter(entry: Entry): Promise<Entered> {
+    const parts = entry.parts.map(
+      ([name, path, isFile, draft]) => [name, path, isFile, draft && sentDraft(draft)] as const,
+    );
+    const sent: Entry<SentDraft> = { ...entry, parts };
+    const [files, batons, looks, isStillStaged, error] = await sendJob<SentEntered>(
+      "enter",
+      this.volume,
+      sent,
+      entry.batons.length,
+    );
+    for (const [, , , draft] of parts) if (draft) slots.release(draft[0]);
+    return {
+      files: files.map((fd) =>
+        fd === undefined ? undefined : new PosixHandle(thread, fd, this.volume.onDurabilityError, false),
+      ),
+      batons: batons.map(([epoch, last], at) => {
+        const known = entry.batons[at];
+        return {
+          hash: typeof known === "object" ? known.hash : (known as PathHash),
+          epoch,
+          owner: entry.operation,
+          last,
+        };
+      }),
+      looks: looks.map(([directory, stat, isChangeable, inheritsNothing, filled], at) => ({
+        live: directory === undefined ? undefined : new HeldName(parts[at]?.[1] as FilePath, thread, directory),
+        stat: stat && unpackStat(stat),
+        isChangeable,
+        inheritsNothing,
+        filled: filled && unpackInspected(filled),
+      })),
+      isStillStaged,
+      error: error && this.errorOf(error),
+    };
+  }
+
+  async publish(publication: Publication): Promise<Published> {
+    const { staged, files, target, batons } = publication as Publication<PosixHandle, HeldName>;
+    const sent: Publication<number, SentLive> = {
+      staged,
+      files: files.map(({ fd }) => fd),
+      target:
+        target.by === "directory"
+          ? target
+          : { by: target.by, live: [target.live.directory, baseNameOf(target.live.path)] },
+      batons,
+    };
+    const [reached, stats, error] = await sendJob<SentPublished>(
+      "publish",
+      this.volume,
+      sent,
+      Math.max(1, files.length),
+    );
+    if (reached !== "finished") return { reached, stats: stats.map(unpackStat), error: error && this.errorOf(error) };
+    laneCounts.onThread += 1;
+    if (target.by !== "directory") target.live.closed();
+    for (const file of files) file.closed(error && systemError(error));
+    return { reached, stats: stats.map(unpackStat) };
+  }
+
+  private errorOf(error: SentError): Error {
+    return error[2] ? failed(this.volume.onDurabilityError, systemError(error)) : systemError(error);
+  }
+}
+
+const systemError = ([code, message]: SentError): Error => Object.assign(new Error(message), { code });

@@ -1,0 +1,38 @@
+/** Jobs and reports as they travel between threads: in arrays, because names take longer to copy than values. */
+import type { OperationId } from "../../../model/operation.js";
+import type { PackedInspected, PackedStat } from "../../../volume/stat.js";
+import type { Published } from "./jobs.js";
+
+export type SentDraft = readonly [
+  place: number | Uint8Array,
+  sizeBytes: number,
+  mode: number,
+  mtimeNs: bigint,
+  uid: number | undefined,
+  gid: number | undefined,
+];
+
+export type SentLive = readonly [directory: number, name: string];
+
+/** `losesData` marks a failed write-back or close, which ends the incarnation (I10). */
+export type SentError = readonly [code: string, message: string, losesData: boolean];
+
+export type SentEntered = readonly [
+  files: readonly (number | undefined)[],
+  batons: readonly (readonly [epoch: number, last: OperationId])[],
+  looks: readonly (readonly [
+    directory: number | undefined,
+    stat: PackedStat | undefined,
+    isChangeable: boolean,
+    inheritsNothing: boolean,
+    filled: PackedInspected | undefined,
+  ])[],
+  isStillStaged: boolean,
+  error: SentError | undefined,
+];
+
+export type SentPublished = readonly [
+  reached: Published["reached"],
+  stats: readonly PackedStat[],
+  error: SentError | undefined,
+];

@@ -1,0 +1,79 @@
+/** Every name that the commit protocol uses, below `.safefile/` (docs/internals/storage-format.md has the table). */
+import assert from "node:assert/strict";
+import { type IncarnationId, type OperationId, partsOf } from "../../model/operation.js";
+import { codeOf, succeeded, type Volume } from "../../volume/volume.js";
+
+/** Created when a volume is first used. */
+export const TOP_DIRECTORIES = [
+  "staging",
+  "fenced",
+  "committed",
+  "batons",
+  "births",
+  "closed",
+  "journal",
+  "checkpoints",
+  "objects",
+  "uploads",
+  "incarnations",
+  "generations",
+] as const;
+
+/**
+ * Lists one of the directories that every volume has. A missing one is damage and must not pass for an empty one: its
+ * operations would count as finished (I9).
+ */
+export async function namesIn(volume: Volume, directory: (typeof TOP_DIRECTORIES)[number]): Promise<string[]> {
+  const names = await volume.list(volume.control(directory));
+  assert(names, `.safefile/${directory} is missing, so the volume is damaged; restore the volume from a backup`);
+  return names;
+}
+
+export const stagingOf = (incarnation: IncarnationId): string => `staging/${incarnation}`;
+/** In the flat layout, which repairs always have. staging.ts knows the other one. */
+export const stagedName = (operation: OperationId): string => `staging/${partsOf(operation).incarnation}/${operation}`;
+export const fencedName = (operation: OperationId): string => `fenced/${operation}`;
+export const committedName = (operation: OperationId): string => `committed/${operation}`;
+/** A second name of `format`, which an incarnation makes and removes to learn whether the volume carries out changes. */
+export const probeName = (incarnation: IncarnationId): string => `fenced/${incarnation}.probe`;
+/** The last name of a deleted file on a network volume. */
+export const deletedName = (operation: OperationId, index: number): string => `fenced/${operation}.d${index}`;
+export const closedName = (incarnation: IncarnationId): string => `closed/${incarnation}`;
+/** Says up to where every operation in the journal of this incarnation is resolved. */
+export const checkpointName = (incarnation: IncarnationId): string => `checkpoints/${incarnation}`;
+/** A checkpoint that `incarnation` is writing: a name that is used once, and is removed with the staging directory. */
+export const checkpointDraftName = (incarnation: IncarnationId, number: number): string =>
+  `${stagingOf(incarnation)}/checkpoint.${number}`;
+export { incarnationName } from "../journal/position.js";
+
+export { batonDirectory, birthName, bornName } from "./baton.js";
+
+/**
+ * Names inside a staged directory, by the index of the change: the new content, the new directory, and an empty
+ * directory that the deleted file or directory is renamed into.
+ */
+export const writeLeaf = (index: number): string => `w${index}`;
+export const directoryLeaf = (index: number): string => `m${index}`;
+export const deleteLeaf = (index: number): string => `d${index}`;
+/** The name of a deleted file or directory inside its `deleteLeaf`, until it is unlinked. */
+export const DELETED = "x";
+
+export const uploadName = (uploadId: string): string => `uploads/${uploadId}`;
+
+/** Removes a control name and everything below it. Another replica may be removing the same. */
+export async function removeTree(volume: Volume, name: string): Promise<void> {
+  const stats = await volume.stat(volume.control(name));
+  if (stats?.type !== "directory") {
+    await succeeded(volume.unlink(volume.control(name)), ["ENOENT"]);
+    return;
+  }
+  // Tried first, because an empty directory can be removed without the right to list it.
+  if (await succeeded(volume.removeDirectory(volume.control(name)).catch(ignoreMissing), ["ENOTEMPTY", "EEXIST"]))
+    return;
+  for (const leaf of (await volume.list(volume.control(name))) ?? []) await removeTree(volume, `${name}/${leaf}`);
+  await succeeded(volume.removeDirectory(volume.control(name)), ["ENOENT", "ENOTEMPTY"]);
+}
+
+function ignoreMissing(error: unknown): void {
+  if (codeOf(error) !== "ENOENT") throw error;
+}

@@ -1,0 +1,16 @@
+import type { OperationRecord } from "../../model/record.js";
+import { LANE_PATHS_MAX, type Target } from "./lane/jobs.js";
+import { committedName, DELETED, deleteLeaf, writeLeaf } from "./names.js";
+
+/** How the lane publishes a staged directory. Undefined for many paths and for directories, which the resolver takes. */
+export function directoryTarget({ operation, changes }: OperationRecord): Target<never> | undefined {
+  if (changes.length > LANE_PATHS_MAX || changes.some(({ kind }) => kind.endsWith("_DIRECTORY"))) return undefined;
+  return {
+    by: "directory",
+    committed: committedName(operation),
+    writes: changes.flatMap(({ path, content }, at) => (content ? [[writeLeaf(at), path] as const] : [])),
+    deletes: changes.flatMap(({ path, content }, at) =>
+      content ? [] : [[deleteLeaf(at), `${deleteLeaf(at)}/${DELETED}`, path] as const],
+    ),
+  };
+}

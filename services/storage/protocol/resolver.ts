@@ -1,0 +1,273 @@
+import { eachOf } from "../../model/each.js";
+import { type OperationId, partsOf } from "../../model/operation.js";
+import type { FilePath } from "../../model/path.js";
+import { changeOf, type PathChange } from "../../model/record.js";
+import { codeOf, type Name, NotPlainError, type Stat, succeeded, unless, type Volume } from "../../volume/volume.js";
+import type { Journals } from "../journal/journals.js";
+import { type Baton, isFinished } from "./batons.js";
+import {
+  closedName,
+  committedName,
+  DELETED,
+  deletedName,
+  deleteLeaf,
+  directoryLeaf,
+  fencedName,
+  writeLeaf,
+} from "./names.js";
+import { fenceStaged, isStaged } from "./staging.js";
+
+/** Files of one operation published at once. */
+const PARALLEL = 16;
+
+/**
+ * What became of another operation. `STOPPED`: it never passed its commit point and never can. `CLOSED`: its
+ * incarnation has ended and its names are gone, so the next owner of the baton counts it as not committed, and no
+ * outcome is reported to a client.
+ */
+export type Resolution = "COMMITTED" | "STOPPED" | "CLOSED";
+
+/**
+ * Resolves in-doubt operations, whose owner may be slow, dead or about to wake up. To commit and to fence are renames
+ * of the same staged name, so exactly one of them happens (docs/internals/commit-protocol.md).
+ */
+export class Resolver {
+  constructor(
+    private readonly volume: Volume,
+    private readonly journals: Journals,
+  ) {}
+
+  /**
+   * Fences `operation` unless it has committed; a committed one is finished, at least at `path`. Any replica may do
+   * this at any time, and repeat it.
+   */
+  async resolve(operation: OperationId, path: FilePath): Promise<Resolution> {
+    const resolution = await this.fence(operation);
+    if (resolution === "COMMITTED") await this.finish(operation, path);
+    return resolution;
+  }
+
+  /** Resolves the owner of `baton`, and returns the last committed operation of the path. */
+  async lastAfter(baton: Baton, path: FilePath): Promise<OperationId> {
+    if (isFinished(baton) || (await this.resolve(baton.owner, path)) !== "COMMITTED") return baton.last;
+    const record = await this.journals.find(baton.owner);
+    // A committed owner may only have checked this path, so that the operation before it is still the last one here.
+    return record && !changeOf(record, path) ? baton.last : baton.owner;
+  }
+
+  /** Whether `operation` has committed. It is not fenced, so an answer of false may be out of date at once. */
+  async hasCommitted(operation: OperationId): Promise<boolean> {
+    if (await isStaged(this.volume, operation)) return false;
+    const fenced = await this.volume.stat(this.volume.control(fencedName(operation)));
+    if (fenced) return fenced.type === "file" && fenced.links >= 2;
+    if (await this.volume.stat(this.volume.control(closedName(partsOf(operation).incarnation)))) return false;
+    return this.mayHaveCommitted(operation);
+  }
+
+  /**
+   * Whether an operation of which no name is left may have committed. A committed one has a durable record. On a local
+   * volume every replica sees that, so an operation without one gave up. On a network volume a cache may hide it, so
+   * its absence proves nothing.
+   */
+  private async mayHaveCommitted(operation: OperationId): Promise<boolean> {
+    return this.volume.kind === "network" || (await this.journals.find(operation)) !== undefined;
+  }
+
+  /** Fences `operation` unless it has committed, but finishes nothing. */
+  async fence(operation: OperationId): Promise<Resolution> {
+    const fenced = this.volume.control(fencedName(operation));
+    await fenceStaged(this.volume, operation);
+    const stats = await this.volume.stat(fenced);
+    if (stats) {
+      // A create is published by a link, so it can be published and fenced: then the file has both names.
+      if (stats.type !== "file" || stats.links < 2) return "STOPPED";
+      await succeeded(this.volume.unlink(fenced), ["ENOENT"]);
+      return "COMMITTED";
+    }
+    const { incarnation } = partsOf(operation);
+    if (await this.volume.stat(this.volume.control(closedName(incarnation)))) return "CLOSED";
+    return (await this.mayHaveCommitted(operation)) ? "COMMITTED" : "STOPPED";
+  }
+
+  /**
+   * Publishes what a committed operation still has in `committed/`. Each name there exists once, so any replica may do
+   * this repeatedly and late. Throws the obstacle that keeps a path from being published; with `only`, the one at that
+   * path alone, because no path waits for the obstacle of another.
+   */
+  async finish(operation: OperationId, only?: FilePath): Promise<void> {
+    const failures = await this.publishAll(operation);
+    const failure = only === undefined ? [...failures.values()][0] : failures.get(only);
+    if (failure) throw failure;
+  }
+
+  /**
+   * As `finish`, but returns the paths that could not be published, with the error of each. `isFresh` says that the
+   * operation committed just now: most likely all of its names are still there, so the looks for them are left out.
+   */
+  async publishAll(operation: OperationId, isFresh = false): Promise<ReadonlyMap<FilePath, unknown>> {
+    const failures = new Map<FilePath, unknown>();
+    const directory = committedName(operation);
+    if (!isFresh && !(await this.volume.stat(this.volume.control(directory)))) return failures;
+    const record = await this.journals.find(operation);
+    if (!record) throw new Error(`operation ${operation} passed its commit point, but no journal holds its record`);
+    const steps = record.changes.map((change, index) => ({ ...change, index }));
+    const goThrough = (some: Iterable<Step>, parallel: number, take: (step: Step) => Promise<void>): Promise<void> =>
+      eachOf(some, parallel, (step) => take(step).catch((error: unknown) => failures.set(step.path, error)));
+    // New directories come before what is in them: publishing a file would create them with default permission bits.
+    await goThrough(steps.filter(makesDirectory), 1, ({ index, path }) =>
+      this.publish(directory, directoryLeaf(index), path, isFresh ? "directory" : undefined),
+    );
+    const files = steps.filter((step) => !makesDirectory(step) && !removesDirectory(step));
+    await goThrough(
+      files.filter(({ content }) => content),
+      PARALLEL,
+      ({ index, path }) => this.publish(directory, writeLeaf(index), path, isFresh ? "file" : undefined),
+    );
+    // Deletions come after writes, so that a moved file is always at one of its two paths, also after a power cut (I2).
+    await goThrough(
+      files.filter(({ content }) => !content),
+      PARALLEL,
+      ({ index, path }) => this.finishDelete(operation, index, path),
+    );
+    // Directories are removed last, the deepest first, when what was in them is gone.
+    await goThrough(steps.filter(removesDirectory).reverse(), 1, async ({ index, path }) => {
+      for (const [below, failure] of failures) if (below.startsWith(`${path}/`)) throw failure;
+      await this.finishRemove(operation, index, path);
+    });
+    // Another replica may have finished it meanwhile, and a missing name is no obstacle: look for each name this time.
+    if (isFresh && failures.size > 0) return this.publishAll(operation);
+    if (failures.size === 0)
+      await succeeded(this.volume.removeDirectory(this.volume.control(directory)), ["ENOENT", "ENOTEMPTY", "EEXIST"]);
+    return failures;
+  }
+
+  /** `type` is what most likely is still at the name; undefined to look first. */
+  private async publish(directory: string, name: string, path: FilePath, type?: Stat["type"]): Promise<void> {
+    const leaf = this.volume.control(`${directory}/${name}`);
+    const parents: FilePath[] = [];
+    const look = (): Promise<Pick<Stat, "type"> | undefined> => this.volume.stat(leaf);
+    for (let stats = type ? { type } : await look(); stats; stats = await look()) {
+      const { live, made } = await this.volume.locateWithParents(path);
+      parents.push(...made);
+      await using target = live;
+      try {
+        await this.volume.rename(leaf, target);
+        return;
+      } catch (error) {
+        const code = codeOf(error) ?? "";
+        if (code === "EISDIR") throw new NotPlainError(path, "directory");
+        // The path is taken already, so nothing is left to do for a directory that was to be made.
+        if (stats.type === "directory" && ["EEXIST", "ENOTEMPTY", "ENOTDIR"].includes(code)) {
+          await succeeded(this.volume.removeDirectory(leaf), ["ENOENT"]);
+          return;
+        }
+        if (code !== "ENOENT") throw error;
+      }
+    }
+    // Another replica published it. The parents made here may be ones that were removed for good since then.
+    await this.volume.removeEmpty(parents);
+  }
+
+  /** Removes a directory if it is empty. It stays when another program has put something into it. */
+  private async finishRemove(operation: OperationId, index: number, path: FilePath): Promise<void> {
+    const leaf = `${committedName(operation)}/${deleteLeaf(index)}`;
+    const gone = `${leaf}/${DELETED}`;
+    const live = await unless(["ENOENT"], this.volume.locate(path)).catch(ignoreNotPlain);
+    if (live) {
+      await using held = live;
+      const isDirectory = (await this.volume.stat(held))?.type === "directory";
+      if (isDirectory && (await this.volume.list(held).catch(ignoreNotDirectory))?.length === 0)
+        await this.takeAway(held, this.volume.control(gone));
+    }
+    if (!(await this.removeIfEmpty(gone))) await this.putBack(`${operation}.${index}`, gone, path);
+    await succeeded(this.volume.removeDirectory(this.volume.control(leaf)), ["ENOENT"]);
+  }
+
+  /**
+   * Takes the directory away by a rename into `committed/`, to a name that exists once: so a replica that comes late
+   * cannot remove a directory made since. Where the service lacks the right to rename it, or it belongs to a lower
+   * layer of overlayfs, it is removed in place.
+   */
+  private async takeAway(held: Name, gone: Name): Promise<void> {
+    try {
+      await succeeded(this.volume.rename(held, gone), ["ENOENT", "EBUSY", "ENOTEMPTY", "EEXIST", "ENOTDIR"]);
+    } catch (error) {
+      if (!["EACCES", "EPERM", "EXDEV"].includes(codeOf(error) ?? "")) throw error;
+      await succeeded(this.volume.removeDirectory(held), ["ENOENT", "EBUSY", "ENOTEMPTY", "EEXIST", "ENOTDIR"]);
+    }
+  }
+
+  private removeIfEmpty(gone: string): Promise<boolean> {
+    const name = this.volume.control(gone);
+    return succeeded(this.volume.removeDirectory(name).catch(ignoreMissing), ["ENOTEMPTY", "EEXIST", "ENOTDIR"]);
+  }
+
+  private async finishDelete(operation: OperationId, index: number, path: FilePath): Promise<void> {
+    const leaf = `${committedName(operation)}/${deleteLeaf(index)}`;
+    const gone = `${leaf}/${DELETED}`;
+    const name = this.volume.control(gone);
+    // Without a parent directory, or with a symlink in its place, there is nothing to delete.
+    const live = await unless(["ENOENT"], this.volume.locate(path)).catch(ignoreNotPlain);
+    if (live) {
+      await using held = live;
+      const stats = await this.volume.stat(held);
+      if (stats && stats.type !== "directory") await succeeded(this.volume.rename(held, name), ["ENOENT"]);
+    }
+    // A directory took the place of the file after the look, and is not this operation's to delete.
+    if ((await this.volume.stat(name))?.type === "directory") await this.putBack(`${operation}.${index}`, gone, path);
+    // An NFS client keeps a file that is open under a hidden name in its directory, and this one has to go.
+    const last = this.volume.kind === "network" ? this.volume.control(deletedName(operation, index)) : name;
+    if (last !== name) await succeeded(this.volume.rename(name, last), ["ENOENT"]);
+    await succeeded(this.volume.unlink(last), ["ENOENT"]);
+    await succeeded(this.volume.removeDirectory(this.volume.control(leaf)), ["ENOENT"]);
+  }
+
+  /**
+   * Gives a directory that was taken away, but is not empty, its path back: writers that held it open may have
+   * published into it (I1). If there is a new directory at the path, the contents go into that. What has no place there
+   * is kept under `found/`.
+   */
+  private async putBack(keptName: string, gone: string, path: FilePath): Promise<void> {
+    await this.putInto(gone, path).catch(ignoreNotPlain);
+    if (await this.removeIfEmpty(gone)) return;
+    await succeeded(this.volume.makeDirectory(this.volume.control("found")), ["EEXIST"]);
+    await succeeded(this.volume.rename(this.volume.control(gone), this.volume.control(`found/${keptName}`)), [
+      "ENOENT",
+    ]);
+  }
+
+  private async putInto(gone: string, path: FilePath): Promise<void> {
+    const source = this.volume.control(gone);
+    const isDirectory = (await this.volume.stat(source))?.type === "directory";
+    const { live } = await this.volume.locateWithParents(path);
+    await using held = live;
+    if (!isDirectory) {
+      // A link never replaces a file: what is at the path is newer.
+      if (await succeeded(this.volume.link(source, held), ["ENOENT", "EEXIST"]))
+        await succeeded(this.volume.unlink(source), ["ENOENT"]);
+      return;
+    }
+    if (await succeeded(this.volume.rename(source, held), ["ENOENT", "EEXIST", "ENOTEMPTY", "ENOTDIR"])) return;
+    for (const name of (await this.volume.list(source)) ?? [])
+      await this.putInto(`${gone}/${name}`, `${path}/${name}` as FilePath);
+    await this.removeIfEmpty(gone);
+  }
+}
+
+type Step = PathChange & { readonly index: number };
+const makesDirectory = ({ kind }: PathChange): boolean => kind === "MAKE_DIRECTORY";
+const removesDirectory = ({ kind }: PathChange): boolean => kind === "REMOVE_DIRECTORY";
+
+function ignoreNotPlain(error: unknown): undefined {
+  if (!(error instanceof NotPlainError)) throw error;
+  return undefined;
+}
+
+function ignoreNotDirectory(error: unknown): undefined {
+  if (codeOf(error) !== "ENOTDIR") throw error;
+  return undefined;
+}
+
+function ignoreMissing(error: unknown): void {
+  if (codeOf(error) !== "ENOENT") throw error;
+}

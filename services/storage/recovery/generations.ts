@@ -1,0 +1,91 @@
+import type { IncarnationId } from "../../model/operation.js";
+import { succeeded, unless, type Volume } from "../../volume/volume.js";
+import { identityOf } from "../protocol/incarnation.js";
+import { namesIn, removeTree } from "../protocol/names.js";
+
+/**
+ * Whether a volume needs a replay in this start of its host:
+ *
+ *     CURRENT   no: it was recovered for this start
+ *     NEW       no: nothing can have been acknowledged on it before this start
+ *     KEPT      no: the server of a network volume keeps all names that it answered for, and contents were synced first
+ *     BEHIND    yes: there may have been a power cut since it was last recovered
+ */
+export type BootState = "CURRENT" | "NEW" | "KEPT" | "BEHIND";
+
+/** Takes the place of `generations/` on a volume that was upgraded from format 1. */
+const MOVED = "starts";
+
+/** Records the starts of hosts for which a volume was recovered, as `generations/<number>.<boot id>`. */
+export class Generations {
+  constructor(private readonly volume: Volume) {}
+
+  async bootState(): Promise<BootState> {
+    const { newest, isCurrent } = await this.read();
+    if (isCurrent) return "CURRENT";
+    if (this.volume.kind === "network") return "KEPT";
+    return newest === 0 && (await this.isNew()) ? "NEW" : "BEHIND";
+  }
+
+  /** Records durably that the volume is recovered for this start. */
+  async record(): Promise<void> {
+    // The directory may have been moved in between.
+    if (!(await succeeded(this.recordOnce(), ["ENOENT", "ESTALE"]))) await this.recordOnce();
+  }
+
+  private async recordOnce(): Promise<void> {
+    const { directory, newest, isCurrent } = await this.read();
+    if (!isCurrent) await this.make(`${directory}/${newest + 1}.${this.volume.bootId}`);
+    // Also if another replica made the name and may have died before its sync: a cut could go unnoticed without it.
+    await this.volume.syncDirectory(this.volume.control(directory));
+  }
+
+  /**
+   * Takes `generations/` away, without which no version that knows only format 1 starts. A rename would not do: a
+   * network client that has the directory cached would go on using it.
+   */
+  async move(): Promise<void> {
+    const { volume } = this;
+    await succeeded(volume.makeDirectory(volume.control(MOVED)), ["EEXIST"]);
+    for (const name of (await volume.list(volume.control("generations"))) ?? []) await this.make(`${MOVED}/${name}`);
+    for (const directory of [MOVED, "."]) await volume.syncDirectory(volume.control(directory));
+    await removeTree(volume, "generations");
+    // Throws if a name has come meanwhile.
+    await succeeded(volume.removeDirectory(volume.control("generations")), ["ENOENT"]);
+    await volume.syncDirectory(volume.control("."));
+  }
+
+  private async make(name: string): Promise<void> {
+    await succeeded(this.volume.createWith(this.volume.control(name), "", true), ["EEXIST"]);
+  }
+
+  private async read(): Promise<{ directory: string; newest: number; isCurrent: boolean }> {
+    const { volume } = this;
+    // In the order in which names move, so that none is missed.
+    const first = await unless(["ESTALE"], volume.list(volume.control("generations")));
+    const moved = await volume.list(volume.control(MOVED));
+    const names = moved ? [...(first ?? []), ...moved] : (first ?? (await namesIn(volume, "generations")));
+    const generations = names.map(parse);
+    const newest = generations.reduce((most, each) => Math.max(most, each.number), 0);
+    return {
+      directory: moved ? MOVED : "generations",
+      newest,
+      isCurrent: generations.some(({ number, bootId }) => number === newest && bootId === this.volume.bootId),
+    };
+  }
+
+  /** Whether no incarnation of another start of the host has been here. One without an identity is just starting. */
+  private async isNew(): Promise<boolean> {
+    for (const incarnation of await namesIn(this.volume, "journal")) {
+      const identity = await identityOf(this.volume, incarnation as IncarnationId);
+      if (identity && identity.bootId !== this.volume.bootId) return false;
+    }
+    return true;
+  }
+}
+
+/** `<number>.<boot id>`. */
+function parse(name: string): { number: number; bootId: string } {
+  const dot = name.indexOf(".");
+  return { number: Number(name.slice(0, dot)), bootId: name.slice(dot + 1) };
+}

@@ -1,0 +1,150 @@
+import { NO_OPERATION, type OperationId } from "../../model/operation.js";
+import type { FilePath } from "../../model/path.js";
+
+/** What the history has to know of a durable record. */
+export interface Recorded {
+  readonly operation: OperationId;
+  readonly changes: readonly {
+    readonly path: FilePath;
+    readonly epoch: number;
+    readonly baseOperation: OperationId;
+  }[];
+  /** A checkpoint vouches that it committed. It was read only for what it proves about others. */
+  readonly isResolved?: boolean;
+}
+
+/**
+ * What a baton proves about its path, even if a power cut has brought back one of its old names: when it got that name,
+ * all operations of epochs below `epoch` were resolved, and `last` was the newest of them that committed.
+ */
+export interface Witness {
+  readonly epoch: number;
+  readonly last: OperationId;
+}
+
+/** What is known beside the records that were read. */
+export interface Known {
+  readonly witnesses: ReadonlyMap<FilePath, Witness>;
+  /** Whether the record of `operation` may lie before a checkpoint, in a part that was not read. */
+  isUnread(operation: OperationId): boolean;
+}
+
+const NOTHING_MORE: Known = { witnesses: new Map(), isUnread: () => false };
+
+export interface PathHistory {
+  /** The committed operations that were read, oldest first. */
+  readonly chain: readonly OperationId[];
+  /** The newest committed operation. If none of those that were read has committed, one that was not read. */
+  readonly head: OperationId;
+  /** The highest epoch of any record, whether it committed or not. */
+  readonly epoch: number;
+}
+
+export interface History {
+  readonly paths: ReadonlyMap<FilePath, PathHistory>;
+  /** Operations that did not commit, but have a record and no abort. They need one, or a replay may bring them back. */
+  readonly leftOut: readonly OperationId[];
+}
+
+/** The journals contradict each other: a record was lost or damaged. */
+export class HistoryError extends Error {}
+
+/** A witness speaks of the epochs below its own. Epochs are whole numbers, so this sorts it right above those. */
+const WITNESS_BEFORE = 0.5;
+
+interface Step {
+  readonly operation: OperationId;
+  readonly epoch: number;
+  readonly base: OperationId;
+}
+
+/**
+ * Finds out which operations are committed after a power cut, when names may have gone back in time. A recorded
+ * operation is committed unless an abort of it is durable in any journal, or a record of a later epoch on one of its
+ * paths is not built on it: the later writer had resolved all operations before its own. A baton left from any time
+ * proves as much as a record of its owner would (docs/internals/recovery.md).
+ */
+export function historyOf(
+  records: readonly Recorded[],
+  aborted: ReadonlySet<OperationId>,
+  known: Known = NOTHING_MORE,
+): History {
+  const steps = new Map<FilePath, Step[]>();
+  for (const { operation, changes } of records) {
+    for (const { path, epoch, baseOperation } of changes) {
+      const list = steps.get(path) ?? [];
+      list.push({ operation, epoch, base: baseOperation });
+      steps.set(path, list);
+    }
+  }
+  const out = new Set<OperationId>(aborted);
+  for (const [path, list] of steps)
+    for (const operation of leftOutOf(list, known.witnesses.get(path))) out.add(operation);
+  for (const { operation, isResolved } of records)
+    if (isResolved && out.has(operation))
+      throw new HistoryError(
+        `a checkpoint says that ${operation} committed, but it was aborted or a later record is not built on it`,
+      );
+  const paths = new Map<FilePath, PathHistory>();
+  for (const [path, list] of steps) {
+    const chain = chainOf(path, list, out, known);
+    paths.set(path, { chain, head: chain.at(-1) ?? oldest(list).base, epoch: highest(list) });
+  }
+  const leftOut = records.map(({ operation }) => operation).filter((each) => out.has(each) && !aborted.has(each));
+  return { paths, leftOut };
+}
+
+const highest = (list: readonly Step[]): number => list.reduce((most, { epoch }) => Math.max(most, epoch), 0);
+
+/** The record of the lowest epoch. Its base is the head if none of the records that were read has committed. */
+const oldest = (list: readonly Step[]): Step => list.reduce((left, right) => (right.epoch < left.epoch ? right : left));
+
+/** The operations on a path that a record of a later epoch is not built on. */
+function leftOutOf(list: Step[], witness: Witness | undefined): OperationId[] {
+  const byOperation = new Map(list.map((step) => [step.operation, step]));
+  const all = witness
+    ? [...list, { operation: NO_OPERATION, epoch: witness.epoch - WITNESS_BEFORE, base: witness.last }]
+    : list;
+  const out: OperationId[] = [];
+  // From the newest epoch down. `allowed` are the operations on which all records above are built.
+  let allowed: Set<OperationId> | undefined;
+  for (const step of all.toSorted((left, right) => right.epoch - left.epoch)) {
+    const isWitness = step.operation === NO_OPERATION;
+    if (allowed && !allowed.has(step.operation) && !isWitness) out.push(step.operation);
+    // An allowed step proves nothing new: all records above are built on it, and so on what it is built on.
+    else if (allowed && !isWitness) continue;
+    const ancestors = new Set<OperationId>();
+    for (let at = byOperation.get(step.base); at && !ancestors.has(at.operation); at = byOperation.get(at.base))
+      ancestors.add(at.operation);
+    allowed = allowed ? intersection(allowed, ancestors, step.epoch, byOperation) : ancestors;
+  }
+  return out;
+}
+
+/** Removes from `allowed` the operations up to `epoch` that are not among `ancestors`. */
+function intersection(
+  allowed: Set<OperationId>,
+  ancestors: Set<OperationId>,
+  epoch: number,
+  byOperation: ReadonlyMap<OperationId, Step>,
+): Set<OperationId> {
+  // Every allowed operation was found in `byOperation`.
+  const isAbove = (operation: OperationId) => (byOperation.get(operation) as Step).epoch > epoch;
+  return new Set([...allowed].filter((operation) => isAbove(operation) || ancestors.has(operation)));
+}
+
+function chainOf(path: FilePath, list: Step[], out: ReadonlySet<OperationId>, known: Known): OperationId[] {
+  const chain: OperationId[] = [];
+  for (const step of list.toSorted((left, right) => left.epoch - right.epoch)) {
+    if (out.has(step.operation)) continue;
+    // The oldest record that was read may be built on one before a checkpoint, which was not read.
+    const isOn =
+      chain.length > 0 ? step.base === chain.at(-1) : step.base === NO_OPERATION || known.isUnread(step.base);
+    if (!isOn)
+      throw new HistoryError(
+        `${step.operation} on ${path} is built on ${step.base}, but ${chain.at(-1)} came before it`,
+      );
+    chain.push(step.operation);
+  }
+  return chain;
+}

@@ -1,0 +1,43 @@
+import { type IncarnationId, isOperationId, partsOf } from "../../model/operation.js";
+import { unless, type Volume } from "../../volume/volume.js";
+import { type Mark, segmentName } from "../journal/position.js";
+import { namesIn, removeTree, stagingOf } from "../protocol/names.js";
+
+/** What incarnations from before a power cut left on the volume and nobody needs. A replay may need its room. */
+export class Leftovers {
+  constructor(
+    private readonly volume: Volume,
+    private readonly incarnations: ReadonlySet<IncarnationId>,
+  ) {}
+
+  /**
+   * Removes their staged files, their uploads and what they had not published yet. After a power cut these names prove
+   * nothing: only the journals tell what has committed.
+   */
+  async remove(): Promise<void> {
+    for (const incarnation of this.incarnations) await removeTree(this.volume, stagingOf(incarnation));
+    for (const directory of ["committed", "uploads"] as const)
+      for (const name of await namesIn(this.volume, directory))
+        if (isOperationId(name) && this.incarnations.has(partsOf(name).incarnation))
+          await removeTree(this.volume, `${directory}/${name}`);
+  }
+
+  /**
+   * Gives back the space that their journals had zeroed ahead. `endOf` says where the last record of a journal ends:
+   * a record may end in zeros, too. What is left of a torn record stays.
+   */
+  async trimJournals(endOf: (incarnation: IncarnationId) => Mark | undefined): Promise<void> {
+    for (const incarnation of this.incarnations) {
+      const end = endOf(incarnation);
+      const name = end && this.volume.control(segmentName(incarnation, end.segment));
+      const handle = name && (await unless(["ENOENT"], this.volume.openWrite(name)));
+      if (!handle) continue;
+      await using open = handle;
+      const { sizeBytes } = await open.stat();
+      const rest = Buffer.alloc(Math.max(0, sizeBytes - end.offset));
+      await open.read(rest, end.offset);
+      const usedBytes = end.offset + rest.findLastIndex((byte) => byte !== 0) + 1;
+      if (usedBytes < sizeBytes) await open.truncate(usedBytes);
+    }
+  }
+}

@@ -1,0 +1,109 @@
+import { sameAcl, sameBytes, sameXattrs } from "../../model/content.js";
+import { NO_OPERATION, type OperationId } from "../../model/operation.js";
+import { type FilePath, pathHash } from "../../model/path.js";
+import { type Left, leavesNothing } from "../../model/record.js";
+import {
+  type LiveName,
+  type Name,
+  NotPlainError,
+  type Stat,
+  succeeded,
+  unless,
+  type Volume,
+} from "../../volume/volume.js";
+import { digestOf } from "../objects/store.js";
+import { type Heads, isDamage, sameRights } from "../protocol/heads.js";
+import type { PathHistory } from "./history.js";
+
+/** How many revisions from before the checkpoint a live file is compared with. The newest of them was live then. */
+const OLDER_MAX = 16;
+
+/** Judges what lies at live paths after a power cut: whether it is the head, and whether a person may want it. */
+export class Live {
+  constructor(
+    private readonly volume: Volume,
+    private readonly heads: Heads,
+  ) {}
+
+  /** Moves a directory that had to go to `found/`, because another program has put something into it. */
+  async keepFound(operation: OperationId, gone: Name): Promise<void> {
+    await succeeded(this.volume.makeDirectory(this.volume.control("found")), ["EEXIST"]);
+    await succeeded(this.volume.rename(gone, this.volume.control(`found/${operation}`)), ["ENOENT"]);
+  }
+
+  /**
+   * Links a file that lies in the place of the head to a name under `found/`, unless it is a revision: another program
+   * may have written it, and a person may want it.
+   */
+  async keepUnknown(path: FilePath, known: PathHistory, live: LiveName, stats: Stat | undefined): Promise<void> {
+    if (stats?.type !== "file" || stats.sizeBytes === 0) return;
+    const sha256 = await this.digestAt(live, stats.sizeBytes);
+    if (sha256 && (await this.isRevision(path, known, sha256))) return;
+    await succeeded(this.volume.makeDirectory(this.volume.control("found")), ["EEXIST"]);
+    const name = `found/${pathHash(path)}.${stats.inode}.${stats.mtimeNs}`;
+    await succeeded(this.volume.link(live, this.volume.control(name)), ["EEXIST", "ENOENT"]);
+  }
+
+  /** Whether a content is that of a revision that the path may have gone back to, since the checkpoint or before it. */
+  private async isRevision(path: FilePath, { chain, head: newest }: PathHistory, sha256: Buffer): Promise<boolean> {
+    const stepsMax = chain.length + OLDER_MAX;
+    let operation = newest;
+    for (let step = 0; step < stepsMax && operation !== NO_OPERATION; step++) {
+      const head = await this.heads.headAt(path, operation).catch(ignoreDamaged);
+      if (head?.change.content && sameBytes(sha256, head.change.content.sha256)) return true;
+      operation = head?.change.baseOperation ?? NO_OPERATION;
+    }
+    return false;
+  }
+
+  /**
+   * Whether there is nothing to publish: the live file is what the head left, or another program has put a directory or
+   * a symlink in its place, which stays. It compares bytes, because after a power cut attributes prove nothing.
+   */
+  async holds(path: FilePath, left: Left): Promise<boolean> {
+    const { content } = left;
+    const examined = this.volume.examine(path, content?.sizeBytes ?? 0);
+    const live = await unless(["ENOENT"], examined).catch((error: unknown) => {
+      if (error instanceof NotPlainError) return "outside" as const;
+      throw error;
+    });
+    if (live === "outside") return true;
+    if (!live) return leavesNothing(left);
+    const { stat, xattrs, acl, sha256 } = live;
+    if (stat.type === "directory") return left.kind === "MAKE_DIRECTORY" || !(await this.cameBack(path, left));
+    if (stat.type !== "file") return true;
+    if (!content || !sameRights(content, stat)) return false;
+    if (!sameXattrs(xattrs, content.xattrs) || !sameAcl(content, acl)) return false;
+    return sha256 !== undefined && sameBytes(sha256, content.sha256);
+  }
+
+  /** The access ACL of the plain file at `path`, for old records that hold none; undefined if there is no such file. */
+  async aclAt(path: FilePath): Promise<Uint8Array | undefined> {
+    const live = await unless(["ENOENT"], this.volume.examine(path, 0)).catch(ignoreNotPlain);
+    return live?.stat.type === "file" ? live.acl : undefined;
+  }
+
+  /** Whether a directory may be one that was gone before the cut, and is back with it: then it is empty. */
+  private async cameBack(path: FilePath, { kind, content }: Left): Promise<boolean> {
+    if (kind !== "REMOVE_DIRECTORY" && !content) return false;
+    return (await this.volume.listLive(path)).length === 0;
+  }
+
+  private async digestAt(live: LiveName, sizeBytes: number): Promise<Buffer | undefined> {
+    const handle = await unless(["ENOENT"], this.volume.openRead(live)).catch(ignoreNotPlain);
+    if (!handle) return undefined;
+    await using open = handle;
+    return await digestOf(open, sizeBytes);
+  }
+}
+
+/** A damaged old record must not keep a path from its repair. A file that cannot be compared with it is kept. */
+function ignoreDamaged(error: unknown): undefined {
+  if (!isDamage(error)) throw error;
+  return undefined;
+}
+
+function ignoreNotPlain(error: unknown): undefined {
+  if (!(error instanceof NotPlainError)) throw error;
+  return undefined;
+}

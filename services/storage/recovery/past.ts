@@ -1,0 +1,219 @@
+import { hasEntries } from "../../model/acl.js";
+import { eachOf } from "../../model/each.js";
+import { type IncarnationId, isRepair, NO_OPERATION, type OperationId, partsOf } from "../../model/operation.js";
+import { type FilePath, pathHash } from "../../model/path.js";
+import { bare, changeOf, type Left, type PathChange } from "../../model/record.js";
+import type { Checkpoints } from "../checkpoint/checkpoints.js";
+import type { Journals } from "../journal/journals.js";
+import { JOURNAL_START, type Mark } from "../journal/position.js";
+import type { Checkpoint } from "../journal/record.js";
+import { type Baton, type Batons, isFinished } from "../protocol/batons.js";
+import { MissingRecordError } from "../protocol/heads.js";
+import { type History, historyOf, type Recorded, type Witness } from "./history.js";
+import { type Wave, waveOf } from "./waves.js";
+
+/** How much of the journals is read: all that is not packed, or what came after their checkpoints. */
+export type Extent = "all" | "unresolved";
+
+/** How far a journal was read, and the operations of other incarnations that it, or its checkpoint, aborts. */
+interface Reading {
+  at: Mark;
+  readonly from: Checkpoint | undefined;
+  readonly foreignAborts: Set<OperationId>;
+}
+
+/** What is kept of a change: not its content, because journals hold more contents than fit into memory (I14). */
+type Change = Recorded["changes"][number] & { readonly wave: Wave; readonly baseRevision: number };
+
+const essenceOf = ({ path, epoch, baseOperation, baseRevision, kind, content }: PathChange): Change => ({
+  path,
+  epoch,
+  baseOperation,
+  baseRevision,
+  wave: waveOf({ kind, content }),
+});
+
+/** The change of a path with the highest epoch of those read after the checkpoints. Most often it made the head. */
+interface Newest {
+  readonly operation: OperationId;
+  readonly epoch: number;
+  /** What it left at the path; undefined where that would take much memory. */
+  readonly left: Left | undefined;
+}
+
+/** Copies the digest, because a decoded record points into the buffer that was read. */
+function leftBy({ kind, content, directoryMode, directoryRights }: PathChange): Left | undefined {
+  const acls = [content?.acl, directoryRights?.acl, directoryRights?.defaultAcl];
+  if (Object.keys(content?.xattrs ?? {}).length > 0 || acls.some((acl) => acl && hasEntries(acl))) return undefined;
+  const kept = content && { ...bare(content), sha256: new Uint8Array(content.sha256) };
+  return { kind, directoryMode, directoryRights, content: kept };
+}
+
+/**
+ * What the journals, their checkpoints and the batons tell about which operations are committed. It reads all records
+ * after the checkpoints. Of those before, it reads only the ones that may prove something about them: later operations
+ * on the same paths, to which the batons lead.
+ */
+export class Past {
+  private readonly readings = new Map<IncarnationId, Reading>();
+  private readonly records = new Map<OperationId, Recorded>();
+  /** By path, the changes that were read: those after the checkpoints, and older ones that prove something of them. */
+  private readonly steps = new Map<FilePath, Map<OperationId, Change>>();
+  private readonly newest = new Map<FilePath, Newest>();
+  private readonly aborted = new Set<OperationId>();
+  private readonly witnesses = new Map<FilePath, Witness>();
+
+  private constructor(
+    private readonly journals: Journals,
+    private readonly batons: Batons,
+  ) {}
+
+  /** Reads what `extent` says, and looks at `parallel` batons at once. */
+  static async read(
+    journals: Journals,
+    checkpoints: Checkpoints,
+    batons: Batons,
+    extent: Extent,
+    parallel: number,
+  ): Promise<Past> {
+    // A replica that has finished its replay may compact meanwhile, and the reading would then have holes.
+    for (;;) {
+      const generation = await journals.packed.refresh();
+      const past = new Past(journals, batons);
+      const [read] = await Promise.allSettled([past.readAll(checkpoints, extent, parallel)]);
+      if ((await journals.packed.refresh()) !== generation) continue;
+      if (read.status === "rejected") throw read.reason;
+      return past;
+    }
+  }
+
+  private async readAll(checkpoints: Checkpoints, extent: Extent, parallel: number): Promise<void> {
+    const { journals } = this;
+    for (const each of await journals.incarnations())
+      await this.readJournal(each, extent === "all" ? journals.packed.markOf(each) : await checkpoints.read(each));
+    await eachOf(this.steps, parallel, ([path, read]) => this.readBaton(path, read));
+    // Read again after the batons: another replica that replays aborts what it leaves out before it moves the first
+    // baton. So the aborts that explain any baton seen above are there by now.
+    for (const incarnation of await journals.incarnations()) await this.readAborts(incarnation);
+  }
+
+  /** Throws HistoryError when the journals contradict each other. */
+  history(): History {
+    const isUnread = (operation: OperationId): boolean =>
+      (this.readings.get(partsOf(operation).incarnation)?.from?.at.sequence ?? 0) > 0;
+    return historyOf([...this.records.values()], this.aborted, { witnesses: this.witnesses, isUnread });
+  }
+
+  /** What `operation` made of `path`; undefined if its record was not read. */
+  waveOf(path: FilePath, operation: OperationId): Wave | undefined {
+    return this.steps.get(path)?.get(operation)?.wave;
+  }
+
+  /** What `operation` left at `path`; undefined where its record has to be read for that. */
+  leftAt(path: FilePath, operation: OperationId): Left | undefined {
+    const newest = this.newest.get(path);
+    return newest?.operation === operation ? newest.left : undefined;
+  }
+
+  /** The final checkpoint for `incarnation`, true once all that was read of it is resolved; undefined if it has one. */
+  finalOf(incarnation: IncarnationId): Checkpoint | undefined {
+    const reading = this.readings.get(incarnation);
+    if (!reading || (reading.from?.isFinal && reading.from.at.sequence === reading.at.sequence)) return undefined;
+    return { at: reading.at, isFinal: true, foreignAborts: [...reading.foreignAborts] };
+  }
+
+  /** Where the last record of a journal ends; undefined for a journal that was not read. */
+  endOf(incarnation: IncarnationId): Mark | undefined {
+    return this.readings.get(incarnation)?.at;
+  }
+
+  private async readJournal(incarnation: IncarnationId, from: Checkpoint | undefined): Promise<void> {
+    const reading: Reading = { at: from?.at ?? JOURNAL_START, from, foreignAborts: new Set(from?.foreignAborts) };
+    this.readings.set(incarnation, reading);
+    for (const operation of reading.foreignAborts) this.aborted.add(operation);
+    for await (const scanned of this.journals.scan(incarnation, from)) {
+      reading.at = scanned.next;
+      if (scanned.type === "abort") this.noteAbort(incarnation, reading, scanned.operation);
+      else this.note(scanned.record.operation, scanned.record.changes);
+    }
+  }
+
+  private noteAbort(incarnation: IncarnationId, reading: Reading, operation: OperationId): void {
+    this.aborted.add(operation);
+    if (partsOf(operation).incarnation !== incarnation) reading.foreignAborts.add(operation);
+  }
+
+  private note(operation: OperationId, changes: readonly PathChange[]): void {
+    const essence = changes.map(essenceOf);
+    this.records.set(operation, { operation, changes: essence });
+    for (const change of essence) this.stepsOf(change.path).set(operation, change);
+    for (const change of changes) {
+      const { path, epoch } = change;
+      if (epoch > (this.newest.get(path)?.epoch ?? -1))
+        this.newest.set(path, { operation, epoch, left: leftBy(change) });
+    }
+  }
+
+  private stepsOf(path: FilePath): Map<OperationId, Change> {
+    const steps = this.steps.get(path) ?? new Map<OperationId, Change>();
+    this.steps.set(path, steps);
+    return steps;
+  }
+
+  /** Reads only aborts. Operations that were recorded since the first reading found their paths repaired. */
+  private async readAborts(incarnation: IncarnationId): Promise<void> {
+    const reading = this.readings.get(incarnation);
+    if (reading?.from?.isFinal) return;
+    const from = { at: reading?.at ?? JOURNAL_START, isFinal: false, foreignAborts: [] };
+    for await (const scanned of this.journals.scan(incarnation, from))
+      if (scanned.type === "abort") this.aborted.add(scanned.operation);
+  }
+
+  /**
+   * Reads the operations that lie between the records of `path` read so far. One from before a checkpoint may have a
+   * later epoch than one from after another journal's checkpoint, and so prove that this one did not commit. It is
+   * committed itself, so the baton or a later record leads to it.
+   */
+  private async readBaton(path: FilePath, read: Map<OperationId, Change>): Promise<void> {
+    const lowest = Math.min(...[...read.values()].map(({ epoch }) => epoch));
+    // Every committed revision up to the last removed one is packed. A record from there did not commit (H11).
+    const removed = (await this.journals.packed.gapsOf(path, "known")).at(-1)?.last ?? -1;
+    const later = [...read.values()].filter(({ epoch, baseRevision }) => epoch > lowest && baseRevision > removed);
+    for (const { baseOperation } of later) await this.readBack(path, baseOperation, lowest, removed);
+    const hash = pathHash(path);
+    // Most likely the baton is where the owner of the newest record left it.
+    const { epoch, operation } = this.newest.get(path) as Newest;
+    const baton = await this.batons.see(hash, { hash, epoch, owner: operation, last: operation });
+    if (!baton) return;
+    if (baton.epoch >= lowest) await this.readBack(path, baton.last, lowest, removed);
+    const witness = witnessOf(baton);
+    if (witness) this.witnesses.set(path, witness);
+  }
+
+  /** Adds `operation` and what it is built on, down to epoch `lowest`, until it meets one that is known or removed. */
+  private async readBack(path: FilePath, operation: OperationId, lowest: number, removed: number): Promise<void> {
+    const steps = this.stepsOf(path);
+    for (let at = operation; at !== NO_OPERATION && !steps.has(at); ) {
+      const record = await this.journals.find(at, path);
+      const change = record && changeOf(record, path);
+      if (!change) throw new MissingRecordError(at);
+      if (change.epoch < lowest) return;
+      // Only its change of this path is added: if it proves anything on its other paths, it is read for those as well.
+      const step = essenceOf(change);
+      const known = this.records.get(at)?.changes ?? [];
+      this.records.set(at, { operation: at, changes: [...known, step], isResolved: true });
+      steps.set(at, step);
+      at = change.baseRevision > removed ? change.baseOperation : NO_OPERATION;
+    }
+  }
+}
+
+/**
+ * What a baton proves. The owner of a finished one is resolved, too. An unfinished repair proves nothing: it has raised
+ * the epoch, and its `last` is from before the cut.
+ */
+function witnessOf(baton: Baton): Witness | undefined {
+  const { epoch, owner, last } = baton;
+  if (isFinished(baton)) return { epoch: epoch + 1, last };
+  return isRepair(owner) ? undefined : { epoch, last };
+}

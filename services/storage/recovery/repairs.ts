@@ -1,0 +1,258 @@
+import { type Content, sameBytes } from "../../model/content.js";
+import { allOf } from "../../model/each.js";
+import { isRepair, NO_OPERATION, type OperationId, partsOf } from "../../model/operation.js";
+import { type FilePath, pathHash } from "../../model/path.js";
+import type { Left } from "../../model/record.js";
+import { appendWithHoles } from "../../volume/holes.js";
+import { codeOf, type LiveName, type Name, type Stat, succeeded, unless, type Volume } from "../../volume/volume.js";
+import { ContentCorruptError, type Store } from "../objects/store.js";
+import { type Baton, type Batons, isFinished } from "../protocol/batons.js";
+import type { Head, Heads } from "../protocol/heads.js";
+import type { Incarnation } from "../protocol/incarnation.js";
+import { bornName, DELETED, directoryLeaf, removeTree, stagedName } from "../protocol/names.js";
+import { fenceStaged } from "../protocol/staging.js";
+import type { Boots } from "./boots.js";
+import type { PathHistory } from "./history.js";
+import { Live } from "./live.js";
+import { SharedSync } from "./shared-sync.js";
+
+const REPAIR_ATTEMPTS_MAX = 1000;
+
+/** One attempt to make a path what its head left. */
+interface Repair {
+  readonly path: FilePath;
+  readonly known: PathHistory;
+  /** What the head left at the path. */
+  readonly left: Left;
+  readonly seen: Baton;
+  /** The baton as it is at the end of the repair. */
+  readonly finished: Baton;
+}
+
+/** Repairs single paths after a power cut: each under its baton, so that several replicas may do it at once (I7). */
+export class Repairs {
+  private readonly synced: SharedSync;
+  private readonly live: Live;
+  /** The error of a full or read-only volume, after which paths are only compared; undefined while repairs go on. */
+  obstacle: unknown;
+
+  constructor(
+    private readonly volume: Volume,
+    private readonly batons: Batons,
+    private readonly heads: Heads,
+    private readonly store: Store,
+    private readonly incarnation: Incarnation,
+    private readonly boots: Boots,
+  ) {
+    this.synced = new SharedSync(volume);
+    this.live = new Live(volume, heads);
+  }
+
+  /** Leaves the baton to an unfinished repair, which the next operation on the path has to repeat before it begins. */
+  async putOff(path: FilePath, { epoch }: PathHistory): Promise<void> {
+    for (let attempt = 0; attempt < REPAIR_ATTEMPTS_MAX; attempt++) {
+      const seen = await this.batons.see(pathHash(path));
+      if (!seen || (isRepair(seen.owner) && !isFinished(seen)) || (await this.isFromAfterCut(seen))) return;
+      const owner = this.incarnation.nextRepair();
+      if (await this.batons.move(seen, { ...seen, epoch: Math.max(seen.epoch, epoch) + 1, owner })) return;
+    }
+  }
+
+  /**
+   * Makes live file and baton of `path` those of its head. True if the live file was another one. `leftOf` tells what
+   * the head left at the path; undefined for a path without one. Throws `obstacle` in the place of a repair.
+   */
+  async repair(path: FilePath, known: PathHistory, leftOf: () => Promise<Left | undefined>): Promise<boolean> {
+    const hash = pathHash(path);
+    for (let attempt = 0; attempt < REPAIR_ATTEMPTS_MAX; attempt++) {
+      const born = this.volume.control(bornName(hash));
+      const [seen, found] = await allOf([this.batons.see(hash), this.volume.stat(born)]);
+      if (!seen) {
+        if (this.obstacle) throw this.obstacle;
+        await this.createFirstAgain(path);
+        continue;
+      }
+      if (!found) await this.batons.keepBorn(hash);
+      if (await this.isFromAfterCut(seen)) return false;
+      const operation = known.head;
+      const left = await leftOf();
+      const isLive = !left || (await this.live.holds(path, left));
+      const isBatonRight = isFinished(seen) && seen.last === operation && seen.epoch >= known.epoch;
+      if (isLive && isBatonRight) return false;
+      if (this.obstacle) throw this.obstacle;
+      // Another replica that repairs this path must be fenced before the baton is moved, or it could publish later.
+      if (!isFinished(seen)) await fenceStaged(this.volume, seen.owner);
+      const finished = { ...seen, epoch: Math.max(seen.epoch, known.epoch) + 1, owner: operation, last: operation };
+      const isDone = isLive
+        ? this.batons.move(seen, finished)
+        : this.repairUnder({ path, known, left, seen, finished });
+      if (await isDone) return !isLive;
+    }
+    throw new Error(`the baton of ${hash} moved away ${REPAIR_ATTEMPTS_MAX} times during its repair`);
+  }
+
+  /** One attempt; false if another replica has moved the baton or fenced this repair. */
+  private async repairUnder(repair: Repair): Promise<boolean> {
+    const operation = this.incarnation.nextRepair();
+    try {
+      return await this.repairBy(operation, repair);
+    } catch (error) {
+      await this.discard(operation).catch(() => undefined);
+      throw error;
+    }
+  }
+
+  /** Removes what a failed repair had staged: on a full volume others need the room. What it took away stays. */
+  private async discard(operation: OperationId): Promise<void> {
+    const staged = stagedName(operation);
+    const taken = await this.volume.stat(this.volume.control(`${staged}/${DELETED}`)).catch(() => undefined);
+    if (!taken) await removeTree(this.volume, staged);
+  }
+
+  private async repairBy(operation: OperationId, repair: Repair): Promise<boolean> {
+    const { left, seen, finished } = repair;
+    const taken = { ...finished, owner: operation, last: seen.last };
+    if (left.content) return await this.publish(repair, operation, taken);
+    await this.stage(operation, left);
+    if (!(await this.batons.move(seen, taken))) {
+      await removeTree(this.volume, stagedName(operation));
+      return false;
+    }
+    const isMade = left.kind === "MAKE_DIRECTORY";
+    const done = isMade ? await this.make(repair, operation) : await this.remove(repair, operation);
+    return done && (await this.batons.move(taken, finished));
+  }
+
+  /** Publishes a copy of the head's content, under the baton. */
+  private async publish({ path, known, seen, finished }: Repair, operation: OperationId, taken: Baton) {
+    const staged = this.volume.control(stagedName(operation));
+    await this.fill(staged, path, known.head);
+    await this.synced.sync();
+    const [moved, found] = await this.volume.inOrder([
+      () => this.batons.rename(seen, taken),
+      () => this.volume.find(path),
+    ]);
+    if (!this.batons.moved(taken, moved)) {
+      await removeTree(this.volume, stagedName(operation));
+      return false;
+    }
+    const { live, stat } = found.status === "fulfilled" ? found.value : await this.findWithParents(path);
+    await using target = live;
+    await this.live.keepUnknown(path, known, target, stat);
+    // A directory that was removed before the cut may have come back, empty, in the place of the file.
+    if (stat?.type === "directory")
+      await succeeded(this.volume.removeDirectory(target), ["ENOENT", "ENOTDIR", "ENOTEMPTY", "EEXIST"]);
+    const [published, passedOn] = await this.volume.inOrder([
+      () => this.volume.rename(staged, target),
+      () => this.batons.rename(taken, finished),
+    ]);
+    if (published.status === "rejected") return await succeeded(Promise.reject(published.reason), ["ENOENT"]);
+    return this.batons.moved(finished, passedOn);
+  }
+
+  /** Stages a copy of the head's content. Throws ContentCorruptError if that does not match its digest. */
+  private async fill(staged: Name, path: FilePath, head: OperationId): Promise<void> {
+    const { change } = (await this.heads.headAt(path, head)) as Head;
+    const { mtimeNs } = change;
+    const content = change.content as Content;
+    const attributes = { ...content, acl: content.acl ?? (await this.live.aclAt(path)), mtimeNs };
+    await using handle = await this.volume.create(staged);
+    let position = 0;
+    for await (const chunk of "inline" in content.body ? [content.body.inline] : this.store.read(content)) {
+      if (chunk.length === content.sizeBytes) {
+        const { sha256 } = await handle.fill(chunk, attributes);
+        if (!sameBytes(sha256, content.sha256)) throw new ContentCorruptError(`what ${head} left`);
+        return;
+      }
+      await appendWithHoles(handle, chunk, position);
+      position += chunk.length;
+    }
+    await handle.setAttributes(attributes);
+  }
+
+  /** Stages a directory. It holds the directory to be published, if there is one, and takes up what is in the way. */
+  private async stage(operation: OperationId, left: Left): Promise<void> {
+    await this.volume.makeDirectory(this.volume.control(stagedName(operation)));
+    if (left.kind !== "MAKE_DIRECTORY") return;
+    const made = this.volume.control(`${stagedName(operation)}/${directoryLeaf(0)}`);
+    await this.volume.makeDirectory(made, left.directoryMode);
+    if (left.directoryRights) await this.volume.setRights(made, left.directoryMode, left.directoryRights);
+  }
+
+  /** What is at `path`, with its parent directory held. Missing parents are made. */
+  private async findWithParents(path: FilePath): Promise<{ live: LiveName; stat: Stat | undefined }> {
+    const found = await unless(["ENOENT"], this.volume.find(path));
+    if (found) return found;
+    const { live } = await this.volume.locateWithParents(path);
+    return { live, stat: await this.volume.stat(live) };
+  }
+
+  private async make({ path, known }: Repair, operation: OperationId): Promise<boolean> {
+    const { live, stat } = await this.findWithParents(path);
+    await using target = live;
+    await this.live.keepUnknown(path, known, target, stat);
+    const staged = stagedName(operation);
+    const gone = this.volume.control(`${staged}/${DELETED}`);
+    if (!(await succeeded(this.volume.rename(target, gone), ["ENOENT"])) && (await this.volume.stat(target)))
+      return false;
+    const made = await succeeded(this.volume.rename(this.volume.control(`${staged}/${directoryLeaf(0)}`), target), [
+      "ENOENT",
+    ]);
+    await removeTree(this.volume, staged);
+    return made;
+  }
+
+  private async remove({ path, known, left }: Repair, operation: OperationId): Promise<boolean> {
+    const found = await unless(["ENOENT"], this.volume.find(path));
+    if (found) {
+      await using held = found.live;
+      await this.live.keepUnknown(path, known, held, found.stat);
+      const gone = this.volume.control(`${stagedName(operation)}/${DELETED}`);
+      if (!(await this.takeAway(held, gone))) return false;
+      if (left.kind === "REMOVE_DIRECTORY")
+        await succeeded(this.volume.removeDirectory(gone), ["ENOENT", "ENOTEMPTY", "EEXIST", "ENOTDIR"]);
+      // Another program has put something into it after the look, which is not for a repair to remove.
+      if ((await this.volume.stat(gone))?.type === "directory") await this.live.keepFound(operation, gone);
+    }
+    await removeTree(this.volume, stagedName(operation));
+    return true;
+  }
+
+  /** False if it is still there: then a rival has fenced this repair. */
+  private async takeAway(held: Name, gone: Name): Promise<boolean> {
+    try {
+      return (await succeeded(this.volume.rename(held, gone), ["ENOENT"])) || !(await this.volume.stat(held));
+    } catch (error) {
+      if (codeOf(error) !== "EXDEV") throw error;
+      // A directory of a lower layer of overlayfs can only be removed in place. One that is not empty stays.
+      const removed = succeeded(this.volume.removeDirectory(held), ["ENOENT", "ENOTEMPTY", "EEXIST"]);
+      return await removed.then(
+        () => true,
+        () => Promise.reject(error),
+      );
+    }
+  }
+
+  /** Whether an operation from after the power cut has the baton. It found the path repaired, or it had not begun. */
+  private async isFromAfterCut({ owner, last }: Baton): Promise<boolean> {
+    for (const operation of [owner, last]) {
+      if (operation === NO_OPERATION || isRepair(operation)) continue;
+      if (await this.boots.isCurrent(partsOf(operation).incarnation)) return true;
+    }
+    return false;
+  }
+
+  /** Replaces a lost baton. `.born` says that there was one, so that goes first, and only one replica can move it. */
+  private async createFirstAgain(path: FilePath): Promise<void> {
+    const hash = pathHash(path);
+    const operation = this.incarnation.nextOperation();
+    await this.batons.createFirst(operation, hash);
+    if (await this.batons.look(hash)) return;
+    const born = this.volume.control(bornName(hash));
+    const moved = this.volume.control(`births/${operation}.${hash}.lost`);
+    if (!(await succeeded(this.volume.rename(born, moved), ["ENOENT"]))) return;
+    // Another replica may have created a baton between the look and the rename: then `.born` is put back.
+    if (await this.batons.look(hash)) await succeeded(this.volume.link(moved, born), ["EEXIST"]);
+    await this.volume.unlink(moved);
+  }
+}

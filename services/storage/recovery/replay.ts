@@ -1,0 +1,238 @@
+import { type Meaning, meaningOf } from "../../errors/index.js";
+import { eachOf } from "../../model/each.js";
+import { type IncarnationId, NO_OPERATION, type OperationId } from "../../model/operation.js";
+import { type FilePath, pathHash } from "../../model/path.js";
+import type { Left } from "../../model/record.js";
+import { codeOf, type Volume } from "../../volume/volume.js";
+import type { Checkpoints } from "../checkpoint/checkpoints.js";
+import type { Journals } from "../journal/journals.js";
+import type { Store } from "../objects/store.js";
+import type { Batons } from "../protocol/batons.js";
+import type { Heads } from "../protocol/heads.js";
+import type { Incarnation } from "../protocol/incarnation.js";
+import { Boots } from "./boots.js";
+import type { Closing } from "./closing.js";
+import { Generations } from "./generations.js";
+import type { History, PathHistory } from "./history.js";
+import { Leftovers } from "./leftovers.js";
+import { Past } from "./past.js";
+import { Repairs } from "./repairs.js";
+import { refusalIn, UnfinishedReplayError } from "./unfinished.js";
+import { inOrder, type Waves, waveOf } from "./waves.js";
+
+export interface Replayed {
+  readonly paths: number;
+  /** Paths whose live file was not the head. */
+  readonly republished: number;
+  readonly leftOut: number;
+  /** Paths whose head the file system does not let be published. The next change of such a path repairs it first. */
+  readonly refused?: readonly FilePath[];
+}
+
+/** Errors that last until a person changes a right, a flag or a mount. */
+const REFUSALS: ReadonlySet<Meaning | undefined> = new Set<Meaning>(["denied", "encrypted", "elsewhere", "busy"]);
+
+/** A replay, which takes several attempts on a volume that is full. */
+interface Course {
+  /** The incarnations from before the restart of the host. */
+  readonly before: ReadonlySet<IncarnationId>;
+  readonly leftovers: Leftovers;
+  readonly past: Past;
+  readonly history: History;
+  /** Operations that are left out and have no abort yet. */
+  readonly notAborted: OperationId[];
+  /** Paths that are not known yet to be as they were acknowledged. What other programs make of the others stays. */
+  readonly open: Set<FilePath>;
+  readonly refused: FilePath[];
+  republished: number;
+}
+
+/**
+ * Brings a local volume back to what was acknowledged, after its host may have lost power: names may have gone back in
+ * time and unsynced contents may be gone, but the journals are durable. It runs before the replica serves anything.
+ * Several replicas may do it at once, each path under its baton, and repeat it after being killed anywhere (I1, I7).
+ */
+export class Replay {
+  /** The replay under way, also between two attempts; undefined after it. */
+  private course: Course | undefined;
+  /** The history of the records after the checkpoints. */
+  private history: History | undefined;
+  /** The history of all records, read only when a path is not in `history`. */
+  private wholeHistory: History | undefined;
+  private readonly boots: Boots;
+  private readonly repairs: Repairs;
+  private readonly generations: Generations;
+
+  constructor(
+    private readonly volume: Volume,
+    private readonly journals: Journals,
+    private readonly checkpoints: Checkpoints,
+    private readonly batons: Batons,
+    private readonly heads: Heads,
+    store: Store,
+    private readonly incarnation: Incarnation,
+    private readonly closing: Pick<Closing, "close">,
+    /** How many paths are worked on at once. */
+    private readonly parallel: number,
+  ) {
+    this.boots = new Boots(volume);
+    this.repairs = new Repairs(volume, batons, heads, store, incarnation, this.boots);
+    this.generations = new Generations(volume);
+  }
+
+  /**
+   * Replays if this host has started anew since the volume was last recovered; undefined if it has not. Throws
+   * UnfinishedReplayError on a volume that is full or read-only; the next call goes on from there.
+   */
+  async runIfNeeded(): Promise<Replayed | undefined> {
+    try {
+      const replayed = (await this.generations.bootState()) === "BEHIND" ? await this.run() : undefined;
+      await this.generations.record();
+      this.course = undefined;
+      this.repairs.obstacle = undefined;
+      return replayed;
+    } catch (error) {
+      throw refusalIn(error) ? new UnfinishedReplayError([...(this.course?.open ?? [])], error) : error;
+    }
+  }
+
+  private async run(): Promise<Replayed> {
+    this.course ??= await this.begin();
+    const { course } = this;
+    const replayed = await this.goOn(course, this.parallel).catch(ignoreRefused);
+    if (replayed) return replayed;
+    await course.leftovers.trimJournals((incarnation) => course.past.endOf(incarnation)).catch(ignoreRefused);
+    // One path after the other: what a repair replaces makes room for the next.
+    return await this.goOn(course, 1);
+  }
+
+  private async begin(): Promise<Course> {
+    const before = await this.boots.before();
+    const past = await Past.read(this.journals, this.checkpoints, this.batons, "unresolved", this.parallel);
+    this.history = past.history();
+    const { paths, leftOut } = this.history;
+    return {
+      before,
+      past,
+      history: this.history,
+      leftovers: new Leftovers(this.volume, before),
+      notAborted: [...leftOut],
+      open: new Set(paths.keys()),
+      refused: [],
+      republished: 0,
+    };
+  }
+
+  /** Does what is left of the replay. Throws the volume's error if it has no room for all of it. */
+  private async goOn(course: Course, parallel: number): Promise<Replayed> {
+    const { before, past } = course;
+    this.repairs.obstacle = undefined;
+    // On a full volume, the paths are compared all the same: if each is as acknowledged, they can be served.
+    await this.prepare(course).catch((error: unknown) => this.meet(error));
+    await this.repairAll(course, parallel);
+    if (this.repairs.obstacle) throw this.repairs.obstacle;
+    await this.checkpoints.syncNames();
+    // Each names all its aborts of other incarnations, even of those that get a final checkpoint in this loop: the
+    // power may fail before they have it.
+    for (const incarnation of before) {
+      const final = past.finalOf(incarnation);
+      if (final) await this.checkpoints.write(incarnation, final);
+    }
+    for (const incarnation of before) await this.closing.close(incarnation);
+    const { history, republished, refused } = course;
+    const { paths, leftOut } = history;
+    return { paths: paths.size, republished, leftOut: leftOut.length, ...(refused.length > 0 && { refused }) };
+  }
+
+  /** Aborts what is left out before the first repair: that takes a baton, which may be the only proof against it. */
+  private async prepare({ leftovers, notAborted }: Course): Promise<void> {
+    await leftovers.remove();
+    await this.incarnation.enter();
+    for (let [operation] = notAborted; operation; [operation] = notAborted) {
+      await this.journals.abort(operation, "not committed before a power cut");
+      notAborted.shift();
+    }
+  }
+
+  /** Repairs all open paths, one wave after the other. Once the volume has refused anything, it only compares them. */
+  private async repairAll(course: Course, parallel: number): Promise<void> {
+    const { past, history, open, refused } = course;
+    const waves: Waves = { gone: [], made: [], files: [], removed: [] };
+    for (const path of open) {
+      const { head } = history.paths.get(path) as PathHistory;
+      const wave = past.waveOf(path, head) ?? waveOf(await this.leftAt(path, head));
+      waves[wave].push(path);
+    }
+    const repairOrPutOff = async (path: FilePath): Promise<void> => {
+      try {
+        if (await this.repair(path)) course.republished += 1;
+      } catch (error) {
+        // One immutable file must not keep the replica from serving all others.
+        if (!REFUSALS.has(meaningOf(codeOf(error) ?? ""))) throw error;
+        await this.repairs.putOff(path, history.paths.get(path) as PathHistory);
+        refused.push(path);
+      }
+      open.delete(path);
+    };
+    const repair = (path: FilePath) => repairOrPutOff(path).catch((error: unknown) => this.meet(error));
+    const sizeOf = (path: FilePath): number =>
+      past.leftAt(path, (history.paths.get(path) as PathHistory).head)?.content?.sizeBytes ?? 0;
+    for (const { gone, made, files, removed } of inOrder(waves)) {
+      await eachOf(made.sort(), 1, repair);
+      // The smallest first, so that a file for which there is no room keeps no smaller one from its repair.
+      const bySize = files.sort((left, right) => sizeOf(left) - sizeOf(right));
+      await eachOf(bySize, parallel, repair);
+      await eachOf(gone, parallel, repair);
+      // The deepest first.
+      await eachOf(removed.sort().reverse(), 1, repair);
+    }
+  }
+
+  /** Notes what keeps the replay from its end. Throws any error but that of a full or read-only volume. */
+  private meet(error: unknown): void {
+    if (!refusalIn(error)) throw error;
+    this.repairs.obstacle ??= error;
+  }
+
+  /**
+   * The history of a path; undefined if it has none. During a replay it is known. A replica that later meets a repair
+   * which a dead one left unfinished may have to read all journals, because by then checkpoints vouch for everything.
+   */
+  private async historyOf(path: FilePath): Promise<PathHistory | undefined> {
+    this.history ??= (
+      await Past.read(this.journals, this.checkpoints, this.batons, "unresolved", this.parallel)
+    ).history();
+    const known = this.history.paths.get(path);
+    if (known) return known;
+    this.wholeHistory ??= (
+      await Past.read(this.journals, this.checkpoints, this.batons, "all", this.parallel)
+    ).history();
+    return this.wholeHistory.paths.get(path) ?? (await this.packedHistoryOf(path));
+  }
+
+  /** Records are packed only when their baton leads to them. So without any other record, the baton names the head. */
+  private async packedHistoryOf(path: FilePath): Promise<PathHistory | undefined> {
+    const baton = await this.batons.look(pathHash(path));
+    const isPacked = baton && baton.last !== NO_OPERATION && this.journals.packed.mayHave(baton.last);
+    return isPacked ? { chain: [], head: baton.last, epoch: baton.epoch } : undefined;
+  }
+
+  /** What `operation` left at `path`, mostly without reading its record again; undefined for NO_OPERATION. */
+  private async leftAt(path: FilePath, operation: OperationId): Promise<Left | undefined> {
+    return this.course?.past.leftAt(path, operation) ?? (await this.heads.headAt(path, operation))?.change;
+  }
+
+  /**
+   * Makes live file and baton of `path` those of its head, under the baton. True if the live file was another one. It
+   * also repeats an unfinished repair of another replica, because the `last` of that baton may be out of date.
+   */
+  async repair(path: FilePath): Promise<boolean> {
+    const known = await this.historyOf(path);
+    return known !== undefined && (await this.repairs.repair(path, known, () => this.leftAt(path, known.head)));
+  }
+}
+
+function ignoreRefused(error: unknown): undefined {
+  if (!refusalIn(error)) throw error;
+  return undefined;
+}

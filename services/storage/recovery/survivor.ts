@@ -1,0 +1,228 @@
+import {
+  type IncarnationId,
+  isIncarnationId,
+  isOperationId,
+  isRepair,
+  type OperationId,
+  partsOf,
+} from "../../model/operation.js";
+import { type FilePath, pathHash } from "../../model/path.js";
+import { succeeded, type Volume } from "../../volume/volume.js";
+import type { Checkpoints } from "../checkpoint/checkpoints.js";
+import type { Journals } from "../journal/journals.js";
+import { JOURNAL_START } from "../journal/position.js";
+import type { Checkpoint } from "../journal/record.js";
+import { type Batons, isFinished } from "../protocol/batons.js";
+import { type Incarnation, identityOf } from "../protocol/incarnation.js";
+import { incarnationName, namesIn, stagingOf } from "../protocol/names.js";
+import type { Resolver } from "../protocol/resolver.js";
+import { isInnerDirectory } from "../protocol/staging.js";
+import { Closing } from "./closing.js";
+import type { SurvivorIndex, SurvivorTails } from "./survivor-index.js";
+
+/** What this replica last saw of another incarnation. */
+interface Watched {
+  /** Its heartbeats on the volume and in Redis. */
+  readonly sign: string;
+  /** How long the sign has been the same, as far as this replica could have seen another one. */
+  readonly silentMs: number;
+}
+
+const REMOVE_ATTEMPTS_MAX = 100;
+/** How many looks it takes at least to find an incarnation silent for long enough. */
+const LOOKS_MIN = 3;
+
+/**
+ * Notices incarnations that died, and ends them: every operation that one left is resolved, then it is closed for ever.
+ * Any number of survivors may do this at once, be killed at any step, and repeat it (I7). A wrong guess costs the other
+ * replica its work under way, never data.
+ */
+export class Survivor {
+  private readonly watched = new Map<IncarnationId, Watched>();
+  /** When the volume answered the last look, by this process's monotonic clock; undefined if it did not. */
+  private answeredMs: number | undefined;
+  private readonly closing: Closing;
+
+  constructor(
+    private readonly volume: Volume,
+    private readonly journals: Journals,
+    private readonly checkpoints: Checkpoints,
+    private readonly index: SurvivorIndex,
+    private readonly batons: Batons,
+    private readonly tails: SurvivorTails,
+    private readonly resolver: Resolver,
+    private readonly own: Incarnation,
+    private readonly deadMs: number,
+    private readonly onError: (incarnation: IncarnationId, error: unknown) => void,
+    /** Called before a dead incarnation is closed. If this process is killed then, the next survivor calls it again. */
+    private readonly onDeath: (incarnation: IncarnationId) => Promise<void>,
+  ) {
+    this.closing = new Closing(volume, batons);
+  }
+
+  /** Looks once at all other incarnations, and ends the dead ones. Returns those. */
+  async look(): Promise<IncarnationId[]> {
+    const ended: IncarnationId[] = [];
+    const heardMs = await this.listen();
+    for (const incarnation of await this.others()) {
+      try {
+        if (!(await this.isDead(incarnation, heardMs))) continue;
+        await this.end(incarnation);
+        this.watched.delete(incarnation);
+        ended.push(incarnation);
+      } catch (error) {
+        // One damaged journal must not keep the others from being recovered.
+        this.onError(incarnation, error);
+      }
+    }
+    return ended;
+  }
+
+  /**
+   * How much of the time since the last look counts against those that were silent in it. None if the volume did not
+   * answer then: the others could not show that they are alive either. Undefined if it does not answer at present.
+   */
+  private async listen(): Promise<number | undefined> {
+    const { answeredMs } = this;
+    // Taken first, because a volume that hangs holds up the call below.
+    const nowMs = performance.now();
+    this.answeredMs = undefined;
+    if (!(await this.own.reachesVolume())) return undefined;
+    this.answeredMs = performance.now();
+    // What held up this process between two looks may have held up another one, too: that time counts only in part.
+    return answeredMs === undefined ? 0 : Math.min(nowMs - answeredMs, this.deadMs / LOOKS_MIN);
+  }
+
+  /** All other incarnations that have not been closed. */
+  async others(): Promise<IncarnationId[]> {
+    const names = await namesIn(this.volume, "incarnations");
+    return names.filter(isIncarnationId).filter((incarnation) => incarnation !== this.own.id);
+  }
+
+  private async isDead(incarnation: IncarnationId, heardMs: number | undefined): Promise<boolean> {
+    const identity = await identityOf(this.volume, incarnation);
+    if (identity && this.own.host.isProvenDead(identity)) return true;
+    if (identity && this.own.host.isProvenAlive(identity)) {
+      this.watched.delete(incarnation);
+      return false;
+    }
+    if (heardMs === undefined) return false;
+    const stats = await this.volume.stat(this.volume.control(incarnationName(incarnation)));
+    // Silence of Redis alone proves nothing: the volume must be silent, too.
+    const beat = await this.index.lastBeat(incarnation).catch(() => undefined);
+    const sign = `${stats?.mtimeNs} ${beat}`;
+    const watched = this.watched.get(incarnation);
+    const isSilent = watched?.sign === sign;
+    const silentMs = isSilent ? watched.silentMs + heardMs : 0;
+    this.watched.set(incarnation, { sign, silentMs });
+    return isSilent && silentMs >= this.deadMs;
+  }
+
+  /** Resolves everything that a dead incarnation left, and closes it. */
+  async end(incarnation: IncarnationId): Promise<void> {
+    await this.emptyStaging(stagingOf(incarnation));
+    await this.finishCommitted(incarnation);
+    const final = await this.resolveJournaled(incarnation);
+    await this.onDeath(incarnation);
+    // Before it is closed: if this survivor is killed earlier, the next one repeats everything.
+    await this.checkpoints.syncNames();
+    await this.checkpoints.write(incarnation, final);
+    await this.close(incarnation);
+  }
+
+  /** As `Closing.close`. */
+  close(incarnation: IncarnationId): Promise<void> {
+    return this.closing.close(incarnation);
+  }
+
+  /** As `Closing.closeOwn`. */
+  closeOwn(): Promise<boolean> {
+    return this.closing.closeOwn(this.own.id);
+  }
+
+  /**
+   * Fences its operations one by one, then removes its staging directory. To rename the directory would fence nothing:
+   * a process that holds it open could still publish through it.
+   */
+  private async emptyStaging(staging: string): Promise<void> {
+    for (let attempt = 0; attempt < REMOVE_ATTEMPTS_MAX; attempt++) {
+      // Sorted, so that the first directory to go is the one whose loss tells the incarnation that it is dead.
+      for (const name of (await this.volume.list(this.volume.control(staging)))?.sort() ?? [])
+        if (isOperationId(name)) await this.resolver.fence(name);
+        else if (isInnerDirectory(name)) await this.emptyStaging(`${staging}/${name}`);
+        else await succeeded(this.volume.unlink(this.volume.control(`${staging}/${name}`)), ["ENOENT"]);
+      if (
+        await succeeded(this.volume.removeDirectory(this.volume.control(staging)), ["ENOTEMPTY", "EEXIST"]).catch(
+          absent,
+        )
+      )
+        return;
+    }
+    throw new Error(`${staging} does not become empty`);
+  }
+
+  private async finishCommitted(incarnation: IncarnationId): Promise<void> {
+    for (const name of await namesIn(this.volume, "committed")) {
+      if (!isOperationId(name) || partsOf(name).incarnation !== incarnation) continue;
+      await this.resolver.finish(name);
+    }
+  }
+
+  /**
+   * Passes on every baton that an unfinished operation of the incarnation owns, and aborts those operations that were
+   * stopped and have a record. Redis decides nothing here: its watermark only spares paths that are indexed. Returns
+   * the final checkpoint, to be written once all that is durable.
+   */
+  private async resolveJournaled(incarnation: IncarnationId): Promise<Checkpoint> {
+    const { connection } = this.index;
+    const indexed = await this.index.watermark(incarnation).catch(() => 0);
+    const last = await this.checkpoints.read(incarnation);
+    // Records before the checkpoint are resolved, but may still have to be indexed.
+    const from = last && last.at.sequence <= indexed ? last : undefined;
+    const foreignAborts = new Set(last?.foreignAborts);
+    let at = last?.at ?? JOURNAL_START;
+    const journaled = new Set<OperationId>();
+    const paths = new Map<FilePath, "indexed" | "open">();
+    for await (const scanned of this.journals.scan(incarnation, from)) {
+      // Never back: a final checkpoint before a damaged record would let compaction remove that unnoticed.
+      if (scanned.sequence > at.sequence) at = scanned.next;
+      if (scanned.type === "abort") {
+        journaled.delete(scanned.operation);
+        if (partsOf(scanned.operation).incarnation !== incarnation) foreignAborts.add(scanned.operation);
+      } else {
+        journaled.add(scanned.record.operation);
+        for (const { path } of scanned.record.changes)
+          paths.set(path, scanned.sequence <= indexed ? (paths.get(path) ?? "indexed") : "open");
+      }
+    }
+    for (const operation of await this.fencedOf(incarnation)) {
+      if (journaled.has(operation) && (await this.resolver.fence(operation)) === "STOPPED")
+        await this.journals.abort(operation, "its incarnation died");
+    }
+    for (const [path, state] of paths) {
+      await this.passOn(path, incarnation);
+      if (state === "open") await this.tails.indexPath(path);
+    }
+    await this.tails.indexRecords(this.journals.packed.since(incarnation, indexed), indexed);
+    if (at.sequence > indexed) await this.index.account(incarnation, at.sequence, connection);
+    return { at, isFinal: true, foreignAborts: await this.checkpoints.stillNeeded([...foreignAborts]) };
+  }
+
+  private async fencedOf(incarnation: IncarnationId): Promise<OperationId[]> {
+    const names = await namesIn(this.volume, "fenced");
+    return names.filter(isOperationId).filter((operation) => partsOf(operation).incarnation === incarnation);
+  }
+
+  private async passOn(path: FilePath, incarnation: IncarnationId): Promise<void> {
+    const baton = await this.batons.look(pathHash(path));
+    if (!baton || isFinished(baton) || isRepair(baton.owner)) return;
+    if (partsOf(baton.owner).incarnation !== incarnation) return;
+    const last = await this.resolver.lastAfter(baton, path);
+    await this.batons.move(baton, { ...baton, owner: last, last });
+  }
+}
+
+function absent(error: unknown): true {
+  if (!(error instanceof Error && "code" in error && error.code === "ENOENT")) throw error;
+  return true;
+}

@@ -1,0 +1,52 @@
+import {
+  errnoName,
+  isRefusal,
+  SafeOperationError,
+  VolumeFullError,
+  VolumeUnavailableError,
+} from "../../errors/index.js";
+import type { FilePath } from "../../model/path.js";
+import { codeOf } from "../../volume/volume.js";
+
+/** A replay has not come to its end, because the volume is full or read-only. Nothing is lost; it can go on later. */
+export class UnfinishedReplayError extends Error {
+  /** The errno of the volume, as errors of the file system have it. */
+  readonly code: string;
+
+  constructor(
+    /** Paths that are not known to be as they were acknowledged. */
+    readonly paths: readonly FilePath[],
+    cause: unknown,
+  ) {
+    const code = refusalIn(cause) ?? "";
+    const [first, ...others] = paths;
+    const more = others.length > 0 ? ` and ${others.length} more` : "";
+    const goal = first === undefined ? "its recovery can end" : `${JSON.stringify(first)}${more} can be brought back`;
+    const state =
+      code === "EROFS" ? "read-only (EROFS): make it writable" : `full (${errnoName(code)}): free space on it`;
+    super(`the volume is ${state}, so that ${goal}`, { cause });
+    this.name = "UnfinishedReplayError";
+    this.code = code;
+  }
+
+  /** Why a read of `path`, "" for the whole volume, could show what was not acknowledged; undefined if it cannot. */
+  refusalOf(path: string): SafeOperationError | undefined {
+    const open = this.paths.find((each) => isWithin(each, path) || isWithin(path, each));
+    if (open === undefined) return undefined;
+    const what = `A power cut has set ${JSON.stringify(open)} back, and the volume takes nothing to bring it back (${this.code}).`;
+    const facts = { path: open, errno: this.code };
+    return this.code === "EROFS"
+      ? new VolumeUnavailableError(this, what, facts, "make the volume writable, then try again")
+      : new VolumeFullError(this, what, facts);
+  }
+}
+
+const isWithin = (path: string, directory: string): boolean =>
+  directory === "" || path === directory || path.startsWith(`${directory}/`);
+
+/** The errno by which a volume says that it is full or read-only; undefined for any other error. */
+export function refusalIn(error: unknown): string | undefined {
+  // An incarnation that is kept off the volume says so by a client error.
+  const code = codeOf(error instanceof SafeOperationError ? error.cause : error);
+  return isRefusal(code) ? code : undefined;
+}

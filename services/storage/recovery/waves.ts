@@ -1,0 +1,44 @@
+import { type FilePath, parentOf } from "../../model/path.js";
+import type { PathChange } from "../../model/record.js";
+
+/** What the head of a path left there: nothing, a directory, a file, or nothing in the place of a directory. */
+export type Wave = "gone" | "made" | "files" | "removed";
+export type Waves = Readonly<Record<Wave, FilePath[]>>;
+
+/** The wave of a path whose head is `change`, which is undefined for a path without a history. */
+export function waveOf(change: Pick<PathChange, "kind" | "content"> | undefined): Wave {
+  if (change?.kind === "MAKE_DIRECTORY") return "made";
+  if (change?.kind === "REMOVE_DIRECTORY") return "removed";
+  return change?.content ? "files" : "gone";
+}
+
+/**
+ * The order of repairs. Files and directories are brought back before others are removed, so that a moved file is
+ * always at one of its names. Only a removal that stands in the way comes first: of a file where a directory belongs,
+ * or of what is in a directory where a file belongs.
+ */
+export function inOrder({ gone, made, files, removed }: Waves): readonly [inTheWay: Waves, rest: Waves] {
+  const coming = [...made, ...files];
+  const parents = new Set(coming.flatMap(parentsOf));
+  const comingFiles = new Set<string>(files);
+  const names = new Set(coming.map(folded));
+  const isInTheWay = (path: FilePath): boolean =>
+    parents.has(path) || names.has(folded(path)) || parentsOf(path).some((parent) => comingFiles.has(parent));
+  const isNot = (path: FilePath): boolean => !isInTheWay(path);
+  return [
+    { gone: gone.filter(isInTheWay), made: [], files: [], removed: removed.filter(isInTheWay) },
+    { gone: gone.filter(isNot), made, files, removed: removed.filter(isNot) },
+  ];
+}
+
+function parentsOf(path: FilePath): string[] {
+  const parents: string[] = [];
+  for (let at = parentOf(path); at !== ""; at = parentOf(at as FilePath)) parents.push(at);
+  return parents;
+}
+
+/**
+ * Equal for names that differ only in case. In a directory that folds case (chattr +F), to remove `A` would remove the
+ * `a` that it was renamed to.
+ */
+const folded = (path: FilePath): string => path.normalize("NFKD").toUpperCase().toLowerCase();

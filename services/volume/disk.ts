@@ -1,0 +1,39 @@
+import type { DirectoryRights } from "../model/acl.js";
+import type { FilePath } from "../model/path.js";
+import type { VolumeKind } from "./kind.js";
+import type { Attributes, Inspected, Name, Stat } from "./volume.js";
+
+type Soon<T> = T | PromiseLike<T>;
+
+export type DiskAttributes = Pick<Attributes, "mode" | "mtimeNs" | "owner">;
+
+export interface DiskFile {
+  fill(bytes: Uint8Array, attributes: DiskAttributes): Soon<Inspected>;
+  writeBack(): Soon<void>;
+  stat(): Soon<Stat>;
+}
+
+export type DiskLive = Name & AsyncDisposable;
+
+/**
+ * The part of `Volume` that the steps of a job use. So the same steps run on the volume's thread, where calls answer at
+ * once, and on a simulated volume, where a rival or a power cut may come between any two of them.
+ */
+export interface Disk<File extends DiskFile = DiskFile, Live extends DiskLive = DiskLive> {
+  readonly kind: VolumeKind;
+  control(name: string): Name;
+  locate(path: FilePath): Soon<Live>;
+  find(path: FilePath): Soon<{ live: Live; stat: Stat | undefined }>;
+  peek(path: FilePath): Soon<Stat | undefined>;
+  dryRun(path: FilePath): Soon<void>;
+  rights(directory: FilePath | ""): Soon<DirectoryRights | undefined>;
+  create(name: Name, mode: number): Soon<File>;
+  createWith(name: Name, content: string, sync: false): Soon<void>;
+  rename(source: Name, target: Name): Soon<void>;
+  link(source: Name, target: Name): Soon<void>;
+  unlink(name: Name): Soon<void>;
+  makeDirectory(name: Name): Soon<void>;
+  removeDirectory(name: Name): Soon<void>;
+  stat(name: Name): Soon<Stat | undefined>;
+  list(name: Name): Soon<string[] | undefined>;
+}

@@ -1,0 +1,26 @@
+/** The size of a slot: the largest content that a job takes along. */
+export const SLOT_BYTES = 64 * 1024;
+const SLOTS = 128;
+
+/**
+ * Memory that the volume's thread shares, for the bytes of jobs. A buffer for each would cost both threads an
+ * allocation and its collection. The slot that was freed last is used first, so most of them never take real memory.
+ */
+export class Slots {
+  readonly memory = new SharedArrayBuffer(SLOTS * SLOT_BYTES);
+  private readonly bytes = Buffer.from(this.memory);
+  private readonly free = Array.from({ length: SLOTS }, (_, slot) => slot * SLOT_BYTES);
+
+  /** Copies `bytes` into a slot and returns its offset; or, if all are in use, a copy to be sent along. */
+  put(bytes: Uint8Array): number | Uint8Array {
+    const offset = bytes.length <= SLOT_BYTES ? this.free.pop() : undefined;
+    if (offset === undefined) return new Uint8Array(bytes);
+    // `set` and `copy` take ten times as long: into shared memory they copy unaligned bytes one by one.
+    this.bytes.fill(bytes, offset, offset + bytes.length);
+    return offset;
+  }
+
+  release(place: number | Uint8Array): void {
+    if (typeof place === "number") this.free.push(place);
+  }
+}

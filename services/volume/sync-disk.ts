@@ -1,0 +1,179 @@
+import fs from "node:fs";
+import type { DirectoryRights } from "../model/acl.js";
+import { baseNameOf, type FilePath, parentOf } from "../model/path.js";
+import type { Disk, DiskAttributes, DiskFile, DiskLive } from "./disk.js";
+import { isChangeableNow } from "./dry-run.js";
+import { CREATE, openBeneathNow, writeBackNow } from "./native.js";
+import { fillNow, lookNow, releaseNow, rightsOfOpenNow, statNow, unlessCode, writeNow } from "./now.js";
+import { secondsOf, toStat } from "./stat.js";
+import { DurabilityError, type Inspected, type Name, type Stat } from "./volume.js";
+
+/** Runs a call whose failure may mean that written bytes are lost. */
+function durably(call: (fd: number) => void, fd: number): void {
+  try {
+    call(fd);
+  } catch (error) {
+    throw new DurabilityError(error);
+  }
+}
+
+export class SyncFile implements DiskFile {
+  constructor(readonly fd: number) {}
+
+  fill(bytes: Uint8Array, { mode, mtimeNs, owner }: DiskAttributes): Inspected {
+    return fillNow(this.fd, { bytes, mode, owner, seconds: secondsOf(mtimeNs) });
+  }
+
+  writeBack(): void {
+    durably(writeBackNow, this.fd);
+  }
+
+  stat(): Stat {
+    return statNow(this.fd);
+  }
+
+  close(): void {
+    durably(fs.closeSync, this.fd);
+  }
+}
+
+export class SyncLive implements DiskLive {
+  readonly at: string;
+
+  constructor(
+    readonly directory: number,
+    name: string,
+    private readonly ownsDirectory = true,
+  ) {
+    this.at = `/proc/self/fd/${directory}/${name}`;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    if (this.ownsDirectory) releaseNow(this.directory);
+  }
+}
+
+/** The live directory that a job used last, with what the job has found out about it. */
+interface Parent {
+  readonly path: string;
+  readonly directory: number;
+  rights?: DirectoryRights | undefined;
+  isChangeable?: boolean;
+  /** The name that `peek` found missing last. */
+  missing?: FilePath | undefined;
+}
+
+/**
+ * A local volume by synchronous calls, for one job of the volume's thread. The paths of a job are sorted, so it opens and
+ * examines each of their directories about once.
+ */
+export class SyncDisk implements Disk<SyncFile, SyncLive>, Disposable {
+  readonly kind = "local";
+  private parent: Parent | undefined;
+
+  constructor(
+    private readonly root: number,
+    private readonly controlDirectory: number,
+  ) {}
+
+  [Symbol.dispose](): void {
+    if (this.parent) releaseNow(this.parent.directory);
+    this.parent = undefined;
+  }
+
+  control(name: string): Name {
+    return { at: `/proc/self/fd/${this.controlDirectory}/${name}` };
+  }
+
+  /** The error does not say what is in the way. `Volume.locate` finds that out when the call is made again. */
+  private open(path: string): number {
+    const directory = openBeneathNow(this.root, path || ".");
+    if (directory === undefined) throw new Error("the directory cannot be opened");
+    return directory;
+  }
+
+  private enter(path: string): Parent {
+    if (this.parent?.path === path) return this.parent;
+    this[Symbol.dispose]();
+    this.parent = { path, directory: this.open(path) };
+    return this.parent;
+  }
+
+  /** The name is good until the next call for another directory. */
+  locate(path: FilePath): SyncLive {
+    return new SyncLive(this.enter(parentOf(path)).directory, baseNameOf(path), false);
+  }
+
+  /** The name may outlive the job. */
+  find(path: FilePath) {
+    const live = new SyncLive(this.open(parentOf(path)), baseNameOf(path));
+    try {
+      return { live, stat: this.stat(live) };
+    } catch (error) {
+      releaseNow(live.directory);
+      throw error;
+    }
+  }
+
+  peek(path: FilePath): Stat | undefined {
+    const stat = this.stat(this.locate(path));
+    this.enter(parentOf(path)).missing = stat ? undefined : path;
+    return stat;
+  }
+
+  dryRun(path: FilePath): void {
+    const parent = this.enter(parentOf(path));
+    // Only the directory can stand in the way of a missing name.
+    if (parent.isChangeable && parent.missing === path) return;
+    parent.isChangeable = isChangeableNow(path, parent.directory, baseNameOf(path), this.controlDirectory);
+    if (!parent.isChangeable) throw new Error("the path cannot be changed");
+  }
+
+  rights(directory: FilePath | "") {
+    const parent = this.enter(directory);
+    parent.rights ??= rightsOfOpenNow(parent.directory);
+    return parent.rights;
+  }
+
+  create({ at }: Name, mode: number): SyncFile {
+    return new SyncFile(fs.openSync(at, CREATE, mode));
+  }
+
+  createWith(name: Name, content: string): void {
+    const file = this.create(name, 0o600);
+    try {
+      writeNow(file.fd, Buffer.from(content));
+    } finally {
+      file.close();
+    }
+  }
+
+  rename(source: Name, target: Name): void {
+    fs.renameSync(source.at, target.at);
+  }
+
+  link(source: Name, target: Name): void {
+    fs.linkSync(source.at, target.at);
+  }
+
+  unlink({ at }: Name): void {
+    fs.unlinkSync(at);
+  }
+
+  makeDirectory({ at }: Name): void {
+    fs.mkdirSync(at, 0o700);
+  }
+
+  removeDirectory({ at }: Name): void {
+    fs.rmdirSync(at);
+  }
+
+  stat({ at }: Name): Stat | undefined {
+    const found = lookNow(at);
+    return found && toStat(found);
+  }
+
+  list({ at }: Name): string[] | undefined {
+    return unlessCode(["ENOENT"], () => fs.readdirSync(at));
+  }
+}

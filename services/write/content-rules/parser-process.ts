@@ -1,0 +1,100 @@
+import { type ChildProcess, fork } from "node:child_process";
+import type { Violation } from "../../errors/index.js";
+import type { Answer, Job } from "./parser/job.js";
+import type { Schema, SchemaFile, Syntax } from "./rule.js";
+
+export interface ParserLimits {
+  readonly parseMsMax: number;
+  readonly parserHeapBytesMax: number;
+}
+
+/** How much longer than `parseMsMax` a process may stay silent: it has to start and to compile a schema, too. */
+const START_MS_MAX = 60_000;
+
+/** A content needs more time or memory than a parser has. That may differ the next time. */
+export class ParserLimitError extends Error {
+  constructor(readonly violation: Violation) {
+    super(violation.problem);
+  }
+}
+
+/**
+ * A process that parses contents, one at a time, so that the event loop never does. It starts on demand, and ends with
+ * the replica. It is no thread, because V8 may abort the whole process when a thread runs out of memory.
+ */
+export class ParserProcess implements Disposable {
+  private child: ChildProcess | undefined;
+
+  constructor(private readonly limits: ParserLimits) {}
+
+  compile(files: readonly SchemaFile[]): Promise<Pick<Answer, "problem" | "missing">> {
+    return this.ask({ kind: "compile", files });
+  }
+
+  /** The media type that the first bytes of a content tell. */
+  async typeOf(head: Uint8Array): Promise<string | undefined> {
+    return (await this.ask({ kind: "detect", head })).type;
+  }
+
+  /** Parses valid UTF-8, and compares it with the schema. Throws ParserLimitError. */
+  async parse(bytes: Uint8Array, syntax: Syntax, schema: Schema | undefined): Promise<Violation | undefined> {
+    const job = { kind: "parse", bytes, syntax, timeMsMax: this.limits.parseMsMax, schemaKey: schema?.key } as const;
+    const first = await this.ask(job);
+    return (first.needsSchema ? await this.ask({ ...job, files: schema?.files }) : first).violation;
+  }
+
+  [Symbol.dispose](): void {
+    if (this.child?.pid !== undefined) this.child.kill("SIGKILL");
+    this.child = undefined;
+  }
+
+  private async ask(job: Job): Promise<Answer> {
+    // A process that was killed from outside says nothing about the content, so a new one gets the job.
+    const answer = (await this.attempt(job)) ?? (await this.attempt(job));
+    if (!answer) throw new Error("a parser process has ended twice without an answer");
+    const check = answer.exceeds;
+    if (!check) return answer;
+    const unit = check === "parseMsMax" ? "ms" : "bytes of memory";
+    throw new ParserLimitError({
+      check,
+      problem: `to check it takes more than ${this.limits[check]} ${unit} (${check})`,
+    });
+  }
+
+  /** Undefined when the process ends for a reason that is not known. */
+  private async attempt(job: Job): Promise<Answer | undefined> {
+    const child = this.child?.connected ? this.child : this.start();
+    const { promise, resolve } = Promise.withResolvers<Answer | undefined>();
+    const end = (answer?: Answer): void => {
+      this[Symbol.dispose]();
+      resolve(answer);
+    };
+    const failed = (): void => end();
+    const exited = (_code: unknown, signal: string | null): void =>
+      end(signal === "SIGABRT" || signal === "SIGTRAP" ? { exceeds: "parserHeapBytesMax" } : undefined);
+    const timer = setTimeout(() => end({ exceeds: "parseMsMax" }), this.limits.parseMsMax + START_MS_MAX);
+    child.on("message", resolve).on("exit", exited).on("error", failed);
+    try {
+      if (child.connected) child.send(job);
+      return await promise;
+    } finally {
+      clearTimeout(timer);
+      child.off("message", resolve).off("exit", exited).off("error", failed);
+    }
+  }
+
+  private start(): ChildProcess {
+    const child = fork(new URL("./parser/main.js", import.meta.url), {
+      execArgv: [`--max-old-space-size=${Math.ceil(this.limits.parserHeapBytesMax / 2 ** 20)}`],
+      // The replica's variables may hold secrets, and options that load telemetry.
+      env: { LD_LIBRARY_PATH: process.env.LD_LIBRARY_PATH },
+      serialization: "advanced",
+      stdio: ["ignore", "ignore", "ignore", "ipc"],
+    });
+    child.on("error", () => undefined); // between two jobs, an error concerns no caller
+    child.unref();
+    child.channel?.unref();
+    this.child = child;
+    return child;
+  }
+}

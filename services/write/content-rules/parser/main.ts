@@ -1,0 +1,66 @@
+/** A parser process: answers the jobs of its replica one by one, and ends when the replica is gone. */
+import { createContext, Script } from "node:vm";
+import { fileTypeFromBuffer } from "file-type";
+import { LRUCache } from "lru-cache";
+import type { Violation } from "../../../errors/index.js";
+import type { Syntax } from "../rule.js";
+import type { Answer, Job } from "./job.js";
+import { MalformedError } from "./parsed.js";
+import { SYNTAXES } from "./syntaxes.js";
+import { Validator } from "./validator.js";
+
+const SCHEMAS_MAX = 256;
+const SHOWN_CHARS_MAX = 300;
+
+const validators = new LRUCache<string, Validator>({ max: SCHEMAS_MAX });
+// Only the timeout of a script stops a pattern that backtracks for ever, also after the replica was killed.
+const timed = new Script("work()");
+const context = createContext();
+
+async function answer(job: Job): Promise<Answer> {
+  if (job.kind === "compile") return Validator.examine(job.files);
+  // The library throws for some damaged archives.
+  if (job.kind === "detect") return { type: (await fileTypeFromBuffer(job.head).catch(() => undefined))?.mime };
+  const { bytes, syntax, schemaKey, files, timeMsMax } = job;
+  if (schemaKey && files) validators.set(schemaKey, new Validator(files));
+  const validator = schemaKey ? validators.get(schemaKey) : undefined;
+  if (schemaKey && !validator) return { needsSchema: true };
+  context.work = () => violationOf(new TextDecoder("utf-8", { ignoreBOM: true }).decode(bytes), syntax, validator);
+  try {
+    const found: Violation | undefined = timed.runInContext(context, { timeout: timeMsMax });
+    if (!found) return {};
+    const { problem, pointer } = found;
+    return { violation: { ...found, problem: shown(problem), ...(pointer && { pointer: shown(pointer) }) } };
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === "ERR_SCRIPT_EXECUTION_TIMEOUT") return { exceeds: "parseMsMax" };
+    throw error;
+  } finally {
+    context.work = undefined;
+  }
+}
+
+function violationOf(text: string, syntax: Syntax, validator: Validator | undefined): Violation | undefined {
+  try {
+    for (const document of SYNTAXES[syntax](text)) {
+      const violation = validator?.violationOf(document);
+      if (violation) return violation;
+    }
+    return undefined;
+  } catch (error) {
+    if (error instanceof MalformedError)
+      return { check: "format", problem: `not valid ${syntax.toUpperCase()}: ${error.message}`, ...error.place };
+    const why = error instanceof RangeError ? "it is nested too deeply" : (error as Error).message;
+    return { check: "format", problem: `it cannot be checked: ${why}` };
+  }
+}
+
+/** Keys come from the content. They must not fill an error, or steer the terminal that shows it. */
+function shown(text: string): string {
+  const half = SHOWN_CHARS_MAX / 2;
+  const short = text.length > SHOWN_CHARS_MAX ? `${text.slice(0, half)}...${text.slice(-half)}` : text;
+  return short.replace(/[\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}]/gu, (each) => `\\u{${each.codePointAt(0)?.toString(16)}}`);
+}
+
+process.on("message", async (job: Job) => process.send?.(await answer(job)));
+// Terminals and systemd signal all processes of a replica, which still needs this one while it drains.
+for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => undefined);

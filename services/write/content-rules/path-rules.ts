@@ -1,0 +1,122 @@
+import type { LRUCache } from "lru-cache";
+import { ContentRejectedError, type Violation } from "../../errors/index.js";
+import { allOf } from "../../model/each.js";
+import { ParserLimitError } from "./parser-process.js";
+import type { Parsers } from "./parsers.js";
+import { type Rule, syntaxOf } from "./rule.js";
+import { Scan } from "./scan.js";
+
+/** A whole content that is to be checked. */
+export interface Candidate {
+  readonly sha256: Uint8Array;
+  readonly sizeBytes: number;
+  /** Whether `read` is certain to give the bytes with this digest. Only then are results kept under it. */
+  readonly isStable: boolean;
+  /** May be called more than once. */
+  read(): AsyncIterable<Uint8Array>;
+}
+
+/** What the checks of all paths share. */
+export interface Checkers {
+  readonly parsers: Parsers;
+  /** Results by the digest of a content and what was asked of it. So they stay true when the rules change. */
+  readonly results: LRUCache<string, Violation | "passed">;
+  readonly parseBytesMax: number;
+}
+
+const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
+
+/** All rules that apply to one path. Each check throws CONTENT_REJECTED. */
+export class PathRules {
+  constructor(
+    private readonly path: string,
+    private readonly rules: readonly Rule[],
+    private readonly checkers: Checkers,
+  ) {}
+
+  /** Checks the size of a content, or of a part of it. */
+  checkSize(sizeBytes: number): void {
+    const { parseBytesMax } = this.checkers;
+    for (const rule of this.rules) {
+      if (rule.sizeBytesMax !== undefined && sizeBytes > rule.sizeBytesMax)
+        this.reject(rule, { check: "sizeBytesMax", problem: `it is larger than ${rule.sizeBytesMax} bytes` });
+      if (syntaxOf(rule) && sizeBytes > parseBytesMax) {
+        const problem = `it is larger than the ${parseBytesMax} bytes that the server parses (parseBytesMax)`;
+        this.reject(rule, { check: "parseBytesMax", problem });
+      }
+    }
+  }
+
+  /** Checks a request that brings bytes without their digest. */
+  checkWithoutDigest(): void {
+    const rule = this.rules.find(({ digestRequired }) => digestRequired);
+    if (rule) this.reject(rule, { check: "digestRequired", problem: "the request must state its SHA-256, in sha256" });
+  }
+
+  checkDigest(digest: Uint8Array): void {
+    const rule = this.rules.find(({ sha256 }) => sha256 && !sha256.includes(hex(digest)));
+    if (rule) this.reject(rule, { check: "sha256", problem: `its SHA-256 ${hex(digest)} is not one that is allowed` });
+  }
+
+  beginScan(signal: AbortSignal): Scan {
+    return new Scan(this.path, this.rules, this.checkers.parsers, signal);
+  }
+
+  /** Notes that a content has passed its scan, so that `check` need not read it for that. */
+  scanned(sha256: Uint8Array): void {
+    this.checkers.results.set(this.scanKey(sha256), "passed");
+  }
+
+  /** Checks a whole content, the cheapest things first. */
+  async check(candidate: Candidate, signal: AbortSignal): Promise<void> {
+    const { sha256, sizeBytes, isStable, read } = candidate;
+    this.checkSize(sizeBytes);
+    this.checkDigest(sha256);
+    const scan = this.beginScan(signal);
+    if (scan.wantsBytes && !this.checkers.results.get(this.scanKey(sha256))) {
+      await scan.read(read);
+      await scan.end();
+      if (isStable) this.scanned(sha256);
+    }
+    await allOf(this.rules.map((rule) => this.parse(rule, candidate, signal)));
+  }
+
+  private scanKey(sha256: Uint8Array): string {
+    return JSON.stringify([hex(sha256), this.rules.map(({ format, mediaTypes }) => [format, mediaTypes])]);
+  }
+
+  private async parse(rule: Rule, candidate: Candidate, signal: AbortSignal): Promise<void> {
+    const syntax = syntaxOf(rule);
+    if (!syntax) return;
+    const { parsers, results } = this.checkers;
+    const key = `${hex(candidate.sha256)} ${syntax} ${rule.schema?.key}`;
+    try {
+      let result = results.get(key);
+      // Read only once a parser is free, so that contents which wait take no memory (I14).
+      result ??= await parsers.use(
+        async (parser) => (await parser.parse(await this.bytesOf(candidate), syntax, rule.schema)) ?? "passed",
+        signal,
+      );
+      if (candidate.isStable) results.set(key, result);
+      if (result !== "passed") this.reject(rule, result);
+    } catch (error) {
+      if (error instanceof ParserLimitError) this.reject(rule, error.violation);
+      throw error;
+    }
+  }
+
+  private async bytesOf({ read }: Candidate): Promise<Uint8Array> {
+    const chunks: Uint8Array[] = [];
+    let sizeBytes = 0;
+    for await (const chunk of read()) {
+      sizeBytes += chunk.length;
+      this.checkSize(sizeBytes);
+      chunks.push(chunk);
+    }
+    return Buffer.concat(chunks);
+  }
+
+  private reject({ name }: Rule, violation: Violation): never {
+    throw new ContentRejectedError({ path: this.path, rule: name, ...violation });
+  }
+}

@@ -1,0 +1,56 @@
+import { hash } from "node:crypto";
+import path from "node:path";
+import { fileURLToPath, pathToFileURL } from "node:url";
+import { NamedFileError, type ReadNamed } from "../../config/named-files.js";
+import { TextError, textOf } from "../../config/text.js";
+import type { ParserProcess } from "./parser-process.js";
+import type { Schema, SchemaFile } from "./rule.js";
+
+export const SETTING = "contentRulesFile";
+
+/** How many files one schema may consist of. */
+const FILES_MAX = 100;
+
+/** Reads a file of the rules as editors save it. Throws NamedFileError. */
+export async function readText(file: string, read: ReadNamed): Promise<string> {
+  const bytes = await read(SETTING, file);
+  try {
+    return textOf(bytes);
+  } catch (error) {
+    if (!(error instanceof TextError)) throw error;
+    throw new NamedFileError(SETTING, `${file}: ${error.line > 0 ? `line ${error.line}: ` : ""}${error.message}`);
+  }
+}
+
+/** Reads a schema and the files that it refers to, and makes sure that it compiles. Throws NamedFileError. */
+export async function readSchema(root: string, read: ReadNamed, parser: ParserProcess): Promise<Schema> {
+  const files: SchemaFile[] = [];
+  let [file, uri] = [root, pathToFileURL(root).href];
+  while (files.length < FILES_MAX) {
+    files.push({ uri, syntax: /\.ya?ml$/i.test(file) ? "yaml" : "json", text: await readText(file, read) });
+    const { problem, missing } = await parser
+      .compile(files)
+      .catch((error: Error) => ({ problem: error.message, missing: undefined }));
+    if (problem) throw new NamedFileError(SETTING, `${file}: ${problem}`);
+    if (!missing) return { key: hash("sha256", JSON.stringify(files)), files };
+    uri = missing.uri;
+    file = fileAt(uri, missing.base, root);
+  }
+  throw new NamedFileError(SETTING, `${root}: refers to more than ${FILES_MAX} files`);
+}
+
+/** The file for a reference. It lies relative to `root` as `uri` does to `base`, the `$id` of that schema. */
+function fileAt(uri: string, base: string, root: string): string {
+  const own = pathToFileURL(root).href;
+  const [to, from] = [URL.parse(uri, own), URL.parse(base, own)];
+  try {
+    if (to && from && to.origin === from.origin && to.pathname.startsWith("/"))
+      return fileURLToPath(new URL(`./${path.relative(path.dirname(from.pathname), to.pathname)}`, own));
+  } catch {
+    // No file can have this name.
+  }
+  throw new NamedFileError(
+    SETTING,
+    `${root}: refers to ${uri}, which is not fetched: save it beside this file, and refer to it by its file name`,
+  );
+}

@@ -1,0 +1,261 @@
+import { BackupStorageError, IndexUnavailableError, PathNotPlainError } from "../../errors/index.js";
+import type { Known } from "../../index/redis/index.js";
+import type { Content } from "../../model/content.js";
+import { eachOf } from "../../model/each.js";
+import { NO_OPERATION } from "../../model/operation.js";
+import type { Check, Intent } from "../../model/operation-request.js";
+import { isSameRequest } from "../../model/owned-id.js";
+import type { FilePath } from "../../model/path.js";
+import {
+  type ExternalChange,
+  leavesNothing,
+  type OperationRecord,
+  onlyPath,
+  withoutBytes,
+} from "../../model/record.js";
+import type { Journals } from "../../storage/journal/journals.js";
+import type { Store } from "../../storage/objects/store.js";
+import { volumeError } from "../../storage/protocol/client-error.js";
+import { EarlierOutcome } from "../../storage/protocol/earlier-outcome.js";
+import { bridged, etagOf, type Head, type Heads, outsideEtagOf, outsideSinceMs } from "../../storage/protocol/heads.js";
+import { type LiveName, NotPlainError, type Stat, unless, type Volume } from "../../volume/volume.js";
+import type { Base, PathBase } from "./base.js";
+import { type Captured, capture } from "./capture.js";
+import type { LockedOperation } from "./locked-operation.js";
+import type { Plan } from "./plan.js";
+import { checkCondition, checkPreconditions, type FoundFile } from "./preconditions.js";
+import { checkType } from "./validate.js";
+
+export interface BackupLimits {
+  readonly inlineBytesMax: number;
+  readonly recordBytesMax: number;
+  /** On a network volume, how long a cache may show an older file than the baton names. */
+  readonly baseSettleMs: number;
+  /** How many of a path's newest changes the index may lack. With more, changes of the path fail until it has them. */
+  readonly notIndexedMax: number;
+}
+
+const SETTLE_STEP_MS = 20;
+/** Paths of one operation that are looked up at once. */
+const PARALLEL = 16;
+
+/** The largest content that the record of an operation on `paths` paths holds itself. Larger ones become objects. */
+export const inlineBytesOf = (
+  limits: { readonly inlineBytesMax: number; readonly recordBytesMax: number },
+  paths: number,
+): number => Math.min(limits.inlineBytesMax, Math.floor(limits.recordBytesMax / 4 / paths));
+
+/** What preconditions are compared with. A change from outside is no revision yet, so it counts as revision 0. */
+function foundAs({ found, isHead }: Found, head: Head | undefined): FoundFile | undefined {
+  if (!found) return undefined;
+  if (found.type !== "file") return { etag: "", revision: 0 };
+  return isHead && head
+    ? { etag: etagOf(head.record.operation), revision: head.change.revision }
+    : { etag: outsideEtagOf(found), revision: 0 };
+}
+
+/** Reduces a head's record to one path, so that a transaction does not hold a whole record for each path (I14). */
+function alone({ record, change }: Head): Head {
+  if (record.changes.length === 1) return { record, change };
+  const { content } = change;
+  const isInline = content && "inline" in content.body;
+  // Copied, because decoded bytes are a view that keeps the whole record in memory.
+  const own = isInline ? { ...content, body: { inline: Buffer.from(content.body.inline) } } : content;
+  const copy = { ...change, content: own, external: undefined };
+  return { record: { ...record, changes: [copy] }, change: copy };
+}
+
+type Located = Awaited<ReturnType<Volume["find"]>>;
+
+/** What is at a path, and whether that is what the path's head left there. */
+interface Found {
+  readonly found: Stat | undefined;
+  readonly isHead: boolean;
+}
+
+/** Third stage: checks preconditions, and makes sure that the store has what each path holds (I4). */
+export class Backup {
+  constructor(
+    private readonly volume: Volume,
+    private readonly journals: Journals,
+    private readonly heads: Heads,
+    private readonly store: Store,
+    private readonly limits: BackupLimits,
+  ) {}
+
+  async run(plan: Plan, locked: LockedOperation): Promise<Base> {
+    const known = await locked.known;
+    if (known.earlier) {
+      const earlier = await this.journals.find(known.earlier);
+      if (earlier && isSameRequest(earlier, plan.operation)) throw new EarlierOutcome(earlier);
+      throw new IndexUnavailableError(new Error(`the index names ${known.earlier} for a request it did not serve`));
+    }
+    const { intents, checks } = plan.operation;
+    const notIndexed = new Map<string, OperationRecord>();
+    const heads = new Map<FilePath, Head | undefined>();
+    // All paths are searched for the request id before any file is looked at. A repeated request must get its first
+    // outcome (I5), and not fail because of what its first run left.
+    await eachOf([...intents, ...checks], PARALLEL, async ({ path }) => {
+      const head = await this.heads.headAt(path, locked.attempt.batonOf(path).last);
+      heads.set(path, head && alone(head));
+      // Only this path of the record: the others may have earlier changes that must be indexed first.
+      for (const record of await this.chainNotIndexed(path, head, locked, known))
+        notIndexed.set(`${record.operation} ${path}`, onlyPath(record, path));
+    });
+    await eachOf(checks, PARALLEL, (check) => this.check(check, heads.get(check.path), locked));
+    const paths: PathBase[] = [];
+    await eachOf(intents, PARALLEL, async (intent, part) => {
+      paths[part] = await this.base(intent, part, heads.get(intent.path), locked);
+    });
+    return { paths, notIndexed: [...notIndexed.values()].sort((left, right) => left.timeMs - right.timeMs) };
+  }
+
+  /**
+   * The committed changes of `path` that the index does not have yet, newest first. Throws EarlierOutcome when one of
+   * them carried out this request.
+   */
+  private async chainNotIndexed(
+    path: FilePath,
+    head: Head | undefined,
+    locked: LockedOperation,
+    known: Known,
+  ): Promise<OperationRecord[]> {
+    const indexed = known.heads.get(path) ?? NO_OPERATION;
+    const chain: OperationRecord[] = [];
+    for (let at = head; at && at.record.operation !== indexed; ) {
+      if (isSameRequest(at.record, locked.plan.operation)) {
+        const earlier = await this.journals.receiptOf(at.record.operation);
+        if (earlier !== "expired") throw new EarlierOutcome(earlier ?? at.record);
+      }
+      if (chain.push(withoutBytes(at.record)) > this.limits.notIndexedMax) throw new IndexUnavailableError();
+      // The record of an operation that is indexed is not needed here, and may be damaged.
+      if (at.change.baseOperation === indexed) break;
+      const before = await this.heads.before(at.change);
+      chain[chain.length - 1] = bridged(at, before);
+      at = before;
+    }
+    return chain;
+  }
+
+  /** Checks the condition of a path that is not changed. Its baton is held, so the condition stays true. */
+  private async check(check: Check, head: Head | undefined, locked: LockedOperation): Promise<void> {
+    const found = await this.find(check.path, head);
+    await using live = found?.live;
+    const stats = await this.lookUntilStable(live, found?.stat, head, locked);
+    checkCondition(check, foundAs(stats, head));
+  }
+
+  private async base(intent: Intent, part: number, head: Head | undefined, locked: LockedOperation): Promise<PathBase> {
+    const { path } = intent;
+    const look = locked.attempt.takeFound(part);
+    const proven = look && locked.attempt.wasStagedAtLooks && this.provenBy(look.stat, head);
+    if (proven) return await this.baseAt(intent, part, undefined, proven, head, locked);
+    const found = await this.find(path, head, look?.live && { live: look.live, stat: look.stat });
+    const live = found?.live;
+    const isOnly = locked.plan.operation.intents.length === 1;
+    if (live && isOnly) locked.held.use(live);
+    try {
+      const stats = await this.lookUntilStable(live, found?.stat, head, locked);
+      const base = await this.baseAt(intent, part, live, stats, head, locked);
+      return isOnly ? base : { ...base, live: undefined };
+    } finally {
+      // A transaction may have too many files to keep them open. Publishing locates them again.
+      if (!isOnly) await live?.[Symbol.asyncDispose]();
+    }
+  }
+
+  /** What a look proves by itself while no rival has published. Undefined when the file has to be located and compared. */
+  private provenBy(found: Stat | undefined, head: Head | undefined): Found | undefined {
+    if (!found) return { found, isHead: !head || leavesNothing(head.change) };
+    return head && found.type === "file" && this.heads.hasSeen(head, found) ? { found, isHead: true } : undefined;
+  }
+
+  /**
+   * What is at `path`; undefined when its directory is not there. On a network volume, a file that the head did not leave
+   * may come from a cache, so it is looked up again behind that.
+   */
+  private async find(path: FilePath, head: Head | undefined, known?: Located): Promise<Located | undefined> {
+    const found = known ?? (await unless(["ENOENT"], this.volume.find(path)));
+    if (this.volume.kind === "local" || (await this.isHead(found?.live, found?.stat, head))) return found;
+    await found?.live[Symbol.asyncDispose]();
+    await this.volume.refresh(path);
+    return await unless(["ENOENT"], this.volume.find(path));
+  }
+
+  private isHead(live: LiveName | undefined, found: Stat | undefined, head: Head | undefined): Promise<boolean> {
+    if (live) return this.heads.isLive(head, live, found);
+    return Promise.resolve(head === undefined || leavesNothing(head.change));
+  }
+
+  private async baseAt(
+    intent: Intent,
+    part: number,
+    live: LiveName | undefined,
+    stats: Found,
+    head: Head | undefined,
+    locked: LockedOperation,
+  ): Promise<PathBase> {
+    const { path } = intent;
+    const revision = (head?.change.revision ?? 0) + (stats.isHead ? 0 : 1);
+    if (stats.found?.type === "symlink" || stats.found?.type === "other") checkType(intent, stats.found);
+    // Before a change from outside is kept, so that a refused request leaves nothing in the store.
+    checkPreconditions(intent, foundAs(stats, head));
+    if (stats.found) checkType(intent, stats.found);
+    // A single file commits when it gets its live name. All other operations commit first and change live names later,
+    // which must not fail then, so it is tried here.
+    const commitsFirst = !intent.source || locked.plan.operation.intents.length > 1;
+    if (commitsFirst && !locked.attempt.looks[part]?.isChangeable) await this.volume.dryRun(path);
+    let external: ExternalChange | undefined;
+    let content: Content | undefined = head?.change.content;
+    if (!stats.isHead) {
+      const { id, intents } = locked.plan.operation;
+      const options = { operation: id, part, inlineBytesMax: inlineBytesOf(this.limits, intents.length) };
+      const kept = live && stats.found?.type === "file" ? await this.keep(path, live, options) : undefined;
+      content = kept?.content;
+      if (content && "object" in content.body) locked.attempt.objects.push(content.body.object);
+      external = kept
+        ? { deleted: false, ...kept, timeMs: stats.found ? outsideSinceMs(stats.found, head) : 0 }
+        : { deleted: true };
+    }
+    if (content && !(await this.store.holds(content)))
+      throw new BackupStorageError({ path }, new Error("the base revision is not in the store"));
+    locked.assertHeld();
+    return { intent, live, head, external, content, revision, mtimeNs: stats.found?.mtimeNs ?? 0n };
+  }
+
+  private async keep(
+    path: FilePath,
+    live: LiveName,
+    options: Parameters<typeof capture>[3],
+  ): Promise<Captured | undefined> {
+    try {
+      return await capture(this.volume, this.store, live, options);
+    } catch (error) {
+      if (error instanceof NotPlainError) throw new PathNotPlainError({ path, what: error.what });
+      throw volumeError(error) ?? new BackupStorageError({ path }, error);
+    }
+  }
+
+  /**
+   * Compares the live file with what the path's head left there. If it differs and this operation is still staged
+   * afterwards, no rival has published there, so another program changed the file. While a network volume still shows
+   * what was there before the head, the comparison is repeated for `baseSettleMs`.
+   */
+  private async lookUntilStable(
+    live: LiveName | undefined,
+    first: Stat | undefined,
+    head: Head | undefined,
+    locked: LockedOperation,
+  ): Promise<Found> {
+    const untilMs = performance.now() + (this.volume.kind === "network" ? this.limits.baseSettleMs : 0);
+    for (let found = first; ; found = live && (await this.volume.stat(live))) {
+      const isHead = await this.isHead(live, found, head);
+      if (isHead) return { found, isHead };
+      if (!(await locked.attempt.stillStaged())) throw locked.attempt.fencedError();
+      if (performance.now() >= untilMs || !head || !(await this.heads.isFromBefore(head, found)))
+        return { found, isHead };
+      await new Promise((resolve) => setTimeout(resolve, SETTLE_STEP_MS));
+      await this.volume.refresh(head.change.path);
+    }
+  }
+}

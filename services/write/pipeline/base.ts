@@ -1,0 +1,29 @@
+import type { Content } from "../../model/content.js";
+import type { Intent } from "../../model/operation-request.js";
+import type { ExternalChange, OperationRecord } from "../../model/record.js";
+import type { Head } from "../../storage/protocol/heads.js";
+import type { LiveName } from "../../volume/volume.js";
+
+/** What one path held when the operation had taken its baton. All of it is in the store (I4). */
+export interface PathBase {
+  readonly intent: Intent;
+  /** Set only for an operation on one path, and only if the parent directory exists. */
+  readonly live: LiveName | undefined;
+  /** The path's newest committed change; undefined for a path without history. */
+  readonly head: Head | undefined;
+  /** What another program did to the path after `head`. */
+  readonly external: ExternalChange | undefined;
+  /** What the live file holds; undefined when there is none. */
+  readonly content: Content | undefined;
+  /** The number of that revision, or of the delete that left nothing; 0 for a path without history. */
+  readonly revision: number;
+  /** Modification time of the live file; 0 when there is none. */
+  readonly mtimeNs: bigint;
+}
+
+/** Result of `backup`: what is about to be replaced can be restored bit for bit (I4). */
+export interface Base {
+  readonly paths: readonly PathBase[];
+  /** Earlier changes of these paths that the index lacks, oldest first. It must get them before this operation. */
+  readonly notIndexed: readonly OperationRecord[];
+}

@@ -1,0 +1,152 @@
+import assert from "node:assert/strict";
+import { AlreadyExistsError, LimitExceededError, PathNotPlainError } from "../../errors/index.js";
+import type { Announcer } from "../../index/feed/announcer.js";
+import type { OperationId } from "../../model/operation.js";
+import { isCreateOnly } from "../../model/operation-request.js";
+import type { Receipt } from "../../model/receipt.js";
+import type { OperationRecord, PathChange } from "../../model/record.js";
+import type { Journals } from "../../storage/journal/journals.js";
+import { type Clock, timeAfter } from "../../storage/protocol/clock.js";
+import type { Heads } from "../../storage/protocol/heads.js";
+import type { VolumeKind } from "../../volume/kind.js";
+import { codeOf, DurabilityError, type Stat } from "../../volume/volume.js";
+import type { Base, PathBase } from "./base.js";
+import { HiddenFileError } from "./hidden-file.js";
+import type { LockedOperation } from "./locked-operation.js";
+import type { Plan } from "./plan.js";
+import type { StagedFile } from "./staged.js";
+import type { Verified } from "./verify.js";
+
+/**
+ * Sixth stage: journals the record, passes the commit point, then publishes what is left and passes the batons on. The
+ * record is durable before the change can be seen (I1).
+ */
+export class Commit {
+  /** How many operations wait for the journal. */
+  private journaling = 0;
+
+  constructor(
+    private readonly journals: Journals,
+    private readonly heads: Heads,
+    private readonly announcer: Announcer,
+    private readonly clock: Pick<Clock, "nowMs" | "meet"> = { nowMs: async () => Date.now(), meet: () => undefined },
+    /** On a network volume a cache may hide a file, so a new one is published in a way that replaces nothing. */
+    private readonly kind: VolumeKind = "local",
+  ) {}
+
+  async run(plan: Plan, locked: LockedOperation, base: Base, verified: Verified): Promise<Receipt> {
+    const { operation } = plan;
+    const { attempt } = locked;
+    const record = this.record(plan, locked, base, verified, await this.clock.nowMs());
+    for (const { content, revision } of base.paths)
+      assert(content === undefined || revision > 0, "I4: the base is not a revision that can be restored");
+    locked.assertHeld();
+
+    const announcement = this.announcer.begin([...base.notIndexed, record]);
+    locked.announcement = announcement;
+    attempt.record = record;
+    // BreakLock would report the owner of a kept baton.
+    if (operation.underLock === undefined) this.planToKeep(locked, base, record);
+    this.journaling += 1;
+    try {
+      announcement.journaled(await this.journals.append(record));
+    } catch (error) {
+      // Only a failed flush may leave the record on the disk. After any other failure, such as a full volume, nothing
+      // of it is there, so the operation needs no abort record.
+      if (!(error instanceof DurabilityError)) attempt.record = undefined;
+      if (error instanceof RangeError) throw new LimitExceededError({ field: "operations", limit: error.message });
+      throw error;
+    } finally {
+      this.journaling -= 1;
+    }
+    await this.passCommitPoint(locked, base, verified);
+    // The operation has committed, whatever fails from here on.
+    const isKept = attempt.keepBaton(() => announcement.finished());
+    try {
+      await attempt.finish();
+    } catch (error) {
+      announcement.committed();
+      throw error;
+    }
+    if (isKept) announcement.committed();
+    else announcement.finished();
+    locked.committed();
+    for (const [part, file] of verified.files.entries())
+      if (file) this.remember(file, operation.id, attempt.published[part]);
+    return { operation: operation.id, requestId: operation.requestId, record, replayed: false };
+  }
+
+  /**
+   * On a local volume the lane passes a baton on in the trip that publishes, and a kept one may need a trip of its own. So
+   * it is kept only while changes queue, and only for a path that changes often.
+   */
+  private planToKeep({ attempt }: LockedOperation, { paths }: Base, { timeMs }: OperationRecord): void {
+    if (this.kind === "network") attempt.planToKeep();
+    else if (this.journaling > 0) attempt.planToKeep(timeMs - (paths[0]?.head?.record.timeMs ?? 0));
+  }
+
+  /** Remembers how the published file looks, unless another program has changed it, which must be noticed. */
+  private remember({ base, content, mtimeNs }: StagedFile, operation: OperationId, published?: Stat): void {
+    if (published?.mtimeNs === mtimeNs && published.sizeBytes === content.sizeBytes)
+      this.heads.remember(base.intent.path, operation, published);
+  }
+
+  private async passCommitPoint(locked: LockedOperation, base: Base, verified: Verified): Promise<void> {
+    const [first] = base.paths as [PathBase, ...PathBase[]];
+    const { path } = first.intent;
+    const isNew = this.kind === "network" && !first.content;
+    try {
+      await locked.attempt.commit(verified.files[0]?.live, isNew);
+    } catch (error) {
+      if (codeOf(error) === "EEXIST" && isNew && !isCreateOnly(first.intent))
+        throw new HiddenFileError({ path, operationId: locked.attempt.operation });
+      if (codeOf(error) === "EEXIST") throw new AlreadyExistsError({ path });
+      // A directory was made here since the stage `backup`, perhaps for a file below it.
+      if (codeOf(error) === "EISDIR") throw new PathNotPlainError({ path, what: "directory" });
+      throw error;
+    }
+  }
+
+  private record(plan: Plan, locked: LockedOperation, base: Base, verified: Verified, nowMs: number): OperationRecord {
+    const { operation } = plan;
+    const heads = base.paths.flatMap(({ head }) => head ?? []);
+    for (const { record, change } of heads) this.clock.meet(record, change, nowMs);
+    const changes = base.paths.map((path, part): PathChange => {
+      const file = verified.files[part];
+      const made = verified.directories[part];
+      const { intent, head, external } = path;
+      return {
+        path: intent.path,
+        kind: intent.kind,
+        epoch: locked.attempt.batonOf(intent.path).epoch,
+        baseOperation: locked.attempt.batonOf(intent.path).last,
+        baseRevision: head?.change.revision ?? 0,
+        external,
+        revision: path.revision + 1,
+        content: file?.content,
+        createOnly: isCreateOnly(intent),
+        inode: file?.inode ?? 0n,
+        mtimeNs: file?.mtimeNs ?? (intent.kind === "REMOVE_DIRECTORY" ? path.mtimeNs : 0n),
+        sourceRevision: intent.source?.from === "revision" ? intent.source.revision : 0,
+        backupRevision: path.content ? path.revision : 0,
+        directoryMode: made?.mode ?? (intent.kind === "REMOVE_DIRECTORY" ? (intent.mode ?? 0) : 0),
+        directoryRights: made?.rights,
+      };
+    });
+    return {
+      operation: operation.id,
+      requestId: operation.requestId,
+      identity: operation.identity,
+      requestSha256: operation.requestSha256,
+      // The time of the commit, not of the start. A restore to a time in between must not contain the change, which
+      // could not be seen yet.
+      timeMs: timeAfter(
+        nowMs,
+        heads.map(({ record }) => record.timeMs),
+      ),
+      changes,
+      labels: operation.labels,
+      traceId: operation.traceId,
+    };
+  }
+}

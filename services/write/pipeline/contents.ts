@@ -1,0 +1,125 @@
+import { createHash } from "node:crypto";
+import { ContentRejectedError, PathNotFoundError, RevisionCorruptError } from "../../errors/index.js";
+import type { Intent, Operation, Source } from "../../model/operation-request.js";
+import type { RequestName } from "../../model/owned-id.js";
+import type { FilePath } from "../../model/path.js";
+import { ContentCorruptError, readHandle, type Store } from "../../storage/objects/store.js";
+import { uploadName } from "../../storage/protocol/names.js";
+import { codeOf, type Handle, type Volume } from "../../volume/volume.js";
+import type { ContentRules } from "../content-rules/content-rules.js";
+import type { PathRules } from "../content-rules/path-rules.js";
+import { edited } from "./given.js";
+import type { StagedFile } from "./staged.js";
+
+/**
+ * Applies the content rules to changes. `checkStaged` decides, because every new content becomes a staged file. The
+ * other checks give the same answer sooner, or without a change. All throw CONTENT_REJECTED.
+ */
+export class Contents {
+  constructor(
+    readonly rules: ContentRules,
+    private readonly volume: Volume,
+    private readonly store: Store,
+    private readonly files: { open(path: FilePath): Promise<{ handle: Handle }> },
+    private readonly outcomes: { find(request: RequestName, path: FilePath): Promise<unknown> },
+  ) {}
+
+  /** The rules for a change. None applies to what the path has held before: no rule may stand in the way of recovery. */
+  rulesOf({ path, source }: Intent): PathRules | undefined {
+    const isNew = source && source.from !== "base" && (source.from !== "revision" || source.path !== path);
+    return isNew ? this.rules.at(path) : undefined;
+  }
+
+  /** Checks a content that came whole with its request, so that no lease is held while it is parsed. */
+  async checkSent(intent: Intent, operation: Operation): Promise<void> {
+    const { path, source } = intent;
+    if (source?.from !== "bytes" && source?.from !== "upload") return;
+    const sizeBytes = source.from === "bytes" ? source.bytes.length : source.sizeBytes;
+    const candidate = { sha256: source.sha256, sizeBytes, isStable: true, read: () => this.read(path, source) };
+    try {
+      await this.admitted(intent)?.check(candidate, operation.signal);
+    } catch (error) {
+      if (operation.validateOnly) throw error;
+      // Another stream has taken the upload over. The stage `lock` reports that.
+      if (codeOf(error) === "ENOENT") return;
+      if (!operation.isRepeatable || !(await this.isExcused(error, operation, path))) throw error;
+    }
+  }
+
+  /** Whether `error` rejects a request that was committed before its rule came. It must get its first outcome (I5). */
+  async isExcused(error: unknown, request: RequestName, path: FilePath): Promise<boolean> {
+    return error instanceof ContentRejectedError && (await this.outcomes.find(request, path)) !== undefined;
+  }
+
+  /** Checks a staged file whose digest has been verified. */
+  async checkStaged({ base, handle, content: { sha256, sizeBytes } }: StagedFile, signal: AbortSignal): Promise<void> {
+    const read = () => readHandle(handle, 0, sizeBytes);
+    await this.admitted(base.intent)?.check({ sha256, sizeBytes, isStable: true, read }, signal);
+  }
+
+  /** Checks what a change would make of the files as they are now. Nothing is locked, so they may change meanwhile. */
+  async checkExpected(intent: Intent, signal: AbortSignal = new AbortController().signal): Promise<void> {
+    const { path, source } = intent;
+    if (!source || source.from === "bytes" || source.from === "upload") return;
+    const rules = this.admitted(intent);
+    if (!rules) return;
+    const read = () => this.read(path, source);
+    const digest = createHash("sha256");
+    let sizeBytes = 0;
+    try {
+      for await (const chunk of read()) {
+        signal.throwIfAborted();
+        sizeBytes += chunk.length;
+        rules.checkSize(sizeBytes);
+        digest.update(chunk);
+      }
+      await rules.check({ sha256: digest.digest(), sizeBytes, isStable: source.from === "revision", read }, signal);
+    } catch (error) {
+      if (!(error instanceof ContentCorruptError && "revision" in source)) throw error;
+      throw new RevisionCorruptError({ path: source.path, revision: source.revision, where: error.where }, error);
+    }
+  }
+
+  /** The rules for a change, once it is certain that its request has the digest that they ask for. */
+  private admitted(intent: Intent): PathRules | undefined {
+    const rules = this.rulesOf(intent);
+    const bringsBytes = intent.kind === "WRITE" || intent.kind === "APPEND" || intent.kind === "PATCH";
+    if (bringsBytes && !intent.hasDigest) rules?.checkWithoutDigest();
+    return rules;
+  }
+
+  private async *read(path: FilePath, source: Source): AsyncGenerator<Uint8Array> {
+    switch (source.from) {
+      case "bytes":
+        return yield source.bytes;
+      case "upload": {
+        await using handle = await this.volume.openRead(this.volume.control(uploadName(source.uploadId)));
+        return yield* readHandle(handle, 0, source.sizeBytes);
+      }
+      case "revision":
+        return yield* this.store.read(await source.find());
+      case "base":
+        return yield* this.readLive(path);
+      case "append":
+        try {
+          yield* this.readLive(path);
+        } catch (error) {
+          if (!(error instanceof PathNotFoundError)) throw error;
+        }
+        return yield source.bytes;
+      case "patch":
+        return yield* edited(this.readLive(path), source.edits);
+      case "path":
+        return yield* this.readLive(source.path);
+      case "copy": {
+        const { content, read } = await source.open();
+        return yield* content ? this.store.read(content) : read();
+      }
+    }
+  }
+
+  private async *readLive(path: FilePath): AsyncGenerator<Uint8Array> {
+    await using handle = (await this.files.open(path)).handle;
+    yield* readHandle(handle, 0, Number.MAX_SAFE_INTEGER);
+  }
+}

@@ -1,0 +1,44 @@
+import { type Content, sameBytes } from "../../model/content.js";
+import type { Draft } from "../../storage/protocol/lane/jobs.js";
+import type { Attributes, Handle, Inspected } from "../../volume/volume.js";
+import { isPlain } from "./drafts.js";
+import { own } from "./rights.js";
+
+/** Whether a file that was filled with `draft` holds `bytes` with the attributes `wanted`. */
+const isRight = (draft: Draft, bytes: Uint8Array, wanted: Attributes): boolean =>
+  draft.mode === wanted.mode &&
+  draft.mtimeNs === wanted.mtimeNs &&
+  draft.owner?.uid === wanted.owner?.uid &&
+  draft.owner?.gid === wanted.owner?.gid &&
+  isPlain(wanted) &&
+  (draft.bytes === bytes || sameBytes(draft.bytes, bytes));
+
+/** A staged file into which the lane may have written a draft, or a part of one. */
+export class Drafted {
+  constructor(
+    readonly handle: Handle,
+    private readonly draft: Draft | undefined,
+    /** Set if the whole draft is in the file. */
+    private readonly filled: Inspected | undefined,
+  ) {}
+
+  /** The bytes of `content`, if they are the draft and have read back with its digest. */
+  holding({ body, sha256 }: Content): Uint8Array | undefined {
+    const isDraft = "inline" in body && body.inline === this.draft?.bytes;
+    return isDraft && this.filled && sameBytes(this.filled.sha256, sha256) ? body.inline : undefined;
+  }
+
+  /** `Handle.fill`, which has nothing left to do if the draft was right. */
+  async fill(bytes: Uint8Array, wanted: Attributes): Promise<Inspected> {
+    if (this.draft && this.filled && isRight(this.draft, bytes, wanted)) return this.filled;
+    await this.discard();
+    return await this.handle.fill(bytes, wanted);
+  }
+
+  /** Makes the file empty and the service's own again. To set extended attributes needs the right to write. */
+  async discard(): Promise<void> {
+    if (!this.draft) return;
+    await this.handle.truncate(0);
+    await this.handle.setAttributes({ mode: 0o600, owner: own(), mtimeNs: this.draft.mtimeNs });
+  }
+}

@@ -1,0 +1,64 @@
+import { hasEntries } from "../../model/acl.js";
+import type { Content } from "../../model/content.js";
+import type { Intent, Operation } from "../../model/operation-request.js";
+import { pathHash } from "../../model/path.js";
+import type { Batons } from "../../storage/protocol/batons.js";
+import type { Heads } from "../../storage/protocol/heads.js";
+import { LIKELY_MODE } from "../../storage/protocol/lane/enter.js";
+import { type Draft, LANE_BYTES_MAX, LANE_PATHS_MAX } from "../../storage/protocol/lane/jobs.js";
+import type { Attributes, Volume } from "../../volume/volume.js";
+
+const NOTHING = new Uint8Array();
+
+export const isPlain = ({ acl, xattrs = {} }: Pick<Attributes, "acl" | "xattrs">): boolean =>
+  !(acl && hasEntries(acl)) && Object.keys(xattrs).length === 0;
+
+const bytesOf = (content: Content | undefined): Uint8Array | undefined =>
+  content ? ("inline" in content.body ? content.body.inline : undefined) : NOTHING;
+
+/**
+ * Guesses the new files of an operation from what this replica last saw of their paths, so that the lane can write them
+ * in the trip that takes the batons. Nothing relies on a guess: the stage `execute` replaces a wrong draft.
+ */
+export class Drafts {
+  constructor(
+    private readonly volume: Pick<Volume, "kind">,
+    private readonly batons: Batons,
+    private readonly heads: Heads,
+    private readonly inlineBytesMax: number,
+  ) {}
+
+  async of({ intents }: Operation, timeMs: number): Promise<(Draft | undefined)[]> {
+    // On a network volume each call is a trip anyway.
+    if (this.volume.kind === "network" || intents.length > LANE_PATHS_MAX) return [];
+    const drafts: (Draft | undefined)[] = [];
+    const nowNs = BigInt(timeMs) * 1_000_000n;
+    try {
+      for (const intent of intents) drafts.push(await this.draft(intent, nowNs));
+    } catch {
+      // The stage that needs the record meets the same error, and reports it.
+    }
+    return drafts;
+  }
+
+  private async draft(
+    { path, source, mode, owner, mtimeNs, xattrs }: Intent,
+    nowNs: bigint,
+  ): Promise<Draft | undefined> {
+    if (xattrs || mtimeNs === "keep") return undefined;
+    const bytesMax = Math.min(LANE_BYTES_MAX, this.inlineBytesMax);
+    let like: Content | undefined;
+    let bytes: Uint8Array | undefined;
+    if (source?.from === "revision" && source.sizeBytes <= bytesMax) {
+      like = await source.find();
+      bytes = bytesOf(like);
+    } else if (source?.from === "bytes" || source?.from === "append") {
+      const seen = this.batons.guess(pathHash(path));
+      like = seen && (await this.heads.headAt(path, seen.owner))?.change.content;
+      const before = source.from === "append" ? bytesOf(like) : NOTHING;
+      bytes = before && (before.length === 0 ? source.bytes : Buffer.concat([before, source.bytes]));
+    }
+    if (!bytes || bytes.length > bytesMax || (like && !isPlain(like))) return undefined;
+    return { bytes, mode: mode ?? like?.mode ?? LIKELY_MODE, owner: owner ?? like?.owner, mtimeNs: mtimeNs ?? nowNs };
+  }
+}

@@ -1,0 +1,234 @@
+import { createHash } from "node:crypto";
+import { ChecksumMismatchError, LimitExceededError, RevisionCorruptError } from "../../errors/index.js";
+import { type Content, sameBytes } from "../../model/content.js";
+import { allOf, eachOf } from "../../model/each.js";
+import type { Intent, Source } from "../../model/operation-request.js";
+import { ContentCorruptError, type Store } from "../../storage/objects/store.js";
+import { takesDraft } from "../../storage/protocol/lane/jobs.js";
+import { directoryLeaf, writeLeaf } from "../../storage/protocol/names.js";
+import { appendWithHoles } from "../../volume/holes.js";
+import type { Handle, Volume } from "../../volume/volume.js";
+import { inlineBytesOf } from "./backup.js";
+import type { Base, PathBase } from "./base.js";
+import type { Contents } from "./contents.js";
+import { Drafted } from "./drafted.js";
+import { type Given, give } from "./given.js";
+import type { LockedOperation } from "./locked-operation.js";
+import type { Plan } from "./plan.js";
+import { type NewDirectory, Rights } from "./rights.js";
+import type { Staged, StagedFile } from "./staged.js";
+
+/** Files of one operation that are filled at once. Each keeps one or two chunks in memory. */
+const PARALLEL = 16;
+
+/** What was written into a staged file. */
+interface Written {
+  readonly sha256: Uint8Array;
+  readonly sizeBytes: number;
+  /** Where these bytes are kept for the history; undefined while only the staged file has them. */
+  readonly body: Content["body"] | undefined;
+  readonly attributes: Given["attributes"];
+  /** A small content, whole. It is not in the file yet: one call writes it together with the attributes. */
+  readonly held: Uint8Array | undefined;
+}
+
+/** Fourth stage: fills the staged files. Never touches a live one. */
+export class Execute {
+  private readonly rights: Rights;
+
+  constructor(
+    private readonly volume: Volume,
+    private readonly store: Store,
+    private readonly limits: {
+      readonly inlineBytesMax: number;
+      readonly recordBytesMax: number;
+      readonly uploadBytesMax: number;
+    },
+    private readonly contents: Contents | undefined,
+  ) {
+    this.rights = new Rights(volume);
+  }
+
+  async run(plan: Plan, base: Base, locked: LockedOperation): Promise<Staged> {
+    const timeMs = Math.max(locked.timeMs, ...base.paths.map(({ head }) => (head?.record.timeMs ?? 0) + 1));
+    const directories: (NewDirectory | undefined)[] = [];
+    const files: (StagedFile | undefined)[] = [];
+    await eachOf(base.paths, PARALLEL, async (path, part) => {
+      const { source, kind } = path.intent;
+      if (kind === "MAKE_DIRECTORY") directories[part] = await this.makeDirectory(locked, path.intent, part);
+      if (kind === "REMOVE_DIRECTORY") directories[part] = await this.removed(path.intent);
+      files[part] = source && (await this.fill(plan, locked, path, base.paths, part, source, timeMs));
+      locked.assertHeld();
+    });
+    return { files, directories };
+  }
+
+  /** The rights of a directory that is removed. The record keeps them for a restore. */
+  private async removed({ path, mode = 0 }: Intent): Promise<NewDirectory | undefined> {
+    const rights = await this.volume.rights(path);
+    return rights && { mode, rights };
+  }
+
+  /** Sets the rights of a new directory before it is published. */
+  private async makeDirectory({ attempt }: LockedOperation, intent: Intent, part: number): Promise<NewDirectory> {
+    const { mode, rights } = await this.rights.ofDirectory(intent);
+    const name = this.volume.control(`${attempt.stagedAt}/${directoryLeaf(part)}`);
+    return {
+      mode,
+      rights: await this.volume.setRights(name, mode, { ...rights, owner: intent.owner ?? rights.owner }),
+    };
+  }
+
+  private async fill(
+    plan: Plan,
+    locked: LockedOperation,
+    base: PathBase,
+    bases: readonly PathBase[],
+    part: number,
+    source: Source,
+    timeMs: number,
+  ): Promise<StagedFile> {
+    const { intent } = base;
+    const handle = locked.attempt.files[part] as Handle;
+    const live = bases.length > 1 ? undefined : (base.live ?? (await this.makeParents(base, locked)));
+    const inlineBytesMax =
+      source.from === "bytes" ? this.limits.inlineBytesMax : inlineBytesOf(this.limits, bases.length);
+    const look = locked.attempt.looks[part];
+    const draft = new Drafted(handle, look && takesDraft(look) ? locked.drafts[part] : undefined, look?.filled);
+    let written = await this.write(draft, source, base, bases, inlineBytesMax);
+    if (written.body && "object" in written.body) {
+      const object = await this.store.share(plan.operation.id, String(part), written.body);
+      if (object) locked.attempt.objects.push(object);
+      written = { ...written, body: object ? { object } : undefined };
+    }
+    const { sha256, sizeBytes, attributes, held } = written;
+    // An append keeps the mode of an existing file. The requested one is for a file that the append creates.
+    const modeWanted = source.from === "append" && base.content ? undefined : intent.mode;
+    const { mode, owner, acl } = await this.rights.ofFile(intent, attributes, modeWanted, look?.inheritsNothing);
+    const xattrs = { ...attributes?.xattrs, ...intent.xattrs?.set };
+    for (const name of intent.xattrs?.remove ?? []) delete xattrs[name];
+    const mtimeNs = this.mtimeOf(base, bases, timeMs);
+    const wanted = { mode, owner: intent.owner ?? owner, acl, xattrs, mtimeNs, isNow: intent.mtimeNs === undefined };
+    const filled = held && (await draft.fill(held, wanted));
+    if (!held) await handle.setAttributes(wanted);
+    // Only on a local volume, and only for contents in the journal, does the record make the change durable. All other
+    // staged files are flushed themselves (I1), on a network volume while the record is journaled.
+    if (written.body && "object" in written.body) await handle.sync();
+    else if (written.body && this.volume.kind === "network") handle.beginSync();
+    // The commit point needs the bytes on the disk. Waiting there would also hold up the calls of other operations.
+    else if (written.body && !held) await handle.writeBack();
+    const { body, inspected } = written.body
+      ? { body: written.body, inspected: filled }
+      : await this.keep(plan, locked, part, bases.length, sizeBytes);
+    const stats = inspected?.stat ?? (await handle.stat());
+    const content: Content = { sha256, sizeBytes, mode, owner: stats.owner, acl, xattrs, body };
+    return { base, live, handle, content, inode: stats.inode, mtimeNs: stats.mtimeNs, inspected };
+  }
+
+  private mtimeOf({ intent, mtimeNs }: PathBase, bases: readonly PathBase[], timeMs: number): bigint {
+    const { source } = intent;
+    if (intent.mtimeNs === undefined) return BigInt(timeMs) * 1_000_000n;
+    if (intent.mtimeNs !== "keep") return intent.mtimeNs;
+    const moved = source?.from === "path" && bases.find((each) => each.intent.path === source.path);
+    return moved ? moved.mtimeNs : mtimeNs;
+  }
+
+  private async makeParents({ intent }: PathBase, locked: LockedOperation) {
+    const { live, made } = await this.volume.locateWithParents(intent.path);
+    locked.held.use(live);
+    locked.attempt.madeDirectories.push(...made);
+    return live;
+  }
+
+  private async write(
+    draft: Drafted,
+    source: Source,
+    base: PathBase,
+    bases: readonly PathBase[],
+    inlineBytesMax: number,
+  ): Promise<Written> {
+    const { path } = base.intent;
+    if (source.from === "upload") {
+      const { sha256, sizeBytes } = source;
+      const body = sizeBytes <= inlineBytesMax ? { inline: await readAll(draft.handle, sizeBytes) } : undefined;
+      return { sha256, sizeBytes, body, attributes: base.content, held: undefined };
+    }
+    if (source.from === "bytes" && source.bytes.length <= Math.min(inlineBytesMax, this.limits.uploadBytesMax)) {
+      // Not digested once more: what reads back is compared with the digest of what was received.
+      const { sha256, bytes } = source;
+      return { sha256, sizeBytes: bytes.length, body: { inline: bytes }, attributes: base.content, held: bytes };
+    }
+    const stored = source.from === "revision" ? await source.find() : undefined;
+    const held =
+      stored && stored.sizeBytes <= Math.min(inlineBytesMax, this.limits.uploadBytesMax) && draft.holding(stored);
+    // The stage `verify` applies the content rules.
+    if (held)
+      return { sha256: stored.sha256, sizeBytes: held.length, body: { inline: held }, attributes: stored, held };
+    const given = await give(source, base, bases, this.store);
+    const written = await this.pour(given, draft, inlineBytesMax, base.intent);
+    if (source.from === "patch" && source.sha256 && !sameBytes(source.sha256, written.sha256))
+      throw new ChecksumMismatchError({ field: "sha256", path });
+    return written;
+  }
+
+  /** Writes the chunks into the staged file. A small content is only gathered, for the record and `Handle.fill`. */
+  private async pour({ chunks, known, attributes }: Given, draft: Drafted, inlineBytesMax: number, intent: Intent) {
+    const { handle } = draft;
+    const rules = this.contents?.rulesOf(intent);
+    const digest = createHash("sha256");
+    let small: Uint8Array[] | undefined = [];
+    let sizeBytes = 0;
+    try {
+      for await (const chunk of chunks) {
+        rules?.checkSize(known?.content.sizeBytes ?? sizeBytes + chunk.length);
+        if (sizeBytes + chunk.length > this.limits.uploadBytesMax)
+          throw new LimitExceededError({ field: "data", limit: `${this.limits.uploadBytesMax} bytes in one file` });
+        if (!known) digest.update(chunk);
+        if (small && sizeBytes + chunk.length > inlineBytesMax) {
+          await draft.discard();
+          if (small.length > 0) await appendWithHoles(handle, Buffer.concat(small), 0);
+          small = undefined;
+        }
+        if (small) small.push(chunk);
+        else await appendWithHoles(handle, chunk, sizeBytes);
+        sizeBytes += chunk.length;
+      }
+    } catch (error) {
+      if (!(error instanceof ContentCorruptError)) throw error;
+      const { path: of = intent.path, revision = 0 } = known ?? {};
+      throw new RevisionCorruptError({ path: of, revision, where: error.where }, error);
+    }
+    const held = small?.length === 1 ? small[0] : small && Buffer.concat(small);
+    const inline = held && { inline: held };
+    // A repeated content that is in another record is used again only if it also fits into this one.
+    const body = inline ?? (known && "object" in known.content.body ? known.content.body : undefined);
+    return { sha256: known?.content.sha256 ?? digest.digest(), sizeBytes, body, attributes, held };
+  }
+
+  /**
+   * Copies a new content into the store before it is published (I4), while the staged file is flushed and read back.
+   *
+   * On a network volume the flush comes first. There the file may get its space only when it is flushed. If the copy
+   * took the last of it, the flush would fail and end the replica; a copy that finds none is a clean error (I11).
+   */
+  private async keep(plan: Plan, locked: LockedOperation, part: number, paths: number, sizeBytes: number) {
+    const { id } = plan.operation;
+    const staged = locked.attempt.stagedAt;
+    const name = this.volume.control(paths === 1 ? staged : `${staged}/${writeLeaf(part)}`);
+    const handle = locked.attempt.files[part] as Handle;
+    const isSynced = this.volume.kind === "network";
+    if (isSynced) await handle.sync();
+    const put = this.store.put(id, String(part), name).then((object) => {
+      locked.attempt.objects.push(object);
+      return { object };
+    });
+    const [body, inspected] = await allOf([put, handle.inspect(sizeBytes), isSynced ? undefined : handle.sync()]);
+    return { body, inspected };
+  }
+}
+
+async function readAll(handle: Handle, sizeBytes: number): Promise<Uint8Array> {
+  const bytes = Buffer.alloc(sizeBytes);
+  await handle.read(bytes, 0);
+  return bytes;
+}

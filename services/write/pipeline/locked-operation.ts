@@ -1,0 +1,66 @@
+import type { Announcement } from "../../index/feed/announcement.js";
+import type { Known } from "../../index/redis/index.js";
+import type { HeldLease } from "../../locks/leases/leases.js";
+import type { LeaseWait } from "../../model/lease-wait.js";
+import type { Lease } from "../../model/operation-request.js";
+import type { Attempt } from "../../storage/protocol/attempt.js";
+import type { Draft } from "../../storage/protocol/lane/jobs.js";
+import type { Plan } from "./plan.js";
+
+/** The lease of one operation: acquired for it, or lent by its caller. */
+export type OperationLease = Lease & Omit<HeldLease, "id" | "entry" | "leave">;
+
+/** Result of `lock`: the operation holds the lease and the batons of all its paths, and its staged name exists. */
+export class LockedOperation implements AsyncDisposable {
+  /** Live names that later stages have opened. They are closed when the operation ends. */
+  readonly held = new AsyncDisposableStack();
+  /** What the index must learn of the operation; undefined until the stage `commit` hands its record to the journal. */
+  announcement: Announcement | undefined;
+  /** When the operation got its lease: the modification time of its files. */
+  readonly timeMs = Date.now();
+  /** What the lane may have written into the staged files, by index of the path. */
+  drafts: readonly (Draft | undefined)[] = [];
+
+  /** Set by telemetry, and called when the lease is released. */
+  onReleased: ((heldMs: number) => void) | undefined;
+  private readonly sinceMs = performance.now();
+
+  constructor(
+    readonly plan: Plan,
+    private readonly lease: OperationLease,
+    readonly attempt: Attempt,
+    /** The index's answer: an earlier operation with this request id, and the last indexed operation of each path. */
+    readonly known: Promise<Known>,
+  ) {}
+
+  /** Throws LOCK_LOST when the lease has run out, or the signal's reason when the caller is gone or out of time. */
+  assertHeld(): void {
+    this.lease.assertHeld();
+    this.throwIfAborted();
+  }
+
+  /** As `assertHeld`, for `Attempt`. Called only before the record is journaled: from then on the volume decides. */
+  throwIfAborted(): void {
+    this.lease.lost.throwIfAborted();
+    this.plan.operation.signal.throwIfAborted();
+  }
+
+  /** Notes this operation as the last one on its path, so that the next one need not ask the index. */
+  committed(): void {
+    const { id, intents, checks } = this.plan.operation;
+    if (intents.length + checks.length === 1) this.lease.lastOperation = id;
+  }
+
+  /** How the operation got its lease, for spans and metrics. */
+  get wait(): LeaseWait {
+    const { waitedMs, hasWaited, isKept, waitedFor } = this.lease;
+    return { waitedMs, hasWaited, isKept, holder: waitedFor };
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.lease.release();
+    this.onReleased?.(performance.now() - this.sinceMs);
+    // The answer does not wait for the files to be closed. A failed close ends the incarnation by itself (I10).
+    void Promise.all([this.held.disposeAsync(), this.attempt[Symbol.asyncDispose]()]);
+  }
+}

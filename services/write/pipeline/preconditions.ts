@@ -1,0 +1,30 @@
+import { AlreadyExistsError, PathNotFoundError, PreconditionFailedError } from "../../errors/index.js";
+import { type Check, type Intent, isCreateOnly } from "../../model/operation-request.js";
+
+/** What a path holds, for preconditions. `revision` is 0 for what is no revision, such as a change from outside. */
+export interface FoundFile {
+  readonly etag: string;
+  readonly revision: number;
+}
+
+/** Whether the change needs a file or a directory at the path. */
+export const needsFile = ({ kind, source }: Intent): boolean =>
+  kind === "PATCH" || kind === "ATTRIBUTES" || (source === undefined && kind !== "MAKE_DIRECTORY");
+
+/** Throws unless the path holds what the change requires. `found` is undefined when nothing is there. */
+export function checkPreconditions(intent: Intent, found: FoundFile | undefined): void {
+  const { path } = intent;
+  if (isCreateOnly(intent) && found) throw new AlreadyExistsError({ path, found });
+  checkCondition(intent, found);
+  if (needsFile(intent) && !found) throw new PathNotFoundError({ path });
+}
+
+/** Checks only the conditions that the caller stated: `if_revision` and `etag`. */
+export function checkCondition({ path, precondition }: Check, found: FoundFile | undefined): void {
+  const { etag, ifRevision } = precondition;
+  if (ifRevision === 0 && found) throw new AlreadyExistsError({ path, found });
+  if (ifRevision !== undefined && ifRevision !== (found?.revision ?? 0))
+    throw new PreconditionFailedError({ path, condition: "if_revision", wanted: String(ifRevision), found });
+  if (etag !== undefined && etag !== found?.etag)
+    throw new PreconditionFailedError({ path, condition: "etag", wanted: etag, found });
+}

@@ -1,0 +1,73 @@
+import { OutcomeUnknownError, SafeOperationError } from "../../errors/index.js";
+import type { FilePath } from "../../model/path.js";
+import type { Receipt } from "../../model/receipt.js";
+import type { Store } from "../../storage/objects/store.js";
+import { toClientError } from "../../storage/protocol/client-error.js";
+import { EarlierOutcome } from "../../storage/protocol/earlier-outcome.js";
+import type { Volume } from "../../volume/volume.js";
+import type { LockedOperation } from "./locked-operation.js";
+import type { Plan } from "./plan.js";
+
+const FINISH_RETRY_MS = 100;
+const FINISH_RETRY_MS_MAX = 5_000;
+
+/**
+ * Last stage, for an operation that failed: finds out from the volume whether it committed, and stops it if it did not.
+ * A committed change is never undone.
+ */
+export class Recover {
+  constructor(
+    private readonly volume: Volume,
+    private readonly store: Store,
+    private readonly onError: (error: unknown) => void,
+  ) {}
+
+  /** Returns a receipt if the operation committed after all. Otherwise throws the error for the client. */
+  async run(plan: Plan, locked: LockedOperation, failure: unknown): Promise<Receipt> {
+    const { operation } = plan;
+    const { attempt } = locked;
+    const path = operation.intents[0]?.path as FilePath;
+    const names = { path, operationId: operation.id, requestId: operation.requestId };
+    let outcome: "NOT_COMMITTED" | "COMMITTED" | "UNKNOWN";
+    try {
+      const reason = failure instanceof SafeOperationError ? failure.reason : "INTERNAL";
+      outcome = attempt.hasCommitted ? "COMMITTED" : await attempt.stop(reason);
+    } catch (error) {
+      // The volume does not tell whether the operation was stopped, or the journal did not take the abort record.
+      if (attempt.record) throw new OutcomeUnknownError(names, new AggregateError([failure, error]));
+      // Without a record it has not tried to commit and never will. The replica that meets its staged name next stops it.
+      this.onError(error);
+      outcome = "NOT_COMMITTED";
+    }
+    if (outcome === "COMMITTED" && attempt.record) {
+      await this.finish(locked);
+      return { operation: operation.id, requestId: operation.requestId, record: attempt.record, replayed: false };
+    }
+    if (outcome === "UNKNOWN") throw new OutcomeUnknownError(names, failure);
+    locked.announcement?.stopped();
+    await this.cleanUp(locked).catch(this.onError);
+    if (failure instanceof EarlierOutcome) throw failure;
+    // Often the lease ran out first. That a rival stopped the operation tells the caller more.
+    throw attempt.fencedByRival ? attempt.fencedError() : toClientError(failure);
+  }
+
+  /**
+   * Publishes a committed operation, and repeats that until it succeeds. Only the first try delays the answer. Any
+   * operation that meets one of its batons may finish it, too.
+   */
+  private async finish(locked: LockedOperation, waitMs = FINISH_RETRY_MS): Promise<void> {
+    try {
+      await locked.attempt.finish();
+      locked.announcement?.finished();
+    } catch (error) {
+      this.onError(error);
+      const again = () => this.finish(locked, Math.min(2 * waitMs, FINISH_RETRY_MS_MAX));
+      setTimeout(() => again().catch(this.onError), waitMs).unref();
+    }
+  }
+
+  private async cleanUp({ attempt }: LockedOperation): Promise<void> {
+    await this.volume.removeEmpty(attempt.madeDirectories);
+    for (const object of attempt.objects) await this.store.remove(object);
+  }
+}

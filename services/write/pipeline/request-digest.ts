@@ -1,0 +1,44 @@
+import { hash } from "node:crypto";
+import type { Check, Intent, Precondition, Source } from "../../model/operation-request.js";
+
+/**
+ * Digests all that a request asks for. A request id that comes again with another digest was used for something else
+ * (I5). Intents and checks must be sorted by path. `asked` replaces both (see `Wanted`).
+ */
+export function requestSha256(intents: readonly Intent[], checks: readonly Check[] = [], asked?: unknown): Uint8Array {
+  const looked = checks.map(({ path, precondition }) => [path, ...conditions(precondition)]);
+  const essence = asked ?? [...intents.map(essenceOf), ...looked];
+  return hash("sha256", JSON.stringify(essence), "buffer");
+}
+
+const conditions = ({ etag, ifRevision }: Precondition): unknown[] => [etag ?? null, ifRevision ?? null];
+
+/** What a request asks of one path, as JSON. Its form must not change: a retry may reach a newer version. */
+function essenceOf({ path, kind, source, mode, precondition, mtimeNs, xattrs, createOnly }: Intent): unknown {
+  const plain = [path, kind, source ? contentOf(source) : null, mode ?? null, ...conditions(precondition)];
+  if (mtimeNs === undefined && !xattrs && !createOnly) return plain;
+  const set = Object.entries(xattrs?.set ?? {}).map(([name, value]) => [name, digest(value)]);
+  return [...plain, String(mtimeNs ?? ""), set.sort(), [...(xattrs?.remove ?? [])].sort(), createOnly ?? false];
+}
+
+function contentOf(source: Source): unknown {
+  switch (source.from) {
+    case "bytes":
+    case "upload":
+      return Buffer.from(source.sha256).toString("hex");
+    case "revision":
+      return source.revision;
+    case "base":
+      return null;
+    case "append":
+      return digest(source.bytes);
+    case "patch":
+      return source.edits.map(({ offset, lengthBytes, data }) => [offset, lengthBytes, digest(data)]);
+    case "path":
+      return [source.path];
+    case "copy":
+      return [source.path, source.revision];
+  }
+}
+
+const digest = (bytes: Uint8Array): string => hash("sha256", bytes, "hex");

@@ -1,0 +1,71 @@
+import { type DirectoryRights, NO_ACL, type Permissions, permissionsIn, withMode } from "../../model/acl.js";
+import type { Content } from "../../model/content.js";
+import type { Intent } from "../../model/operation-request.js";
+import { type FilePath, parentOf } from "../../model/path.js";
+import { type Owner, unless, type Volume } from "../../volume/volume.js";
+
+/** Owner, permission bits and ACL of a file. */
+export interface FileRights extends Permissions {
+  /** Undefined for the user and the group that the service runs as. */
+  readonly owner: Owner | undefined;
+}
+
+/** Permission bits and rights of a new directory. */
+export interface NewDirectory {
+  readonly mode: number;
+  readonly rights: DirectoryRights;
+}
+
+/** The user and the group that the service runs as. */
+export const own = (): Owner => ({ uid: process.geteuid?.() ?? 0, gid: process.getegid?.() ?? 0 });
+
+/**
+ * Decides owner, mode and ACL of new files and directories: the same as if a program had created them at their live
+ * path. The kernel does not, because they are created below `.safefile/` and renamed from there.
+ */
+export class Rights {
+  constructor(private readonly volume: Volume) {}
+
+  /**
+   * Rights of a file. `mode` is what the request asks for. The rest comes from `source`, the content that the file
+   * repeats or replaces. Without one it is inherited from the directory.
+   */
+  async ofFile(
+    { path, source: from }: Pick<Intent, "path" | "source">,
+    source: Pick<Content, "mode" | "owner" | "acl"> | undefined,
+    mode: number | undefined,
+    inheritsNothing = false,
+  ): Promise<FileRights> {
+    const bits = mode ?? source?.mode;
+    // Old records do not contain the ACL, so it is read from the file itself.
+    const acl = source && (source.acl ?? (await this.aclAt(from && "path" in from ? from.path : path)));
+    if (source && bits !== undefined && acl) return { owner: source.owner, mode: bits, acl: withMode(acl, bits) };
+    if (inheritsNothing) return { owner: source?.owner, ...permissionsIn({ defaultAcl: NO_ACL }, "file", bits) };
+    const parent = await this.inheritedAt(path);
+    const owner = parent.setgid ? { ...own(), gid: parent.owner.gid } : undefined;
+    return { owner: source?.owner ?? owner, ...permissionsIn(parent, "file", bits) };
+  }
+
+  /** Rights of a directory: the given ones, those of `like`, which is being moved here, or else inherited ones. */
+  async ofDirectory(intent: Pick<Intent, "path" | "mode" | "like" | "rights">): Promise<NewDirectory> {
+    const { path, mode, like } = intent;
+    const moved = intent.rights ?? (like && (await this.volume.rights(like)));
+    if (moved) return { mode: mode as number, rights: { ...moved, acl: withMode(moved.acl, mode as number) } };
+    const { setgid, owner, defaultAcl } = await this.inheritedAt(path);
+    const made = permissionsIn({ defaultAcl }, "directory", mode);
+    const rights = { owner: setgid ? { ...own(), gid: owner.gid } : own(), setgid, acl: made.acl, defaultAcl };
+    return { mode: made.mode, rights };
+  }
+
+  /** Rights of the nearest existing directory above `path`. Missing ones in between inherit and pass them on. */
+  private async inheritedAt(path: FilePath): Promise<DirectoryRights> {
+    const parent = parentOf(path) as FilePath;
+    return (await this.volume.rights(parent)) ?? this.inheritedAt(parent);
+  }
+
+  /** The access ACL of the live file; undefined when there is none. */
+  private async aclAt(path: FilePath): Promise<Uint8Array | undefined> {
+    await using live = await unless(["ENOENT"], this.volume.locate(path));
+    return live && (await this.volume.stat(live)) ? await this.volume.acl(live) : undefined;
+  }
+}

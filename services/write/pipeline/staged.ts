@@ -1,0 +1,24 @@
+import type { Content } from "../../model/content.js";
+import type { Handle, Inspected, LiveName } from "../../volume/volume.js";
+import type { PathBase } from "./base.js";
+import type { NewDirectory } from "./rights.js";
+
+/** The new file of one path, complete under its staged name. */
+export interface StagedFile {
+  readonly base: PathBase;
+  /** Set only for an operation on one path. Files of a transaction are located again when they are published. */
+  readonly live: LiveName | undefined;
+  readonly handle: Handle;
+  readonly content: Content;
+  readonly inode: bigint;
+  readonly mtimeNs: bigint;
+  /** What was read back after the last write; undefined if the stage `verify` has to read it. */
+  readonly inspected: Inspected | undefined;
+}
+
+/** Result of `execute`: every new file is complete under its staged name. Deletes have none. */
+export interface Staged {
+  readonly files: readonly (StagedFile | undefined)[];
+  /** By index of the path; undefined where no directory is made. */
+  readonly directories: readonly (NewDirectory | undefined)[];
+}

@@ -1,0 +1,70 @@
+import { randomUUID } from "node:crypto";
+import type { LeaseId, OperationId } from "../../model/operation.js";
+import type { Check, Intent, Lease, Operation } from "../../model/operation-request.js";
+import type { Incarnation } from "../../storage/protocol/incarnation.js";
+import { HiddenFileError } from "./hidden-file.js";
+import type { Finished, Pipeline } from "./pipeline.js";
+import { requestSha256 } from "./request-digest.js";
+
+/** A change as a handler or a restore requests it. */
+export interface Wanted {
+  readonly intents: readonly Intent[];
+  readonly checks?: readonly Check[];
+  /** JSON that identifies the request where its intents may differ when it is repeated; otherwise they identify it. */
+  readonly asked?: unknown;
+  /** Empty when the caller gave none. The operation gets one then, and a repeated call is a new operation. */
+  readonly requestId: string;
+  /** Who asks for the change; empty for a caller without a name. */
+  readonly identity: string;
+  readonly validateOnly: boolean;
+  readonly lockWaitMs: number;
+  /** The client lock under which the operation acts. */
+  readonly underLock?: LeaseId | undefined;
+  readonly priority: number;
+  readonly labels: Readonly<Record<string, string>>;
+  readonly traceId: string;
+  /** A lease on all its paths that the caller holds already. The operation then acquires none. */
+  readonly standing?: Lease | undefined;
+  readonly spanId?: string;
+  readonly signal: AbortSignal;
+}
+
+/** Runs a change through the pipeline. `onBegin` receives the operation, with its ids, before anything is changed. */
+export type Submit = (wanted: Wanted, onBegin?: (operation: Operation) => void) => Promise<Finished>;
+
+/** How often a change begins that meets a file which a cache had hidden. */
+const ATTEMPTS_MAX = 3;
+
+/** The only way into the pipeline: all handlers and restores submit their changes here. */
+export const submitTo =
+  (pipeline: Pipeline, incarnation: Incarnation): Submit =>
+  async (wanted, onBegin) => {
+    for (let attempt = 1; ; attempt++) {
+      const operation = toOperation(wanted, incarnation.nextOperation());
+      onBegin?.(operation);
+      try {
+        return await pipeline.run(operation);
+      } catch (error) {
+        // The bytes of an upload were moved into the operation that has ended.
+        const isOver = attempt === ATTEMPTS_MAX || wanted.intents.some(({ source }) => source?.from === "upload");
+        if (isOver || !(error instanceof HiddenFileError)) throw error;
+      }
+    }
+  };
+
+/** Adds ids, sorts the paths, and computes the digest that tells a repeated request from a reused request id (I5). */
+function toOperation({ asked, ...wanted }: Wanted, id: OperationId): Operation {
+  const intents = wanted.intents.toSorted(byPath);
+  const checks = (wanted.checks ?? []).toSorted(byPath);
+  return {
+    ...wanted,
+    id,
+    requestId: wanted.requestId || randomUUID(),
+    isRepeatable: wanted.requestId !== "",
+    requestSha256: requestSha256(intents, checks, asked),
+    intents,
+    checks,
+  };
+}
+
+const byPath = (left: { path: string }, right: { path: string }): number => (left.path < right.path ? -1 : 1);

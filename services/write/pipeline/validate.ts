@@ -1,0 +1,82 @@
+import { ArgumentInvalidError, PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
+import { eachOf } from "../../model/each.js";
+import type { Intent, Operation } from "../../model/operation-request.js";
+import { pathHash } from "../../model/path.js";
+import type { Batons } from "../../storage/protocol/batons.js";
+import { codeOf, NotPlainError, type Stat, type Volume } from "../../volume/volume.js";
+import type { Contents } from "./contents.js";
+import type { Plan } from "./plan.js";
+import { needsFile } from "./preconditions.js";
+
+const PARALLEL = 16;
+
+/** First stage: refuses what can be refused without a lease, cheapest first. Changes nothing. */
+export class Validate {
+  constructor(
+    private readonly volume: Volume,
+    private readonly batons: Batons,
+    private readonly contents: Contents | undefined,
+  ) {}
+
+  async run(operation: Operation): Promise<Plan> {
+    operation.signal.throwIfAborted();
+    checkDistinct(operation);
+    await eachOf(operation.intents, PARALLEL, (intent) => this.checkLive(intent, operation.validateOnly));
+    const { contents } = this;
+    if (contents) await eachOf(operation.intents, PARALLEL, (intent) => contents.checkSent(intent, operation));
+    return { operation } as Plan;
+  }
+
+  /**
+   * Refuses a path that is or leads through a symlink, mount or special file. None is ever followed, replaced or opened
+   * (I12).
+   *
+   * An obstacle may also be the result of an earlier call with the same request id, which must be answered with its
+   * first outcome (I5). So a path that was changed before is left to the stage `backup`, which looks up the id first.
+   * Only `validate_only` reports all obstacles here, and missing files, because it ends here.
+   */
+  private async checkLive(intent: Intent, isLastStage: boolean): Promise<void> {
+    const { path } = intent;
+    // The path has a baton, so it was changed before.
+    if (!isLastStage && this.batons.guess(pathHash(path))) return;
+    const needed = needsFile(intent) && isLastStage;
+    try {
+      const stats = await this.volume.peek(path);
+      if (!stats && needed) throw new PathNotFoundError({ path });
+      if (stats) checkType(intent, stats);
+      if (isLastStage) await this.volume.dryRun(path);
+    } catch (error) {
+      const obstacle = error instanceof NotPlainError ? new PathNotPlainError({ path, what: error.what }) : error;
+      if (obstacle instanceof PathNotPlainError) {
+        if (isLastStage || !(await this.batons.look(pathHash(path)))) throw obstacle;
+        return;
+      }
+      if (codeOf(error) !== "ENOENT") throw error;
+      if (needed) throw new PathNotFoundError({ path });
+    }
+  }
+}
+
+/** Throws PATH_INVALID unless the change fits what is there: only REMOVE_DIRECTORY is for a directory. */
+export function checkType({ path, kind }: Pick<Intent, "path" | "kind">, { type }: Stat): void {
+  // The preconditions refuse these, with ALREADY_EXISTS.
+  const isFree = kind === "MAKE_DIRECTORY" && (type === "directory" || type === "file");
+  const wanted = kind === "REMOVE_DIRECTORY" ? "directory" : "file";
+  if (type !== wanted && !isFree) throw new PathNotPlainError({ path, what: type });
+}
+
+/** Throws INVALID_ARGUMENT when an operation names a path twice, or changes both a file and a path below it. */
+function checkDistinct({ intents, checks }: Operation): void {
+  if (intents.length + checks.length === 1) return;
+  const files = new Set<string>();
+  const seen = new Set<string>();
+  for (const { path } of [...intents, ...checks]) {
+    if (seen.has(path)) throw new ArgumentInvalidError({ field: "path", problem: `${path} is named twice` });
+    seen.add(path);
+  }
+  for (const { path, kind } of intents) if (!kind.endsWith("_DIRECTORY")) files.add(path);
+  for (const { path } of intents)
+    for (let end = path.indexOf("/"); end !== -1; end = path.indexOf("/", end + 1))
+      if (files.has(path.slice(0, end)))
+        throw new ArgumentInvalidError({ field: "path", problem: `${path} lies below another path of the operation` });
+}

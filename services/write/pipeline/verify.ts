@@ -1,0 +1,37 @@
+import assert from "node:assert/strict";
+import { sameBytes } from "../../model/content.js";
+import { eachOf } from "../../model/each.js";
+import type { Contents } from "./contents.js";
+import type { LockedOperation } from "./locked-operation.js";
+import type { Staged, StagedFile } from "./staged.js";
+
+const PARALLEL = 4;
+
+declare const verified: unique symbol;
+
+/** Result of `verify`: the staged files hold what was received. */
+export interface Verified extends Staged {
+  readonly [verified]: true;
+}
+
+/** Fifth stage: compares what reads back from the staged files with what was received, and with the content rules. */
+export class Verify {
+  constructor(private readonly contents: Contents | undefined) {}
+
+  async run(locked: LockedOperation, staged: Staged): Promise<Verified> {
+    await eachOf(staged.files, PARALLEL, async (file) => {
+      if (!file) return;
+      await this.check(file);
+      if (this.contents) await this.contents.checkStaged(file, locked.plan.operation.signal);
+    });
+    locked.assertHeld();
+    return staged as Verified;
+  }
+
+  private async check({ handle, content, inspected }: StagedFile): Promise<void> {
+    const { stat, sha256 } = inspected ?? (await handle.inspect(content.sizeBytes));
+    assert.equal(stat.sizeBytes, content.sizeBytes, "the staged file has another size than what was received");
+    assert.equal(stat.mode, content.mode, "the staged file has another mode than asked for");
+    assert(sameBytes(sha256, content.sha256), "the staged file reads back other bytes than were received");
+  }
+}

@@ -1,0 +1,147 @@
+import { z } from "zod";
+import { OverloadedError } from "../../errors/index.js";
+import type { OperationId } from "../../model/operation.js";
+import { uploadName } from "../../storage/protocol/names.js";
+import { type Handle, type Name, succeeded, unless, type Volume } from "../../volume/volume.js";
+import { type KeptName, keptLeaf, outranks, parseKept, parseState, stateDraftLeaf, stateLeaf } from "./kept-name.js";
+
+/** The content of an upload's `.state` file, which says which bytes a later stream can trust. */
+const State = z.strictObject({
+  /** Identifies the start of the host on which the file was written. */
+  bootId: z.string(),
+  /** How many bytes, from the start, were flushed to the disk. */
+  syncedBytes: z.number().int().nonnegative(),
+});
+
+export interface TrustedUpload {
+  readonly name: KeptName;
+  /** How many bytes, from the start, are certain to be what the client sent. */
+  readonly trustedBytes: number;
+}
+
+/**
+ * Keeps the files of uploads that can be resumed. Several streams may write one upload at the same time, on several
+ * replicas, and some may be paused. So each stream has its own file, and the one with the highest name is the upload.
+ *
+ * Each stream creates its file before it looks for others, so of any two streams at least one sees the other. If the
+ * lower one sees the higher, it gives up. If the higher one sees the lower, it removes the lower's file, without which
+ * that stream cannot commit.
+ */
+export class KeptFiles {
+  constructor(
+    private readonly volume: Volume,
+    private readonly keptMax: number,
+  ) {}
+
+  /** Returns a name higher than all others of `key`. Throws when a new upload would exceed the limit. */
+  async next(key: string, operation: OperationId): Promise<KeptName> {
+    const all = await this.all();
+    const own = all.filter((name) => name.key === key);
+    if (own.length === 0 && all.length >= this.keptMax)
+      throw new OverloadedError({ what: "unfinished uploads", limit: this.keptMax });
+    return { key, generation: Math.max(0, ...own.map(({ generation }) => generation)) + 1, operation };
+  }
+
+  create(name: KeptName): Promise<Handle> {
+    return this.volume.create(this.control(keptLeaf(name)));
+  }
+
+  openRead(name: KeptName): Promise<Handle | undefined> {
+    return unless(["ENOENT"], this.volume.openRead(this.control(keptLeaf(name))));
+  }
+
+  async exists(name: KeptName): Promise<boolean> {
+    return (await this.volume.stat(this.control(keptLeaf(name)))) !== undefined;
+  }
+
+  /** Records how many bytes are durable. The rename makes a reader find the old state or the new one, never a part. */
+  async remember(name: KeptName, syncedBytes: number): Promise<void> {
+    const draft = this.control(stateDraftLeaf(name));
+    await succeeded(this.volume.unlink(draft), ["ENOENT"]);
+    await this.volume.createWith(draft, JSON.stringify({ bootId: this.volume.bootId, syncedBytes }), syncedBytes > 0);
+    await this.volume.rename(draft, this.control(stateLeaf(name)));
+  }
+
+  /** The file with the most trusted bytes; of several equal ones, the latest. */
+  async best(key: string): Promise<TrustedUpload | undefined> {
+    let best: TrustedUpload | undefined;
+    for (const name of await this.of(key)) {
+      const trustedBytes = await this.trustedBytes(name);
+      if (trustedBytes === 0) continue;
+      const more = trustedBytes - (best?.trustedBytes ?? 0);
+      if (!best || more > 0 || (more === 0 && outranks(name, best.name))) best = { name, trustedBytes };
+    }
+    return best;
+  }
+
+  /**
+   * After the death of a process, its host still has everything that it wrote. After a power cut, and on other hosts,
+   * only flushed bytes are certain. Without a readable state none are, because the file may be an unfinished copy.
+   */
+  private async trustedBytes(name: KeptName): Promise<number> {
+    const stats = await this.volume.stat(this.control(keptLeaf(name)));
+    const text = stats && (await this.volume.readSmall(this.control(stateLeaf(name))));
+    const state = text === undefined ? undefined : parse(text);
+    if (!stats || !state) return 0;
+    if (this.volume.kind === "local" && state.bootId === this.volume.bootId) return stats.sizeBytes;
+    return Math.min(stats.sizeBytes, state.syncedBytes);
+  }
+
+  /** Makes `name` the upload by removing all lower files of its key. Returns false when a higher one exists. */
+  async supersede(name: KeptName): Promise<boolean> {
+    const others = (await this.of(name.key)).filter(({ operation }) => operation !== name.operation);
+    if (others.some((other) => outranks(other, name))) return false;
+    for (const other of others) await this.remove(other);
+    return true;
+  }
+
+  /** Removes the bytes first. A state left alone is harmless; bytes without their state could not be resumed. */
+  async remove(name: KeptName): Promise<void> {
+    for (const leaf of [keptLeaf(name), stateLeaf(name), stateDraftLeaf(name)])
+      await succeeded(this.volume.unlink(this.control(leaf)), ["ENOENT"]);
+  }
+
+  /** Removes uploads that were last written before `beforeMs`. Returns how many. */
+  async removeOlder(beforeMs: number): Promise<number> {
+    let removed = 0;
+    for (const leaf of await this.leaves()) {
+      const name = parseKept(leaf) ?? parseState(leaf);
+      if (!name || (await this.changedMs(leaf)) >= beforeMs) continue;
+      if (parseKept(leaf)) {
+        await this.remove(name);
+        removed += 1;
+        // A state is removed only when its bytes are gone: that of a slow upload may be older than the last byte.
+      } else if (!(await this.exists(name))) await succeeded(this.volume.unlink(this.control(leaf)), ["ENOENT"]);
+    }
+    return removed;
+  }
+
+  private async changedMs(leaf: string): Promise<number> {
+    const stats = await this.volume.stat(this.control(leaf));
+    return stats ? Number(stats.mtimeNs / 1_000_000n) : Number.POSITIVE_INFINITY;
+  }
+
+  private async of(key: string): Promise<KeptName[]> {
+    return (await this.all()).filter((name) => name.key === key);
+  }
+
+  private async all(): Promise<KeptName[]> {
+    return (await this.leaves()).map(parseKept).filter((name) => name !== undefined);
+  }
+
+  private async leaves(): Promise<string[]> {
+    return (await this.volume.list(this.volume.control("uploads"))) ?? [];
+  }
+
+  private control(leaf: string): Name {
+    return this.volume.control(uploadName(leaf));
+  }
+}
+
+function parse(text: string): z.infer<typeof State> | undefined {
+  try {
+    return State.parse(JSON.parse(text));
+  } catch {
+    return undefined;
+  }
+}

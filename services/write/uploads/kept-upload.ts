@@ -1,0 +1,237 @@
+import { createHash, type Hash } from "node:crypto";
+import { SafeOperationError, UploadDiffersError, UploadOffsetError, UploadTakenOverError } from "../../errors/index.js";
+import type { OperationId } from "../../model/operation.js";
+import { readHandle } from "../../storage/objects/store.js";
+import { appendWithHoles } from "../../volume/holes.js";
+import { codeOf, type Handle, succeeded } from "../../volume/volume.js";
+import type { KeptFiles, TrustedUpload } from "./kept-files.js";
+import { type KeptName, keptLeaf } from "./kept-name.js";
+import { checkUploadBytes, type Received, type UploadLimits } from "./upload.js";
+
+/** Identifies an upload and the stream that receives it. */
+export interface KeptUploadFacts {
+  readonly key: string;
+  readonly operation: OperationId;
+  /** Only for error messages, like `uploadId`. */
+  readonly path: string;
+  readonly uploadId: string;
+}
+
+const COPY_BYTES = 1024 * 1024;
+const OPEN_ATTEMPTS_MAX = 10;
+
+/**
+ * Receives an upload that can be resumed: its bytes outlive the stream and the replica. Content that fits into a
+ * journal record stays in memory and is lost with the stream, because to keep it would cost more than to send it again.
+ *
+ * A stream that resumes never writes into the old stream's file. The old stream may belong to a paused replica that
+ * goes on writing later, even after the new one has published. So the new stream copies the trusted bytes into its own
+ * file and then removes the old name. Without that name the old stream cannot commit.
+ *
+ *     empty      nothing received; `takeOver` copies what an earlier stream left, if it left anything
+ *     in memory  up to `inlineBytesMax`; `write` adds bytes
+ *     in a file  `claim` has made the file; `write` adds bytes and flushes them from time to time
+ *     complete   `finish` hands the content to the pipeline; `drop` gives it up once it is committed
+ *
+ * Disposal removes the file after `drop` or a failed flush. Otherwise it stays for a later stream.
+ */
+export class KeptUpload implements AsyncDisposable {
+  private readonly digest: Hash = createHash("sha256");
+  private readonly small: Uint8Array[] = [];
+  private file: { readonly name: KeptName; readonly handle: Handle } | undefined;
+  private received = 0;
+  private syncedBytes = 0;
+  /** How many bytes there were when the last flush began. */
+  private flushedBytes = 0;
+  /** The flush under way. More bytes may be received meanwhile. */
+  private syncing: Promise<void> | undefined;
+  private due: number | undefined;
+  private worthKeeping = true;
+  private canSync = true;
+
+  constructor(
+    private readonly files: KeptFiles,
+    private readonly facts: KeptUploadFacts,
+    private readonly limits: UploadLimits,
+  ) {}
+
+  /** How many bytes are held, from the start. */
+  get sizeBytes(): number {
+    return this.received;
+  }
+
+  get isInFile(): boolean {
+    return this.file !== undefined;
+  }
+
+  /** Where the next chunk must begin. Undefined before the first chunk, which may begin at any byte that is held. */
+  get nextOffset(): number | undefined {
+    return this.due;
+  }
+
+  /** The bytes that are held. */
+  async *read(): AsyncGenerator<Uint8Array> {
+    yield* this.file ? readHandle(this.file.handle, 0, this.received) : this.small;
+  }
+
+  /** Takes over the bytes of an earlier stream, which cannot commit after that. */
+  async takeOver(signal: AbortSignal): Promise<void> {
+    for (let attempt = 0; attempt < OPEN_ATTEMPTS_MAX; attempt++) {
+      const held = await this.files.best(this.facts.key);
+      if (!held) return;
+      const source = await this.files.openRead(held.name);
+      if (!source) continue; // another stream took it over, or committed it, since it was listed
+      await using old = source;
+      await this.claim((handle) => this.copy(old, handle, held, signal));
+      return;
+    }
+    throw this.takenOver();
+  }
+
+  /** Makes a new file, fills it, then removes the older ones. In this order, so that the bytes always have a name. */
+  private async claim(fill: (handle: Handle) => Promise<void>): Promise<void> {
+    const name = await this.files.next(this.facts.key, this.facts.operation);
+    const handle = await this.files.create(name);
+    this.file = { name, handle };
+    try {
+      await fill(handle);
+      await this.remember(name, this.syncedBytes);
+      if (!(await this.files.supersede(name))) throw this.takenOver();
+    } catch (error) {
+      this.worthKeeping = false;
+      throw error;
+    }
+  }
+
+  private async copy(
+    source: Handle,
+    target: Handle,
+    { trustedBytes }: TrustedUpload,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const buffer = Buffer.allocUnsafe(Math.min(COPY_BYTES, trustedBytes));
+    while (this.received < trustedBytes) {
+      signal.throwIfAborted();
+      const part = buffer.subarray(0, Math.min(buffer.length, trustedBytes - this.received));
+      const read = await source.read(part, this.received);
+      if (read === 0) break;
+      await appendWithHoles(target, part.subarray(0, read), this.received);
+      this.digest.update(part.subarray(0, read));
+      this.received += read;
+    }
+    // The old file is removed next, so its durable bytes must be durable here first.
+    await target.sync();
+    this.syncedBytes = this.received;
+    this.flushedBytes = this.received;
+  }
+
+  /** Adds the bytes of a chunk that begins at `offset`. Bytes that are held already are compared and skipped. */
+  async write(chunk: Uint8Array, offset: number): Promise<void> {
+    if (offset > this.received) throw this.gap(offset);
+    const skip = Math.min(this.received - offset, chunk.length);
+    if (skip > 0) await this.compare(chunk.subarray(0, skip), offset);
+    await this.append(chunk.subarray(skip));
+    this.due = offset + chunk.length;
+  }
+
+  private async compare(bytes: Uint8Array, offset: number): Promise<void> {
+    const held = Buffer.allocUnsafe(bytes.length);
+    const read = (await this.file?.handle.read(held, offset)) ?? 0;
+    const { path, uploadId } = this.facts;
+    if (!held.subarray(0, read).equals(bytes)) throw new UploadDiffersError({ path, uploadId, offset });
+  }
+
+  private async append(bytes: Uint8Array): Promise<void> {
+    if (bytes.length === 0) return;
+    const end = this.received + bytes.length;
+    checkUploadBytes(end, this.limits);
+    if (!this.file && end > this.limits.inlineBytesMax)
+      await this.claim((handle) => handle.write(Buffer.concat(this.small.splice(0)), 0));
+    if (!this.file) this.small.push(bytes);
+    // Another thread writes the bytes while this one digests them. A failed write ends the stream, and with it the digest.
+    const written = this.file && appendWithHoles(this.file.handle, bytes, this.received);
+    this.digest.update(bytes);
+    await written?.catch((error: unknown) => {
+      // No flush after that: on a full volume it could fail as well, which would end this incarnation (I10).
+      this.canSync = false;
+      throw error;
+    });
+    this.received = end;
+    if (this.received - this.flushedBytes >= this.limits.uploadSyncBytes) await this.flush();
+  }
+
+  /** Starts a flush while more bytes are received. At most one flush runs at a time. */
+  private async flush(): Promise<void> {
+    await this.syncing;
+    this.flushedBytes = this.received;
+    this.syncing = this.sync();
+    this.syncing.catch(() => undefined); // the next call that awaits `syncing` gets the error
+  }
+
+  /** Flushes the file, so that a power cut loses little. Throws when another stream has taken over. */
+  private async sync(): Promise<void> {
+    if (!this.file) return;
+    const { received } = this;
+    if (!(await this.files.exists(this.file.name))) throw this.takenOver();
+    await this.file.handle.sync().catch((error: unknown) => {
+      // The bytes may be lost, and another flush could succeed all the same (I10). So they are not kept for resuming.
+      this.worthKeeping = false;
+      throw error;
+    });
+    await this.remember(this.file.name, received);
+    this.syncedBytes = received;
+  }
+
+  private async remember(name: KeptName, syncedBytes: number): Promise<void> {
+    // A missing file means that another stream took over: it also removes a state that is just being written.
+    if (!(await succeeded(this.files.remember(name, syncedBytes), ["ENOENT"]))) throw this.takenOver();
+  }
+
+  /** Ends the upload and returns its content. Throws when another stream has taken over. */
+  async finish(): Promise<Received> {
+    const sha256 = this.digest.digest();
+    if (!this.file) return { from: "bytes", bytes: Buffer.concat(this.small), sha256 };
+    await this.syncing;
+    if (!(await this.files.exists(this.file.name))) throw this.takenOver();
+    return { from: "upload", uploadId: keptLeaf(this.file.name), sizeBytes: this.received, sha256 };
+  }
+
+  /**
+   * Finds the error for a change that failed. When another stream removed the file's name at the last moment, the
+   * change fails on a missing file. The caller then gets LOCK_FENCED instead.
+   */
+  async explain(failure: unknown): Promise<unknown> {
+    const cause = failure instanceof SafeOperationError && failure.stage === "lock" ? failure.facts.cause : undefined;
+    if (!this.file || codeOf(cause) !== "ENOENT" || (await this.files.exists(this.file.name))) return failure;
+    return this.takenOver();
+  }
+
+  /** Marks the bytes as useless: they were committed, or are wrong. They are removed at the end. */
+  drop(): void {
+    this.worthKeeping = false;
+  }
+
+  /** The error for a chunk, or an end of the stream, that leaves a gap. */
+  gap(offset: number): UploadOffsetError {
+    return new UploadOffsetError({ path: this.facts.path, offset, uploadOffset: this.received });
+  }
+
+  private takenOver(): UploadTakenOverError {
+    return new UploadTakenOverError({ path: this.facts.path, uploadId: this.facts.uploadId });
+  }
+
+  /** Keeps the bytes for a later stream, unless they were dropped or another stream has taken over. Never throws. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    if (!this.file) return;
+    const { name, handle } = this.file;
+    await this.syncing?.catch(() => undefined); // a flush on a closed descriptor could reach another file
+    // A failure costs a later stream some bytes, or leaves a file for the cleaner. It does not concern this caller.
+    await this.putDown(name).catch(() => undefined);
+    await handle[Symbol.asyncDispose]();
+  }
+
+  private async putDown(name: KeptName): Promise<void> {
+    if (!this.worthKeeping || !(await this.files.exists(name))) await this.files.remove(name);
+    else if (this.canSync && this.received > this.syncedBytes) await this.sync();
+  }
+}

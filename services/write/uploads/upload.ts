@@ -1,0 +1,101 @@
+import { createHash, type Hash } from "node:crypto";
+import { LimitExceededError } from "../../errors/index.js";
+import type { Source } from "../../model/operation-request.js";
+import { uploadName } from "../../storage/protocol/names.js";
+import { appendWithHoles } from "../../volume/holes.js";
+import type { Handle, Volume } from "../../volume/volume.js";
+
+export interface UploadLimits {
+  readonly inlineBytesMax: number;
+  readonly uploadBytesMax: number;
+  readonly uploadSyncBytes: number;
+}
+
+/** The received content, in the form that the pipeline takes. */
+export type Received = Source & { readonly from: "bytes" | "upload" };
+
+/** Refuses what is larger than the upload limit. */
+export function checkUploadBytes(sizeBytes: number, { uploadBytesMax }: UploadLimits): void {
+  if (sizeBytes > uploadBytesMax)
+    throw new LimitExceededError({ field: "chunk", limit: `${uploadBytesMax} bytes in one file` });
+}
+
+/**
+ * Receives an upload before its operation begins, so that a slow client never holds a lease. Content that fits into a
+ * journal record stays in memory. Larger content goes to a file below `uploads/`, which becomes the staged file by a
+ * link.
+ */
+export class Upload implements AsyncDisposable {
+  private readonly digest: Hash = createHash("sha256");
+  private readonly small: Uint8Array[] = [];
+  private handle: Handle | undefined;
+  private received = 0;
+  /** How many bytes there were when the last flush began. */
+  private flushedBytes = 0;
+  private syncing: Promise<void> | undefined;
+
+  constructor(
+    private readonly volume: Volume,
+    private readonly uploadId: string,
+    private readonly limits: UploadLimits,
+  ) {}
+
+  get sizeBytes(): number {
+    return this.received;
+  }
+
+  get isInFile(): boolean {
+    return this.handle !== undefined;
+  }
+
+  async write(chunk: Uint8Array): Promise<void> {
+    // Empty chunks would be kept in memory without counting towards any limit (I14).
+    if (chunk.length === 0) return;
+    const end = this.received + chunk.length;
+    checkUploadBytes(end, this.limits);
+    if (!this.handle && end > this.limits.inlineBytesMax) {
+      this.handle = await this.volume.create(this.volume.control(uploadName(this.uploadId)));
+      await this.handle.write(Buffer.concat(this.small.splice(0)), 0);
+    }
+    if (!this.handle) this.small.push(chunk);
+    // Another thread writes the chunk while this one digests it.
+    const written = this.handle && appendWithHoles(this.handle, chunk, this.received);
+    this.digest.update(chunk);
+    await written;
+    this.received = end;
+    if (end - this.flushedBytes >= this.limits.uploadSyncBytes) await this.flush();
+  }
+
+  /**
+   * Keeps the disk busy while more bytes arrive, so that the flush under the lease has little left to do. Not on a network
+   * volume: a full one may tell only at a flush, and a failed flush ends the replica.
+   */
+  private async flush(): Promise<void> {
+    if (this.volume.kind !== "local") return;
+    await this.syncing;
+    this.flushedBytes = this.received;
+    this.syncing = this.handle?.sync();
+    this.syncing?.catch(() => undefined); // the next call that awaits `syncing` gets the error
+  }
+
+  /** Ends the upload and returns its content. */
+  async finish(): Promise<Received> {
+    const sha256 = this.digest.digest();
+    const { handle } = this;
+    if (!handle) return { from: "bytes", bytes: Buffer.concat(this.small), sha256 };
+    await this.syncing;
+    this.handle = undefined;
+    await handle[Symbol.asyncDispose]();
+    return { from: "upload", uploadId: this.uploadId, sizeBytes: this.received, sha256 };
+  }
+
+  /**
+   * Removes the file; the staged link to the same content stays. Never throws: the change has its outcome by now, and
+   * an error would hide that from the caller (I5). A file that cannot be removed goes when its incarnation is closed.
+   */
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.syncing?.catch(() => undefined); // a flush on a closed descriptor could reach another file
+    await this.handle?.[Symbol.asyncDispose]();
+    await this.volume.unlink(this.volume.control(uploadName(this.uploadId))).catch(() => undefined);
+  }
+}

@@ -1,0 +1,66 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setImmediate as turn } from "node:timers/promises";
+import { isVolumeLease } from "../../../services/locks/leases/entry.js";
+import type { Leases } from "../../../services/locks/leases/leases.js";
+import { Cleanup } from "../../support/cleanup.js";
+import { Dice } from "./dice.js";
+import { Replicas, start, until } from "./servers.js";
+import { wish } from "./wish.js";
+
+const LIMITS = { leaseMs: 120_000, leaseKeepMs: 60_000, volumeLeaseMs: 60_000, volumeLeaseAfterMs: 20 };
+
+let made = 0;
+
+/** Changes a new path in `directory`. Returns the kept tree from which it was lent, if it was. */
+async function change(leases: Leases, directory: string): Promise<string | undefined> {
+  const hold = await leases.acquire(wish(`${directory}/${made++}`, { isBrief: true }));
+  hold.release();
+  return isVolumeLease(hold.id) ? hold.entry.targets[0]?.path : undefined;
+}
+
+test("each replica keeps the widest tree in which it works alone, and gives up only one that is wanted", async (t) => {
+  const cleanup = Cleanup.of(t);
+  const replicas = await Replicas.start(cleanup, await start(cleanup, 1), 2, LIMITS);
+  const [one, other] = replicas.all as [Leases, Leases];
+  const round = async () => [
+    await change(one, "teams/a/x"),
+    await change(other, "teams/b/x"),
+    await change(one, "logs/x"),
+  ];
+  await until(async () => String(await round()) === "teams/a,teams/b,logs");
+  (await other.acquire(wish("teams/a/wanted"))).release();
+  assert.equal(await change(one, "logs/x"), "logs");
+  assert.equal(await change(one, "teams/a/x"), undefined);
+  await other.quiet(AbortSignal.timeout(30_000));
+  await until(async () => (await change(one, `new-${made}`)) === "");
+  await replicas.empty();
+});
+
+test("no path has two holders while kept trees come and go", async (t) => {
+  const cleanup = Cleanup.of(t);
+  const replicas = await Replicas.start(cleanup, await start(cleanup, 1), 3, {
+    ...LIMITS,
+    leaseKeepMs: 200,
+    leasesKeptMax: 0,
+    volumeLeaseAfterMs: 1,
+  });
+  const used = new Set<string>();
+  let fromTrees = 0;
+  const work = async (seed: number): Promise<void> => {
+    const dice = new Dice(seed);
+    for (let at = 0; at < 400; at++) {
+      const path = `t${dice.below(30) === 0 ? dice.below(3) : seed % 3}/d${dice.below(2)}/${dice.below(2)}`;
+      const hold = await (replicas.all[seed % 3] as Leases).acquire(wish(path, { isBrief: true }));
+      assert(!used.has(path), `${path} has two holders`);
+      used.add(path);
+      if (isVolumeLease(hold.id) && hold.entry.targets[0]?.path) fromTrees += 1;
+      await turn();
+      used.delete(path);
+      hold.release();
+    }
+  };
+  await Promise.all([1, 2, 3, 4, 5, 6, 7, 8, 9].map(work));
+  assert(fromTrees > 0);
+  await replicas.empty();
+});

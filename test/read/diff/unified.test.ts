@@ -1,0 +1,55 @@
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { readFile, writeFile } from "node:fs/promises";
+import { test } from "node:test";
+import fc from "fast-check";
+import { unified } from "../../../services/read/diff/unified.js";
+import { Cleanup } from "../../support/cleanup.js";
+import { tempDir } from "../../support/cli.js";
+
+const NO_LIMIT_MS = 60_000;
+const PATH = "my notes.txt";
+const diffOf = (base: Buffer | string, target: Buffer | string, searchMsMax = NO_LIMIT_MS) =>
+  unified({ path: PATH, base: Buffer.from(base), target: Buffer.from(target), contextLines: 3 }, searchMsMax);
+const utf16 = (text: string): Buffer => Buffer.from(`\ufeff${text}`, "utf16le");
+
+test("git turns the older side into the newer one by each diff, also when the search ran out of time", async (t) => {
+  const cwd = await tempDir(Cleanup.of(t));
+  const text = fc.string({
+    unit: fc.constantFrom("a\n", "ß", "\n", "\r\n", "\r", "\ufeff", "-- a\n", "\\ "),
+    maxLength: 30,
+  });
+  const kinds = new Set<boolean>();
+  const applies = fc.asyncProperty(text, text, fc.boolean(), async (base, target, isLate) => {
+    fc.pre(base !== target);
+    const { diff, isShortest } = diffOf(base, target, isLate ? -1 : NO_LIMIT_MS);
+    kinds.add(isShortest);
+    await writeFile(`${cwd}/${PATH}`, base);
+    execFileSync("git", ["-c", "core.autocrlf=false", "apply", "--whitespace=nowarn"], { cwd, input: diff });
+    assert.equal(await readFile(`${cwd}/${PATH}`, "utf8"), target);
+  });
+  await fc.assert(applies, { numRuns: Number(process.env.SAFEFILE_TEST_DIFFS ?? 100) });
+  assert.equal(kinds.size, 2);
+});
+
+test("differences that a person cannot see are named", () => {
+  assert.equal(diffOf("a\nb\n", "a\r\nb\r\n").note, "Only the line endings differ.");
+  assert.equal(diffOf("a\n", "\ufeffa\n").note, "Only the byte-order mark differs.");
+  assert.equal(diffOf("ä\n", utf16("ä\n")).note, "The encoding changed from UTF-8 to UTF-16LE. The text is the same.");
+  assert.equal(diffOf("a\n", "b\n").note, "");
+});
+
+test("UTF-16 is compared as text; other encodings are not guessed", () => {
+  assert.match(diffOf(utf16("ä\r\n").swap16(), utf16("ö\r\n").swap16()).diff, /\n-ä\r\n\+ö\r\n$/);
+  for (const other of [
+    Buffer.from("ä\n", "latin1"),
+    Buffer.from("a\n", "utf16le"),
+    Buffer.from("fffe000061000000", "hex"),
+  ])
+    assert.partialDeepStrictEqual(diffOf("a\n", other), { binary: true, diff: "" });
+});
+
+test("a long diff is cut behind a line", () => {
+  const { diff, truncated } = diffOf("", "€€€\n".repeat(200_000), -1);
+  assert(truncated && Buffer.byteLength(diff) <= 1024 * 1024 && diff.endsWith("\n+€€€\n"));
+});

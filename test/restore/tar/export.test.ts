@@ -1,0 +1,124 @@
+import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { appendFile, chown, mkdir, readdir, readFile, stat, symlink, utimes, writeFile } from "node:fs/promises";
+import { buffer } from "node:stream/consumers";
+import { after, test } from "node:test";
+import type { ExportOptions } from "@safefile/client";
+import { allOf } from "../../conformance/typescript/facts.js";
+import { Cleanup } from "../../support/cleanup.js";
+import { safefile, tempDir } from "../../support/cli.js";
+import { startWorld } from "../../support/world.js";
+import { factsOf, imported, tar } from "./archives.js";
+
+const cleanup = new Cleanup();
+after(() => cleanup.end());
+const { client, volume, replica } = await startWorld(cleanup);
+const cwd = await tempDir(cleanup);
+const run = (...args: string[]) => safefile(args, { address: replica.address, cwd });
+const write = (path: string, content: string | Buffer = path) => client.write(path, Buffer.from(content));
+const exported = async (path: string, options?: ExportOptions) => buffer(await client.exportTree(path, options));
+const namesIn = (archive: Buffer): string[] => tar(cwd, ["t"], archive).toString().trimEnd().split("\n");
+
+test("GNU tar unpacks a tree exactly, and its archive of that comes back with owners and attributes", async () => {
+  const isRoot = process.geteuid?.() === 0;
+  const setXattrs = { "a=b%3D": Buffer.from([0, 255, 10, 128]) };
+  await write(`t/${"ü".repeat(120)}/${"n".repeat(255)}`);
+  await write("t/a b/-日本語 🙂", randomBytes(700_000));
+  await write("t/a b.txt", "");
+  for (const path of ["t/a b.txt", "t/a b/-日本語 🙂"]) await client.setAttributes(path, { mode: 0o750, setXattrs });
+  await client.makeDirectory("t/empty", { mode: 0o700 });
+  await writeFile(`${volume}/t/outside`, "no revision");
+  if (isRoot) for (const name of ["outside", "empty"]) await chown(`${volume}/t/${name}`, 3_000_000, 7);
+
+  assert.equal((await run("export", "t", "-o", "t.tgz")).code, 0);
+  tar(cwd, ["xzpf", "t.tgz", "--xattrs"]);
+  assert.deepEqual(await factsOf(`${cwd}/t`, 1n), await factsOf(`${volume}/t`, 1n));
+
+  await imported(client, "back", tar(`${cwd}/t`, ["c", "--xattrs", "."]), { keepOwners: isRoot });
+  assert.deepEqual(await factsOf(`${volume}/back`), await factsOf(`${volume}/t`));
+  for (const name of ["a b.txt", "a b/-日本語 🙂", "outside", "empty"]) {
+    const { xattrs, uid, gid } = await client.stat(`t/${name}`);
+    assert.partialDeepStrictEqual(await client.stat(`back/${name}`), { xattrs, uid, gid });
+  }
+});
+
+test("an earlier state has what was deleted since, and nothing that came later", async () => {
+  await mkdir(`${volume}/p`);
+  await writeFile(`${volume}/p/outside`, "old");
+  await utimes(`${volume}/p/outside`, 1e9, 1e9);
+  await client.makeDirectory("p/gone/empty");
+  await write("p/gone/b");
+  const asOf = { operation: (await write("p/a", "then")).operationId };
+  await write("p/a", "now");
+  await client.remove("p/gone", { recursive: true });
+  await write("p/new");
+  await client.makeDirectory("p/later");
+  const { stdout } = await run("export", "p", "--as-of-operation", asOf.operation);
+  const archive = Buffer.from(stdout, "latin1");
+  assert.deepEqual(namesIn(archive), ["p/", "p/a", "p/gone/", "p/gone/b", "p/gone/empty/", "p/outside"]);
+  assert.equal(tar(cwd, ["xO", "p/a", "p/outside"], archive).toString(), "thenold");
+  assert.deepEqual(namesIn(await exported("p", { asOf, include: ["gone"], exclude: ["**/empty"] })), [
+    "p/",
+    "p/gone/",
+    "p/gone/b",
+  ]);
+  assert.deepEqual(namesIn(await exported("p/a")), ["p/a"]);
+  await assert.rejects(exported("p/new", { asOf }), { reason: "PATH_NOT_FOUND" });
+  await writeFile(`${volume}/p/outside`, "changed");
+  await assert.rejects(exported("p", { asOf }), /p\/outside was written by another program later/);
+});
+
+test("nothing is left out unless the caller allows it, and then it is named", async () => {
+  await write("s/a");
+  await symlink("a", `${volume}/s/link`);
+  await assert.rejects(client.exportTree("s"), /s\/link is a symbolic link/);
+  await writeFile(Buffer.from(`${volume}/s/caf\xe9`, "latin1"), "");
+  const { code, stdout, stderr } = await run("export", "s", "--allow-incomplete");
+  assert.deepEqual([code, namesIn(Buffer.from(stdout, "latin1"))], [7, ["s/", "s/a"]]);
+  assert.match(stderr, /caf\\xE9.*not UTF-8[\s\S]*s\/link is a symbolic link/);
+});
+
+test("GNU tar notices a stream that stops after any chunk", async () => {
+  await mkdir(`${volume}/c`);
+  // Entries without content fill whole blocks, so that chunks of a fixed size would end between them.
+  for (let at = 0; at < 700; at++) await writeFile(`${volume}/c/${at}`, "");
+  await write("c/z", randomBytes(600_000));
+  const chunks = await allOf(await client.exportTree("c"));
+  assert(chunks.length > 5);
+  assert.equal(namesIn(Buffer.concat(chunks)).length, 702);
+  for (let count = 1; count < chunks.length; count++)
+    assert.throws(() => namesIn(Buffer.concat(chunks.slice(0, count))), /Unexpected EOF/);
+});
+
+test("a file of another program that changes meanwhile ends the export", async () => {
+  await mkdir(`${volume}/o`);
+  // More than the connection holds, so the server is still in this file.
+  await writeFile(`${volume}/o/log`, Buffer.alloc(48 << 20));
+  const download = await client.exportTree("o");
+  await appendFile(`${volume}/o/log`, "more");
+  await assert.rejects(buffer(download), /o\/log has no revision, and was changed/);
+});
+
+test("a revision that retention has removed is not replaced by another", async () => {
+  await write("r/a", "then");
+  const asOf = { operation: (await write("r/b")).operationId };
+  for (const text of "234") await write("r/a", text);
+  await client.setRetention([{ path: "r", keepLast: 2 }]);
+  await client.applyRetention();
+  await assert.rejects(client.exportTree("r", { asOf }), { reason: "BACKUP_VERSION" });
+  const download = await client.exportTree("r", { asOf, allowIncomplete: true });
+  assert.deepEqual(download.warnings, ["r/a had a revision then that retention has removed"]);
+  assert.deepEqual(namesIn(await buffer(download)), ["r/", "r/b"]);
+});
+
+test("I9: a damaged content is never complete in an archive, and leaves no local file", async () => {
+  const { operationId } = await write("d/a", Buffer.alloc(600_000, "a"));
+  const objects = `${volume}/.safefile/objects`;
+  const object = `${objects}/${(await readdir(objects, { recursive: true })).find((name) => name.includes(`${operationId}.`))}`;
+  await writeFile(object, (await readFile(object)).fill("b", 5, 6));
+  const { code, stdout, stderr } = await run("export", "d");
+  assert.deepEqual([code, /is damaged/.test(stderr)], [1, true]);
+  assert.throws(() => namesIn(Buffer.from(stdout, "latin1")), /Unexpected EOF/);
+  assert.equal((await run("export", "d", "-o", "d.tgz")).code, 1);
+  await assert.rejects(stat(`${cwd}/d.tgz`), { code: "ENOENT" });
+});

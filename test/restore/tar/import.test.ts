@@ -1,0 +1,206 @@
+import assert from "node:assert/strict";
+import { hash, randomBytes } from "node:crypto";
+import { existsSync, readdirSync } from "node:fs";
+import { link, mkdir, readdir, readFile, symlink, truncate, writeFile } from "node:fs/promises";
+import { buffer } from "node:stream/consumers";
+import { after, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { gzipSync, zstdCompressSync } from "node:zlib";
+import { RestoreState, SafefileClient } from "@safefile/client";
+import { Cleanup } from "../../support/cleanup.js";
+import { jsonLines, safefile, tempDir } from "../../support/cli.js";
+import { ask } from "../../support/raw.js";
+import { startReplica } from "../../support/replica.js";
+import { connect, startWorld } from "../../support/world.js";
+import { recovery } from "../../system/bad-case.js";
+import { Guarded } from "../../system/guarded.js";
+import { archiveOf, ended, factsOf, imported, tar } from "./archives.js";
+
+const FILES = Number(process.env.SAFEFILE_TEST_IMPORT_FILES ?? 600);
+
+const cleanup = new Cleanup();
+after(() => cleanup.end());
+const { client, raw, volume, replica } = await startWorld(cleanup, { SAFEFILE_UPLOAD_BYTES_MAX: "4000000" });
+const spoolsIn = (root: string): string[] => readdirSync(`${root}/.safefile/imports`);
+
+async function until(holds: () => boolean): Promise<void> {
+  for (const endMs = Date.now() + 60_000; !holds(); await sleep(5)) assert(Date.now() < endMs, String(holds));
+}
+
+async function refused(archive: Uint8Array, message: RegExp): Promise<void> {
+  await assert.rejects(client.importTree("refused/in", archive), { message, outcome: "NOT_COMMITTED" });
+  assert(!existsSync(`${volume}/refused`));
+  await until(() => spoolsIn(volume).length === 0);
+}
+
+test("each format of GNU tar, plain or compressed, gives the tree that it was made of", async () => {
+  const tree = await tempDir(cleanup);
+  await mkdir(`${tree}/empty`, 0o750);
+  await writeFile(`${tree}/größe`, randomBytes(100_000), { mode: 0o600 });
+  await link(`${tree}/größe`, `${tree}/linked`);
+  const padded = (bytes: Buffer) => Buffer.concat([gzipSync(bytes), Buffer.alloc(600_000)]);
+  const halves = (pack: (bytes: Buffer) => Buffer) => (bytes: Buffer) =>
+    Buffer.concat([pack(bytes.subarray(0, 999)), pack(bytes.subarray(999))]);
+  const formats = {
+    v7: (bytes: Buffer) => bytes,
+    ustar: halves(gzipSync),
+    oldgnu: padded,
+    gnu: gzipSync,
+    pax: halves(zstdCompressSync),
+  };
+  for (const [format, pack] of Object.entries(formats)) {
+    const { failures } = await imported(client, format, pack(tar(tree, ["c", `--format=${format}`, "."])));
+    assert.deepEqual([failures, await factsOf(`${volume}/${format}`)], [[], await factsOf(tree)]);
+    // For all formats but the first: a file whose name, cut to the 100 bytes of a header, ends in a slash.
+    await mkdir(`${tree}/${"d".repeat(97)}`, { recursive: true });
+    await writeFile(`${tree}/${"d".repeat(97)}/long`, format);
+  }
+});
+
+test("the command imports from stdin as one job, which has a dry run, is made once, and can be undone", async () => {
+  await client.write("site/a", Buffer.from("before"), { mode: 0o600 });
+  const before = await factsOf(`${volume}/site`);
+  const stdin = gzipSync(
+    await archiveOf([
+      ["p/a", "first"],
+      ["/p/new/cafe\u0301", "b"],
+      ["p/a", "appended"],
+    ]),
+  );
+  const run = (...args: string[]) =>
+    safefile(["import", "-", "site", "--strip-components", "1", ...args], { address: replica.address, stdin });
+  assert.match((await run("--dry-run")).stdout, /site\/a\n/);
+  assert.deepEqual(await factsOf(`${volume}/site`), before);
+  const { code, stdout } = await run("--json", "--request-id", "once");
+  const restoreId = jsonLines(stdout)[0]?.restoreId as string;
+  assert.deepEqual(
+    [code, await readFile(`${volume}/site/a`, "utf8"), await readdir(`${volume}/site/new`)],
+    [0, "appended", ["caf\u00e9"]],
+  );
+  assert.equal(
+    (await client.importTree("site", stdin, { requestId: "once", stripComponents: 1 })).restoreId,
+    restoreId,
+  );
+  await assert.rejects(client.importTree("site", stdin, { requestId: "once" }), { reason: "REQUEST_ID_REUSED" });
+  await ended(client, await client.undo("", { restoreId }));
+  assert.deepEqual(await factsOf(`${volume}/site`), before);
+  await imported(client, "site", stdin, { stripComponents: 1, overwrite: "never" });
+  assert.equal(await readFile(`${volume}/site/a`, "utf8"), "before");
+});
+
+test("an archive that is cut off, damaged, too large or no tar changes nothing", async () => {
+  for (const name of "ab") await client.write(`source/${name}`, Buffer.from("sound content"));
+  const archive = await buffer(await client.exportTree("source"));
+  for (let end = 512; end <= archive.length - 1024; end += 256) await refused(archive.subarray(0, end), /cut off/);
+  await refused(gzipSync(archive).subarray(0, -3), /cut off/);
+  await refused(zstdCompressSync(archive).subarray(0, -20), /cut off/);
+  const spoiled = (at: number) => Buffer.from(archive).fill("X", at, at + 1);
+  await refused(spoiled(archive.lastIndexOf("sound")), /source\/b do not match the digest/);
+  await refused(spoiled(1030), /a header is not valid/);
+  await refused(spoiled(512), /extended header is not valid/);
+  await refused(Buffer.concat([archive, archive]), /behind its end mark/);
+  await refused(gzipSync(await archiveOf([["a", "a".repeat(5e6)]])), /4000000 unpacked bytes/);
+  await refused(Buffer.from("PK\x03\x04"), /zip format/);
+  await refused(Buffer.alloc(3e6, "<html>"), /not in the tar format/);
+  await refused(Buffer.alloc(0), /is empty/);
+  await refused(Buffer.alloc(1024), /no file or directory/);
+});
+
+test("only a trailer with the right digest starts the job", async () => {
+  const plain = await archiveOf([["a", "a"]]);
+  for (const data of [plain, gzipSync(plain), zstdCompressSync(plain)]) {
+    const parts = [
+      { case: "header", value: { path: "refused" } },
+      { case: "chunk", value: { data } },
+    ] as const;
+    const trailer = {
+      case: "trailer",
+      value: { sha256: hash("sha256", "other", "buffer"), sizeBytes: BigInt(data.length) },
+    } as const;
+    for (const [sent, message] of [
+      [parts, /trailer must follow/],
+      [[...parts, trailer], /trailer.sha256/],
+    ] as const)
+      assert.match((await raw.send(ask(recovery.importTree, ...sent.map((part) => ({ part }))))).message, message);
+  }
+});
+
+test("I12: entries that are no plain files below the directory are refused, or left out and named", async () => {
+  const names = {
+    "../up": /component \.\./,
+    ".safefile/format": /reserved/,
+    "a\x1b[2J": /"a\\u\{1B\}\[2J"/,
+    "é/in": /as a file/,
+    "e\u0301": /another Unicode spelling/,
+    ".": /has no name/,
+  };
+  for (const [name, message] of Object.entries(names))
+    await refused(
+      await archiveOf([
+        ["é", ""],
+        [name, ""],
+      ]),
+      message,
+    );
+  const tree = await tempDir(cleanup);
+  await writeFile(`${tree}/holes`, "");
+  await truncate(`${tree}/holes`, 1e6);
+  for (const format of ["gnu", "pax"])
+    await refused(tar(tree, ["cS", `--format=${format}`, "holes"]), /"holes" as a sparse file/);
+  await symlink("holes", `${tree}/link`);
+  await refused(tar(tree, ["c", "."]), /"\.\/link" is a symbolic link/);
+  await writeFile(Buffer.from(`${tree}/caf\xe9`, "latin1"), "");
+  const stdin = tar(tree, ["c", "--sort=name", "."]);
+  const { code, stderr } = await safefile(["import", "-", "some", "--allow-incomplete"], {
+    address: replica.address,
+    stdin,
+  });
+  assert.deepEqual([code, await readdir(`${volume}/some`)], [7, ["holes"]]);
+  assert.match(stderr, /not UTF-8\n.*link" is a symbolic link/);
+});
+
+test("another replica finishes the import of a killed one, and removes an archive that was half received", async (t) => {
+  const cleanup = Cleanup.of(t);
+  const { client, volume, redis, replica } = await startWorld(cleanup);
+  const files = Array.from({ length: FILES }, (_, at) => [`f${at}`, `content ${at}`] as const);
+  const archive = await archiveOf(files);
+  async function* half() {
+    yield archive.subarray(0, 300_000);
+    await new Promise(() => undefined);
+  }
+  const broken = assert.rejects(client.importTree("half", half()), { outcome: "NOT_COMMITTED" });
+  const job = await client.importTree("t", archive);
+  await until(
+    () => spoolsIn(volume).length === 2 && existsSync(`${volume}/t`) && readdirSync(`${volume}/t`).length > 0,
+  );
+  await replica.kill();
+  await broken;
+  const next = await startReplica({ cleanup, volume, redis: [redis.url] });
+  const { progress, takeovers } = await ended(connect(cleanup, next).client, job);
+  assert.deepEqual([progress?.state, takeovers], [RestoreState.SUCCEEDED, 1]);
+  for (const [name, text] of files) assert.equal(await readFile(`${volume}/t/${name}`, "utf8"), text);
+  await until(() => spoolsIn(volume).length === 0);
+  assert(!existsSync(`${volume}/half`));
+});
+
+test("policies and content rules hold for archives", async (t) => {
+  const cleanup = Cleanup.of(t);
+  const rules = `permit (principal, action, resource in Safefile::Path::"team");
+    forbid (principal, action, resource in Safefile::Path::"team/secret");`;
+  const guarded = await Guarded.prepare(cleanup, rules, { member: [] });
+  const contentRulesFile = `${await tempDir(cleanup)}/rules.yaml`;
+  await writeFile(contentRulesFile, 'rules: [{ name: json, paths: ["**/*.json"], format: json }]');
+  using member = new SafefileClient({ address: (await guarded.start({ contentRulesFile })).address, token: "member" });
+  const archive = await archiveOf([
+    ["good.json", "{}"],
+    ["bad.json", "{"],
+    ["large.json", "{".padEnd(100_000)],
+  ]);
+  const denied = { reason: "PERMISSION_DENIED" };
+  await assert.rejects(member.exportTree("team"), denied);
+  await assert.rejects(member.importTree("team", archive), denied);
+  await assert.rejects(member.importTree("team/own", archive, { keepOwners: true }), denied);
+  const { failures } = await imported(member, "team/own", archive);
+  assert.deepEqual(failures.map(({ path }) => path).sort(), ["team/own/bad.json", "team/own/large.json"]);
+  assert.deepEqual(await readdir(`${guarded.volume}/team/own`), ["good.json"]);
+});

@@ -1,0 +1,27 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { forbiddenImports } from "../../scripts/layers/imports.js";
+
+test("an import of a higher layer is found in each of its forms", () => {
+  const above = '"../../index/redis/index.js";';
+  for (const source of [
+    `import { Index } from ${above}`,
+    `import type { Index } from ${above}`,
+    `import {\n  Index,\n  type Known,\n} from ${above}`,
+    `export * from ${above}`,
+    `import ${above}`,
+    `const { Index } = await import(\n  ${above.replace(";", ");")}`,
+  ])
+    assert.match(forbiddenImports("storage/protocol/a.ts", source).join(), /may not import index\/redis/, source);
+});
+
+test("a folder may import itself and what is below it, but neither a neighbour nor a door of another", () => {
+  const of = (file: string, name: string) => forbiddenImports(file, `import { a } from "${name}";`).length;
+  assert.equal(of("storage/protocol/lane/a.ts", "../batons.js"), 0);
+  assert.equal(of("storage/protocol/a.ts", "../journal/journals.js"), 0);
+  assert.equal(of("storage/recovery/a.ts", "../../redis/servers.js"), 1);
+  assert.equal(of("volume/a.ts", "node:fs/promises"), 0);
+  assert.equal(of("write/pipeline/a.ts", "node:fs/promises"), 1);
+  assert.equal(of("volume-like/a.ts", "node:path"), 1);
+  assert.equal(of("volume/a.ts", "../../test/support/core.js"), 1);
+});

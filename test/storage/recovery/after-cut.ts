@@ -1,0 +1,17 @@
+import type { TestContext } from "node:test";
+import { type Core, type CoreOptions, World } from "../../support/core.js";
+import { ForgetfulDisk } from "./copy.js";
+
+/**
+ * A core on a disk that loses unsynced names and contents, and a function that starts cores on what a power cut left.
+ */
+export async function beforeCut(t: TestContext, options: CoreOptions = {}) {
+  const world = await World.start(t);
+  const disk = new ForgetfulDisk(world.root);
+  world.cleanup.defer(() => disk.remove());
+  const core = await world.core({ ...options, tamper: { ...disk.tamper, ...options.tamper } });
+  await core.replay.runIfNeeded();
+  disk.sync();
+  const found = (root: string, more: CoreOptions = {}): Promise<Core> => world.on(root).core(more);
+  return { world, disk, core, found };
+}

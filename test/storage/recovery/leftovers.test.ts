@@ -1,0 +1,116 @@
+/** What a dead incarnation may leave behind, and what prevents a survivor from closing it. */
+import assert from "node:assert/strict";
+import { mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
+import path from "node:path";
+import { type TestContext, test } from "node:test";
+import { type FilePath, pathHash } from "../../../services/model/path.js";
+import { type CoreOptions, ioError, toWrite, World } from "../../support/core.js";
+
+const read = (root: string, file: string): Promise<string> => readFile(path.join(root, file), "utf8");
+const inControl = (world: World, ...names: string[]): string => path.join(world.root, ".safefile", ...names);
+
+/** A replica that dies after a change of several files has committed and before any file is published. */
+async function decided(t: TestContext, options: CoreOptions = {}) {
+  const world = await World.start(t);
+  const died = Promise.withResolvers<void>();
+  const dead = await world.core({
+    ...options,
+    tamper: {
+      rename: async (real, source, target) => {
+        if (source.at.includes("/committed/") || /committed\/[^/]+\/w/.test(source.at)) {
+          died.resolve();
+          await new Promise<void>(() => undefined);
+        }
+        await real.rename(source, target);
+      },
+    },
+  });
+  void dead.changeAll([toWrite("a", "a"), toWrite("b", "b")]).catch(() => undefined);
+  await died.promise;
+  return { world, dead };
+}
+
+test("I17: a survivor publishes a committed change of several files and closes the dead replica", async (t) => {
+  const { world, dead } = await decided(t);
+  assert.equal(await dead.survivor.closeOwn(), false, "one that has something left must not close itself");
+  const survivor = await world.core();
+  // Names that belong to no operation stay.
+  await writeFile(inControl(world, "committed", "notes"), "x");
+  await survivor.survivor.end(dead.incarnation.id);
+  assert.deepEqual([await read(world.root, "a"), await read(world.root, "b")], ["a", "b"]);
+  assert.deepEqual(await readdir(inControl(world, "committed")), ["notes"]);
+  assert((await readdir(inControl(world, "closed"))).includes(dead.incarnation.id));
+});
+
+test("I7: an incarnation closes itself only when it has left no staged name", async (t) => {
+  const world = await World.start(t);
+  const core = await world.core();
+  const left = inControl(world, "staging", core.incarnation.id, core.incarnation.nextOperation());
+  await writeFile(left, "");
+  assert.equal(await core.survivor.closeOwn(), false);
+  assert.deepEqual(await readdir(inControl(world, "closed")), []);
+  await rm(left);
+  assert.equal(await core.survivor.closeOwn(), true);
+  assert.deepEqual(await readdir(inControl(world, "closed")), [core.incarnation.id]);
+});
+
+test("I7: an incarnation is not closed while its staging directory is not empty or cannot be removed", async (t) => {
+  const world = await World.start(t);
+  const dead = await world.core();
+  await dead.write("f", "one");
+  for (const [code, expected] of [
+    ["ENOTEMPTY", /does not become empty/],
+    ["EIO", { code: "EIO" }],
+  ] as const) {
+    const survivor = await world.core({
+      tamper: {
+        removeDirectory: async (real, name) => {
+          if (name.at.includes(dead.incarnation.id)) throw ioError(code);
+          await real.removeDirectory(name);
+        },
+      },
+    });
+    await assert.rejects(survivor.survivor.end(dead.incarnation.id), expected);
+    assert.deepEqual(await readdir(inControl(world, "closed")), []);
+  }
+});
+
+test("I7: a survivor completes the births of batons that a dead replica left at any step, and leaves other files alone", async (t) => {
+  const world = await World.start(t);
+  const dead = await world.core();
+  const birth = (name: string) => `${dead.incarnation.nextOperation()}.${pathHash(name as FilePath)}`;
+  const [announced, second] = [birth("announced"), birth("second")];
+  const foreign = [`${dead.incarnation.id}.notes`, `${dead.incarnation.id}.7.short`];
+  for (const name of foreign) await writeFile(inControl(world, "births", name), "x");
+  await writeFile(inControl(world, "births", announced), `births/${announced}`);
+  // Another replica had begun to create the same baton and was faster, but has not finished either.
+  const rival = await world.core();
+  const faster = `${rival.incarnation.nextOperation()}.${pathHash("second" as FilePath)}`;
+  const hash = pathHash("second" as FilePath);
+  const directory = inControl(world, "batons", hash.slice(0, 2), hash.slice(2, 4));
+  await mkdir(directory, { recursive: true });
+  await writeFile(inControl(world, "births", second), `births/${second}`);
+  await writeFile(inControl(world, "births", faster), `births/${faster}`);
+  await writeFile(path.join(directory, `${hash}.born`), `births/${faster}`);
+  const gone = birth("gone");
+  await writeFile(inControl(world, "births", gone), `births/${gone}`);
+  // The file of this birth is still empty, and it vanishes before the survivor can write the name into it.
+  const vanished = birth("vanished");
+  await writeFile(inControl(world, "births", vanished), "");
+  const survivor = await world.core({
+    tamper: {
+      openWrite: async (real, name) => {
+        if (name.at.endsWith(vanished)) await rm(inControl(world, "births", vanished));
+        return await real.openWrite(name);
+      },
+      readSmall: async (real, name) => {
+        if (name.at.endsWith(gone)) await rm(inControl(world, "births", gone), { force: true });
+        return await real.readSmall(name);
+      },
+    },
+  });
+  await survivor.survivor.end(dead.incarnation.id);
+  assert.deepEqual((await readdir(inControl(world, "births"))).sort(), [...foreign].sort());
+  for (const name of ["announced", "second", "gone", "vanished"])
+    assert.equal((await survivor.write(name, "one")).record?.changes[0]?.revision, 1, name);
+});

@@ -1,0 +1,95 @@
+import assert from "node:assert/strict";
+import { readFile } from "node:fs/promises";
+import { after, test } from "node:test";
+import { NamedFileError } from "../../../services/config/named-files.js";
+import { Cleanup } from "../../support/cleanup.js";
+import { openRules, type RuleFiles } from "./ruled.js";
+
+const cleanup = new Cleanup();
+after(() => cleanup.end());
+
+const rule = (...lines: string[]) => ({ "rules.yaml": `rules:\n  - ${["name: a", ...lines].join("\n    ")}\n` });
+const at = (glob: string) => rule(`paths: ${glob}`, "format: json");
+const withSchema = (schema: string | object) => ({
+  ...rule("paths: a", "format: json", "schema: s.json"),
+  "s.json": schema,
+});
+
+const REFUSED: readonly [RuleFiles, RegExp][] = [
+  [{}, /rules.yaml does not exist/],
+  [{ "rules.yaml": "" }, /for none, write rules: \[\]/],
+  [{ "rules.yaml": Buffer.from(at("grüße")["rules.yaml"], "latin1") }, /line 3: .*Windows-1252/],
+  [rule("paths: a"), /line 2: the rule checks nothing/],
+  [rule("paths: a", "format: json", "maxSize: 1"), /line 5: maxSize is no known field/],
+  [rule("paths: a", "sizeBytesMax: 1.000"), /line 4: sizeBytesMax must be a whole number/],
+  [rule("paths: a", "sizeBytesMax:"), /line 4: sizeBytesMax must be a whole number/],
+  [rule("paths: a", "mediaTypes: [text/plain]"), /line 4: .*for text, use format/],
+  [rule("paths: a", "schema: s.json"), /line 4: schema needs format/],
+  [at("**/*.json"), /needs quotation marks/],
+  [at('"*.json"'), /line 3: paths is ambiguous/],
+  [at("conf/**.json"), /line 3: .*between slashes/],
+  [at('"!conf"'), /under except/],
+  [at("./conf"), /can never match/],
+  [at("cafe\u0301"), /can never match.*NFC/],
+  [at("conf\\app"), /backslash/],
+  [at("conf\\*.json"), /backslash/],
+  [withSchema("{\n,}"), /s.json: line 2/],
+  [withSchema({ type: "text" }), /s.json: schema is invalid/],
+  [withSchema({ $schema: "http://json-schema.org/draft-04/schema#" }), /only the drafts/],
+  [withSchema({ $ref: "#/$defs/none" }), /can't resolve reference/],
+  [withSchema({ $ref: "other.json" }), /other.json does not exist/],
+  [withSchema({ $ref: "https://schemas.invalid/a.json" }), /is not fetched/],
+];
+for (const [files, says] of REFUSED)
+  test(`rules are refused: ${says.source}`, () =>
+    assert.rejects(openRules(cleanup, files), (error) => error instanceof NamedFileError && says.test(error.message)));
+
+test("globs select what they say, in a file as Windows saves it", async () => {
+  const globs = '["**/*.{yml,yaml}", /*.json, conf/, reports (old)/*.txt, c++, 007, grüße]';
+  const text = rule(`paths: ${globs}`, "except: conf/tmp", "format: UTF-8")["rules.yaml"].replaceAll("\n", "\r\n");
+  const { rules } = await openRules(cleanup, { "rules.yaml": Buffer.from(`\ufeff${text}`, "utf16le") });
+  const ruled = [
+    "a.yml",
+    ".a/.b.yaml",
+    "a.json",
+    "conf",
+    "conf/.a/b",
+    "reports (old)/a.txt",
+    "c++/a",
+    "007/a",
+    "grüße",
+  ];
+  for (const path of ruled) assert.ok(rules.at(path), path);
+  for (const path of ["a/b.json", "conf/tmp/a.yml", "config", "7/a", "cc/a", "a.YML"]) assert.ok(!rules.at(path), path);
+});
+
+for (const head of [
+  { $async: true },
+  { $id: "https://schemas.invalid/v1/s.json", $schema: "http://json-schema.org/draft-07/schema#" },
+])
+  test(`a schema finds the files beside it: ${JSON.stringify(head)}`, async () => {
+    const { verdict } = await openRules(cleanup, {
+      ...withSchema({ ...head, items: { $ref: "parts/common.yaml#/definitions/port" } }),
+      "parts/common.yaml": "definitions: { port: { $ref: ../whole%20number.json } }",
+      "whole number.json": '\ufeff{"type": "integer"}',
+    });
+    assert.equal(await verdict("a", "[1]"), "passed");
+    assert.equal(await verdict("a", "[1.5]"), "schema 1 /0 must be integer");
+  });
+
+test("a changed schema is in force, also for a content that was checked before, and a broken one is not", async () => {
+  const { verdict, replace, seen } = await openRules(cleanup, withSchema({ maximum: 5 }));
+  assert.equal(await verdict("a", "4"), "passed");
+  await replace({ "s.json": { maximum: 3 } });
+  assert.match(await verdict("a", "4"), /must be <= 3/);
+  await replace({ "s.json": "{" });
+  assert.match(seen.refused.join(), /s.json: line 1/);
+  assert.match(await verdict("a", "5"), /must be <= 3/);
+});
+
+test("the rules on the page are valid, and reject what it shows", async () => {
+  const page = await readFile(new URL("../../../../docs/content-rules.md", import.meta.url), "utf8");
+  const block = (language: string) => page.split(`\`\`\`${language}\n`)[1]!.split("```")[0]!;
+  const { verdict } = await openRules(cleanup, { "rules.yaml": block("yaml"), "service.schema.json": block("json") });
+  assert.equal(await verdict("conf/web.yaml", "name: web\nport: http\n"), "schema 2 /port must be integer");
+});
