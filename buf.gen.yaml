@@ -7,12 +7,12 @@ inputs:
   - directory: .
     exclude_paths: [third_party/googleapis/google/rpc/code.proto]
 plugins:
-  # The server: the API, google/rpc, and what is on disk.
+  # What is on disk. Only the server has it.
   - local: protoc-gen-es
     out: services/gen
     opt: [target=ts, import_extension=js]
-    include_imports: true
-  # The TypeScript client: the API and google/rpc. What is on disk is never shipped.
+    types: [safefile.storage.v1]
+  # The API and google/rpc. Server and console import them from here, as `#gen/*` and `#rpc/*`.
   - local: protoc-gen-es
     out: clients/typescript/src/gen
     opt: [target=ts, import_extension=js]

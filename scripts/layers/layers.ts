@@ -28,7 +28,7 @@ export const LAYERS: readonly (readonly string[])[] = [
 
 /** The outside world has one door each: only these folders and files may import a module whose name matches. */
 export const DOORS: readonly { readonly module: RegExp; readonly through: readonly string[] }[] = [
-  { module: /^(@grpc\/|grpc-health-check$)|\/gen\/safefile\/v1\//, through: ["api"] },
+  { module: /^(@grpc\/|grpc-health-check$)|^#(gen|rpc)\//, through: ["api"] },
   { module: /^@opentelemetry\//, through: ["monitoring/telemetry"] },
   { module: /^ioredis$/, through: ["redis", "locks/leases", "index/redis"] },
   { module: /^redlock$/, through: ["locks/leases"] },

@@ -17,6 +17,13 @@ const modulesIn = (sources: string): string[] =>
     /(?<!\.test|\.d)\.ts$/.test(file),
   );
 
+/** Points the imports of the TypeScript client and of its generated messages to the directory `client`. */
+const withClientAt = (client: string, code: string): string =>
+  code
+    .replaceAll('"@safefile/client"', `"${client}/index.js"`)
+    .replaceAll('"#gen/', `"${client}/gen/safefile/v1/`)
+    .replaceAll('"#rpc/', `"${client}/gen/google/rpc/`);
+
 /** Writes the code of a package below its directory `into`. */
 export function writeContents(name: NpmPackage, into: string): void {
   const lib = path.join(into, "lib");
@@ -24,10 +31,10 @@ export function writeContents(name: NpmPackage, into: string): void {
     for (const file of modules.map((source) => source.replace(/\.ts$/, extension))) {
       const target = path.join(into, to, file);
       // The command carries its own client, so that npm never asks a registry for a package of that name.
-      const client = path.relative(path.dirname(target), path.join(lib, "client/index.js"));
+      const client = path.relative(path.dirname(target), path.join(lib, "client"));
       const code = readSource(path.join(from, file)).replace(/^\/\/# sourceMappingURL=.*$/m, "");
       mkdirSync(path.dirname(target), { recursive: true });
-      writeFileSync(target, name === "client" ? code : code.replaceAll('"@safefile/client"', `"${client}"`));
+      writeFileSync(target, name === "client" ? code : withClientAt(client, code));
     }
   };
   const client = modulesIn("clients/typescript/src");

@@ -1,5 +1,5 @@
+import type { MutationResult } from "#gen/common_pb.js";
 import { ContentRejectedError, LockLostError, type SafeOperationError } from "../errors/index.js";
-import type { MutationResult } from "../gen/safefile/v1/common_pb.js";
 import type { ClientLocks } from "../locks/client-locks/client-locks.js";
 import { endedUnder } from "../locks/client-locks/ended.js";
 import type { Leases } from "../locks/leases/leases.js";

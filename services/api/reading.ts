@@ -1,13 +1,8 @@
 import { createHash, type Hash, hash } from "node:crypto";
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { crc32c } from "@node-rs/crc32";
+import { type ContentChunk, type ContentHeader, ContentHeaderSchema, type ContentTrailer } from "#gen/common_pb.js";
 import { meaningOf, OverloadedError, RevisionCorruptError } from "../errors/index.js";
-import {
-  type ContentChunk,
-  type ContentHeader,
-  ContentHeaderSchema,
-  type ContentTrailer,
-} from "../gen/safefile/v1/common_pb.js";
 import { sameBytes } from "../model/content.js";
 import type { FileInfo } from "../model/file-info.js";
 import type { FilePath } from "../model/path.js";

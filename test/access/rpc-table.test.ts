@@ -9,9 +9,9 @@ import {
   toJsonString,
 } from "@bufbuild/protobuf";
 import { type ReflectMessage, reflect } from "@bufbuild/protobuf/reflect";
+import { LockScope } from "#gen/lock_service_pb.js";
 import { type Need, type Row, RPC_TABLE } from "../../services/access/rpc-table.js";
 import { SERVICES } from "../../services/api/grpc/server.js";
-import { LockScope } from "../../services/gen/safefile/v1/lock_service_pb.js";
 
 const rowOf = ({ parent, localName }: DescMethod): Row<Message> | undefined =>
   (RPC_TABLE as Readonly<Record<string, Readonly<Record<string, Row<never>>>>>)[parent.typeName]?.[

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create, fromBinary } from "@bufbuild/protobuf";
+import { ReadFileResponseSchema } from "#gen/file_ops_service_pb.js";
+import { ReadRevisionResponseSchema } from "#gen/recovery_service_pb.js";
 import { encoderOf } from "../../services/api/grpc/chunk-frame.js";
-import { ReadFileResponseSchema } from "../../services/gen/safefile/v1/file_ops_service_pb.js";
-import { ReadRevisionResponseSchema } from "../../services/gen/safefile/v1/recovery_service_pb.js";
 
 test("a chunk encoded by hand decodes to the same message", () => {
   for (const schema of [ReadFileResponseSchema, ReadRevisionResponseSchema]) {

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { gzipSync } from "node:zlib";
 import { create, toBinary } from "@bufbuild/protobuf";
 import { status as Code } from "@grpc/grpc-js";
-import { StatFileRequestSchema } from "../../services/gen/safefile/v1/file_ops_service_pb.js";
+import { StatFileRequestSchema } from "#gen/file_ops_service_pb.js";
 import { Cleanup } from "../support/cleanup.js";
 import { startWorld } from "../support/world.js";
 

@@ -1,6 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
+import {
+  DeleteFileRequestSchema,
+  FileOpsService,
+  UploadFileRequestSchema,
+  WriteFileRequestSchema,
+} from "#gen/file_ops_service_pb.js";
 import { NO_NAME } from "../../services/access/caller.js";
 import { readRules } from "../../services/access/policy-rules.js";
 import { Policies } from "../../services/access/policy-set.js";
@@ -14,12 +20,6 @@ import {
   LockTimeoutError,
   type SafeOperationError,
 } from "../../services/errors/index.js";
-import {
-  DeleteFileRequestSchema,
-  FileOpsService,
-  UploadFileRequestSchema,
-  WriteFileRequestSchema,
-} from "../../services/gen/safefile/v1/file_ops_service_pb.js";
 
 const permit = (action: string, place: string, when = "") =>
   `permit (principal, action == Safefile::Action::"${action}", resource in Safefile::Path::"${place}") ${when};`;

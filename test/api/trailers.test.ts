@@ -3,11 +3,11 @@ import { after, before, test } from "node:test";
 import { fromBinary } from "@bufbuild/protobuf";
 import { anyUnpack } from "@bufbuild/protobuf/wkt";
 import * as grpc from "@grpc/grpc-js";
+import { type ErrorInfo, ErrorInfoSchema } from "#rpc/error_details_pb.js";
+import { StatusSchema } from "#rpc/status_pb.js";
 import { toServiceError } from "../../services/api/grpc/status.js";
 import * as errors from "../../services/errors/index.js";
 import { SafeOperationError } from "../../services/errors/index.js";
-import { type ErrorInfo, ErrorInfoSchema } from "../../services/gen/google/rpc/error_details_pb.js";
-import { StatusSchema } from "../../services/gen/google/rpc/status_pb.js";
 import { bareCall } from "./bare-call.js";
 
 /** The limit that Java and Python clients have for all trailers together. */

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create, toBinary } from "@bufbuild/protobuf";
+import { GetWaitGraphResponseSchema } from "#gen/lock_service_pb.js";
 import { toGraph } from "../../services/api/locks/get-wait-graph.js";
-import { GetWaitGraphResponseSchema } from "../../services/gen/safefile/v1/lock_service_pb.js";
 import type { Edge, Party, WaitGraph } from "../../services/locks/deadlocks/graph.js";
 import type { LeaseId } from "../../services/model/operation.js";
 import type { FilePath } from "../../services/model/path.js";

@@ -5,7 +5,7 @@ import path from "node:path";
 import test, { type TestContext } from "node:test";
 import * as grpc from "@grpc/grpc-js";
 import { FileType } from "@safefile/client";
-import type { WriteFileRequest } from "../../services/gen/safefile/v1/file_ops_service_pb.js";
+import type { WriteFileRequest } from "#gen/file_ops_service_pb.js";
 import { Cleanup } from "../support/cleanup.js";
 import { jsonLines, safefile, tempDir } from "../support/cli.js";
 import { FakeServer, fileInfo } from "./fake-server.js";

@@ -16,7 +16,7 @@ import {
   type Revision,
   RevisionKind,
   RevisionSchema,
-} from "../../services/gen/safefile/v1/common_pb.js";
+} from "#gen/common_pb.js";
 import {
   type DeleteFileRequest,
   FileOpsService,
@@ -25,12 +25,8 @@ import {
   type StatFileRequest,
   type UploadFileRequest,
   type WriteFileRequest,
-} from "../../services/gen/safefile/v1/file_ops_service_pb.js";
-import {
-  type ListRevisionsRequest,
-  RecoveryService,
-  type RollbackFileRequest,
-} from "../../services/gen/safefile/v1/recovery_service_pb.js";
+} from "#gen/file_ops_service_pb.js";
+import { type ListRevisionsRequest, RecoveryService, type RollbackFileRequest } from "#gen/recovery_service_pb.js";
 import type { Cleanup } from "../support/cleanup.js";
 import { fault } from "./fault.js";
 

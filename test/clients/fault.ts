@@ -8,8 +8,8 @@ import {
   PreconditionFailureSchema,
   ResourceInfoSchema,
   RetryInfoSchema,
-} from "../../services/gen/google/rpc/error_details_pb.js";
-import { StatusSchema } from "../../services/gen/google/rpc/status_pb.js";
+} from "#rpc/error_details_pb.js";
+import { StatusSchema } from "#rpc/status_pb.js";
 
 export interface FaultFacts {
   readonly metadata?: Record<string, string>;

@@ -1,8 +1,8 @@
 import { type DescMessage, fromBinary, fromJson, type JsonValue, toBinary, toJson } from "@bufbuild/protobuf";
 import { anyPack, anyUnpack } from "@bufbuild/protobuf/wkt";
 import * as grpc from "@grpc/grpc-js";
-import { ErrorInfoSchema, RetryInfoSchema } from "../../services/gen/google/rpc/error_details_pb.js";
-import { type Status, StatusSchema } from "../../services/gen/google/rpc/status_pb.js";
+import { ErrorInfoSchema, RetryInfoSchema } from "#rpc/error_details_pb.js";
+import { type Status, StatusSchema } from "#rpc/status_pb.js";
 import type { Fault, SaidStatus } from "./fault.js";
 
 export const DETAILS_KEY = "grpc-status-details-bin";

@@ -1,12 +1,7 @@
 import { type DescMessage, fromJson, type JsonValue, toJson } from "@bufbuild/protobuf";
-import { OperationRecordSchema } from "../../services/gen/safefile/storage/v1/storage_pb.js";
-import { FileInfoSchema, MutationResultSchema, RevisionSchema } from "../../services/gen/safefile/v1/common_pb.js";
-import {
-  LeftOutEntrySchema,
-  TransactionItemSchema,
-  WatchFilesResponseSchema,
-} from "../../services/gen/safefile/v1/file_ops_service_pb.js";
-import { LockEntrySchema, LockSchema } from "../../services/gen/safefile/v1/lock_service_pb.js";
+import { FileInfoSchema, MutationResultSchema, RevisionSchema } from "#gen/common_pb.js";
+import { LeftOutEntrySchema, TransactionItemSchema, WatchFilesResponseSchema } from "#gen/file_ops_service_pb.js";
+import { LockEntrySchema, LockSchema } from "#gen/lock_service_pb.js";
 import {
   ApplyRetentionResponseSchema,
   DiffRevisionsResponseSchema,
@@ -14,7 +9,8 @@ import {
   RetentionPolicySchema,
   VerifyStoreResponseSchema,
   WatchRestoreResponseSchema,
-} from "../../services/gen/safefile/v1/recovery_service_pb.js";
+} from "#gen/recovery_service_pb.js";
+import { OperationRecordSchema } from "../../services/gen/safefile/storage/v1/storage_pb.js";
 
 const SCHEMAS: Readonly<Record<string, DescMessage>> = {
   file: FileInfoSchema,

@@ -9,13 +9,8 @@ import {
 } from "@bufbuild/protobuf";
 import { anyUnpack, durationMs } from "@bufbuild/protobuf/wkt";
 import * as grpc from "@grpc/grpc-js";
-import {
-  BadRequestSchema,
-  ErrorInfoSchema,
-  ResourceInfoSchema,
-  RetryInfoSchema,
-} from "../../services/gen/google/rpc/error_details_pb.js";
-import { StatusSchema } from "../../services/gen/google/rpc/status_pb.js";
+import { BadRequestSchema, ErrorInfoSchema, ResourceInfoSchema, RetryInfoSchema } from "#rpc/error_details_pb.js";
+import { StatusSchema } from "#rpc/status_pb.js";
 
 /** The bytes of one call, which may be bytes that no client library would send. */
 export interface Call {

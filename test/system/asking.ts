@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { DescMethod, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
-import { RevisionKind } from "../../services/gen/safefile/v1/common_pb.js";
-import { RecoveryService } from "../../services/gen/safefile/v1/recovery_service_pb.js";
+import { RevisionKind } from "#gen/common_pb.js";
+import { RecoveryService } from "#gen/recovery_service_pb.js";
 import { ask } from "../support/raw.js";
 import { stateOf, type World } from "../support/world.js";
 

@@ -1,13 +1,9 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
-import { AdminService } from "../../services/gen/safefile/v1/admin_service_pb.js";
-import type { MutationOptionsSchema } from "../../services/gen/safefile/v1/common_pb.js";
-import {
-  FileOpsService,
-  type TransactionOperationSchema,
-  type UploadHeaderSchema,
-} from "../../services/gen/safefile/v1/file_ops_service_pb.js";
-import { LockService } from "../../services/gen/safefile/v1/lock_service_pb.js";
-import { RecoveryService, type StartRestoreRequestSchema } from "../../services/gen/safefile/v1/recovery_service_pb.js";
+import { AdminService } from "#gen/admin_service_pb.js";
+import type { MutationOptionsSchema } from "#gen/common_pb.js";
+import { FileOpsService, type TransactionOperationSchema, type UploadHeaderSchema } from "#gen/file_ops_service_pb.js";
+import { LockService } from "#gen/lock_service_pb.js";
+import { RecoveryService, type StartRestoreRequestSchema } from "#gen/recovery_service_pb.js";
 import { ask, type Call } from "../support/raw.js";
 
 /** A bad request and the answer that it must get. */

@@ -1,7 +1,7 @@
 /** Bad fields in appends, patches, copies, moves and transactions. */
 import { create } from "@bufbuild/protobuf";
 import { TimestampSchema } from "@bufbuild/protobuf/wkt";
-import { PreconditionSchema } from "../../services/gen/safefile/v1/common_pb.js";
+import { PreconditionSchema } from "#gen/common_pb.js";
 import { ask, type Call } from "../support/raw.js";
 import { ACTIONS, type BadCase, EDITS, file, type Options, SMALL, type Step, step } from "./bad-case.js";
 

@@ -1,9 +1,9 @@
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { DurationSchema } from "@bufbuild/protobuf/wkt";
 import { crc32c } from "@node-rs/crc32";
-import type { DrainReplicaRequestSchema, EventSeverity } from "../../services/gen/safefile/v1/admin_service_pb.js";
-import { PreconditionSchema } from "../../services/gen/safefile/v1/common_pb.js";
-import { OverwritePolicy } from "../../services/gen/safefile/v1/recovery_service_pb.js";
+import type { DrainReplicaRequestSchema, EventSeverity } from "#gen/admin_service_pb.js";
+import { PreconditionSchema } from "#gen/common_pb.js";
+import { OverwritePolicy } from "#gen/recovery_service_pb.js";
 import { ask, type Call } from "../support/raw.js";
 import {
   admin,

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { tmpdir } from "node:os";
 import { after, before, test } from "node:test";
-import type { StatFileResponse } from "../../services/gen/safefile/v1/file_ops_service_pb.js";
-import type { StartRestoreResponse, WatchRestoreResponse } from "../../services/gen/safefile/v1/recovery_service_pb.js";
-import { RestoreAction, RestoreState } from "../../services/gen/safefile/v1/recovery_service_pb.js";
+import type { StatFileResponse } from "#gen/file_ops_service_pb.js";
+import type { StartRestoreResponse, WatchRestoreResponse } from "#gen/recovery_service_pb.js";
+import { RestoreAction, RestoreState } from "#gen/recovery_service_pb.js";
 import { Cleanup } from "../support/cleanup.js";
 import { type Answer, ask } from "../support/raw.js";
 import { snapshotTree } from "../support/volume.js";

@@ -1,10 +1,6 @@
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { DurationSchema } from "@bufbuild/protobuf/wkt";
-import {
-  type AcquireLockRequestSchema,
-  type LockMode,
-  LockScope,
-} from "../../services/gen/safefile/v1/lock_service_pb.js";
+import { type AcquireLockRequestSchema, type LockMode, LockScope } from "#gen/lock_service_pb.js";
 import { ask, type Call } from "../support/raw.js";
 import { type BadCase, locking } from "./bad-case.js";
 

@@ -3,9 +3,9 @@ import { chmod, chown, lstat, mkdir, readdir, readFile, symlink, writeFile } fro
 import path from "node:path";
 import { after, before, test } from "node:test";
 import type { MessageInitShape, MessageShape } from "@bufbuild/protobuf";
-import { type MutationResult, RevisionKind } from "../../services/gen/safefile/v1/common_pb.js";
-import { FileOpsService, type TransactionOperationSchema } from "../../services/gen/safefile/v1/file_ops_service_pb.js";
-import { RecoveryService } from "../../services/gen/safefile/v1/recovery_service_pb.js";
+import { type MutationResult, RevisionKind } from "#gen/common_pb.js";
+import { FileOpsService, type TransactionOperationSchema } from "#gen/file_ops_service_pb.js";
+import { RecoveryService } from "#gen/recovery_service_pb.js";
 import { Cleanup } from "../support/cleanup.js";
 import { ask } from "../support/raw.js";
 import { startWorld, type World } from "../support/world.js";

@@ -7,7 +7,7 @@ import { connect, type TLSSocket } from "node:tls";
 import * as grpc from "@grpc/grpc-js";
 import { isReason, SafefileClient } from "@safefile/client";
 import { exportJWK, generateKeyPair, SignJWT } from "jose";
-import { FileOpsService } from "../../services/gen/safefile/v1/file_ops_service_pb.js";
+import { FileOpsService } from "#gen/file_ops_service_pb.js";
 import { Authority } from "../support/authority.js";
 import { Cleanup } from "../support/cleanup.js";
 import { ask, RawClient } from "../support/raw.js";

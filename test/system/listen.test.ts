@@ -5,7 +5,7 @@ import { fromBinary } from "@bufbuild/protobuf";
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { FileDescriptorProtoSchema } from "@bufbuild/protobuf/wkt";
 import { ulid } from "ulid";
-import { FileOpsService } from "../../services/gen/safefile/v1/file_ops_service_pb.js";
+import { FileOpsService } from "#gen/file_ops_service_pb.js";
 import { Cleanup } from "../support/cleanup.js";
 import { startReplica } from "../support/replica.js";
 import { tempVolume } from "../support/volume.js";

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { status } from "@grpc/grpc-js";
+import type { WriteFilesResponse } from "#gen/file_ops_service_pb.js";
 import { SERVICES } from "../../services/api/grpc/server.js";
-import type { WriteFilesResponse } from "../../services/gen/safefile/v1/file_ops_service_pb.js";
 import { Cleanup } from "../support/cleanup.js";
 import { type Answer, ask, type Call } from "../support/raw.js";
 import type { Replica } from "../support/replica.js";

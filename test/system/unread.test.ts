@@ -4,7 +4,7 @@ import http2 from "node:http2";
 import { test } from "node:test";
 import { create, toBinary } from "@bufbuild/protobuf";
 import { isReason } from "@safefile/client";
-import { FileOpsService, ReadFileRequestSchema } from "../../services/gen/safefile/v1/file_ops_service_pb.js";
+import { FileOpsService, ReadFileRequestSchema } from "#gen/file_ops_service_pb.js";
 import { Cleanup } from "../support/cleanup.js";
 import { startWorld } from "../support/world.js";
 

@@ -5,7 +5,7 @@ import path from "node:path";
 import { type TestContext, test } from "node:test";
 import { create } from "@bufbuild/protobuf";
 import { crc32c } from "@node-rs/crc32";
-import { MutationOptionsSchema, PreconditionSchema } from "../../services/gen/safefile/v1/common_pb.js";
+import { MutationOptionsSchema, PreconditionSchema } from "#gen/common_pb.js";
 import { Cluster } from "../crash/cluster.js";
 import { Cleanup } from "../support/cleanup.js";
 import { type Header, keptFiles, received, UploadStream, until, uploadNames } from "./upload-stream.js";

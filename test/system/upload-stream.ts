@@ -5,13 +5,13 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { create, fromBinary, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import * as grpc from "@grpc/grpc-js";
 import { crc32c } from "@node-rs/crc32";
-import type { ContentChunkSchema } from "../../services/gen/safefile/v1/common_pb.js";
+import type { ContentChunkSchema } from "#gen/common_pb.js";
 import {
   FileOpsService,
   UploadFileRequestSchema,
   type UploadFileResponse,
   type UploadHeaderSchema,
-} from "../../services/gen/safefile/v1/file_ops_service_pb.js";
+} from "#gen/file_ops_service_pb.js";
 import type { Cleanup } from "../support/cleanup.js";
 import { type Answer, answerOf } from "../support/raw.js";
 

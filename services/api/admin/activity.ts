@@ -1,6 +1,6 @@
 /** Turns figures into the messages of a report. */
 import { create } from "@bufbuild/protobuf";
-import * as v1 from "../../gen/safefile/v1/admin_service_pb.js";
+import * as v1 from "#gen/admin_service_pb.js";
 import { Durations, type Figures, type Group } from "../../monitoring/telemetry/figures.js";
 
 const shareOf = (part: number, whole: number): number | undefined => (whole > 0 ? part / whole : undefined);

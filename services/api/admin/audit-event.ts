@@ -1,9 +1,9 @@
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { status as Status } from "@grpc/grpc-js";
-import { type AuditEvent, AuditEventSchema } from "../../gen/safefile/v1/admin_service_pb.js";
-import { Outcome } from "../../gen/safefile/v1/common_pb.js";
-import { ErrorReason } from "../../gen/safefile/v1/errors_pb.js";
+import { type AuditEvent, AuditEventSchema } from "#gen/admin_service_pb.js";
+import { Outcome } from "#gen/common_pb.js";
+import { ErrorReason } from "#gen/errors_pb.js";
 import type { Recorded } from "../../monitoring/audit/listing.js";
 
 const PATHS_MAX = 100;

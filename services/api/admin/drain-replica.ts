@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { create } from "@bufbuild/protobuf";
 import { durationMs } from "@bufbuild/protobuf/wkt";
-import { DrainReplicaResponseSchema } from "../../gen/safefile/v1/admin_service_pb.js";
+import { DrainReplicaResponseSchema } from "#gen/admin_service_pb.js";
 import { checkRequestId, refuse } from "../grpc/fields.js";
 import type { AdminHandler, AdminParts } from "./parts.js";
 

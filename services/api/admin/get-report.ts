@@ -1,6 +1,6 @@
 import { create } from "@bufbuild/protobuf";
 import { durationMs, timestampFromMs } from "@bufbuild/protobuf/wkt";
-import * as v1 from "../../gen/safefile/v1/admin_service_pb.js";
+import * as v1 from "#gen/admin_service_pb.js";
 import { HOUR_MS, MINUTE_MS, WINDOW_MS_MAX } from "../../monitoring/report/page.js";
 import type { ReportedReplica } from "../../monitoring/report/reports.js";
 import { checkVolume, refuse } from "../grpc/fields.js";

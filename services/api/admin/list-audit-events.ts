@@ -1,6 +1,6 @@
 import { hash } from "node:crypto";
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
-import { type AuditEvent, AuditEventSchema } from "../../gen/safefile/v1/admin_service_pb.js";
+import { type AuditEvent, AuditEventSchema } from "#gen/admin_service_pb.js";
 import { CHAIN } from "../../monitoring/audit/entry.js";
 import { callsBefore, type EntryKey } from "../../monitoring/audit/listing.js";
 import { Room } from "../grpc/answer-size.js";

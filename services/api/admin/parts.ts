@@ -1,4 +1,4 @@
-import type { AdminService } from "../../gen/safefile/v1/admin_service_pb.js";
+import type { AdminService } from "#gen/admin_service_pb.js";
 import type { Audit } from "../../monitoring/audit/audit.js";
 import type { Incidents } from "../../monitoring/incidents/incidents.js";
 import type { Reports } from "../../monitoring/report/reports.js";

@@ -1,4 +1,4 @@
-import type { AdminService } from "../../gen/safefile/v1/admin_service_pb.js";
+import type { AdminService } from "#gen/admin_service_pb.js";
 import { VERSION } from "../../model/version.js";
 import type { Handlers } from "../grpc/call.js";
 import { drainReplica } from "./drain-replica.js";

@@ -1,12 +1,12 @@
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import { OverloadedError } from "../../errors/index.js";
 import {
   EventSeverity,
   type WatchEventsRequest,
   type WatchEventsResponse,
   WatchEventsResponseSchema,
-} from "../../gen/safefile/v1/admin_service_pb.js";
+} from "#gen/admin_service_pb.js";
+import { OverloadedError } from "../../errors/index.js";
 import { merged } from "../../model/merged.js";
 import type { Audit } from "../../monitoring/audit/audit.js";
 import { type Followed, Follower } from "../../monitoring/audit/follower.js";

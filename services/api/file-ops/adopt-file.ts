@@ -1,9 +1,9 @@
 import { isUtf8 } from "node:buffer";
 import { create } from "@bufbuild/protobuf";
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
+import type { MutationResult } from "#gen/common_pb.js";
+import { type AdoptFileRequest, AdoptFileResponseSchema } from "#gen/file_ops_service_pb.js";
 import { AlreadyExistsError, EntryStaysError, PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
-import type { MutationResult } from "../../gen/safefile/v1/common_pb.js";
-import { type AdoptFileRequest, AdoptFileResponseSchema } from "../../gen/safefile/v1/file_ops_service_pb.js";
 import { sameBytes } from "../../model/content.js";
 import { problemOfName, shownName } from "../../model/entry-name.js";
 import type { Intent, Lease, Source } from "../../model/operation-request.js";

@@ -1,5 +1,5 @@
 import { create } from "@bufbuild/protobuf";
-import { AppendFileResponseSchema } from "../../gen/safefile/v1/file_ops_service_pb.js";
+import { AppendFileResponseSchema } from "#gen/file_ops_service_pb.js";
 import { checkMode, checkSha256, refuse, sha256Of } from "../grpc/fields.js";
 import { type Asked, checkDataSize, fromEdit } from "./edits.js";
 import type { FileOpsHandler, FileOpsParts } from "./parts.js";

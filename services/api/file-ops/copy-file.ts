@@ -1,5 +1,5 @@
 import { create } from "@bufbuild/protobuf";
-import { CopyFileResponseSchema } from "../../gen/safefile/v1/file_ops_service_pb.js";
+import { CopyFileResponseSchema } from "#gen/file_ops_service_pb.js";
 import { canonicalPath } from "../grpc/canonical-path.js";
 import { checkPosition, checkVolume, fromOptions, fromPrecondition } from "../grpc/fields.js";
 import { checkTarget } from "./move-file.js";

@@ -1,5 +1,5 @@
 import { create } from "@bufbuild/protobuf";
-import { DeleteFileResponseSchema } from "../../gen/safefile/v1/file_ops_service_pb.js";
+import { DeleteFileResponseSchema } from "#gen/file_ops_service_pb.js";
 import type { Intent, Lease } from "../../model/operation-request.js";
 import type { TreeEntry } from "../../read/query/tree.js";
 import { canonicalPath } from "../grpc/canonical-path.js";

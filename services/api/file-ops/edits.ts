@@ -1,5 +1,5 @@
 /** What the handlers that change a file's content or attributes share. */
-import type { AppendFileRequest } from "../../gen/safefile/v1/file_ops_service_pb.js";
+import type { AppendFileRequest } from "#gen/file_ops_service_pb.js";
 import type { Intent } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/path.js";
 import { canonicalPath } from "../grpc/canonical-path.js";

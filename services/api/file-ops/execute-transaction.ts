@@ -6,7 +6,7 @@ import {
   type TransactionItem,
   TransactionItemSchema,
   type TransactionOperation,
-} from "../../gen/safefile/v1/file_ops_service_pb.js";
+} from "#gen/file_ops_service_pb.js";
 import type { Content } from "../../model/content.js";
 import type { Check, Intent, Precondition } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/path.js";

@@ -1,6 +1,6 @@
 import { create } from "@bufbuild/protobuf";
-import { FileType } from "../../gen/safefile/v1/common_pb.js";
-import { ListFilesResponseSchema } from "../../gen/safefile/v1/file_ops_service_pb.js";
+import { FileType } from "#gen/common_pb.js";
+import { ListFilesResponseSchema } from "#gen/file_ops_service_pb.js";
 import { problemOfPath } from "../../model/path.js";
 import type { EntryType } from "../../volume/volume.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";

@@ -1,6 +1,6 @@
 import { create } from "@bufbuild/protobuf";
+import { MakeDirectoryResponseSchema } from "#gen/file_ops_service_pb.js";
 import { AlreadyExistsError } from "../../errors/index.js";
-import { MakeDirectoryResponseSchema } from "../../gen/safefile/v1/file_ops_service_pb.js";
 import { canonicalPath } from "../grpc/canonical-path.js";
 import { checkMode, checkVolume, fromOptions, refuseConditions } from "../grpc/fields.js";
 import { toFileInfo } from "../grpc/messages.js";

@@ -1,6 +1,6 @@
 import { create } from "@bufbuild/protobuf";
+import { MoveFileResponseSchema } from "#gen/file_ops_service_pb.js";
 import { AlreadyExistsError, PathInvalidError } from "../../errors/index.js";
-import { MoveFileResponseSchema } from "../../gen/safefile/v1/file_ops_service_pb.js";
 import type { Intent, Lease, Precondition } from "../../model/operation-request.js";
 import { type FilePath, problemOfPath } from "../../model/path.js";
 import type { TreeEntry } from "../../read/query/tree.js";

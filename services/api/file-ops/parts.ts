@@ -1,4 +1,4 @@
-import type { FileOpsService } from "../../gen/safefile/v1/file_ops_service_pb.js";
+import type { FileOpsService } from "#gen/file_ops_service_pb.js";
 import type { Listing } from "../../read/query/listing.js";
 import type { Outcomes } from "../../read/query/outcomes.js";
 import type { Revisions } from "../../read/query/revisions.js";

@@ -1,5 +1,5 @@
 import { create } from "@bufbuild/protobuf";
-import { type PatchFileRequest, PatchFileResponseSchema } from "../../gen/safefile/v1/file_ops_service_pb.js";
+import { type PatchFileRequest, PatchFileResponseSchema } from "#gen/file_ops_service_pb.js";
 import type { Edit } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/path.js";
 import { checkPosition, checkSha256, refuse } from "../grpc/fields.js";

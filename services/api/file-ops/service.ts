@@ -1,4 +1,4 @@
-import type { FileOpsService } from "../../gen/safefile/v1/file_ops_service_pb.js";
+import type { FileOpsService } from "#gen/file_ops_service_pb.js";
 import type { Handlers } from "../grpc/call.js";
 import { adoptFile } from "./adopt-file.js";
 import { appendFile } from "./append-file.js";

@@ -1,5 +1,5 @@
 import { create } from "@bufbuild/protobuf";
-import { type SetAttributesRequest, SetAttributesResponseSchema } from "../../gen/safefile/v1/file_ops_service_pb.js";
+import { type SetAttributesRequest, SetAttributesResponseSchema } from "#gen/file_ops_service_pb.js";
 import { checkMode, checkUpdateTime, refuse } from "../grpc/fields.js";
 import { type Asked, fromEdit } from "./edits.js";
 import type { FileOpsHandler, FileOpsParts } from "./parts.js";

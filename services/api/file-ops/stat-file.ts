@@ -1,5 +1,5 @@
 import { create } from "@bufbuild/protobuf";
-import { StatFileResponseSchema } from "../../gen/safefile/v1/file_ops_service_pb.js";
+import { StatFileResponseSchema } from "#gen/file_ops_service_pb.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkVolume } from "../grpc/fields.js";
 import { toFileInfo } from "../grpc/messages.js";

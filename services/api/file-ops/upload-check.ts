@@ -1,4 +1,4 @@
-import type { UploadHeader } from "../../gen/safefile/v1/file_ops_service_pb.js";
+import type { UploadHeader } from "#gen/file_ops_service_pb.js";
 import type { PathRules } from "../../write/content-rules/path-rules.js";
 import type { Scan } from "../../write/content-rules/scan.js";
 

@@ -1,5 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import { crc32c } from "@node-rs/crc32";
+import type { ContentChunk, MutationResult } from "#gen/common_pb.js";
+import { type UploadFileRequest, UploadFileResponseSchema, type UploadHeader } from "#gen/file_ops_service_pb.js";
 import {
   AlreadyExistsError,
   ChecksumMismatchError,
@@ -10,12 +12,6 @@ import {
   UploadIncompleteError,
   UploadOffsetError,
 } from "../../errors/index.js";
-import type { ContentChunk, MutationResult } from "../../gen/safefile/v1/common_pb.js";
-import {
-  type UploadFileRequest,
-  UploadFileResponseSchema,
-  type UploadHeader,
-} from "../../gen/safefile/v1/file_ops_service_pb.js";
 import { sameBytes } from "../../model/content.js";
 import { allOf } from "../../model/each.js";
 import type { Source } from "../../model/operation-request.js";

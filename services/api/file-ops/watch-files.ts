@@ -1,6 +1,6 @@
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import { WatchFilesResponseSchema } from "../../gen/safefile/v1/file_ops_service_pb.js";
+import { WatchFilesResponseSchema } from "#gen/file_ops_service_pb.js";
 import { fromResumeToken, toResumeToken } from "../../read/watch/token.js";
 import type { WatchEvent } from "../../read/watch/watcher.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";

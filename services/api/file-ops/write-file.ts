@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { create } from "@bufbuild/protobuf";
-import { WriteFileResponseSchema } from "../../gen/safefile/v1/file_ops_service_pb.js";
+import { WriteFileResponseSchema } from "#gen/file_ops_service_pb.js";
 import { canonicalPath } from "../grpc/canonical-path.js";
 import { checkMode, checkSha256, checkUpdateTime, checkVolume, fromOptions, refuse } from "../grpc/fields.js";
 import type { FileOpsHandler, FileOpsParts } from "./parts.js";

@@ -1,11 +1,11 @@
 import { create } from "@bufbuild/protobuf";
-import type { MutationResult } from "../../gen/safefile/v1/common_pb.js";
+import type { MutationResult } from "#gen/common_pb.js";
 import {
   type WriteFileRequest,
   type WriteFilesRequest,
   type WriteFilesResponse,
   WriteFilesResponseSchema,
-} from "../../gen/safefile/v1/file_ops_service_pb.js";
+} from "#gen/file_ops_service_pb.js";
 import type { CallContext } from "../grpc/call.js";
 import { refuse } from "../grpc/fields.js";
 import { shownError, withoutUnread } from "../grpc/shown.js";

@@ -1,7 +1,7 @@
 import type { DescMethod } from "@bufbuild/protobuf";
+import type { MutationResult } from "#gen/common_pb.js";
+import type { Lock } from "#gen/lock_service_pb.js";
 import { AccessDeniedError, AuditUnavailableError, type SafeOperationError } from "../../errors/index.js";
-import type { MutationResult } from "../../gen/safefile/v1/common_pb.js";
-import type { Lock } from "../../gen/safefile/v1/lock_service_pb.js";
 import { recording } from "../../monitoring/audit/changes.js";
 import type { CallEntry } from "../../monitoring/audit/entry.js";
 import type { Trail } from "../../monitoring/audit/trail.js";

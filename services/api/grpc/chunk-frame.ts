@@ -1,6 +1,6 @@
 import { create, type DescMessage, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
-import { type ContentChunk, ContentChunkSchema } from "../../gen/safefile/v1/common_pb.js";
+import { type ContentChunk, ContentChunkSchema } from "#gen/common_pb.js";
 import type { Frame } from "./frames.js";
 
 /** A message of a download, reduced to the field that may have a chunk. */

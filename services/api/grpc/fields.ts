@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { type Duration, durationMs, type Timestamp } from "@bufbuild/protobuf/wkt";
+import type * as v1 from "#gen/common_pb.js";
 import { ArgumentInvalidError, ChecksumMismatchError, VolumeUnknownError } from "../../errors/index.js";
-import type * as v1 from "../../gen/safefile/v1/common_pb.js";
 import { sameBytes } from "../../model/content.js";
 import type { LeaseId } from "../../model/operation.js";
 import type { Precondition } from "../../model/operation-request.js";

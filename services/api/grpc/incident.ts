@@ -1,6 +1,6 @@
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import * as v1 from "../../gen/safefile/v1/common_pb.js";
+import * as v1 from "#gen/common_pb.js";
 import type { Incident } from "../../monitoring/incidents/incident.js";
 
 export function toIncident(volume: string, incident: Incident): v1.Incident {

@@ -6,7 +6,7 @@ import {
   TimestampSchema,
   timestampFromMs,
 } from "@bufbuild/protobuf/wkt";
-import * as v1 from "../../gen/safefile/v1/common_pb.js";
+import * as v1 from "#gen/common_pb.js";
 import type { FileInfo, RevisionInfo } from "../../model/file-info.js";
 import type { OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";

@@ -1,7 +1,7 @@
 import { isMessage } from "@bufbuild/protobuf";
 import * as grpc from "@grpc/grpc-js";
+import { UploadFileRequestSchema } from "#gen/file_ops_service_pb.js";
 import { ArgumentInvalidError, CallEndedError } from "../../errors/index.js";
-import { UploadFileRequestSchema } from "../../gen/safefile/v1/file_ops_service_pb.js";
 import { Unreadable } from "./definition.js";
 import { ReadAhead } from "./read-ahead.js";
 import { roundTrip } from "./round-trip.js";

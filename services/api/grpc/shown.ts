@@ -1,5 +1,5 @@
+import { type FileInfo, type Revision, RevisionKind } from "#gen/common_pb.js";
 import { HiddenPathError, LockDeadlockError, LockTimeoutError, type SafeOperationError } from "../../errors/index.js";
-import { type FileInfo, type Revision, RevisionKind } from "../../gen/safefile/v1/common_pb.js";
 import type { Rights } from "./rights.js";
 
 /** What a change left at a path, as results and items of transactions have it. */

@@ -1,15 +1,15 @@
 import { create, type DescMessage, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import { anyPack, durationFromMs } from "@bufbuild/protobuf/wkt";
 import * as grpc from "@grpc/grpc-js";
-import { InternalError, SafeOperationError } from "../../errors/index.js";
 import {
   BadRequestSchema,
   ErrorInfoSchema,
   PreconditionFailureSchema,
   ResourceInfoSchema,
   RetryInfoSchema,
-} from "../../gen/google/rpc/error_details_pb.js";
-import { type Status, StatusSchema } from "../../gen/google/rpc/status_pb.js";
+} from "#rpc/error_details_pb.js";
+import { type Status, StatusSchema } from "#rpc/status_pb.js";
+import { InternalError, SafeOperationError } from "../../errors/index.js";
 import { volumeError } from "../../storage/protocol/client-error.js";
 import { type Shortening, shortenings, TRAILER_BYTES_MAX, WHOLE } from "./shortening.js";
 

@@ -1,6 +1,6 @@
 import { createHash, randomUUID } from "node:crypto";
 import { create } from "@bufbuild/protobuf";
-import { AcquireLockResponseSchema } from "../../gen/safefile/v1/lock_service_pb.js";
+import { AcquireLockResponseSchema } from "#gen/lock_service_pb.js";
 import { pathOf } from "../../locks/client-locks/client-locks.js";
 import { ownedId } from "../../model/owned-id.js";
 import { checkLabels, checkLockWait, checkPriority, checkRequestId, checkVolume } from "../grpc/fields.js";

@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { create } from "@bufbuild/protobuf";
-import { Outcome } from "../../gen/safefile/v1/common_pb.js";
-import { BreakLockResponseSchema } from "../../gen/safefile/v1/lock_service_pb.js";
+import { Outcome } from "#gen/common_pb.js";
+import { BreakLockResponseSchema } from "#gen/lock_service_pb.js";
 import { toClientError } from "../../storage/protocol/client-error.js";
 import { checkLockId, checkRequestId, refuse } from "../grpc/fields.js";
 import { checkName, toLock } from "./messages.js";

@@ -7,7 +7,7 @@ import {
   WaitEdgeSchema,
   type WaitParty,
   WaitPartySchema,
-} from "../../gen/safefile/v1/lock_service_pb.js";
+} from "#gen/lock_service_pb.js";
 import { everyone } from "../../locks/client-locks/seen.js";
 import { type Edge, type Party, type WaitGraph, waitGraph } from "../../locks/deadlocks/graph.js";
 import { fitting, Room } from "../grpc/answer-size.js";

@@ -1,10 +1,5 @@
 import { create } from "@bufbuild/protobuf";
-import {
-  ListLocksResponseSchema,
-  type LockEntry,
-  LockEntrySchema,
-  LockWaiterSchema,
-} from "../../gen/safefile/v1/lock_service_pb.js";
+import { ListLocksResponseSchema, type LockEntry, LockEntrySchema, LockWaiterSchema } from "#gen/lock_service_pb.js";
 import { comparePlaces, type Listed, listing, placeOf } from "../../locks/client-locks/listing.js";
 import { everyone } from "../../locks/client-locks/seen.js";
 import { fitting, Room } from "../grpc/answer-size.js";

@@ -1,7 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import { type Duration, durationMs, timestampFromMs } from "@bufbuild/protobuf/wkt";
+import * as v1 from "#gen/lock_service_pb.js";
 import { LimitExceededError } from "../../errors/index.js";
-import * as v1 from "../../gen/safefile/v1/lock_service_pb.js";
 import type { HeldLock } from "../../locks/client-locks/client-locks.js";
 import type { LockRecord } from "../../locks/client-locks/record.js";
 import type { Owner } from "../../locks/leases/entry.js";

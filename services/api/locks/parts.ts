@@ -1,4 +1,4 @@
-import type { LockService } from "../../gen/safefile/v1/lock_service_pb.js";
+import type { LockService } from "#gen/lock_service_pb.js";
 import type { Breaking } from "../../locks/client-locks/breaking.js";
 import type { Broken } from "../../locks/client-locks/broken.js";
 import type { ClientLocks } from "../../locks/client-locks/client-locks.js";

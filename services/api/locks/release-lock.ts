@@ -1,5 +1,5 @@
 import { create } from "@bufbuild/protobuf";
-import { ReleaseLockResponseSchema } from "../../gen/safefile/v1/lock_service_pb.js";
+import { ReleaseLockResponseSchema } from "#gen/lock_service_pb.js";
 import { checkLockId } from "../grpc/fields.js";
 import type { LocksHandler, LocksParts } from "./parts.js";
 

@@ -1,4 +1,4 @@
-import type { LockService } from "../../gen/safefile/v1/lock_service_pb.js";
+import type { LockService } from "#gen/lock_service_pb.js";
 import { toClientError } from "../../storage/protocol/client-error.js";
 import type { Handlers } from "../grpc/call.js";
 import { acquireLock } from "./acquire-lock.js";

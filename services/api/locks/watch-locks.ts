@@ -1,6 +1,6 @@
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
-import { LockEventKind, WatchLocksResponseSchema } from "../../gen/safefile/v1/lock_service_pb.js";
+import { LockEventKind, WatchLocksResponseSchema } from "#gen/lock_service_pb.js";
 import { isLockToken, type ToldEvent } from "../../locks/client-locks/feed.js";
 import type { LockRow } from "../../locks/leases/server.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";

@@ -1,5 +1,5 @@
 import { randomUUID } from "node:crypto";
-import { RevisionRangeSchema } from "../../gen/safefile/v1/recovery_service_pb.js";
+import { RevisionRangeSchema } from "#gen/recovery_service_pb.js";
 import { fitting } from "../grpc/answer-size.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkRequestId, checkVolume, refuse } from "../grpc/fields.js";

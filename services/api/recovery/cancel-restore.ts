@@ -1,5 +1,5 @@
 import { create } from "@bufbuild/protobuf";
-import { CancelRestoreResponseSchema } from "../../gen/safefile/v1/recovery_service_pb.js";
+import { CancelRestoreResponseSchema } from "#gen/recovery_service_pb.js";
 import { hasEnded } from "../../restore/job.js";
 import { RestoreStateError } from "../../restore/state-error.js";
 import { followedBy, toRestore } from "./messages.js";

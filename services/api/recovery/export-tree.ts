@@ -1,5 +1,5 @@
+import type { ExportTreeRequest } from "#gen/recovery_service_pb.js";
 import { OverloadedError } from "../../errors/index.js";
-import type { ExportTreeRequest } from "../../gen/safefile/v1/recovery_service_pb.js";
 import type { Point } from "../../read/query/timeline.js";
 import type { Restores } from "../../restore/restores.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";

@@ -1,5 +1,5 @@
 import { create } from "@bufbuild/protobuf";
-import { GetRestoreResponseSchema } from "../../gen/safefile/v1/recovery_service_pb.js";
+import { GetRestoreResponseSchema } from "#gen/recovery_service_pb.js";
 import { followedBy, toRestore } from "./messages.js";
 import type { RecoveryHandler, RecoveryParts } from "./parts.js";
 

@@ -1,12 +1,8 @@
 import { createHash, hash } from "node:crypto";
 import { create, toJson } from "@bufbuild/protobuf";
 import { crc32c } from "@node-rs/crc32";
+import { type ImportHeader, type ImportTreeRequest, StartRestoreRequestSchema } from "#gen/recovery_service_pb.js";
 import { ChecksumMismatchError, LimitExceededError, OverloadedError } from "../../errors/index.js";
-import {
-  type ImportHeader,
-  type ImportTreeRequest,
-  StartRestoreRequestSchema,
-} from "../../gen/safefile/v1/recovery_service_pb.js";
 import type { CallContext } from "../grpc/call.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkLabels, checkPriority, checkRequestId, checkSha256, checkVolume, refuse } from "../grpc/fields.js";

@@ -1,6 +1,6 @@
 import { create } from "@bufbuild/protobuf";
-import { IncidentSchema } from "../../gen/safefile/v1/common_pb.js";
-import { ListIncidentsResponseSchema } from "../../gen/safefile/v1/recovery_service_pb.js";
+import { IncidentSchema } from "#gen/common_pb.js";
+import { ListIncidentsResponseSchema } from "#gen/recovery_service_pb.js";
 import { order } from "../../monitoring/incidents/ledger.js";
 import { fitting } from "../grpc/answer-size.js";
 import { checkPageSize, checkVolume, refuse } from "../grpc/fields.js";

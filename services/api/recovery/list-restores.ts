@@ -1,5 +1,5 @@
 import { create } from "@bufbuild/protobuf";
-import { ListRestoresResponseSchema, type Restore, RestoreSchema } from "../../gen/safefile/v1/recovery_service_pb.js";
+import { ListRestoresResponseSchema, type Restore, RestoreSchema } from "#gen/recovery_service_pb.js";
 import { isJobId } from "../../restore/job-store.js";
 import { Room } from "../grpc/answer-size.js";
 import { checkPageSize, checkVolume, refuse } from "../grpc/fields.js";

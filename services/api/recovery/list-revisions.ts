@@ -1,6 +1,6 @@
 import { create } from "@bufbuild/protobuf";
-import { type Revision, RevisionSchema } from "../../gen/safefile/v1/common_pb.js";
-import { type ListRevisionsRequest, ListRevisionsResponseSchema } from "../../gen/safefile/v1/recovery_service_pb.js";
+import { type Revision, RevisionSchema } from "#gen/common_pb.js";
+import { type ListRevisionsRequest, ListRevisionsResponseSchema } from "#gen/recovery_service_pb.js";
 import { eachOf } from "../../model/each.js";
 import { revisionsOf } from "../../read/query/revisions.js";
 import { fitting, Room } from "../grpc/answer-size.js";

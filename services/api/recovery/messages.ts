@@ -1,7 +1,7 @@
 import { create, fromJson, type JsonValue } from "@bufbuild/protobuf";
 import { durationFromMs, timestampFromMs } from "@bufbuild/protobuf/wkt";
-import { FileType } from "../../gen/safefile/v1/common_pb.js";
-import type * as v1 from "../../gen/safefile/v1/recovery_service_pb.js";
+import { FileType } from "#gen/common_pb.js";
+import type * as v1 from "#gen/recovery_service_pb.js";
 import {
   RestoreAction,
   RestoreItemSchema,
@@ -9,7 +9,7 @@ import {
   RestoreSchema,
   RestoreState,
   StartRestoreRequestSchema,
-} from "../../gen/safefile/v1/recovery_service_pb.js";
+} from "#gen/recovery_service_pb.js";
 import type { Job, JobView, RestoreProgress } from "../../restore/job.js";
 import type { MayFollow, Restores } from "../../restore/restores.js";
 import { errorOf, type RestoreItem } from "../../restore/step.js";

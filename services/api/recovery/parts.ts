@@ -1,4 +1,4 @@
-import type { RecoveryService } from "../../gen/safefile/v1/recovery_service_pb.js";
+import type { RecoveryService } from "#gen/recovery_service_pb.js";
 import type { History } from "../../history/history.js";
 import type { Verifier } from "../../history/verify/verifier.js";
 import type { Rebuild } from "../../index/feed/rebuild.js";

@@ -1,4 +1,4 @@
-import type { Revision } from "../../gen/safefile/v1/common_pb.js";
+import type { Revision } from "#gen/common_pb.js";
 import type { History } from "../../history/history.js";
 import { eachOf } from "../../model/each.js";
 import type { FilePath } from "../../model/path.js";

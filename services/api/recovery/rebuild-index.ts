@@ -1,5 +1,5 @@
 import { create } from "@bufbuild/protobuf";
-import { RebuildIndexResponseSchema } from "../../gen/safefile/v1/recovery_service_pb.js";
+import { RebuildIndexResponseSchema } from "#gen/recovery_service_pb.js";
 import { checkVolume } from "../grpc/fields.js";
 import { toDuration } from "../grpc/messages.js";
 import type { RecoveryHandler, RecoveryParts } from "./parts.js";

@@ -1,3 +1,5 @@
+import type { RecoveryService } from "#gen/recovery_service_pb.js";
+import type { Handlers } from "../grpc/call.js";
 import { cancelRestore } from "./cancel-restore.js";
 import { getRestore } from "./get-restore.js";
 import { listRestores } from "./list-restores.js";
@@ -6,7 +8,7 @@ import { startRestore } from "./start-restore.js";
 import { watchRestore } from "./watch-restore.js";
 
 /** The handlers of the RPCs about restore jobs. */
-export const restoreHandlers = (on: RecoveryParts) => ({
+export const restoreHandlers = (on: RecoveryParts): Handlers<typeof RecoveryService> => ({
   startRestore: startRestore(on),
   getRestore: getRestore(on),
   listRestores: listRestores(on),

@@ -1,7 +1,7 @@
 /** Retention policies in requests and answers. */
 import { create } from "@bufbuild/protobuf";
 import { durationMs } from "@bufbuild/protobuf/wkt";
-import { type RetentionPolicy, RetentionPolicySchema } from "../../gen/safefile/v1/recovery_service_pb.js";
+import { type RetentionPolicy, RetentionPolicySchema } from "#gen/recovery_service_pb.js";
 import type { Policy } from "../../history/retention/policy.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkPosition, refuse } from "../grpc/fields.js";

@@ -1,5 +1,5 @@
 import { create } from "@bufbuild/protobuf";
-import { RollbackFileResponseSchema } from "../../gen/safefile/v1/recovery_service_pb.js";
+import { RollbackFileResponseSchema } from "#gen/recovery_service_pb.js";
 import { canonicalPath } from "../grpc/canonical-path.js";
 import { checkPosition, checkVolume, fromOptions, refuse } from "../grpc/fields.js";
 import type { RecoveryHandler, RecoveryParts } from "./parts.js";

@@ -1,4 +1,4 @@
-import type { RecoveryService } from "../../gen/safefile/v1/recovery_service_pb.js";
+import type { RecoveryService } from "#gen/recovery_service_pb.js";
 import type { Handlers } from "../grpc/call.js";
 import { applyRetention } from "./apply-retention.js";
 import { diffRevisions } from "./diff-revisions.js";

@@ -6,7 +6,7 @@ import {
   StartRestoreRequestSchema,
   StartRestoreResponseSchema,
   type UndoSelector,
-} from "../../gen/safefile/v1/recovery_service_pb.js";
+} from "#gen/recovery_service_pb.js";
 import { hasEnded } from "../../restore/job.js";
 import type { Cause, Overwrite, RestoreRequest } from "../../restore/request.js";
 import type { Restores } from "../../restore/restores.js";

@@ -1,6 +1,6 @@
 import { create } from "@bufbuild/protobuf";
+import { type WatchRestoreResponse, WatchRestoreResponseSchema } from "#gen/recovery_service_pb.js";
 import { RestoreError } from "../../errors/index.js";
-import { type WatchRestoreResponse, WatchRestoreResponseSchema } from "../../gen/safefile/v1/recovery_service_pb.js";
 import { type Entry, hasEnded } from "../../restore/job.js";
 import { refuse } from "../grpc/fields.js";
 import type { Rights } from "../grpc/rights.js";

@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { fromBinary } from "@bufbuild/protobuf";
 import { crc32c } from "@node-rs/crc32";
 import { SafefileError } from "@safefile/client";
-import { StatusSchema } from "../../../services/gen/google/rpc/status_pb.js";
+import { StatusSchema } from "#rpc/status_pb.js";
 import { OperationRecordSchema } from "../../../services/gen/safefile/storage/v1/storage_pb.js";
 import { errorFacts, json } from "./facts.js";
 
