@@ -57,10 +57,13 @@ generate: setup ## generate code from proto/
 docs: build ## make the pages of docs/ that come from protos and settings
 	@node dist/scripts/docs/main.js
 
+version: build ## set a new version in all packages, lock files, deployment files and pages: make version VERSION=1.2.3
+	@node dist/scripts/version/main.js "$(VERSION)"
+
 vendor: setup ## copy the third-party protos from their packages
 	@scripts/vendor-protos.sh
 
-check: check-lint check-layers check-types check-protos check-docs ## lint, layers, types, protos, drift of generated code and pages, links
+check: check-lint check-layers check-types check-protos check-docs check-version ## lint, layers, types, protos, versions, drift of generated code and pages, links
 
 check-lint: setup ## formatting and lint rules
 	@biome check --error-on-warnings
@@ -76,6 +79,10 @@ check-protos: setup ## lint, format, breaking changes and drift of generated cod
 
 check-docs: build ## made pages are current, and no link or path in docs and comments leads nowhere
 	@node dist/scripts/docs/main.js --check
+
+.PHONY: version check-version
+check-version: build ## every package, lock file, deployment file and page has the version of package.json
+	@node dist/scripts/version/main.js --check
 
 # Counts of the long tests: SAFEFILE_TEST_KILLS (20), SAFEFILE_TEST_ZOMBIES (10). One file: make test TESTS=test/locks/leases
 test: build ## run all tests, or those whose path holds $TESTS

@@ -2,7 +2,7 @@
 name: safefile
 
 x-container: &container
-  image: ${IMAGE:-localhost/safefile:0.1.0}
+  image: ${IMAGE:-localhost/safefile:0.3.0}
   restart: unless-stopped
   read_only: true
   cap_drop: [ALL]

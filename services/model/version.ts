@@ -1,2 +1,2 @@
-/** The version of this software. A test compares it with the manifests of all packages. */
-export const VERSION = "0.1.0";
+/** The version of this software. `make version` sets it, and `make check` compares it with package.json. */
+export const VERSION = "0.3.0";
