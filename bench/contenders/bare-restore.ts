@@ -2,7 +2,7 @@ import { execFileSync } from "node:child_process";
 import { hash } from "node:crypto";
 import fs from "node:fs";
 import path from "node:path";
-import { beginWriteBackNow, writeBackNow } from "../../services/volume/native.js";
+import { beginWriteBackSync, writeBackSync } from "../../services/volume/native.js";
 import type { Figures } from "./job.js";
 
 const GROUP = 16;
@@ -41,7 +41,7 @@ export function restoreBare(
       fs.renameSync(`${baton}.0`, `${baton}.1`);
       fs.lstatSync(`${root}/live/${name}`, { throwIfNoEntry: false });
       fs.writeSync(fd, bytes);
-      beginWriteBackNow(fd);
+      beginWriteBackSync(fd);
       fs.futimesSync(fd, 1, 1);
       hash("sha256", readBack.subarray(0, fs.readSync(fd, readBack, 0, bytes.length, 0)));
       fs.fstatSync(fd);
@@ -49,7 +49,7 @@ export function restoreBare(
     });
   };
   const publish = (group: readonly File[], number: number, fds: readonly number[]): void => {
-    for (const fd of fds) writeBackNow(fd);
+    for (const fd of fds) writeBackSync(fd);
     fs.renameSync(`${root}/staging/${number}`, `${root}/committed/${number}`);
     for (const [part, [name]] of group.entries()) {
       fs.renameSync(`${root}/committed/${number}/${part}`, `${root}/live/${name}`);

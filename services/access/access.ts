@@ -1,8 +1,8 @@
 import type { NamedFiles, Reloaded } from "../config/named-files.js";
-import { type Pair, readAuthorities, readPair } from "../config/pem.js";
+import { type KeyPair, readAuthorities, readPair } from "../config/pem.js";
 import { Callers, type Front } from "./callers.js";
 import { Identities } from "./identities.js";
-import { KeyServers } from "./issuer.js";
+import { KeyServers } from "./jwt-issuer.js";
 import { openPolicies, type PolicySettings } from "./policy-file.js";
 import type { Policies } from "./policy-set.js";
 
@@ -15,7 +15,7 @@ export interface AccessSettings extends PolicySettings {
 }
 
 /** The server's certificate, and the authorities whose client certificates name callers. */
-export interface TlsFiles extends Pair {
+export interface TlsFiles extends KeyPair {
   readonly ca: Buffer | undefined;
 }
 

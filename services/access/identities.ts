@@ -6,7 +6,7 @@ import { NamedFileError, type ReadNamed } from "../config/named-files.js";
 import { UnauthenticatedError } from "../errors/index.js";
 import type { Caller } from "./caller.js";
 import { type IdentityFile, type IssuerEntry, parseIdentityFile, type TokenEntry } from "./identity-file.js";
-import { Issuer, type KeyServers, keysInFile, type Named } from "./issuer.js";
+import { Issuer, type KeyServers, keysInFile, type VerifiedToken } from "./jwt-issuer.js";
 
 /** How many verified tokens are remembered, and for how long: to verify one takes half a millisecond. */
 const KEPT_MAX = 10_000;
@@ -17,7 +17,7 @@ export class Identities {
   /** By the SHA-256 of the token. */
   private readonly tokens = new Map<string, { readonly entry: TokenEntry; readonly caller: Caller }>();
   private readonly groups = new Map<string, string[]>();
-  private readonly verified = new LRUCache<string, Named>({ max: KEPT_MAX, ttl: KEPT_MS });
+  private readonly verified = new LRUCache<string, VerifiedToken>({ max: KEPT_MAX, ttl: KEPT_MS });
 
   private constructor(
     { tokens, groups }: IdentityFile,

@@ -1,4 +1,5 @@
 import { preparsePolicySet, statefulIsAuthorized } from "@cedar-policy/cedar-wasm/nodejs";
+import { ancestorsOf, isBelow } from "../model/path.js";
 import type { Caller } from "./caller.js";
 import { type Rules, readRules } from "./policy-rules.js";
 import { type Action, ANONYMOUS, ANYBODY, typeOf } from "./policy-schema.js";
@@ -16,7 +17,7 @@ export type Labels = Readonly<Record<string, string>>;
  * All that the decision for a path depends on, because rules know nothing of a path but its name: the deepest path at or
  * above it that a rule names, "" for the volume, and whether it is that one itself.
  */
-interface Place {
+interface Resource {
   readonly named: string;
   readonly isItself: boolean;
 }
@@ -97,26 +98,25 @@ export class Policies {
     return false;
   }
 
-  private placeOf(path: string): Place {
+  private placeOf(path: string): Resource {
     return path === "" || this.rules.paths.has(path) ? { named: path, isItself: true } : this.below(path);
   }
 
-  private below(path: string): Place {
-    let named = path;
-    while (named !== "" && !this.rules.paths.has(named)) named = named.slice(0, Math.max(0, named.lastIndexOf("/")));
+  private below(path: string): Resource {
+    const named = [path, ...ancestorsOf(path)].find((each) => this.rules.paths.has(each)) ?? "";
     return { named, isItself: false };
   }
 
-  private *placesBelow(path: string): Generator<Place> {
+  private *placesBelow(path: string): Generator<Resource> {
     yield this.below(path);
     for (const named of this.rules.paths) {
-      if (path !== "" && !named.startsWith(`${path}/`)) continue;
+      if (path !== "" && !isBelow(named, path)) continue;
       yield { named, isItself: true };
       yield { named, isItself: false };
     }
   }
 
-  private at(caller: Caller, action: Action, place: Place, labels: Labels): Decision {
+  private at(caller: Caller, action: Action, place: Resource, labels: Labels): Decision {
     const names = this.namesOf(caller);
     const said = this.rules.readLabels ? Object.entries(labels).sort() : [];
     const key = JSON.stringify([action, place.named, place.isItself, names, said]);
@@ -142,7 +142,7 @@ export class Policies {
   private ask(
     [identity, ...groups]: readonly [identity: string, ...groups: string[]],
     action: Action,
-    { named, isItself }: Place,
+    { named, isItself }: Resource,
     labels: Labels,
   ): Decision {
     const principal = { type: typeOf("Identity"), id: identity };
@@ -173,9 +173,7 @@ export class Policies {
 
   /** The paths above a place that rules name. */
   private pathsAbove(named: string, isItself: boolean): string[] {
-    const above = isItself ? [] : [named];
-    for (let end = named.lastIndexOf("/"); end > 0; end = named.lastIndexOf("/", end - 1))
-      above.push(named.slice(0, end));
+    const above = isItself ? ancestorsOf(named) : [named, ...ancestorsOf(named)];
     return above.filter((path) => this.rules.paths.has(path));
   }
 }

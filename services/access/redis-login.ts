@@ -1,5 +1,5 @@
 import { NamedFileError, type NamedFiles, type Reloaded } from "../config/named-files.js";
-import { type Pair, readAuthorities, readPair } from "../config/pem.js";
+import { type KeyPair, readAuthorities, readPair } from "../config/pem.js";
 
 export interface RedisLoginSettings {
   readonly redisUser?: string | undefined;
@@ -14,7 +14,7 @@ export interface RedisLogin {
   readonly user?: string | undefined;
   readonly password?: string | undefined;
   readonly ca?: Buffer | undefined;
-  readonly pair?: Pair | undefined;
+  readonly pair?: KeyPair | undefined;
 }
 
 /** Reads the secrets for Redis. Throws NamedFileError. */

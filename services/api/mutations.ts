@@ -4,7 +4,7 @@ import type { ClientLocks } from "../locks/client-locks/client-locks.js";
 import { endedUnder } from "../locks/client-locks/ended.js";
 import type { Leases } from "../locks/leases/leases.js";
 import { leaseTrees } from "../locks/leases/tree-lease.js";
-import { type Check, type Intent, isBrief, type Lease, type Precondition } from "../model/operation-request.js";
+import { type Check, type Intent, isShortLived, type Lease, type Precondition } from "../model/operation-request.js";
 import type { FilePath } from "../model/path.js";
 import type { Files } from "../read/query/files.js";
 import type { Contents } from "../write/pipeline/contents.js";
@@ -118,7 +118,7 @@ export class Mutations {
       // The operation's own lease ran out, as after a pause of this process. Nothing was changed and all bytes are in
       // memory, so the caller need not see that: it is tried once more.
       const isOurs = options.underLock === undefined && change.standing === undefined;
-      if (!(error instanceof LockLostError) || !isOurs || !isBrief(change)) throw error;
+      if (!(error instanceof LockLostError) || !isOurs || !isShortLived(change)) throw error;
       return this.attempt(change, options, context);
     });
     if (options.validateOnly) {
@@ -135,7 +135,7 @@ export class Mutations {
     { caller, rights, audit, signal, traceId, spanId, facts }: CallContext,
   ): Promise<Finished> {
     rights.confirm();
-    return (audit?.around(this.submit) ?? this.submit)(
+    return (audit?.wrap(this.submit) ?? this.submit)(
       { ...options, ...change, identity: caller.identity, signal, traceId, spanId },
       ({ id, requestId }) => {
         // Errors contain these. So a caller can repeat a call whose outcome is unknown, even if the server made its id.

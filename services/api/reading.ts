@@ -18,7 +18,7 @@ import { toFileInfo, toRevision } from "./grpc/messages.js";
 import { spend } from "./spent-buffers.js";
 
 /** One message of a download: the oneof that ReadFile and ReadRevision share. */
-export interface Part {
+export interface DownloadMessage {
   part:
     | { case: "header"; value: ContentHeader }
     | { case: "chunk"; value: Omit<ContentChunk, "$typeName"> }
@@ -51,12 +51,12 @@ export class Reading {
     private readonly readsMax: number,
   ) {}
 
-  async live(range: Range): Promise<Several<Part>> {
+  async live(range: Range): Promise<Several<DownloadMessage>> {
     return (await this.whole(range)) ?? this.opened(range);
   }
 
   /** All of a small live file, to be sent in one write. Undefined when `opened` has to look closer. */
-  private async whole(range: Range): Promise<[Part, ...Part[]] | undefined> {
+  private async whole(range: Range): Promise<[DownloadMessage, ...DownloadMessage[]] | undefined> {
     using _slot = this.takeSlot();
     const known = await this.files.whole(range.path);
     if (!known) return undefined;
@@ -72,7 +72,7 @@ export class Reading {
     ];
   }
 
-  private async *opened(range: Range): AsyncGenerator<Part> {
+  private async *opened(range: Range): AsyncGenerator<DownloadMessage> {
     using _slot = this.takeSlot();
     const { handle, info } = await this.files.open(range.path);
     await using open = handle;
@@ -106,7 +106,7 @@ export class Reading {
     }
   }
 
-  async *revision(range: Range, revision: number): AsyncGenerator<Part> {
+  async *revision(range: Range, revision: number): AsyncGenerator<DownloadMessage> {
     using _slot = this.takeSlot();
     const info = await this.revisions.find(range.path, revision);
     const content = info.content;
@@ -125,7 +125,7 @@ export class Reading {
   }
 
   /** Sends an archive as if it were a file at `path`, so that clients check it like any other download. */
-  async *archive(path: string, { sizeBytes: size, warnings, chunks }: Export): AsyncGenerator<Part> {
+  async *archive(path: string, { sizeBytes: size, warnings, chunks }: Export): AsyncGenerator<DownloadMessage> {
     const sizeBytes = BigInt(size);
     yield headerOf({ file: { volume: this.volumeName, path, sizeBytes }, sizeBytes, warnings });
     const digest = createHash("sha256");
@@ -149,7 +149,7 @@ function within({ offset, limit }: Range, sizeBytes: number): [from: number, to:
   return [from, limit === 0 ? sizeBytes : Math.min(sizeBytes, from + limit)];
 }
 
-const headerOf = (header: MessageInitShape<typeof ContentHeaderSchema>): Part => ({
+const headerOf = (header: MessageInitShape<typeof ContentHeaderSchema>): DownloadMessage => ({
   part: { case: "header", value: create(ContentHeaderSchema, header) },
 });
 
@@ -164,7 +164,11 @@ async function* partOf(source: AsyncIterable<Uint8Array>, from: number, to: numb
 }
 
 /** Returns how many bytes were sent. */
-async function* chunksOf(source: AsyncIterable<Uint8Array>, from: number, digest?: Hash): AsyncGenerator<Part, number> {
+async function* chunksOf(
+  source: AsyncIterable<Uint8Array>,
+  from: number,
+  digest?: Hash,
+): AsyncGenerator<DownloadMessage, number> {
   let offset = from;
   for await (const data of source) {
     digest?.update(data);
@@ -175,12 +179,12 @@ async function* chunksOf(source: AsyncIterable<Uint8Array>, from: number, digest
   return offset - from;
 }
 
-const chunkOf = (data: Uint8Array, offset: number): Part => ({
+const chunkOf = (data: Uint8Array, offset: number): DownloadMessage => ({
   part: { case: "chunk", value: { data, offset: BigInt(offset), crc32c: crc32c(data) } },
 });
 
 /** Only a whole content has a digest. */
-const trailerOf = (sentBytes: number, sha256: Uint8Array | undefined): Part => ({
+const trailerOf = (sentBytes: number, sha256: Uint8Array | undefined): DownloadMessage => ({
   part: {
     case: "trailer",
     value: { sha256: sha256 ?? new Uint8Array(), sizeBytes: BigInt(sentBytes) },

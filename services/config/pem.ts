@@ -5,16 +5,16 @@ import { NamedFileError, type ReadNamed } from "./named-files.js";
 
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----.+?-----END CERTIFICATE-----/gs;
 
-export interface Pair {
+export interface KeyPair {
   readonly cert: Buffer;
   readonly key: Buffer;
 }
 
 /** A file and the setting that names it. */
-export type Named = readonly [setting: string, file: string];
+export type SettingFile = readonly [setting: string, file: string];
 
 /** Reads a certificate and its key. A pair that does not match would fail for every new connection. */
-export async function readPair(read: ReadNamed, certificate: Named, privateKey: Named): Promise<Pair> {
+export async function readPair(read: ReadNamed, certificate: SettingFile, privateKey: SettingFile): Promise<KeyPair> {
   const [cert, key] = [await read(...certificate), await read(...privateKey)];
   const [own] = certificatesIn(certificate, cert);
   if (!own?.checkPrivateKey(keyIn(privateKey, key)))
@@ -28,13 +28,13 @@ export async function readPair(read: ReadNamed, certificate: Named, privateKey: 
 }
 
 /** Reads the certificates of authorities. */
-export async function readAuthorities(read: ReadNamed, authorities: Named): Promise<Buffer> {
+export async function readAuthorities(read: ReadNamed, authorities: SettingFile): Promise<Buffer> {
   const bytes = await read(...authorities);
   certificatesIn(authorities, bytes);
   return bytes;
 }
 
-function certificatesIn([setting, file]: Named, bytes: Buffer): X509Certificate[] {
+function certificatesIn([setting, file]: SettingFile, bytes: Buffer): X509Certificate[] {
   try {
     const found = (bytes.toString("latin1").match(CERTIFICATE) ?? []).map((each) => new X509Certificate(each));
     if (found.length > 0) return found;
@@ -47,7 +47,7 @@ function certificatesIn([setting, file]: Named, bytes: Buffer): X509Certificate[
   );
 }
 
-function keyIn([setting, file]: Named, bytes: Buffer): KeyObject {
+function keyIn([setting, file]: SettingFile, bytes: Buffer): KeyObject {
   try {
     return createPrivateKey(bytes);
   } catch (error) {

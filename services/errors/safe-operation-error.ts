@@ -2,7 +2,7 @@
 export type Outcome = "COMMITTED" | "NOT_COMMITTED" | "UNKNOWN";
 
 /** gRPC's status names. `api/` maps them to their numbers. */
-export type Status =
+export type StatusName =
   | "INVALID_ARGUMENT"
   | "NOT_FOUND"
   | "ALREADY_EXISTS"
@@ -47,7 +47,7 @@ export class SafeOperationError extends Error {
   constructor(
     /** The name of an ErrorReason in proto/safefile/v1/errors.proto; never changes. */
     readonly reason: string,
-    readonly status: Status,
+    readonly status: StatusName,
     sentence: string,
     readonly facts: Facts = {},
   ) {

@@ -1,6 +1,6 @@
 import { errnoName, type Meaning, meaningOf } from "./errno.js";
 import { RecoveryError } from "./recovery.js";
-import type { Facts, SafeOperationError, Status } from "./safe-operation-error.js";
+import type { Facts, SafeOperationError, StatusName } from "./safe-operation-error.js";
 
 export class VolumeUnavailableError extends RecoveryError {
   constructor(
@@ -43,7 +43,7 @@ export class VolumeReadOnlyError extends RecoveryError {
 export class VolumeRefusalError extends RecoveryError {
   constructor(
     reason: "PERMISSION_DENIED" | "PATH_INVALID" | "LIMIT_EXCEEDED",
-    status: Status,
+    status: StatusName,
     sentence: string,
     errno: string,
     cause: unknown,
@@ -58,7 +58,7 @@ interface Explanation {
   /** What the caller or an administrator can do. */
   readonly advice: string;
   /** Given where repeating the same call cannot help. Without it the client may retry. */
-  readonly refusal?: readonly [reason: "PERMISSION_DENIED" | "PATH_INVALID" | "LIMIT_EXCEEDED", Status];
+  readonly refusal?: readonly [reason: "PERMISSION_DENIED" | "PATH_INVALID" | "LIMIT_EXCEEDED", StatusName];
 }
 
 const EXPLANATIONS: { readonly [M in Exclude<Meaning, "readOnly">]: Explanation } = {

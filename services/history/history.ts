@@ -119,7 +119,7 @@ export class History {
     return this.maintain(signal, async (run) => {
       await this.seal();
       await run.compact();
-      await run.persistently(() => run.shrink(NO_PLAN, mergeAll));
+      await run.withRetries(() => run.shrink(NO_PLAN, mergeAll));
     });
   }
 
@@ -135,7 +135,7 @@ export class History {
     return await this.maintain(signal, async (run) => {
       await this.seal();
       await run.compact();
-      return await run.persistently(async () => {
+      return await run.withRetries(async () => {
         const plan = await run.plan(path, dryRun ? policies : undefined);
         const seen = plan.revisionsSeen + revisionsIn(run.removed);
         if (!dryRun) await run.shrink(plan, true);
@@ -147,7 +147,7 @@ export class History {
   /** Writes a pack anew, with copies in the place of damaged contents. Throws PackDamagedError for damaged records. */
   repack(name: string, copyOf: CopyOf, signal?: AbortSignal): Promise<{ repaired: number; lost: number }> {
     return this.maintain(signal, (run) =>
-      run.persistently(
+      run.withRetries(
         () => run.repack(name, copyOf),
         (error) => error,
       ),
@@ -175,7 +175,7 @@ export class History {
     await this.maintain(signal, async (run) => {
       // Retention is tried after a failure, too: on a volume that is nearly full it may make the room.
       const [compacted] = await Promise.allSettled([run.compact()]);
-      await run.persistently(async () => {
+      await run.withRetries(async () => {
         const startMs = performance.now();
         const isDue = startMs >= this.planMs && (await this.policies()).some(({ keepAll }) => !keepAll);
         const plan = isDue ? await run.plan("") : NO_PLAN;

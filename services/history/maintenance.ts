@@ -41,7 +41,7 @@ export class Maintenance {
 
   /** Moves all that is resolved into packs, and removes the sources. */
   compact(): Promise<void> {
-    return this.persistently(async () => {
+    return this.withRetries(async () => {
       let manifest = await this.sweep.run(this.nowMs);
       const compaction = await Compaction.begin(this.parts, this.throttle, this.nowMs, this.signal);
       while (!compaction.isDone) {
@@ -100,7 +100,7 @@ export class Maintenance {
   }
 
   /** Begins `work` again when another writer was first. */
-  async persistently<T>(work: () => Promise<T>, mapped: (error: unknown) => unknown = fromPack): Promise<T> {
+  async withRetries<T>(work: () => Promise<T>, mapped: (error: unknown) => unknown = fromPack): Promise<T> {
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
       this.signal?.throwIfAborted();
       if (attempt > 1) await new Promise((resolve) => setTimeout(resolve, attempt * RETRY_MS));

@@ -141,7 +141,7 @@ export interface Operation {
 export const DIRECTORY_MODE = 0o755;
 
 /** Whether all new content is in memory, so that the operation is soon over. */
-export const isBrief = ({ intents }: Pick<Operation, "intents">): boolean =>
+export const isShortLived = ({ intents }: Pick<Operation, "intents">): boolean =>
   intents.every(({ source }) => source === undefined || source.from === "bytes");
 
 export const isCreateOnly = ({ createOnly, precondition }: Intent): boolean =>

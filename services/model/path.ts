@@ -27,3 +27,22 @@ export const parentOf = (path: FilePath): string => path.slice(0, Math.max(0, pa
 
 /** The last component of `path`. */
 export const baseNameOf = (path: FilePath): string => path.slice(path.lastIndexOf("/") + 1);
+
+/** Whether `path` is `tree` or lies below it. "" is the root. */
+export const isWithin = (path: string, tree: string): boolean =>
+  tree === "" || (path.startsWith(tree) && (path.length === tree.length || path[tree.length] === "/"));
+
+/** As `isWithin`, without `tree` itself. */
+export const isBelow = (path: string, tree: string): boolean => path !== tree && isWithin(path, tree);
+
+/** The directories above `path`, the nearest first. The root is left out. */
+export function ancestorsOf<Path extends string>(path: Path): Path[] {
+  const ancestors: Path[] = [];
+  for (let end = path.lastIndexOf("/"); end > 0; end = path.lastIndexOf("/", end - 1))
+    ancestors.push(path.slice(0, end) as Path);
+  return ancestors;
+}
+
+/** The trees that `path` lies below: its ancestors, then the root. */
+export const treesAbove = <Path extends string>(path: Path): (Path | "")[] =>
+  path === "" ? [] : [...ancestorsOf(path), ""];

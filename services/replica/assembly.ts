@@ -61,7 +61,7 @@ const TREE_ENTRIES_MAX = 1000;
 const CLOCK_MS = 50;
 
 /** The parts that `Replica` starts, watches and stops. */
-export interface Parts {
+export interface Components {
   readonly engine: Engine;
   readonly server: Server;
   readonly restores: Restores;
@@ -77,7 +77,7 @@ export interface Parts {
 }
 
 /** The replica, as far as its parts depend on its state. */
-export interface Life extends Gate, Drains {
+export interface ReplicaState extends Gate, Drains {
   /** Aborted when changes that have not reached the journal must stop. */
   readonly aborting: AbortSignal;
   readonly volumeAnswers: boolean;
@@ -107,8 +107,8 @@ async function openVolume(config: Config, log: Logger, onDurabilityError: OnDura
 }
 
 /** Builds all parts of a replica and joins them; nothing is served or recovered yet. */
-export async function assemble(config: Config, log: Logger, life: Life): Promise<Parts> {
-  let parts: Parts | undefined;
+export async function assemble(config: Config, log: Logger, state: ReplicaState): Promise<Components> {
+  let parts: Components | undefined;
   const files = new NamedFiles({
     renewed: (what) => log.info({ what }, "changed files are in use"),
     refused: (what, error) => {
@@ -126,16 +126,16 @@ export async function assemble(config: Config, log: Logger, life: Life): Promise
   const connect = connectAs(() => redisLogin.value);
   const failStop = (reason: string): void => {
     if (!parts) {
-      life.leave(reason);
+      state.leave(reason);
       return;
     }
     // Without connections nothing can be acknowledged any more (I10), so there is time to record an incident.
     parts.server.cut();
-    setTimeout(() => life.leave(reason), FAIL_STOP_MS);
+    setTimeout(() => state.leave(reason), FAIL_STOP_MS);
     parts.notices
       .durabilityLost()
-      .then(() => life.leave(reason))
-      .catch(() => life.leave(reason));
+      .then(() => state.leave(reason))
+      .catch(() => state.leave(reason));
   };
   const onDurabilityError = (error: DurabilityError): void =>
     failStop(`a file cannot be made durable: ${String(error.cause)}`);
@@ -189,7 +189,7 @@ export async function assemble(config: Config, log: Logger, life: Life): Promise
   engine.submit = measuring(engine.submit);
   const underWay = () => ({ streams: parts?.server.calls.streams ?? 0, restores: parts?.restores.active ?? 0 });
   const { incidents } = notices;
-  const monitoring = new Monitoring({ engine, incidents, redis, life, endpoint, underWay }, config, log);
+  const monitoring = new Monitoring({ engine, incidents, redis, state, endpoint, underWay }, config, log);
   parts = {
     engine,
     volume,
@@ -197,7 +197,7 @@ export async function assemble(config: Config, log: Logger, life: Life): Promise
     monitoring,
     redis,
     files,
-    ...serve(engine, notices, monitoring.reports, config, log, life, access),
+    ...serve(engine, notices, monitoring.reports, config, log, state, access),
   };
   return parts;
 }
@@ -226,7 +226,7 @@ function serve(
   reports: Reports,
   config: Config,
   log: Logger,
-  life: Life,
+  state: ReplicaState,
   access: Access,
 ) {
   const { incarnation, journals, index, leases, heads, files, listing, revisions, clientLocks, breaking } = engine;
@@ -235,7 +235,7 @@ function serve(
   const { trail } = audit;
   const submit = access.callers ? withinShare(engine.submit, config.operationsMax) : engine.submit;
   const imports = new Imports(engine, config);
-  const around = { trail, policies: access.policies, aborting: life.aborting, archives: imports, log };
+  const around = { trail, policies: access.policies, aborting: state.aborting, archives: imports, log };
   const restores = buildRestores(engine, config, around);
   const mutations = new Mutations(
     volumeName,
@@ -243,7 +243,7 @@ function serve(
     submit,
     engine.uploads,
     files,
-    life,
+    state,
     leases,
     clientLocks,
     engine.contents,
@@ -275,7 +275,7 @@ function serve(
       outcomes: new Outcomes(index, journals, heads, revisions),
       watches,
       limits: config,
-      aborting: life.aborting,
+      aborting: state.aborting,
     }),
     recovery: recoveryService({
       mutations,
@@ -295,14 +295,14 @@ function serve(
       volumeName,
       limits: config,
       locks: clientLocks,
-      gate: life,
+      gate: state,
       leases,
       records: clientLocks.records,
       breaking,
       feed: new LockFeed(leases, clientLocks.records, config),
       onBroken,
     }),
-    admin: adminService({ volumeName, replica: life, incidents, reports, audit, limits: config }),
+    admin: adminService({ volumeName, replica: state, incidents, reports, audit, limits: config }),
   };
   const calls = new Calls(
     { ...config, callsMax: config.operationsMax + config.readsMax + config.watchersMax },
@@ -310,15 +310,15 @@ function serve(
       error: (error, method) => log.error({ err: error, method }, "unexpected failure"),
       failed: (failure, traceId) => {
         // Calls before the end of recovery are refused although nothing is wrong with the volume.
-        if (life.hasRecovered) notices.failed(failure, traceId);
+        if (state.hasRecovered) notices.failed(failure, traceId);
       },
       callers: access.callers,
       policies: access.policies,
       auditing: trail && { trail, auditReads },
       get volumeAnswers() {
-        return life.volumeAnswers;
+        return state.volumeAnswers;
       },
-      refusalOf: (method, request) => life.refusalOf(method, request),
+      refusalOf: (method, request) => state.refusalOf(method, request),
     },
   );
   const server = new Server(calls, services, config, access.tls);

@@ -5,7 +5,7 @@ import { everyone } from "../locks/client-locks/seen.js";
 import type { Incidents } from "../monitoring/incidents/incidents.js";
 import { exportState } from "../monitoring/report/exported.js";
 import { Probe } from "../monitoring/report/probe.js";
-import { type Gauges, Recorder } from "../monitoring/report/recorder.js";
+import { type Gauges, ReportRecorder } from "../monitoring/report/recorder.js";
 import { type RedisState, Reports, type Sources } from "../monitoring/report/reports.js";
 import { Windows } from "../monitoring/report/windows.js";
 import { onExport } from "../monitoring/telemetry/gauges.js";
@@ -16,7 +16,7 @@ import { openFormat } from "../storage/protocol/format.js";
 import { namesIn } from "../storage/protocol/names.js";
 import { ExpendableFiles } from "../volume/expendable.js";
 import { fileSystemOf } from "../volume/file-system.js";
-import type { Life } from "./assembly.js";
+import type { ReplicaState } from "./assembly.js";
 import type { Engine } from "./engine.js";
 import { within } from "./within.js";
 
@@ -29,7 +29,7 @@ export interface Monitored {
   readonly engine: Engine;
   readonly incidents: Incidents;
   readonly redis: Servers;
-  readonly life: Life;
+  readonly state: ReplicaState;
   readonly endpoint: Endpoint | undefined;
   underWay(): Pick<Gauges, "streams" | "restores">;
 }
@@ -37,7 +37,7 @@ export interface Monitored {
 /** Joins report, metrics and webhook to a replica. Their failures are logged, and never disturb it. */
 export class Monitoring {
   readonly reports: Reports;
-  private readonly recorder: Recorder;
+  private readonly recorder: ReportRecorder;
   private readonly webhook: Webhook | undefined;
   private readonly failing = new Set<string>();
   private isClosed = false;
@@ -47,16 +47,16 @@ export class Monitoring {
     private readonly config: Config,
     private readonly log: Logger,
   ) {
-    const { engine, incidents, endpoint, life } = parts;
+    const { engine, incidents, endpoint, state } = parts;
     const { volume, incarnation, leases } = engine;
     const pages = new ExpendableFiles(volume, "reports");
     const incarnations = (): Promise<string[]> => namesIn(volume, "incarnations");
-    this.recorder = new Recorder(pages, incarnation.id, incarnation.host.identity.host, () => this.gauges());
+    this.recorder = new ReportRecorder(pages, incarnation.id, incarnation.host.identity.host, () => this.gauges());
     const sources: Sources = {
       recorder: this.recorder,
       fileSystem: new Probe(() => fileSystemOf(volume)),
       backup: new Probe(async () => {
-        if (!life.hasRecovered) throw new Error("the history is counted once the volume is recovered");
+        if (!state.hasRecovered) throw new Error("the history is counted once the volume is recovered");
         return await engine.history.usage();
       }, COUNT_PAUSE_FACTOR),
       incidents: new Probe(async () => (await incidents.ledger.all()).map(({ incident }) => incident)),
@@ -75,7 +75,7 @@ export class Monitoring {
       endpoint && new Webhook(endpoint, incidents, new ExpendableFiles(volume, "notified"), config, outside);
     exportState(sources);
     onExport((observe) => {
-      observe("serving", Number(this.state === "SERVING" && life.volumeAnswers));
+      observe("serving", Number(this.state === "SERVING" && state.volumeAnswers));
       observe("backlog", engine.announcer.backlog);
       observe("webhook", this.webhook?.size ?? 0);
     });
@@ -96,7 +96,7 @@ export class Monitoring {
   /** Writes the last figures and sends the last events, within a bounded time. */
   async close(): Promise<void> {
     this.isClosed = true;
-    const { hasRecovered, volumeAnswers } = this.parts.life;
+    const { hasRecovered, volumeAnswers } = this.parts.state;
     if (!hasRecovered || !volumeAnswers) return;
     const last = Promise.allSettled([this.recorder.publish(), this.webhook?.close()]);
     await within(this.config.drainGraceMs / 2, last).catch(() => undefined);
@@ -120,10 +120,10 @@ export class Monitoring {
   }
 
   private get state(): Gauges["state"] {
-    const { life } = this.parts;
+    const { state } = this.parts;
     if (this.isClosed) return "STOPPED";
-    if (!life.hasRecovered) return "RECOVERING";
-    return life.refusal() instanceof DrainingError ? "DRAINING" : "SERVING";
+    if (!state.hasRecovered) return "RECOVERING";
+    return state.refusal() instanceof DrainingError ? "DRAINING" : "SERVING";
   }
 
   private gauges(): Gauges {

@@ -13,7 +13,7 @@ import { Deadlocks } from "../locks/deadlocks/deadlocks.js";
 import { toClientError } from "../storage/protocol/client-error.js";
 import { UnfinishedReplayError } from "../storage/recovery/unfinished.js";
 import { pulse } from "../volume/pulse.js";
-import { assemble, type Life, type Parts } from "./assembly.js";
+import { assemble, type Components, type ReplicaState } from "./assembly.js";
 import { tendAudit } from "./audit-upkeep.js";
 import { within } from "./within.js";
 
@@ -48,7 +48,7 @@ const FILES_MS = 10_000;
  * connections. After a failed flush, or when another replica has declared this one dead, `leave` ends the process from
  * any state.
  */
-export class Replica implements Life {
+export class Replica implements ReplicaState {
   /** Aborted when the replica begins to drain. */
   private readonly draining = new AbortController();
   /** Aborted when changes that have not reached the journal must stop. */
@@ -67,7 +67,7 @@ export class Replica implements Life {
   private drained: Promise<Drained> | undefined;
   /** When the time for draining is over, by the monotonic clock. */
   private drainedByMs = 0;
-  private parts!: Parts;
+  private components!: Components;
 
   private constructor(
     private readonly config: Config,
@@ -84,12 +84,12 @@ export class Replica implements Life {
     onDrained: () => void,
   ): Promise<Replica> {
     const replica = new Replica(config, log, leave, onDrained);
-    replica.parts = await assemble(config, log, replica);
+    replica.components = await assemble(config, log, replica);
     return replica;
   }
 
   get id(): string {
-    return this.parts.engine.incarnation.id;
+    return this.components.engine.incarnation.id;
   }
 
   get aborting(): AbortSignal {
@@ -106,18 +106,18 @@ export class Replica implements Life {
 
   /** Recovers, then serves. Returns the addresses. */
   async serve(): Promise<string[]> {
-    const { server, engine } = this.parts;
+    const { server, engine } = this.components;
     const { index, leases } = engine;
     // The heartbeat comes first: recovery may take longer than other replicas wait for one.
     this.repeat("beat", this.closing.signal, () => this.beat());
     // Listens before it recovers, which may take long. So health and refused calls tell the reason meanwhile.
     const addresses = await server.listen(this.config.listen);
     if (this.config.healthListen !== undefined) await server.listenForHealth(this.config.healthListen);
-    this.repeat("reading the files of settings", this.closing.signal, () => this.parts.files.look(), FILES_MS);
-    this.parts.monitoring.start();
+    this.repeat("reading the files of settings", this.closing.signal, () => this.components.files.look(), FILES_MS);
+    this.components.monitoring.start();
     // Recovery does not wait for Redis: it needs only the volume, and other programs read these files already.
     await this.replay();
-    await this.parts.redis.usable();
+    await this.components.redis.usable();
     await index.connected();
     this.isConnected = true;
     await leases.connected();
@@ -133,13 +133,13 @@ export class Replica implements Life {
     setInterval(() => this.lookAtVolume(), this.config.volumeSilentMs / LOOKS).unref();
     this.serving = true;
     server.setServing(!this.silent);
-    this.parts.monitoring.announce();
+    this.components.monitoring.announce();
     return addresses;
   }
 
   /** Replays after a restart of the host. What a full or read-only volume keeps from that stays in `unfinished`. */
   private async replay(): Promise<void> {
-    const { engine, notices } = this.parts;
+    const { engine, notices } = this.components;
     try {
       const replayed = await engine.replay.runIfNeeded();
       this.unfinished = undefined;
@@ -156,21 +156,23 @@ export class Replica implements Life {
 
   /** Begins what a replica does beside reads, once the volume is recovered: changes, and care for other replicas. */
   private async takePart(): Promise<void> {
-    const { engine } = this.parts;
-    await this.patiently(() => this.lookAfterOthers());
+    const { engine } = this.components;
+    await this.withRetries(() => this.lookAfterOthers());
     // Earlier incarnations may have committed changes that they did not send to Redis. The index and watches need them.
-    await this.patiently(() => engine.tails.indexAll());
-    await tendAudit(this.parts.audit, this.config, this.log, this.draining.signal, this.repeat.bind(this));
+    await this.withRetries(() => engine.tails.indexAll());
+    await tendAudit(this.components.audit, this.config, this.log, this.draining.signal, this.repeat.bind(this));
     engine.checkpointer.start();
     this.takesChanges = true;
     this.loops.push(engine.history.run(this.draining.signal));
-    this.repeat("the check of Redis' settings", this.closing.signal, () => this.parts.redis.look());
+    this.repeat("the check of Redis' settings", this.closing.signal, () => this.components.redis.look());
     this.repeat("recovery", this.draining.signal, () => this.lookAfterOthers());
     this.repeat("repair of the index", this.draining.signal, () => this.lookAfterIndex());
-    this.repeat("the takeover of restores", this.draining.signal, () => this.parts.restores.look());
-    this.repeat("cleaning of archives", this.draining.signal, () => this.parts.imports.clean(this.parts.restores));
+    this.repeat("the takeover of restores", this.draining.signal, () => this.components.restores.look());
+    this.repeat("cleaning of archives", this.draining.signal, () =>
+      this.components.imports.clean(this.components.restores),
+    );
     this.repeat("cleaning of uploads", this.draining.signal, () => this.cleanUploads(), this.config.uploadCleanMs);
-    const { verifier } = this.parts;
+    const { verifier } = this.components;
     this.repeat("verification", this.draining.signal, () => verifier.runIfDue(this.draining.signal), verifier.lookMs);
     this.repeat("cleaning of locks", this.draining.signal, () => this.cleanLocks(), this.config.lockCleanMs);
   }
@@ -206,13 +208,13 @@ export class Replica implements Life {
     if (this.draining.signal.aborted) return new DrainingError();
     if (this.unfinished) return toClientError(this.unfinished) as SafeOperationError;
     if (!this.takesChanges) return new IndexUnavailableError();
-    if (this.parts.engine.announcer.isFull)
+    if (this.components.engine.announcer.isFull)
       return new OverloadedError({ what: "changes that Redis has not heard of", limit: this.config.indexBacklogMax });
-    return this.parts.redis.refusal;
+    return this.components.redis.refusal;
   }
 
   /** Repeats `work` until Redis answers, because Redis may go away again while a replica starts. */
-  private async patiently(work: () => Promise<unknown>): Promise<void> {
+  private async withRetries(work: () => Promise<unknown>): Promise<void> {
     for (;;) {
       try {
         await work();
@@ -226,7 +228,7 @@ export class Replica implements Life {
   }
 
   private async beat(): Promise<void> {
-    const { incarnation, index } = this.parts.engine;
+    const { incarnation, index } = this.components.engine;
     const isAlive = await pulse.probe(() => incarnation.beat());
     if (!isAlive && !this.closing.signal.aborted) {
       this.leave("this incarnation was declared dead by another replica");
@@ -238,34 +240,34 @@ export class Replica implements Life {
     try {
       await index.beat(incarnation.id, this.beats, 2 * this.config.incarnationDeadMs);
     } catch (error) {
-      this.parts.notices.indexAway();
+      this.components.notices.indexAway();
       throw error;
     }
-    this.parts.notices.indexAnswers();
+    this.components.notices.indexAnswers();
   }
 
   private async lookAfterOthers(): Promise<void> {
-    const { index, rebuild, survivor } = this.parts.engine;
+    const { index, rebuild, survivor } = this.components.engine;
     await index.noteOlder(await survivor.others());
     const rebuilt = await rebuild.runIfMissing();
-    if (rebuilt) this.parts.notices.rebuilt(rebuilt);
+    if (rebuilt) this.components.notices.rebuilt(rebuilt);
     const ended = await survivor.look();
     if (ended.length === 0) return;
     this.log.info({ incarnations: ended }, "ended dead incarnations");
   }
 
   private async lookAfterIndex(): Promise<void> {
-    const records = await this.parts.engine.repair.look();
+    const records = await this.components.engine.repair.look();
     if (records > 0) this.log.warn({ records }, "Redis had lost recent changes; they are indexed again");
   }
 
   private async cleanUploads(): Promise<void> {
-    const removed = await this.parts.engine.uploads.clean();
+    const removed = await this.components.engine.uploads.clean();
     if (removed > 0) this.log.info({ removed }, "removed unfinished uploads that were not resumed in time");
   }
 
   private async cleanLocks(): Promise<void> {
-    const removed = await this.parts.engine.clientLocks.clean();
+    const removed = await this.components.engine.clientLocks.clean();
     if (removed > 0) this.log.info({ removed }, "removed the files of expired locks");
   }
 
@@ -277,7 +279,7 @@ export class Replica implements Life {
     const isSilent = pulse.silentMs > this.config.volumeSilentMs;
     if (isSilent === this.silent) return;
     this.silent = isSilent;
-    const { server, notices } = this.parts;
+    const { server, notices } = this.components;
     if (isSilent) {
       this.log.error({ pending: pulse.pending }, "the volume does not answer; calls are refused until it does");
       notices.volumeSilent();
@@ -299,7 +301,7 @@ export class Replica implements Life {
     const loop = async (): Promise<void> => {
       while (!signal.aborted) {
         await work().catch((error: unknown) => {
-          this.parts.notices.failed(error);
+          this.components.notices.failed(error);
           this.log.warn({ error: String(error) }, `${what} failed; it is tried again`);
         });
         await sleep(everyMs, undefined, { signal, ref: false }).catch(() => undefined);
@@ -323,8 +325,8 @@ export class Replica implements Life {
    * stop, and the others get `drainGraceMs` more. So it always ends.
    */
   private async finishOrAbort(drainMs: number): Promise<Drained> {
-    const { server, restores, watches, notices } = this.parts;
-    const { pipeline, uploads } = this.parts.engine;
+    const { server, restores, watches, notices } = this.components;
+    const { pipeline, uploads } = this.components.engine;
     const underWay = pipeline.size;
     this.drainedByMs = performance.now() + drainMs;
     this.draining.abort();
@@ -346,7 +348,7 @@ export class Replica implements Life {
   }
 
   private async untilIdle(ms: number): Promise<void> {
-    const { pipeline, uploads } = this.parts.engine;
+    const { pipeline, uploads } = this.components.engine;
     const untilMs = performance.now() + ms;
     while (pipeline.size + uploads.size > 0 && performance.now() < untilMs) await sleep(DRAIN_STEP_MS);
   }
@@ -357,11 +359,11 @@ export class Replica implements Life {
    * would count as not committed even if it was (I1, I7).
    */
   private async handOver(): Promise<void> {
-    const { pipeline, announcer, checkpointer, writer, leases, survivor } = this.parts.engine;
-    const { notices } = this.parts;
+    const { pipeline, announcer, checkpointer, writer, leases, survivor } = this.components.engine;
+    const { notices } = this.components;
     const limit = AbortSignal.timeout(this.config.drainGraceMs);
     await leases.quiet(limit);
-    await this.parts.engine.batons.kept.passAllOn();
+    await this.components.engine.batons.kept.passAllOn();
     await announcer.drained(limit);
     this.closing.abort();
     await Promise.all(this.loops);
@@ -370,7 +372,7 @@ export class Replica implements Life {
     if (pipeline.size > 0) throw new Error(`${pipeline.size} changes have not ended`);
     const left = whatIsLeft(announcer.backlog, notices.allResolved);
     // Survivors add what the chain of a closed incarnation lacks, also when this fails.
-    await this.parts.audit.trail?.flush().catch(() => undefined);
+    await this.components.audit.trail?.flush().catch(() => undefined);
     await checkpointer.stop(left ? "next" : "final");
     await writer.close();
     if (left) throw new Error(left);
@@ -380,25 +382,25 @@ export class Replica implements Life {
 
   /** Drains, then closes everything, within a bounded time. Returns false when something did not end. */
   async stop(): Promise<boolean> {
-    const { server, volume } = this.parts;
-    const { leases, index } = this.parts.engine;
+    const { server, volume } = this.components;
+    const { leases, index } = this.components.engine;
     await this.drain(this.config.drainMs);
     // New reads are answered until here. Those under way may finish while there is time.
     await server.close(Math.max(0, this.drainedByMs - performance.now()));
-    const { trail } = this.parts.audit;
+    const { trail } = this.components.audit;
     if (trail)
       await within(this.config.drainGraceMs / 2, trail.close()).catch((error: unknown) =>
         this.log.warn({ error: String(error) }, "another replica has to complete the audit trail"),
       );
-    await this.parts.monitoring.close();
+    await this.components.monitoring.close();
     leases.close();
     index.close();
-    this.parts.redis.close();
+    this.components.redis.close();
     const closed = await within(
       this.config.drainGraceMs,
       volume.close().then(() => true),
     ).catch(() => false);
-    return closed && this.parts.engine.pipeline.size === 0;
+    return closed && this.components.engine.pipeline.size === 0;
   }
 }
 

@@ -13,7 +13,7 @@ import { ManagedPaths } from "../restore/managed-paths.js";
 import { Restores } from "../restore/restores.js";
 import type { Engine } from "./engine.js";
 
-interface Around {
+interface RestoreOptions {
   readonly trail: Trail | undefined;
   readonly policies: Policies | undefined;
   readonly aborting: AbortSignal;
@@ -22,8 +22,8 @@ interface Around {
 }
 
 /** Joins restore jobs to the engine, the policies and the audit trail. */
-export function buildRestores(engine: Engine, config: Config, around: Around): Restores {
-  const { trail, policies, aborting, log, archives } = around;
+export function buildRestores(engine: Engine, config: Config, options: RestoreOptions): Restores {
+  const { trail, policies, aborting, log, archives } = options;
   const { volume, journals, heads, index, leases, revisions } = engine;
   const ofRestore = () => ({ method: "RecoveryService/StartRestore", paths: [] });
   return new Restores({

@@ -4,43 +4,48 @@ import { isOperationId } from "../model/operation.js";
 import type { FilePath } from "../model/path.js";
 import type { OperationRecord } from "../model/record.js";
 import type { Point } from "../read/query/timeline.js";
-import type { Means } from "./means.js";
+import type { RestoreDependencies } from "./dependencies.js";
 import type { RestoreRequest } from "./request.js";
 import { ignoreUnknown } from "./selection.js";
 
-export async function recordOf({ journals }: Means, operation: string): Promise<OperationRecord | undefined> {
+export async function recordOf(
+  { journals }: RestoreDependencies,
+  operation: string,
+): Promise<OperationRecord | undefined> {
   return isOperationId(operation) ? await journals.find(operation) : undefined;
 }
 
 export async function pointOf(
-  means: Means,
+  dependencies: RestoreDependencies,
   { asOfMs, asOfOperation = "" }: RestoreRequest,
   askedMs: number,
 ): Promise<Point> {
-  return { timeMs: asOfMs, askedMs, operation: await recordOf(means, asOfOperation) };
+  return { timeMs: asOfMs, askedMs, operation: await recordOf(dependencies, asOfOperation) };
 }
 
 /** Refuses a request that selects nothing: its path is unknown, or is a directory and `tree` is not set. */
-export async function checkPath(means: Means, request: RestoreRequest): Promise<void> {
+export async function checkPath(dependencies: RestoreDependencies, request: RestoreRequest): Promise<void> {
   const { path, tree } = request;
   if (path === "") return;
-  const live = await means.files.peekAnyway(path);
+  const live = await dependencies.files.peekAnyway(path);
   if (tree && live) return;
   // A damaged or removed record does not refuse the request: the job reports it.
-  const then = await means.timeline.at(path, await pointOf(means, request, Date.now())).catch(ignoreUnknown);
+  const then = await dependencies.timeline
+    .at(path, await pointOf(dependencies, request, Date.now()))
+    .catch(ignoreUnknown);
   if (!then || then.revision?.content) return;
   const kinds = [then.revision?.kind, then.next?.kind];
   const wasDirectory = kinds.some((kind) => kind?.endsWith("_DIRECTORY"));
-  if (tree && (kinds.some((kind) => kind !== undefined) || (await hasBelow(means, path)))) return;
-  if (!tree && (live?.type === "directory" || wasDirectory || (!live && (await hasBelow(means, path)))))
+  if (tree && (kinds.some((kind) => kind !== undefined) || (await hasBelow(dependencies, path)))) return;
+  if (!tree && (live?.type === "directory" || wasDirectory || (!live && (await hasBelow(dependencies, path)))))
     throw new ArgumentInvalidError({ field: "tree", problem: `is needed, because ${path} is a directory` });
   if (!live && !then.revision && !then.next) throw new PathNotFoundError({ path });
 }
 
 /** Whether any path below `path` has revisions. True without an index, for which the restore itself then fails. */
-async function hasBelow(means: Means, path: FilePath): Promise<boolean> {
+async function hasBelow(dependencies: RestoreDependencies, path: FilePath): Promise<boolean> {
   try {
-    for await (const each of means.managed.within(path)) if (each !== path) return true;
+    for await (const each of dependencies.managed.within(path)) if (each !== path) return true;
     return false;
   } catch (error) {
     if (error instanceof IndexUnavailableError) return true;

@@ -5,11 +5,11 @@ import type { FileInfo } from "../model/file-info.js";
 import { type FilePath, parentOf } from "../model/path.js";
 import { digestOf } from "../storage/objects/store.js";
 import { outsideSinceMs } from "../storage/protocol/heads.js";
+import type { RestoreDependencies } from "./dependencies.js";
 import type { FoundDirectories } from "./found-directories.js";
 import type { Intents } from "./intents.js";
 import type { Job } from "./job.js";
-import type { Means } from "./means.js";
-import type { Selected, Source } from "./selected.js";
+import type { Selected, SourceRevision } from "./selected.js";
 import { failed, left, type Step, stateOf } from "./step.js";
 
 const UNKNOWN =
@@ -22,7 +22,7 @@ const SINCE_START =
 /** Compares what a path should hold with what it holds, and applies the overwrite policy. Changes nothing. */
 export class Comparison {
   constructor(
-    private readonly means: Means,
+    private readonly dependencies: RestoreDependencies,
     private readonly job: Job,
     private readonly intents: Intents,
     private readonly directories: FoundDirectories,
@@ -44,7 +44,8 @@ export class Comparison {
       const step = await this.decide(selected, live, { ...idle, revision: live?.revision ?? 0, seen: stateOf(live) });
       if (step.change && (await this.isChangedSinceStart(path, live))) return left(step, SINCE_START);
       // Before anything is removed or made for a file that is then rejected. An archive is read only once, later.
-      if (step.change?.operation) await this.means.contents?.checkExpected(await this.intents.of(step, step.change));
+      if (step.change?.operation)
+        await this.dependencies.contents?.checkExpected(await this.intents.of(step, step.change));
       return step;
     } catch (error) {
       return failed(idle, error);
@@ -56,7 +57,7 @@ export class Comparison {
     const byParent = [...Map.groupBy(paths, parentOf)];
     const found = await allOf(byParent.map(([parent]) => this.directories.isThere(parent)));
     const possible = byParent.flatMap(([, inside], at) => (found[at] ? inside : []));
-    const lives = await this.means.files.peekAll(possible);
+    const lives = await this.dependencies.files.peekAll(possible);
     return new Map(possible.map((path, at) => [path, lives[at]]));
   }
 
@@ -70,7 +71,7 @@ export class Comparison {
     return live?.type === "file" ? { ...idle, action: "DELETED", change: { kind: "DELETE" } } : idle;
   }
 
-  private async toward(source: Source, live: FileInfo | undefined, idle: Step): Promise<Step> {
+  private async toward(source: SourceRevision, live: FileInfo | undefined, idle: Step): Promise<Step> {
     const action = live ? await this.byPolicy(source, live) : "RESTORED";
     if (action !== "RESTORED") return { ...idle, action };
     const { type, path, mode, rights, operation, at } = source;
@@ -82,7 +83,7 @@ export class Comparison {
     };
   }
 
-  private async byPolicy(source: Source, live: FileInfo): Promise<"RESTORED" | "UNCHANGED" | "KEPT"> {
+  private async byPolicy(source: SourceRevision, live: FileInfo): Promise<"RESTORED" | "UNCHANGED" | "KEPT"> {
     const { overwrite } = this.job.request;
     if (source.type === "directory" && live.type === "directory") return "UNCHANGED";
     if (overwrite === "never") return "KEPT";
@@ -95,7 +96,7 @@ export class Comparison {
   }
 
   /** Whether the live file has all that the restore would give it. Only root can restore the owner. */
-  private async isSame(source: Source, live: FileInfo): Promise<boolean> {
+  private async isSame(source: SourceRevision, live: FileInfo): Promise<boolean> {
     const { sha256, mtimeNs = live.mtimeNs } = source;
     const { keepTimes, archive } = this.job.request;
     if (!sha256 || !live.sha256 || !sameBytes(sha256, live.sha256) || source.mode !== live.mode) return false;
@@ -110,10 +111,10 @@ export class Comparison {
   }
 
   /** A file of another program has no recorded digest, so it is read. */
-  private async hasBytes({ sha256, sizeBytes }: Source, live: FileInfo): Promise<boolean> {
+  private async hasBytes({ sha256, sizeBytes }: SourceRevision, live: FileInfo): Promise<boolean> {
     if (!sha256 || live.type !== "file" || live.sizeBytes !== sizeBytes) return false;
     if (live.sha256) return sameBytes(sha256, live.sha256);
-    await using handle = (await this.means.files.open(live.path as FilePath)).handle;
+    await using handle = (await this.dependencies.files.open(live.path as FilePath)).handle;
     return sameBytes(sha256, await digestOf(handle, sizeBytes));
   }
 
@@ -121,7 +122,7 @@ export class Comparison {
   private async wasThereThen({ revision, inode, mtimeNs, ctimeNs }: FileInfo, path: FilePath): Promise<boolean> {
     const { target, archive, asOfMs } = this.job.request;
     if (revision > 0 || target !== undefined || archive || !inode || !ctimeNs) return false;
-    return outsideSinceMs({ inode, mtimeNs, ctimeNs }, await this.means.revisions.head(path)) <= asOfMs;
+    return outsideSinceMs({ inode, mtimeNs, ctimeNs }, await this.dependencies.revisions.head(path)) <= asOfMs;
   }
 
   /** Asked after the look at the live file, so that each change meets either this or the precondition of the step. */
@@ -130,7 +131,7 @@ export class Comparison {
     if (!request.allowWriters) return false;
     const changedMs = live?.ctimeNs
       ? Number(live.ctimeNs / 1_000_000n)
-      : (await this.means.revisions.head(path))?.record.timeMs;
+      : (await this.dependencies.revisions.head(path))?.record.timeMs;
     return (changedMs ?? 0) > createTimeMs;
   }
 }

@@ -3,8 +3,8 @@ import { eachOf } from "../model/each.js";
 import { type FilePath, parentOf } from "../model/path.js";
 import { NotPlainError, unless } from "../volume/volume.js";
 import { BATCH, collected, inBatches } from "./batches.js";
+import type { RestoreDependencies } from "./dependencies.js";
 import type { FoundDirectories } from "./found-directories.js";
-import type { Means } from "./means.js";
 import type { Step } from "./step.js";
 
 /** What no revision tells about a directory: parents are made without one, and each change of an entry sets its time. */
@@ -21,7 +21,7 @@ const OUT_OF_REACH = ["ENOENT", "ENOTDIR", "EACCES", "EPERM"];
 
 /** The present states of the directories whose entries `steps` change. Without `withTimes`, only of the missing ones. */
 export async function statesBefore(
-  means: Means,
+  dependencies: RestoreDependencies,
   directories: FoundDirectories,
   steps: readonly Step[],
   withTimes: boolean,
@@ -35,7 +35,7 @@ export async function statesBefore(
     const found = inBatches(
       fresh,
       async (path): Promise<DirectoryState | undefined> =>
-        (await directories.isThere(parentOf(path))) ? await stateAt(means, path, withTimes) : { path },
+        (await directories.isThere(parentOf(path))) ? await stateAt(dependencies, path, withTimes) : { path },
     );
     for (const state of await collected(found)) {
       states.push(state);
@@ -50,24 +50,28 @@ export async function statesBefore(
 export const directoriesOf = ({ path, type, change }: Step): string[] =>
   change ? [parentOf(path), ...(type === "directory" ? [path] : [])] : [];
 
-async function stateAt(means: Means, path: FilePath, withTimes: boolean): Promise<DirectoryState | undefined> {
-  const live = await means.files.peekAnyway(path);
+async function stateAt(
+  dependencies: RestoreDependencies,
+  path: FilePath,
+  withTimes: boolean,
+): Promise<DirectoryState | undefined> {
+  const live = await dependencies.files.peekAnyway(path);
   if (live?.type !== "directory") return { path };
-  const names = withTimes && (await namesIn(means, path));
+  const names = withTimes && (await namesIn(dependencies, path));
   return names ? { path, mtimeNs: String(live.mtimeNs), names } : undefined;
 }
 
-async function namesIn({ volume }: Means, path: FilePath): Promise<string | undefined> {
+async function namesIn({ volume }: RestoreDependencies, path: FilePath): Promise<string | undefined> {
   const entries = await unless(OUT_OF_REACH, volume.listLive(path)).catch(ignoreNotPlain);
   const names = entries?.map(({ name }) => name).sort();
   return names && hash("sha256", names.join("/"), "base64url");
 }
 
 /** Gives directories the times of `states`. */
-export function dateDirectories(means: Means, states: readonly DirectoryState[]): Promise<void> {
+export function dateDirectories(dependencies: RestoreDependencies, states: readonly DirectoryState[]): Promise<void> {
   return eachOf(states, BATCH, async ({ path, mtimeNs, names }) => {
-    if (mtimeNs === undefined || (names !== undefined && names !== (await namesIn(means, path)))) return;
-    await unless(OUT_OF_REACH, means.volume.dateDirectory(path, BigInt(mtimeNs))).catch(ignoreNotPlain);
+    if (mtimeNs === undefined || (names !== undefined && names !== (await namesIn(dependencies, path)))) return;
+    await unless(OUT_OF_REACH, dependencies.volume.dateDirectory(path, BigInt(mtimeNs))).catch(ignoreNotPlain);
   });
 }
 

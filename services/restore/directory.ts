@@ -1,6 +1,6 @@
 import { changeOf } from "../model/record.js";
 import type { Point, Then } from "../read/query/timeline.js";
-import type { Source } from "./selected.js";
+import type { SourceRevision } from "./selected.js";
 import { storedRights } from "./step.js";
 
 /** The kernel dates changes by a clock that lags by up to one tick: 10 ms where the kernel ticks most slowly. */
@@ -12,7 +12,11 @@ const TICK_MS = 10;
  * existed at the point if its entries last changed clearly before that, or if a file lay in it then (`isNeeded`). An
  * operation changes entries of the directory in the moment that it dates, which must not count as before.
  */
-export function directoryThen({ revision, next }: Then, { timeMs }: Point, isNeeded: boolean): Source | undefined {
+export function directoryThen(
+  { revision, next }: Then,
+  { timeMs }: Point,
+  isNeeded: boolean,
+): SourceRevision | undefined {
   const made = revision?.kind === "MAKE_DIRECTORY" ? changeOf(revision.record, revision.path) : undefined;
   const removed = next?.kind === "REMOVE_DIRECTORY" ? changeOf(next.record, next.path) : undefined;
   const changedMs = removed?.mtimeNs ? Number(removed.mtimeNs / 1_000_000n) : Number.POSITIVE_INFINITY;

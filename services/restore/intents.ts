@@ -6,45 +6,45 @@ import type { Intent } from "../model/operation-request.js";
 import type { FilePath } from "../model/path.js";
 import { revisionsOf } from "../read/query/revisions.js";
 import type { Head } from "../storage/protocol/heads.js";
+import type { RestoreDependencies } from "./dependencies.js";
 import type { Job } from "./job.js";
-import type { Means } from "./means.js";
-import { type Change, rightsOf, type Step } from "./step.js";
+import { rightsOf, type Step, type StepChange } from "./step.js";
 
 const precondition = { etag: undefined, ifRevision: undefined };
 
 /** Turns the steps of one job into intents, and says whether its caller may ask for them. */
 export class Intents {
   constructor(
-    private readonly means: Means,
+    private readonly dependencies: RestoreDependencies,
     private readonly job: Job,
   ) {}
 
   /** Throws PERMISSION_DENIED. A parent directory needs only the right to the path that it is made for. */
   permit({ path, change, serves = path }: Step): void {
-    const { means, job } = this;
+    const { dependencies, job } = this;
     const { target, archive, undo } = job.request;
     if (!change) return;
-    if (change.from) means.demand(job, "read", change.from);
+    if (change.from) dependencies.demand(job, "read", change.from);
     const isWrite = target !== undefined || archive || (undo && change.kind === "MAKE_DIRECTORY");
-    if (change.kind === "DELETE" || change.kind === "REMOVE_DIRECTORY") means.demand(job, "delete", path);
-    else means.demand(job, isWrite ? "write" : "restore", serves);
+    if (change.kind === "DELETE" || change.kind === "REMOVE_DIRECTORY") dependencies.demand(job, "delete", path);
+    else dependencies.demand(job, isWrite ? "write" : "restore", serves);
   }
 
   /** `of` for the steps of a group, whose sources are read together. */
   async ofAll(steps: readonly Step[]): Promise<Intent[]> {
-    const made = await this.means.heads.headsAt(
+    const made = await this.dependencies.heads.headsAt(
       steps.map(
         ({ path, sourceRevision: revision, change }) =>
           change?.operation && { operation: change.operation, path: change.from ?? path, revision },
       ),
     );
-    return await allOf(steps.map((step, at) => this.of(step, step.change as Change, made[at])));
+    return await allOf(steps.map((step, at) => this.of(step, step.change as StepChange, made[at])));
   }
 
   /** The intent of a step, without a precondition. `made` is the change that made its source, if that is at hand. */
-  async of({ path, sourceRevision: revision }: Step, change: Change, made?: Head): Promise<Intent> {
+  async of({ path, sourceRevision: revision }: Step, change: StepChange, made?: Head): Promise<Intent> {
     const { request } = this.job;
-    const { archives } = this.means;
+    const { archives } = this.dependencies;
     const { kind, mode, from = path } = change;
     if (archives && change.at !== undefined) return await archives.intent(request, path, change.at);
     if (kind !== "RESTORE")
@@ -63,8 +63,8 @@ export class Intents {
 
   /** Reads a revision from the record of `operation`, which spares the baton and the index. The search reports failures. */
   async revision(path: FilePath, revision: number, operation: OperationId | undefined): Promise<RevisionInfo> {
-    const made = operation && (await this.means.heads.headAt(path, operation, revision).catch(() => undefined));
-    return revisionIn(made, revision) ?? (await this.means.revisions.find(path, revision));
+    const made = operation && (await this.dependencies.heads.headAt(path, operation, revision).catch(() => undefined));
+    return revisionIn(made, revision) ?? (await this.dependencies.revisions.find(path, revision));
   }
 }
 

@@ -1,7 +1,7 @@
 import { decodeTime, ulid } from "ulid";
 import { allOf } from "../model/each.js";
 import type { Volume } from "../volume/volume.js";
-import { type Entry, FAILURES_MAX, firstStatus, hasEnded, type Job, type Status } from "./job.js";
+import { FAILURES_MAX, firstStatus, hasEnded, type Job, type JobLogEntry, type JobStatus } from "./job.js";
 import { JobDamagedError, JobFiles } from "./job-files.js";
 import type { RestorePlan } from "./plan.js";
 import { type RestoreItem, storedError } from "./step.js";
@@ -55,14 +55,14 @@ export class JobStore {
     return (await this.files.list(`jobs/${id}`)).reduce((newest, name) => Math.max(newest, Number(name) || 0), 0);
   }
 
-  async entry(job: Job, number: number): Promise<Entry> {
+  async entry(job: Job, number: number): Promise<JobLogEntry> {
     return number === 0
       ? { status: firstStatus(job), done: [], items: [] }
       : await this.files.read(`jobs/${job.id}/${number}`);
   }
 
   /** A job whose newest entry is damaged counts as failed. */
-  async status(job: Job): Promise<Status> {
+  async status(job: Job): Promise<JobStatus> {
     try {
       return (await this.entry(job, await this.length(job))).status;
     } catch (error) {
@@ -73,11 +73,11 @@ export class JobStore {
   }
 
   /** The compare-and-swap of a job: false when another runner has written the entry of this number. */
-  append({ id }: Job, entry: Entry): Promise<boolean> {
+  append({ id }: Job, entry: JobLogEntry): Promise<boolean> {
     return this.files.write(`jobs/${id}`, String(entry.status.entry), entry);
   }
 
-  async failures(job: Job, { failedIn }: Status): Promise<RestoreItem[]> {
+  async failures(job: Job, { failedIn }: JobStatus): Promise<RestoreItem[]> {
     const found: RestoreItem[] = [];
     for (const number of failedIn) {
       const entry = await this.entry(job, number).catch(ignoreDamagedJob);
@@ -87,7 +87,7 @@ export class JobStore {
   }
 
   /** The plan counts once an entry names it. */
-  async writePlan({ id }: Job, { steps, before, after }: RestorePlan): Promise<NonNullable<Status["plan"]>> {
+  async writePlan({ id }: Job, { steps, before, after }: RestorePlan): Promise<NonNullable<JobStatus["plan"]>> {
     const name = `plan.${ulid()}`;
     const pages = Math.ceil(Math.max(steps.length, before.length, after.length) / PAGE);
     try {

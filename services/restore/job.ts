@@ -57,7 +57,7 @@ export type RestoreProgress = typeof NO_COUNTS & {
 };
 
 /** The state of a job after one entry of its log. */
-export interface Status {
+export interface JobStatus {
   /** The number of that entry; 0 before the first one. */
   readonly entry: number;
   readonly runner: IncarnationId;
@@ -74,8 +74,8 @@ export interface Status {
 }
 
 /** One entry of a job's log: what was done since the entry before, and the status after it. */
-export interface Entry {
-  readonly status: Status;
+export interface JobLogEntry {
+  readonly status: JobStatus;
   /** The places of those steps in the plan. */
   readonly done: readonly number[];
   readonly items: readonly RestoreItem[];
@@ -83,12 +83,12 @@ export interface Entry {
 
 export interface JobView {
   readonly job: Job;
-  readonly status: Status;
+  readonly status: JobStatus;
 }
 
 export const FAILURES_MAX = 100;
 
-export const firstStatus = ({ creator }: Job): Status => ({
+export const firstStatus = ({ creator }: Job): JobStatus => ({
   entry: 0,
   runner: creator,
   takeovers: 0,
@@ -97,7 +97,7 @@ export const firstStatus = ({ creator }: Job): Status => ({
   progress: { ...NO_COUNTS, state: "RUNNING", currentPath: "", counting: true },
 });
 
-export const hasEnded = ({ progress }: Status): boolean => progress.state !== "RUNNING";
+export const hasEnded = ({ progress }: JobStatus): boolean => progress.state !== "RUNNING";
 
 /** The request ids of a job's changes begin with this. The place of the step or group in the plan follows. */
 export const requestPrefixOf = (id: string): string => `${id}:`;

@@ -1,13 +1,13 @@
 import { AlreadyExistsError, PathNotPlainError } from "../errors/index.js";
 import { eachOf } from "../model/each.js";
-import { type FilePath, parentOf } from "../model/path.js";
+import { ancestorsOf, type FilePath, parentOf } from "../model/path.js";
 import { isLeftOut } from "../read/query/listing.js";
 import { BATCH } from "./batches.js";
+import type { RestoreDependencies } from "./dependencies.js";
 import { FoundDirectories } from "./found-directories.js";
 import type { Intents } from "./intents.js";
-import type { Means } from "./means.js";
-import { blank, type Change, failed, isFileState, left, type Step } from "./step.js";
-import { directoriesOver, waveOf } from "./waves.js";
+import { blank, failed, isFileState, left, type Step, type StepChange } from "./step.js";
+import { waveOf } from "./waves.js";
 
 export const NOT_EMPTY = "it holds entries that stay";
 
@@ -15,7 +15,7 @@ export const NOT_EMPTY = "it holds entries that stay";
 export interface LayoutRules {
   /** Whether a file may replace a directory, and the reverse. */
   readonly mayReplace: boolean;
-  /** The revision that an undo names for a path that it only clears; see `Change.undoTo`. */
+  /** The revision that an undo names for a path that it only clears; see `StepChange.undoTo`. */
   clearedAt?(path: FilePath): Promise<number>;
   /** Whether an empty directory stays, although the job would remove the one around it. */
   mustStay?(directory: FilePath): Promise<boolean>;
@@ -23,13 +23,13 @@ export interface LayoutRules {
   parentOf?(directory: FilePath): Promise<Parent | undefined>;
 }
 
-type Parent = Pick<Change, "mode" | "rights">;
+type Parent = Pick<StepChange, "mode" | "rights">;
 
 /**
  * Fits the steps for single paths into one tree. It adds the steps that clear the way and make parents, and finds those
  * that cannot work, so that a dry run reports them as the job does.
  */
-export class Layout {
+export class TreeLayout {
   /** The type that a path has after the steps so far; "" for nothing. */
   private readonly types = new Map<FilePath, string>();
   private readonly steps: Step[] = [];
@@ -37,10 +37,10 @@ export class Layout {
   private readonly parents = new Map<FilePath, Parent>();
 
   constructor(
-    private readonly means: Means,
+    private readonly dependencies: RestoreDependencies,
     private readonly intents: Intents,
     private readonly rules: LayoutRules,
-    private readonly directories = new FoundDirectories(means.files),
+    private readonly directories = new FoundDirectories(dependencies.files),
   ) {}
 
   /** Returns all steps, in the order of their waves. */
@@ -60,9 +60,7 @@ export class Layout {
   private async lookAhead(wanted: readonly Step[]): Promise<void> {
     const over = new Set<FilePath>();
     for (const { path, change, seen } of wanted)
-      if (change && seen === "")
-        for (let at = parentOf(path) as FilePath; at !== "" && !over.has(at); at = parentOf(at) as FilePath)
-          over.add(at);
+      if (change && seen === "") for (const at of ancestorsOf(path)) over.add(at);
     const look = async (path: FilePath): Promise<void> => {
       if (!(await this.directories.at(path))) this.parents.set(path, (await this.rules.parentOf?.(path)) ?? {});
     };
@@ -101,7 +99,7 @@ export class Layout {
   /** The steps that remove the empty directories below one; undefined when anything else stays there. */
   private async emptying(directory: FilePath, serves: FilePath): Promise<Step[] | undefined> {
     const steps: Step[] = [];
-    for await (const entry of this.means.listing.entriesBelow(directory, true, new Uint8Array())) {
+    for await (const entry of this.dependencies.listing.entriesBelow(directory, true, new Uint8Array())) {
       if (isLeftOut(entry)) return undefined;
       const type = await this.typeOf(entry.path);
       if (type === "") continue;
@@ -124,7 +122,7 @@ export class Layout {
     const serves = step.path;
     let makesParent = false;
     const steps: Step[] = [];
-    for (const path of directoriesOver(serves).reverse()) {
+    for (const path of ancestorsOf(serves).reverse()) {
       const type = this.types.get(path) ?? (await this.directories.at(path))?.type ?? "";
       this.types.set(path, type);
       if (type === "directory") continue;
@@ -141,7 +139,7 @@ export class Layout {
   }
 
   private async typeOf(path: FilePath): Promise<string> {
-    const type = this.types.get(path) ?? (await this.means.files.peekAnyway(path))?.type ?? "";
+    const type = this.types.get(path) ?? (await this.dependencies.files.peekAnyway(path))?.type ?? "";
     this.types.set(path, type);
     return type;
   }

@@ -1,6 +1,6 @@
 import { IndexUnavailableError } from "../errors/index.js";
 import type { Tails } from "../index/feed/tails.js";
-import { type Position, sameLog } from "../index/redis/changes.js";
+import { type FeedPosition, sameLog } from "../index/redis/changes.js";
 import type { Index } from "../index/redis/index.js";
 import type { FilePath } from "../model/path.js";
 import type { Revisions } from "../read/query/revisions.js";
@@ -70,7 +70,7 @@ export class ManagedPaths {
   }
 
   /** Identifies the present index: it changes with each rebuild and each restart of Redis. */
-  private async building(): Promise<Position> {
+  private async building(): Promise<FeedPosition> {
     const position = await this.index.changes.end();
     if (position) return position;
     this.index.onMissing();

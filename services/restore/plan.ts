@@ -2,13 +2,13 @@ import type { FilePath } from "../model/path.js";
 import { pointOf } from "./admission.js";
 import { batchesOf, collected, mapBatches } from "./batches.js";
 import { Comparison } from "./comparison.js";
+import type { RestoreDependencies } from "./dependencies.js";
 import { type DirectoryState, statesBefore } from "./directory-states.js";
 import { FoundDirectories } from "./found-directories.js";
 import { withGroups } from "./groups.js";
 import { Intents } from "./intents.js";
 import type { Job } from "./job.js";
-import { Layout, type LayoutRules } from "./layout.js";
-import type { Means } from "./means.js";
+import { type LayoutRules, TreeLayout } from "./layout.js";
 import type { Selected } from "./selected.js";
 import { Selection } from "./selection.js";
 import type { Step } from "./step.js";
@@ -36,25 +36,29 @@ export class Planner {
   private readonly directories: FoundDirectories;
 
   constructor(
-    private readonly means: Means,
+    private readonly dependencies: RestoreDependencies,
     private readonly job: Job,
     private readonly stop: AbortSignal,
   ) {
-    this.intents = new Intents(means, job);
-    this.directories = new FoundDirectories(means.files);
+    this.intents = new Intents(dependencies, job);
+    this.directories = new FoundDirectories(dependencies.files);
   }
 
   async run(): Promise<RestorePlan> {
     const { dryRun, tree } = this.job.request;
     const { steps, after } = await this.draft();
     if (dryRun) return { steps, after, before: [] };
-    return { steps: withGroups(steps), after, before: await statesBefore(this.means, this.directories, steps, tree) };
+    return {
+      steps: withGroups(steps),
+      after,
+      before: await statesBefore(this.dependencies, this.directories, steps, tree),
+    };
   }
 
   private draft(): Promise<Draft> {
     const { planId, undo, archive } = this.job.request;
-    if (planId) return this.means.jobs.readPlan(planId);
-    if (undo) return new Undo(this.means, this.job, undo).plan(this.onPath);
+    if (planId) return this.dependencies.jobs.readPlan(planId);
+    if (undo) return new Undo(this.dependencies, this.job, undo).plan(this.onPath);
     return archive ? this.ofArchive() : this.ofPoint();
   }
 
@@ -64,9 +68,9 @@ export class Planner {
   };
 
   private async ofPoint(): Promise<Draft> {
-    const { managed, files, listing, revisions, timeline } = this.means;
+    const { managed, files, listing, revisions, timeline } = this.dependencies;
     const { request, createTimeMs } = this.job;
-    const point = () => pointOf(this.means, request, createTimeMs);
+    const point = () => pointOf(this.dependencies, request, createTimeMs);
     const selection = new Selection(managed, files, listing, revisions, request, timeline, point);
     const compared = withoutCovered(await this.compare(selection.run(this.onPath)));
     const { path, target } = request;
@@ -81,7 +85,7 @@ export class Planner {
   }
 
   private async ofArchive(): Promise<Draft> {
-    const { archives } = this.means;
+    const { archives } = this.dependencies;
     const { request } = this.job;
     if (!archives) throw new Error("an import was started without a reader of archives");
     const selected: Selected[] = [];
@@ -97,7 +101,7 @@ export class Planner {
 
   /** Compares each batch as it is selected, while the records of its paths are in the cache. */
   private compare(selected: AsyncIterable<readonly Selected[]>): Promise<Compared[]> {
-    const comparison = new Comparison(this.means, this.job, this.intents, this.directories);
+    const comparison = new Comparison(this.dependencies, this.job, this.intents, this.directories);
     const compared = mapBatches(selected, async (batch) => {
       this.stop.throwIfAborted();
       const steps = await comparison.stepsOf(batch);
@@ -107,6 +111,8 @@ export class Planner {
   }
 
   private arrange(compared: readonly Compared[], rules: LayoutRules): Promise<Step[]> {
-    return new Layout(this.means, this.intents, rules, this.directories).arrange(compared.map(({ step }) => step));
+    return new TreeLayout(this.dependencies, this.intents, rules, this.directories).arrange(
+      compared.map(({ step }) => step),
+    );
   }
 }

@@ -1,4 +1,4 @@
-import { FAILURES_MAX, type Job, type RestoreProgress, type Status } from "./job.js";
+import { FAILURES_MAX, type Job, type JobStatus, type RestoreProgress } from "./job.js";
 import type { JobStore } from "./job-store.js";
 import { itemOf, type RestoreItem, type Step } from "./step.js";
 
@@ -36,7 +36,7 @@ export class Recorder {
   constructor(
     private readonly jobs: Pick<JobStore, "append">,
     private readonly job: Job,
-    public status: Status,
+    public status: JobStatus,
   ) {
     this.progress = { ...status.progress };
   }
@@ -75,12 +75,12 @@ export class Recorder {
   }
 
   /** Logs what is new, together with a change of the status. Throws SupersededError. */
-  flush(change?: Partial<Status>, ofProgress?: Partial<RestoreProgress>): Promise<void> {
+  flush(change?: Partial<JobStatus>, ofProgress?: Partial<RestoreProgress>): Promise<void> {
     this.writing = this.writing.then(() => this.write(change, ofProgress));
     return this.writing;
   }
 
-  private async write(change?: Partial<Status>, ofProgress?: Partial<RestoreProgress>): Promise<void> {
+  private async write(change?: Partial<JobStatus>, ofProgress?: Partial<RestoreProgress>): Promise<void> {
     const { done, items, status: before } = this;
     if (!change && done.length === 0 && this.progress.filesExamined === before.progress.filesExamined) return;
     [this.done, this.items] = [[], []];

@@ -15,10 +15,10 @@ import type { OperationRecord } from "../model/record.js";
 import { shareOf } from "../model/tally.js";
 import { incarnationName } from "../storage/protocol/names.js";
 import { checkPath, recordOf } from "./admission.js";
-import { type Entry, firstStatus, hasEnded, type Job, type JobView, type Order } from "./job.js";
+import type { RestoreDependencies } from "./dependencies.js";
+import { firstStatus, hasEnded, type Job, type JobLogEntry, type JobView, type Order } from "./job.js";
 import { ignoreDamagedJob } from "./job-store.js";
 import type { ManagedPaths } from "./managed-paths.js";
-import type { Means } from "./means.js";
 import { SupersededError } from "./recorder.js";
 import type { RestoreRequest } from "./request.js";
 import { Runner } from "./runner.js";
@@ -39,8 +39,8 @@ export class Restores {
   private readonly nextId = monotonicFactory();
   private expiredMs = Number.NEGATIVE_INFINITY;
 
-  constructor(private readonly means: Means) {
-    this.managed = means.managed;
+  constructor(private readonly dependencies: RestoreDependencies) {
+    this.managed = dependencies.managed;
   }
 
   /** How many jobs run in this replica. */
@@ -57,21 +57,21 @@ export class Restores {
   /** The time right after `operation` committed. Throws INVALID_ARGUMENT when no journal holds that operation. */
   async timeOf(operation: string): Promise<number> {
     const record = await this.recordOf(operation);
-    if (record) return await this.means.timeline.timeOf(record, Date.now());
+    if (record) return await this.dependencies.timeline.timeOf(record, Date.now());
     throw new ArgumentInvalidError({ field: "as_of_operation", problem: "names an operation that no journal holds" });
   }
 
   recordOf(operation: string): Promise<OperationRecord | undefined> {
-    return recordOf(this.means, operation);
+    return recordOf(this.dependencies, operation);
   }
 
   check(request: RestoreRequest): Promise<void> {
-    return checkPath(this.means, request);
+    return checkPath(this.dependencies, request);
   }
 
   /** Starts a job, or returns the one that a call with the same request id started at any replica. */
   async start(order: Order): Promise<JobView> {
-    const { jobs, incarnation } = this.means;
+    const { jobs, incarnation } = this.dependencies;
     const { key, earlier } = await this.earlier(order);
     if (earlier) return await this.repeated(order, earlier);
     // Other replicas take over the jobs of an incarnation that is not on the volume.
@@ -100,9 +100,9 @@ export class Restores {
   private async earlier({ request, requestId }: Order): Promise<{ key?: string; earlier?: Job | undefined }> {
     if (requestId === "") return {};
     for (let key = hash("sha256", ownedId(request.identity, requestId)); ; key = hash("sha256", `/${key}`)) {
-      const earlier = await this.means.jobs.byKey(key);
-      if (earlier && !(await this.means.jobs.find(earlier.id))) continue;
-      const status = earlier && (await this.means.jobs.status(earlier));
+      const earlier = await this.dependencies.jobs.byKey(key);
+      if (earlier && !(await this.dependencies.jobs.find(earlier.id))) continue;
+      const status = earlier && (await this.dependencies.jobs.status(earlier));
       if (!status?.error || status.plan) return { key, earlier };
     }
   }
@@ -111,11 +111,11 @@ export class Restores {
     const essence = ({ archive }: RestoreRequest) => [archive?.sha256, archive?.keepOwners];
     if (!isDeepStrictEqual([JSON.parse(JSON.stringify(asked)), essence(request)], [job.asked, essence(job.request)]))
       throw new RequestIdReusedError({ requestId, operationId: job.id, field: "request_id" });
-    return { job, status: await this.means.jobs.status(job) };
+    return { job, status: await this.dependencies.jobs.status(job) };
   }
 
   private checkRoom(identity: string): void {
-    const { restoresMax } = this.means.limits;
+    const { restoresMax } = this.dependencies.limits;
     const limit = shareOf(restoresMax);
     if (identity && this.running.filter(({ request }) => request.identity === identity).length >= limit)
       throw new CallerLimitError({ what: "restores under way", limit, setting: "restoresMax" });
@@ -124,8 +124,8 @@ export class Restores {
 
   private runnerOf(view: JobView, isResumed: boolean): Runner {
     // Jobs leave most operations of a replica to its callers.
-    const share = () => Math.ceil(this.means.limits.operationsMax / 4 / this.runners.size);
-    const runner = new Runner(this.means, view, isResumed, this.draining.signal, share);
+    const share = () => Math.ceil(this.dependencies.limits.operationsMax / 4 / this.runners.size);
+    const runner = new Runner(this.dependencies, view, isResumed, this.draining.signal, share);
     this.runners.set(view.job.id, runner);
     return runner;
   }
@@ -137,21 +137,21 @@ export class Restores {
       await this.retire(job);
     } catch (error) {
       const isExpected = error instanceof SupersededError || this.draining.signal.aborted;
-      if (!isExpected) this.means.warn("a restore was interrupted; it is taken up again", job.id, error);
+      if (!isExpected) this.dependencies.warn("a restore was interrupted; it is taken up again", job.id, error);
     } finally {
       this.runners.delete(job.id);
     }
   }
 
   private async retire({ id, request }: Job): Promise<void> {
-    if (request.archive) await this.means.archives?.remove(request);
-    await this.means.history.release(id);
-    await this.means.jobs.retire(id);
+    if (request.archive) await this.dependencies.archives?.remove(request);
+    await this.dependencies.history.release(id);
+    await this.dependencies.jobs.retire(id);
   }
 
   /** Takes up the jobs that no replica runs, oldest first, and removes those that have expired. */
   async look(): Promise<void> {
-    const { jobs, warn } = this.means;
+    const { jobs, warn } = this.dependencies;
     for (const id of (await jobs.ids("active")).reverse())
       if (!this.runners.has(id))
         await this.takeUp(id).catch((error: unknown) => warn("a restore cannot be taken up", id, error));
@@ -161,7 +161,7 @@ export class Restores {
   }
 
   private async takeUp(id: string): Promise<void> {
-    const { jobs, volume, incarnation, limits } = this.means;
+    const { jobs, volume, incarnation, limits } = this.dependencies;
     const job = await jobs.find(id).catch(ignoreDamagedJob);
     if (!job) return;
     const status = await jobs.status(job);
@@ -177,15 +177,15 @@ export class Restores {
 
   /** Throws RECOVERY_RESTORE when there is no such job, or the caller may not see it. */
   async find(id: string, mayFollow: MayFollow): Promise<JobView> {
-    const job = await this.means.jobs.find(id);
-    if (job && mayFollow(job.request.identity)) return { job, status: await this.means.jobs.status(job) };
+    const job = await this.dependencies.jobs.find(id);
+    if (job && mayFollow(job.request.identity)) return { job, status: await this.dependencies.jobs.status(job) };
     const problem = `There is no restore ${id}. Nothing was changed; use the id that StartRestore returned. Restores are kept for 30 days.`;
     throw new RestoreError({ problem, restoreId: id }, "NOT_FOUND");
   }
 
   /** The jobs before the id `before` ("" for all), newest first. */
   async *list(before: string, isActiveOnly: boolean, mayFollow: MayFollow): AsyncGenerator<JobView> {
-    const { jobs, warn } = this.means;
+    const { jobs, warn } = this.dependencies;
     for (const id of await jobs.ids(isActiveOnly ? "active" : "jobs")) {
       if (before !== "" && id >= before) continue;
       const job = await jobs.find(id).catch((error: unknown) => {
@@ -199,17 +199,17 @@ export class Restores {
   }
 
   failures({ job, status }: JobView): Promise<RestoreItem[]> {
-    return this.means.jobs.failures(job, status);
+    return this.dependencies.jobs.failures(job, status);
   }
 
   async cancel(job: Job): Promise<void> {
-    await this.means.jobs.cancel(job);
+    await this.dependencies.jobs.cancel(job);
     this.runners.get(job.id)?.cancel();
   }
 
   /** Yields the entries from number `from` on, then new ones, until the job has ended or `signal` is aborted. */
-  async *watch(job: Job, from: number, signal: AbortSignal): AsyncGenerator<Entry> {
-    const { jobs } = this.means;
+  async *watch(job: Job, from: number, signal: AbortSignal): AsyncGenerator<JobLogEntry> {
+    const { jobs } = this.dependencies;
     for (let number = from; !signal.aborted; ) {
       const next = this.runners.get(job.id)?.recorder.next.promise;
       for (const length = await jobs.length(job); number <= length; number++) {

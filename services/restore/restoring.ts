@@ -4,10 +4,10 @@ import { allOf } from "../model/each.js";
 import type { Intent, Lease } from "../model/operation-request.js";
 import type { FilePath } from "../model/path.js";
 import { changeOf, type OperationRecord } from "../model/record.js";
+import type { RestoreDependencies } from "./dependencies.js";
 import { Intents } from "./intents.js";
 import { type Job, requestPrefixOf } from "./job.js";
 import { NOT_EMPTY } from "./layout.js";
-import type { Means } from "./means.js";
 import { failed, isFileState, left, type Step, stateOf } from "./step.js";
 import { UNDO_TO } from "./undo-history.js";
 
@@ -28,13 +28,13 @@ export class Restoring {
   private readonly isGuarded: boolean;
 
   constructor(
-    private readonly means: Means,
+    private readonly dependencies: RestoreDependencies,
     private readonly job: Job,
     private readonly standing: Lease | undefined,
     isResumed: boolean,
   ) {
     const { undo, planId, allowWriters, overwrite } = job.request;
-    this.intents = new Intents(means, job);
+    this.intents = new Intents(dependencies, job);
     this.isGuarded = Boolean(isResumed || undo || planId || allowWriters || overwrite !== "always");
   }
 
@@ -42,11 +42,12 @@ export class Restoring {
   async carryOut(step: Step, place: number, signal: AbortSignal): Promise<Step> {
     const obstacle = this.blocked.get(step.serves ?? step.path);
     if (obstacle) return { ...step, action: obstacle.action, error: obstacle.error, note: obstacle.note };
-    const result = await this.patiently(() => this.attempt(step, place, signal), signal).catch((error: unknown) => {
+    const result = await this.withRetries(() => this.attempt(step, place, signal), signal).catch((error: unknown) => {
       if (signal.aborted || this.standing?.lost.aborted) throw error;
       if (isConflict(error)) return this.conflict(step);
       const failure = failed(step, error);
-      if (failure.error?.reason === "INTERNAL") this.means.warn("a file of a restore failed", this.job.id, error);
+      if (failure.error?.reason === "INTERNAL")
+        this.dependencies.warn("a file of a restore failed", this.job.id, error);
       return failure;
     });
     const isOpen = result.action === "FAILED" || result.action === "LEFT";
@@ -70,11 +71,11 @@ export class Restoring {
       return await this.submit(groupIdOf(this.job, group), steps, intents, this.standing, signal);
     };
     try {
-      return await this.patiently(attempt, signal);
+      return await this.withRetries(attempt, signal);
     } catch (error) {
       // Each comes before its parent. One that cannot be removed stays, empty.
       for (const directory of isInDoubt(error) ? [] : made.flat().sort().reverse())
-        await this.means.volume.removeEmpty([directory]).catch(() => undefined);
+        await this.dependencies.volume.removeEmpty([directory]).catch(() => undefined);
       if (signal.aborted || this.standing?.lost.aborted) throw error;
       return isInDoubt(error) ? steps.map((step) => failed(step, error)) : undefined;
     }
@@ -83,14 +84,14 @@ export class Restoring {
   /** Makes the missing parents of a file before its group begins, because the lane ends at a missing directory. */
   private async makeParents({ path }: Step): Promise<FilePath[]> {
     this.standing?.assertHeld();
-    const { live, made } = await this.means.volume.locateWithParents(path);
+    const { live, made } = await this.dependencies.volume.locateWithParents(path);
     await live[Symbol.asyncDispose]();
     return made;
   }
 
   private async conflict(step: Step): Promise<Step> {
     const { overwrite, planId, undo } = this.job.request;
-    const now = stateOf(await this.means.files.peekAnyway(step.path));
+    const now = stateOf(await this.dependencies.files.peekAnyway(step.path));
     if (now === (step.action === "DELETED" ? "" : step.type)) return { ...step, action: "UNCHANGED" };
     if (overwrite === "never" && !planId) return { ...step, action: "KEPT" };
     return left(step, undo ? "it was changed after the undo was planned" : SINCE_PLAN);
@@ -100,7 +101,7 @@ export class Restoring {
    * Repeats an attempt after refusals that may pass, so that a short failure, as of Redis, does not leave files out. An
    * unknown outcome stays unknown until an attempt has looked up the request id, as one has that meets a conflict.
    */
-  private async patiently<Result>(attempt: () => Promise<Result>, signal: AbortSignal): Promise<Result> {
+  private async withRetries<Result>(attempt: () => Promise<Result>, signal: AbortSignal): Promise<Result> {
     for (let doubt: unknown; ; ) {
       try {
         const result = await attempt();
@@ -121,9 +122,9 @@ export class Restoring {
 
   private async attempt(step: Step, place: number, signal: AbortSignal): Promise<Step> {
     const { path, change, seen } = step;
-    const { means, job } = this;
+    const { dependencies, job } = this;
     if (!change) {
-      const isStale = job.request.planId && seen !== undefined && seen !== stateOf(await means.files.peek(path));
+      const isStale = job.request.planId && seen !== undefined && seen !== stateOf(await dependencies.files.peek(path));
       return isStale ? left(step, SINCE_PLAN) : step;
     }
     this.intents.permit(step);
@@ -132,10 +133,10 @@ export class Restoring {
       (await this.submit(requestIdOf(job, place), [step], [only], standing, signal))[0] as Step;
     if (change.kind !== "REMOVE_DIRECTORY") return await submit(this.guarded(intent, seen), this.standing);
     // No precondition says "empty", so a lease keeps writers out between the look and the removal.
-    using lease = this.standing ? undefined : await means.claim(job, path, signal);
-    const live = await means.files.peek(path);
+    using lease = this.standing ? undefined : await dependencies.claim(job, path, signal);
+    const live = await dependencies.files.peek(path);
     if (live && live.type !== "directory") return await this.conflict(step);
-    if (live && (await means.volume.listLive(path)).length > 0) return left(step, NOT_EMPTY);
+    if (live && (await dependencies.volume.listLive(path)).length > 0) return left(step, NOT_EMPTY);
     return await submit({ ...intent, mode: live?.mode }, this.standing ?? lease);
   }
 
@@ -155,7 +156,7 @@ export class Restoring {
   ): Promise<Step[]> {
     const { id, request, traceId } = this.job;
     const { identity, priority, labels, undo } = request;
-    const { receipt } = await this.means.submit({
+    const { receipt } = await this.dependencies.submit({
       intents,
       requestId,
       // The same for each runner, so that no step is made twice (I5).
@@ -167,7 +168,7 @@ export class Restoring {
       standing,
       signal,
       validateOnly: false,
-      lockWaitMs: this.means.limits.lockWaitMs,
+      lockWaitMs: this.dependencies.limits.lockWaitMs,
     });
     return steps.map((step) => doneBy(step, receipt.record));
   }

@@ -3,11 +3,11 @@ import { RestoreError } from "../errors/index.js";
 import type { TreeLease } from "../locks/leases/tree-lease.js";
 import { allOf, eachOf } from "../model/each.js";
 import { BATCH } from "./batches.js";
+import type { RestoreDependencies } from "./dependencies.js";
 import { dateDirectories } from "./directory-states.js";
 import { GROUP_STEPS_MAX, isWholeGroup, type Placed } from "./groups.js";
 import type { Job, JobView, RestoreState } from "./job.js";
 import { JobDamagedError } from "./job-files.js";
-import type { Means } from "./means.js";
 import { Planner, type RestorePlan } from "./plan.js";
 import { Recorder, UNLOGGED_MAX } from "./recorder.js";
 import { doneBy, mayPassAfterMs, Restoring, requestIdsOf } from "./restoring.js";
@@ -46,7 +46,7 @@ export class Runner {
   private open = new Map<number, Step>();
 
   constructor(
-    private readonly means: Means,
+    private readonly dependencies: RestoreDependencies,
     { job, status }: JobView,
     private readonly isResumed: boolean,
     private readonly draining: AbortSignal,
@@ -54,9 +54,9 @@ export class Runner {
     private readonly share: () => number,
   ) {
     this.job = job;
-    this.recorder = new Recorder(means.jobs, job, status);
+    this.recorder = new Recorder(dependencies.jobs, job, status);
     this.stop = AbortSignal.any([draining, this.cancelled.signal, this.broken.signal]);
-    this.planner = new Planner(means, job, this.stop);
+    this.planner = new Planner(dependencies, job, this.stop);
   }
 
   cancel(): void {
@@ -82,20 +82,20 @@ export class Runner {
       await ticking;
     }
     // Before callers see the end. `Restores` repeats it until it works.
-    await this.means.history.release(this.job.id).catch(() => undefined);
+    await this.dependencies.history.release(this.job.id).catch(() => undefined);
     const error = state === "FAILED" ? storedError(failure) : undefined;
     await recorder.flush(
       { endTimeMs: Date.now(), error },
       { state, counting: false, currentPath: "", remainingMs: undefined },
     );
-    if (error) this.means.warn("a restore failed", this.job.id, failure);
+    if (error) this.dependencies.warn("a restore failed", this.job.id, failure);
   }
 
   private async takeOver(): Promise<void> {
     const { runner, takeovers, fruitless } = this.recorder.status;
-    const { id } = this.means.incarnation;
+    const { id } = this.dependencies.incarnation;
     if (runner !== id) await this.recorder.flush({ runner: id, takeovers: takeovers + 1, fruitless: fruitless + 1 });
-    if (await this.means.jobs.isCancelled(this.job)) this.cancel();
+    if (await this.dependencies.jobs.isCancelled(this.job)) this.cancel();
   }
 
   /** The state in which `error` ends the job. Throws it when the job can go on later. */
@@ -119,7 +119,7 @@ export class Runner {
     try {
       for (;;) {
         await sleep(Math.min(TICK_MS + recorder.status.entry, TICK_MS_MAX), undefined, { signal: over });
-        if (await this.means.jobs.isCancelled(this.job)) this.cancel();
+        if (await this.dependencies.jobs.isCancelled(this.job)) this.cancel();
         recorder.progress.filesExamined = this.examined;
         await recorder.flush();
       }
@@ -133,7 +133,7 @@ export class Runner {
   }
 
   private async work(): Promise<void> {
-    const { means, job, recorder } = this;
+    const { dependencies, job, recorder } = this;
     if (recorder.status.fruitless > FRUITLESS_MAX) {
       const problem = `${FRUITLESS_MAX} replicas in a row ended before they got further with this restore. Restored files stay restored; see their logs, and restore smaller trees.`;
       throw new RestoreError({ problem, restoreId: job.id }, "UNAVAILABLE");
@@ -149,15 +149,15 @@ export class Runner {
     }
     // Without the lease, a group would hold up the writers of its other files while it waits for one. On a network volume
     // it takes more requests than its single files.
-    const usesGroups = lease !== undefined && means.volume.kind === "local";
-    await this.carryOut(new Restoring(means, job, lease, this.isResumed), usesGroups);
-    await dateDirectories(means, after);
+    const usesGroups = lease !== undefined && dependencies.volume.kind === "local";
+    await this.carryOut(new Restoring(dependencies, job, lease, this.isResumed), usesGroups);
+    await dateDirectories(dependencies, after);
   }
 
   /** Without the hold, a file fails if retention removes its revision meanwhile. That is no reason to restore none. */
   private async hold(): Promise<void> {
     const { id, request } = this.job;
-    const { history, warn } = this.means;
+    const { history, warn } = this.dependencies;
     if (request.dryRun || request.archive) return;
     await history
       .hold(id, request.path, request.asOfMs)
@@ -167,7 +167,9 @@ export class Runner {
   /** With a lease on the tree, other changes in it come before the whole restore or after it. */
   private async claim(): Promise<TreeLease | undefined> {
     const { tree, dryRun, undo, allowWriters, path, target = path } = this.job.request;
-    return tree && !dryRun && !undo && !allowWriters ? await this.means.claim(this.job, target, this.stop) : undefined;
+    return tree && !dryRun && !undo && !allowWriters
+      ? await this.dependencies.claim(this.job, target, this.stop)
+      : undefined;
   }
 
   private async makePlan(): Promise<RestorePlan> {
@@ -175,14 +177,14 @@ export class Runner {
     const items = plan.steps.filter(({ serves }) => !serves);
     const bytesTotal = items.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
     const totals = { counting: false, filesTotal: items.length, bytesTotal, filesExamined: this.examined };
-    await this.recorder.flush({ plan: await this.means.jobs.writePlan(this.job, plan) }, totals);
+    await this.recorder.flush({ plan: await this.dependencies.jobs.writePlan(this.job, plan) }, totals);
     this.open = new Map(plan.steps.entries());
     this.plan = plan;
     return plan;
   }
 
   private async readPlan(): Promise<void> {
-    const { jobs } = this.means;
+    const { jobs } = this.dependencies;
     const plan = await jobs.readPlan(this.job.id);
     this.open = new Map(plan.steps.entries());
     for (let entry = this.recorder.status.entry; entry > 0; entry--)
@@ -197,16 +199,16 @@ export class Runner {
     await eachOf([...this.open].slice(0, UNLOGGED_MAX + PARALLEL_MAX), BATCH, async ([place, step]) => {
       for (const requestId of requestIdsOf(this.job, place, step)) {
         // A step with a damaged record stays open, and fails by itself.
-        const record = await this.means.outcomes.find({ identity, requestId }, step.path).catch(unlessPassing);
+        const record = await this.dependencies.outcomes.find({ identity, requestId }, step.path).catch(unlessPassing);
         if (record) return await this.note(place, step, doneBy(step, record));
       }
     });
   }
 
   private async carryOut(restoring: Restoring, usesGroups: boolean): Promise<void> {
-    const { restoreParallel } = this.means.limits;
+    const { restoreParallel } = this.dependencies.limits;
     // A drain lets the changes under way finish.
-    const signal = AbortSignal.any([this.means.aborting, this.cancelled.signal]);
+    const signal = AbortSignal.any([this.dependencies.aborting, this.cancelled.signal]);
     this.recorder.begin([...this.open.values()]);
     for (const wave of Map.groupBy(this.open, ([, step]) => waveOf(step)).values()) {
       const isSmall = wave.every(([, { change, sizeBytes }]) => !change || sizeBytes <= SMALL_BYTES_MAX);
@@ -238,7 +240,7 @@ export class Runner {
     const cleared = new Set(
       steps.flatMap(({ path, serves }, place) => (serves === path && !this.open.has(place) ? path : [])),
     );
-    const restoring = new Restoring(this.means, this.job, undefined, true);
+    const restoring = new Restoring(this.dependencies, this.job, undefined, true);
     for (const [place, step] of this.open)
       if (cleared.has(step.path)) await this.note(place, step, await restoring.carryOut(step, place, this.draining));
   }

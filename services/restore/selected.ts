@@ -3,7 +3,7 @@ import type { FilePath } from "../model/path.js";
 import type { StoredRights } from "./step.js";
 
 /** The revision to restore, without its record and content: those of all files would not fit into memory (I14). */
-export type Source = Pick<RevisionInfo, "path" | "revision" | "timeMs" | "sizeBytes" | "mode" | "sha256"> & {
+export type SourceRevision = Pick<RevisionInfo, "path" | "revision" | "timeMs" | "sizeBytes" | "mode" | "sha256"> & {
   readonly type: "file" | "directory";
   readonly mtimeNs?: bigint | undefined;
   /** The operation whose record holds the revision of a file. */
@@ -18,7 +18,7 @@ export type Source = Pick<RevisionInfo, "path" | "revision" | "timeMs" | "sizeBy
 export interface Selected {
   readonly target: FilePath;
   /** Undefined to delete what is there now, unless `isLeft` or `problem` says that it stays. */
-  readonly source: Source | undefined;
+  readonly source: SourceRevision | undefined;
   /** True when it is not known whether the file existed at the point. It then stays as it is. */
   readonly isLeft?: boolean;
   /** With `isLeft`, the oldest revision that is known. */

@@ -13,10 +13,10 @@ import { batchesOf, inBatches, mapBatches } from "./batches.js";
 import { directoryThen } from "./directory.js";
 import type { ManagedPaths } from "./managed-paths.js";
 import type { RestoreRequest } from "./request.js";
-import type { Selected, Source } from "./selected.js";
+import type { Selected, SourceRevision } from "./selected.js";
 import { TreeGlobs } from "./tree-globs.js";
 
-function sourceOf(then: Then, point: Point): Source | undefined {
+function sourceOf(then: Then, point: Point): SourceRevision | undefined {
   const { revision } = then;
   if (!revision?.content) return directoryThen(then, point, false);
   const { path, revision: number, timeMs, sizeBytes, mode, sha256, mtimeNs, operation } = revision;
@@ -67,7 +67,7 @@ export class Selection {
   }
 
   /** The directory `path` at the point, when a restored file lay in it; undefined when not known. */
-  async directoryAt(path: FilePath): Promise<Source | undefined> {
+  async directoryAt(path: FilePath): Promise<SourceRevision | undefined> {
     const then = await this.timeline.at(path, this.point).catch(ignoreUnknown);
     return then && directoryThen(then, this.point, true);
   }

@@ -23,7 +23,7 @@ export interface Step extends RestoreItem {
   /** What the plan expects at the path, as `stateOf` names it. Undefined when that does not matter. */
   readonly seen?: string | undefined;
   /** Undefined when the path stays as it is. */
-  readonly change?: Change | undefined;
+  readonly change?: StepChange | undefined;
   /** The path for which this step clears the way or makes a parent. Such a step is no item of its own. */
   readonly serves?: FilePath;
   /** The first entry of a missing directory, which is made together with it. */
@@ -32,7 +32,7 @@ export interface Step extends RestoreItem {
   readonly group?: number;
 }
 
-export interface Change {
+export interface StepChange {
   readonly kind: "DELETE" | "REMOVE_DIRECTORY" | "MAKE_DIRECTORY" | "RESTORE";
   readonly mode?: number | undefined;
   readonly rights?: StoredRights | undefined;

@@ -10,7 +10,7 @@ import { type StoredRights, storedRights } from "./step.js";
 export const UNDO_TO = "undo-to";
 
 /** What an undo needs of a revision. Whole records would not fit into memory (I14). */
-export interface Past extends Pick<RevisionInfo, "revision" | "sizeBytes"> {
+export interface PastRevision extends Pick<RevisionInfo, "revision" | "sizeBytes"> {
   readonly kind: RevisionInfo["kind"] | "REMOVED";
   readonly operation?: RevisionInfo["operation"];
   readonly holds: "file" | "directory" | "";
@@ -24,7 +24,7 @@ export interface Past extends Pick<RevisionInfo, "revision" | "sizeBytes"> {
 }
 
 /** Stands for revisions that retention has removed. Any caller may have made them, so an undo never goes past them. */
-const removed = (revision: number): Past => ({
+const removed = (revision: number): PastRevision => ({
   revision,
   kind: "REMOVED",
   sizeBytes: 0,
@@ -55,7 +55,7 @@ function undoToOf(info: RevisionInfo): number | undefined {
   return isUndo && target < info.revision ? target : undefined;
 }
 
-function pastOf(info: RevisionInfo, cause: Cause): Past {
+function pastOf(info: RevisionInfo, cause: Cause): PastRevision {
   const { revision, kind, operation, sizeBytes, record } = info;
   const directory = kind.endsWith("_DIRECTORY") ? changeOf(record, info.path) : undefined;
   const caller = record.labels.agent ? `agent=${record.labels.agent}` : record.identity || "another caller";
@@ -75,10 +75,10 @@ function pastOf(info: RevisionInfo, cause: Cause): Past {
 
 /** The revisions of one path, back to the one before the oldest that a cause can have made. */
 export class UndoHistory {
-  private constructor(private readonly revisions: ReadonlyMap<number, Past>) {}
+  private constructor(private readonly revisions: ReadonlyMap<number, PastRevision>) {}
 
   static async read(revisions: Revisions, path: FilePath, cause: Cause): Promise<UndoHistory> {
-    const found = new Map<number, Past>();
+    const found = new Map<number, PastRevision>();
     let expected = 0;
     let hasSelected = false;
     for await (const info of revisions.back(path, await revisions.head(path))) {
@@ -95,11 +95,11 @@ export class UndoHistory {
     return new UndoHistory(found);
   }
 
-  get head(): Past | undefined {
+  get head(): PastRevision | undefined {
     return this.revisions.values().next().value;
   }
 
-  before({ revision }: Past): Past | undefined {
+  before({ revision }: PastRevision): PastRevision | undefined {
     return this.revisions.get(revision - 1);
   }
 
@@ -107,7 +107,7 @@ export class UndoHistory {
    * The changes that still count, newest first. An undo and what it took back cancel out. So an undo can be repeated,
    * and after the undo of one agent, the work of the agent before it can be taken back.
    */
-  *inEffect(): Generator<Past> {
+  *inEffect(): Generator<PastRevision> {
     let newest = Number.POSITIVE_INFINITY;
     for (const past of this.revisions.values()) {
       if (past.revision > newest) continue;
@@ -118,7 +118,7 @@ export class UndoHistory {
   }
 
   /** The revision to which an undo went back. Undefined for a change that counts by itself. */
-  private undoneTo(past: Past): number | undefined {
+  private undoneTo(past: PastRevision): number | undefined {
     const { undoTo, isSelected } = past;
     if (undoTo === undefined || !isSelected) return undoTo;
     // A selected undo of changes that are not selected is itself to be taken back.

@@ -2,16 +2,16 @@ import type { FileInfo } from "../model/file-info.js";
 import type { FilePath } from "../model/path.js";
 import { recordOf } from "./admission.js";
 import { collected, inBatches } from "./batches.js";
+import type { RestoreDependencies } from "./dependencies.js";
 import { directoriesOf } from "./directory-states.js";
 import { Intents } from "./intents.js";
 import type { Job } from "./job.js";
-import { Layout } from "./layout.js";
-import type { Means } from "./means.js";
+import { TreeLayout } from "./layout.js";
 import type { RestorePlan } from "./plan.js";
 import type { Cause } from "./request.js";
 import { blank, failed, left, type Step, stateOf } from "./step.js";
 import { TreeGlobs } from "./tree-globs.js";
-import { type Past, UndoHistory } from "./undo-history.js";
+import { type PastRevision, UndoHistory } from "./undo-history.js";
 
 const idle = (path: FilePath): Step => ({ ...blank, path, type: "file", action: "UNCHANGED" });
 
@@ -20,7 +20,7 @@ export class Undo {
   private readonly globs: TreeGlobs;
 
   constructor(
-    private readonly means: Means,
+    private readonly dependencies: RestoreDependencies,
     private readonly job: Job,
     private readonly cause: Cause,
   ) {
@@ -28,8 +28,8 @@ export class Undo {
   }
 
   async plan(onPath: () => void): Promise<Omit<RestorePlan, "before">> {
-    const { means, cause } = this;
-    const earlier = cause.by === "restore" ? await means.jobs.readPlan(cause.id) : undefined;
+    const { dependencies, cause } = this;
+    const earlier = cause.by === "restore" ? await dependencies.jobs.readPlan(cause.id) : undefined;
     const before = earlier?.before ?? [];
     const parents = new Set(before.flatMap(({ path, mtimeNs }) => (mtimeNs === undefined ? path : [])));
     const changed = earlier?.steps.flatMap(({ path, change }) => (change ? path : []));
@@ -37,7 +37,7 @@ export class Undo {
       onPath();
       if (!this.isInScope(path)) return undefined;
       try {
-        means.demand(this.job, "read", path);
+        dependencies.demand(this.job, "read", path);
         const steps = await this.stepsOf(path);
         return steps.length === 0 && parents.has(path) ? await this.withoutParent(path) : steps;
       } catch (error) {
@@ -45,16 +45,19 @@ export class Undo {
       }
     });
     const rules = { mayReplace: true, clearedAt: this.newest, mustStay: this.isMadeOnPurpose };
-    const steps = await new Layout(means, new Intents(means, this.job), rules).arrange((await collected(found)).flat());
+    const steps = await new TreeLayout(dependencies, new Intents(dependencies, this.job), rules).arrange(
+      (await collected(found)).flat(),
+    );
     const touched = new Set(steps.flatMap(directoriesOf));
     return { steps, after: before.filter(({ path, mtimeNs }) => mtimeNs !== undefined && touched.has(path)) };
   }
 
   private async paths(): Promise<Iterable<FilePath> | AsyncIterable<FilePath>> {
-    const { means, cause } = this;
+    const { dependencies, cause } = this;
     const { path, tree } = this.job.request;
-    if (cause.by === "operation") return (await recordOf(means, cause.id))?.changes.map((change) => change.path) ?? [];
-    return tree ? means.managed.within(path) : [path as FilePath];
+    if (cause.by === "operation")
+      return (await recordOf(dependencies, cause.id))?.changes.map((change) => change.path) ?? [];
+    return tree ? dependencies.managed.within(path) : [path as FilePath];
   }
 
   private isInScope(path: FilePath): boolean {
@@ -66,7 +69,7 @@ export class Undo {
 
   private async stepsOf(path: FilePath): Promise<Step[]> {
     const { cause } = this;
-    const history = await UndoHistory.read(this.means.revisions, path, cause);
+    const history = await UndoHistory.read(this.dependencies.revisions, path, cause);
     const changes = [...history.inEffect()];
     const other = changes.find(({ isSelected }) => !isSelected);
     const onTop = other ? changes.indexOf(other) : changes.length;
@@ -83,7 +86,7 @@ export class Undo {
   }
 
   /** The step to the state before `oldest`; undefined when the path has that state. */
-  private async stepBefore(path: FilePath, history: UndoHistory, oldest: Past): Promise<Step | undefined> {
+  private async stepBefore(path: FilePath, history: UndoHistory, oldest: PastRevision): Promise<Step | undefined> {
     const { head = oldest } = history;
     const before = history.before(oldest);
     const undoTo = oldest.revision - 1;
@@ -91,7 +94,7 @@ export class Undo {
     // A directory that was made as the parent of a file has no revision until it is removed.
     const type = oldest.kind === "REMOVE_DIRECTORY" ? "directory" : (before?.holds ?? "");
     if (type === "" && head.holds === "") return undefined;
-    const live = await this.means.files.peek(path);
+    const live = await this.dependencies.files.peek(path);
     if (!isLeftBy(head, live)) return left(idle(path), "another program changed it afterwards");
     if (type === "") return live && removal(live, undoTo);
     const step: Step = { ...idle(path), type, action: "RESTORED", seen: stateOf(live) };
@@ -107,22 +110,22 @@ export class Undo {
 
   /** Removes a directory that the restore made as a parent, without a revision. */
   private async withoutParent(path: FilePath): Promise<Step[]> {
-    const live = await this.means.files.peek(path);
+    const live = await this.dependencies.files.peek(path);
     if (live?.type !== "directory" || (await this.isMadeOnPurpose(path))) return [];
     return [removal(live, await this.newest(path))];
   }
 
   private readonly newest = async (path: FilePath): Promise<number> =>
-    (await this.means.revisions.head(path))?.change.revision ?? 0;
+    (await this.dependencies.revisions.head(path))?.change.revision ?? 0;
 
   private readonly isMadeOnPurpose = async (path: FilePath): Promise<boolean> => {
-    const [newest] = (await UndoHistory.read(this.means.revisions, path, this.cause)).inEffect();
+    const [newest] = (await UndoHistory.read(this.dependencies.revisions, path, this.cause)).inEffect();
     return newest?.kind === "MAKE_DIRECTORY";
   };
 }
 
 /** Whether no file has come, gone or changed since `head`. Directories come and go without revisions. */
-const isLeftBy = ({ holds, revision }: Past, live: FileInfo | undefined): boolean =>
+const isLeftBy = ({ holds, revision }: PastRevision, live: FileInfo | undefined): boolean =>
   holds === "file" ? live?.revision === revision : !live || live.type === "directory";
 
 function removal(live: FileInfo, undoTo: number): Step {

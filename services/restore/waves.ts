@@ -1,4 +1,4 @@
-import { type FilePath, parentOf } from "../model/path.js";
+import { ancestorsOf } from "../model/path.js";
 import type { Selected } from "./selected.js";
 import type { Step } from "./step.js";
 
@@ -36,10 +36,11 @@ export function withoutCovered<Each extends Selected>(selected: readonly Each[])
   const newestBelow = new Map<string, number>();
   // What is known above a directory is at least as new as what is known in it.
   for (const { target, source } of selected)
-    for (let at = parentOf(target); source && at !== ""; at = parentOf(at as FilePath)) {
-      if ((newestBelow.get(at) ?? -1) >= source.timeMs) break;
-      newestBelow.set(at, source.timeMs);
-    }
+    if (source)
+      for (const at of ancestorsOf(target)) {
+        if ((newestBelow.get(at) ?? -1) >= source.timeMs) break;
+        newestBelow.set(at, source.timeMs);
+      }
   const isOlder = ({ target, source }: Selected) =>
     source?.type === "file" && (newestBelow.get(target) ?? 0) > source.timeMs;
   const left = selected.filter((each) => !isOlder(each));
@@ -47,13 +48,5 @@ export function withoutCovered<Each extends Selected>(selected: readonly Each[])
     left.flatMap(({ target, source }) => (source?.type === "file" && newestBelow.has(target) ? target : [])),
   );
   if (files.size === 0) return left;
-  return left.filter(({ target }) => !directoriesOver(target).some((directory) => files.has(directory)));
-}
-
-/** The nearest one comes first, and the root is left out. */
-export function directoriesOver(path: FilePath): FilePath[] {
-  const found: FilePath[] = [];
-  for (let at = path.lastIndexOf("/"); at > 0; at = path.lastIndexOf("/", at - 1))
-    found.push(path.slice(0, at) as FilePath);
-  return found;
+  return left.filter(({ target }) => !ancestorsOf(target).some((directory) => files.has(directory)));
 }

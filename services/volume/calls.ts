@@ -1,12 +1,12 @@
 import type { DirectoryRights } from "../model/acl.js";
 import type { FilePath } from "../model/path.js";
-import type { Glance, Inspected, Owner, Stat, Surveyed } from "./volume.js";
+import type { FileOwner, Glance, Inspected, Stat, Surveyed } from "./volume.js";
 
-/** What `Calls.fill` gives to an empty file. */
+/** What `FileCalls.fill` gives to an empty file. */
 export interface Filling {
   readonly bytes: Uint8Array;
   /** Set as far as this process has the right to. */
-  readonly owner: Owner | undefined;
+  readonly owner: FileOwner | undefined;
   readonly mode: number;
   /** Access and modification time, as `futimes` takes them. */
   readonly seconds: number;
@@ -20,7 +20,7 @@ export interface Found {
   readonly stat: Stat | undefined;
 }
 
-export interface Examined {
+export interface ExaminedEntry {
   /** Undefined when nothing is there. For a plain file, that of the file that was read. */
   readonly stat: Stat | undefined;
   /** For a plain file of the size that was asked for. */
@@ -32,7 +32,7 @@ export interface Examined {
  * The short calls of the file system, as promises: names, attributes, and pieces of files. `pool` makes each of them on
  * a thread of Node's pool. `thread` makes them one after the other on one thread, and sends many in one message.
  */
-export interface Calls {
+export interface FileCalls {
   open(path: string, flags: number, mode?: number): Promise<number>;
   /** Opens a directory. Undefined when that failed, for any reason. */
   openBeneath(root: number, path: string): Promise<number | undefined>;
@@ -64,7 +64,7 @@ export interface Calls {
    * As `lookBeneath`; for a plain file also its digest, and whether it has extended attributes. Undefined also where
    * the caller has to make the single calls.
    */
-  examineBeneath(root: number, path: string, name: string, sizeBytes: number): Promise<Examined | undefined>;
+  examineBeneath(root: number, path: string, name: string, sizeBytes: number): Promise<ExaminedEntry | undefined>;
   /** `readRights` of a directory. Undefined when a call failed, or where this is no faster than the single calls. */
   rightsBeneath(root: number, path: string): Promise<DirectoryRights | undefined>;
   /** True if `dryRun` finds nothing. False also where this is no faster than the single calls. */

@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import type { Calls } from "./calls.js";
+import type { FileCalls } from "./calls.js";
 import { giveRights, pool, writeContent } from "./pool.js";
 import { steady } from "./steady.js";
 
@@ -19,7 +19,7 @@ export function isOnCephFs(directory: number): boolean {
  * futimes, which costs the servers a fifth of an overwrite. Other network file systems may date a write by the clock of
  * each server that holds a copy, or once more when the file is closed.
  */
-export const cephCalls: Calls = {
+export const cephCalls: FileCalls = {
   ...steady,
   async fill(fd, filling) {
     const { bytes, seconds, isNow } = filling;

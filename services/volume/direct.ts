@@ -1,4 +1,4 @@
-import type { Calls } from "./calls.js";
+import type { FileCalls } from "./calls.js";
 import { type OnDurabilityError, PosixHandle } from "./handle.js";
 import { unalignedBytes } from "./native.js";
 
@@ -11,7 +11,7 @@ const BLOCK_BYTES = 4096;
  */
 export class DirectHandle extends PosixHandle {
   constructor(
-    private readonly direct: Calls,
+    private readonly direct: FileCalls,
     private readonly descriptor: number,
     onDurabilityError: OnDurabilityError,
   ) {

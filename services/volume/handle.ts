@@ -1,7 +1,7 @@
 import { constants } from "node:fs";
 import { hasEntries } from "../model/acl.js";
 import { allOf } from "../model/each.js";
-import type { Calls } from "./calls.js";
+import type { FileCalls } from "./calls.js";
 import { setXattr } from "./native.js";
 import { copyFile, fdatasync, ftruncate, give, some, statfs, writev } from "./pool.js";
 import { setAcl } from "./rights.js";
@@ -33,7 +33,7 @@ export function failed(onDurabilityError: OnDurabilityError, cause: unknown): Du
 /**
  * Closes a file that nothing was written to. Network file systems report a lost server here, too, but no data is lost.
  */
-export const release = (calls: Pick<Calls, "close">, fd: number): Promise<void> =>
+export const release = (calls: Pick<FileCalls, "close">, fd: number): Promise<void> =>
   calls.close(fd).catch(() => undefined);
 
 /** An open file of the real file system. */
@@ -41,7 +41,7 @@ export class PosixHandle implements Handle {
   private syncing: Promise<void> | undefined;
 
   constructor(
-    private readonly calls: Calls,
+    private readonly calls: FileCalls,
     public fd: number,
     private readonly onDurabilityError: OnDurabilityError,
     /**

@@ -1,5 +1,5 @@
 import { baseNameOf, type FilePath } from "../model/path.js";
-import type { Calls } from "./calls.js";
+import type { FileCalls } from "./calls.js";
 import { release } from "./handle.js";
 import type { LiveName } from "./volume.js";
 
@@ -10,7 +10,7 @@ export class HeldName implements LiveName {
 
   constructor(
     readonly path: FilePath,
-    private readonly calls: Calls,
+    private readonly calls: FileCalls,
     readonly directory: number,
   ) {
     this.at = `/proc/self/fd/${directory}/${baseNameOf(path)}`;

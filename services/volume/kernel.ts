@@ -7,15 +7,24 @@ import fs from "node:fs";
 import { createRequire } from "node:module";
 import { parentPort, type TransferListItem } from "node:worker_threads";
 import { baseNameOf, type FilePath, parentOf } from "../model/path.js";
-import type { Calls, Examined } from "./calls.js";
-import { isChangeableNow } from "./dry-run.js";
-import { hasXattrsNow, isBareNow, openBeneathNow, openFileNow, readXattrsNow, writeBackNow } from "./native.js";
-import { fillNow, inspectNow, lookNow, plainNow, readNow, releaseNow, rightsNow, statNow } from "./now.js";
+import type { ExaminedEntry, FileCalls } from "./calls.js";
+import { isChangeableSync } from "./dry-run.js";
+import { hasXattrsSync, isBareSync, openBeneathSync, openFileSync, readXattrsSync, writeBackSync } from "./native.js";
 import { type PackedFound, packInspected, packStat, toStat } from "./stat.js";
-import { listNow, surveyNow } from "./survey.js";
+import { listSync, surveySync } from "./survey.js";
+import {
+  fillSync,
+  inspectSync,
+  lookSync,
+  openPlainSync,
+  readAtSync,
+  releaseSync,
+  rightsSync,
+  statOfSync,
+} from "./sync-calls.js";
 import { USER, XATTR_BYTES_MAX } from "./volume.js";
 
-export type CallName = keyof Calls;
+export type CallName = keyof FileCalls;
 
 // No caller sees the stack of an error from here, and to record one costs several times the call.
 Error.stackTraceLimit = 0;
@@ -26,103 +35,103 @@ export type Sent =
   | readonly [name: "inOrder", calls: readonly Sent[]];
 
 /** What the kernel answered: a value, or the code and the message of an error. */
-export type Answer = readonly [value: unknown] | readonly [code: string, message: string];
+export type KernelResult = readonly [value: unknown] | readonly [code: string, message: string];
 
 type Implementations = { readonly [Name in CallName]: (...values: never[]) => unknown };
 
 const KERNEL: Implementations = {
   open: fs.openSync,
-  openBeneath: openBeneathNow,
+  openBeneath: openBeneathSync,
   close: fs.closeSync,
   read: (fd: number, sizeBytes: number, position: number) => {
     const bytes = Buffer.allocUnsafeSlow(sizeBytes);
     return bytes.subarray(0, fs.readSync(fd, bytes, 0, sizeBytes, position));
   },
   write: (fd: number, bytes: Uint8Array, position: number) => fs.writeSync(fd, bytes, 0, bytes.length, position),
-  writeBack: writeBackNow,
+  writeBack: writeBackSync,
   fill(fd: number, bytes: Uint8Array, mode: number, seconds: number, uid?: number, gid?: number) {
     const owner = uid === undefined || gid === undefined ? undefined : { uid, gid };
-    return packInspected(fillNow(fd, { bytes, mode, seconds, owner }));
+    return packInspected(fillSync(fd, { bytes, mode, seconds, owner }));
   },
   lookBeneath(root: number, path: string, name: string) {
-    const directory = openBeneathNow(root, path);
+    const directory = openBeneathSync(root, path);
     if (directory === undefined) return undefined;
     try {
-      const found = lookNow(`/proc/self/fd/${directory}/${name}`);
+      const found = lookSync(`/proc/self/fd/${directory}/${name}`);
       return { stat: found && toStat(found) };
     } finally {
-      releaseNow(directory);
+      releaseSync(directory);
     }
   },
   findBeneath(root: number, path: string, name: string): PackedFound | undefined {
-    const directory = openBeneathNow(root, path);
+    const directory = openBeneathSync(root, path);
     if (directory === undefined) return undefined;
     try {
-      const found = lookNow(`/proc/self/fd/${directory}/${name}`);
+      const found = lookSync(`/proc/self/fd/${directory}/${name}`);
       return [directory, found && packStat(toStat(found))];
     } catch (error) {
-      releaseNow(directory);
+      releaseSync(directory);
       throw error;
     }
   },
-  inspect: (fd: number, sizeBytes: number) => packInspected(inspectNow(fd, sizeBytes)),
-  survey: surveyNow,
-  listAll: (control: number, names: readonly string[]) => names.map((name) => listNow(control, name)),
+  inspect: (fd: number, sizeBytes: number) => packInspected(inspectSync(fd, sizeBytes)),
+  survey: surveySync,
+  listAll: (control: number, names: readonly string[]) => names.map((name) => listSync(control, name)),
   glance(root: number, path: string, bytesMax: number) {
-    const fd = openFileNow(root, path, bytesMax > 0);
+    const fd = openFileSync(root, path, bytesMax > 0);
     if (fd === undefined) return undefined;
     try {
       const stat = toStat(fs.fstatSync(fd, { bigint: true }));
       if (stat.type !== "file") return undefined;
-      const xattrs = readXattrsNow(fd, USER, XATTR_BYTES_MAX);
-      const bytes = readNow(fd, Math.min(bytesMax, stat.sizeBytes), 0);
+      const xattrs = readXattrsSync(fd, USER, XATTR_BYTES_MAX);
+      const bytes = readAtSync(fd, Math.min(bytesMax, stat.sizeBytes), 0);
       return xattrs && { stat, xattrs: Object.fromEntries(xattrs), bytes };
     } catch {
       return undefined;
     } finally {
-      releaseNow(fd);
+      releaseSync(fd);
     }
   },
-  examineBeneath(root: number, path: string, name: string, sizeBytes: number): Examined | undefined {
-    const directory = openBeneathNow(root, path);
+  examineBeneath(root: number, path: string, name: string, sizeBytes: number): ExaminedEntry | undefined {
+    const directory = openBeneathSync(root, path);
     if (directory === undefined) return undefined;
     try {
-      const found = lookNow(`/proc/self/fd/${directory}/${name}`);
+      const found = lookSync(`/proc/self/fd/${directory}/${name}`);
       if (!found?.isFile()) return { stat: found && toStat(found) };
-      const plain = plainNow(`/proc/self/fd/${directory}/${name}`);
+      const plain = openPlainSync(`/proc/self/fd/${directory}/${name}`);
       if (!plain) return undefined;
       try {
-        const hasXattrs = hasXattrsNow(plain.fd);
+        const hasXattrs = hasXattrsSync(plain.fd);
         if (plain.stat.sizeBytes !== sizeBytes) return { stat: plain.stat, hasXattrs };
-        return { stat: plain.stat, hasXattrs, sha256: hash("sha256", readNow(plain.fd, sizeBytes, 0), "buffer") };
+        return { stat: plain.stat, hasXattrs, sha256: hash("sha256", readAtSync(plain.fd, sizeBytes, 0), "buffer") };
       } finally {
-        releaseNow(plain.fd);
+        releaseSync(plain.fd);
       }
     } finally {
-      releaseNow(directory);
+      releaseSync(directory);
     }
   },
-  rightsBeneath: rightsNow,
-  isBare: isBareNow,
+  rightsBeneath: rightsSync,
+  isBare: isBareSync,
   isChangeable(root: number, path: FilePath, control: number) {
-    const directory = openBeneathNow(root, parentOf(path) || ".");
+    const directory = openBeneathSync(root, parentOf(path) || ".");
     if (directory === undefined) return false;
     try {
-      return isChangeableNow(path, directory, baseNameOf(path), control);
+      return isChangeableSync(path, directory, baseNameOf(path), control);
     } finally {
-      releaseNow(directory);
+      releaseSync(directory);
     }
   },
   readPiece(path: string, sizeBytes: number, position: number) {
-    const plain = plainNow(path);
+    const plain = openPlainSync(path);
     if (!plain) return undefined;
     try {
-      return readNow(plain.fd, Math.max(0, Math.min(sizeBytes, plain.stat.sizeBytes - position)), position);
+      return readAtSync(plain.fd, Math.max(0, Math.min(sizeBytes, plain.stat.sizeBytes - position)), position);
     } finally {
-      releaseNow(plain.fd);
+      releaseSync(plain.fd);
     }
   },
-  fstat: (fd: number) => packStat(statNow(fd)),
+  fstat: (fd: number) => packStat(statOfSync(fd)),
   lstat: (path: string) => packStat(toStat(fs.lstatSync(path, { bigint: true }))),
   fchmod: fs.fchmodSync,
   chmod: fs.chmodSync,
@@ -144,7 +153,7 @@ function loadJobs(file: string): void {
   Object.assign(JOBS, createRequire(import.meta.url)(file).JOBS);
 }
 
-function make([name, ...values]: Sent): Answer {
+function make([name, ...values]: Sent): KernelResult {
   if (name === "inOrder") return [inOrder(values[0] as readonly Sent[])];
   try {
     return [name === "loadJobs" ? loadJobs(values[0] as string) : KERNEL[name as CallName](...(values as never[]))];
@@ -155,8 +164,8 @@ function make([name, ...values]: Sent): Answer {
 }
 
 /** Ends with the first call that fails. */
-function inOrder(calls: readonly Sent[]): Answer[] {
-  const answers: Answer[] = [];
+function inOrder(calls: readonly Sent[]): KernelResult[] {
+  const answers: KernelResult[] = [];
   for (const call of calls) {
     const answer = make(call);
     answers.push(answer);
@@ -167,7 +176,7 @@ function inOrder(calls: readonly Sent[]): Answer[] {
 
 // A job awaits only values that are there already, so each message is answered before the next one is received.
 parentPort?.on("message", async (calls: readonly Sent[]) => {
-  const answers: Answer[] = [];
+  const answers: KernelResult[] = [];
   for (const call of calls) {
     const [kind, name, root, control, job] = call as readonly [string, string, number, number, unknown];
     answers.push(kind === "job" ? [await JOBS[name]!(root, control, job)] : make(call));

@@ -1,7 +1,7 @@
 import { constants } from "node:fs";
 import { type DirectoryRights, hasEntries } from "../model/acl.js";
-import { baseNameOf, type FilePath, parentOf } from "../model/path.js";
-import type { Calls } from "./calls.js";
+import { ancestorsOf, baseNameOf, type FilePath, parentOf } from "../model/path.js";
+import type { FileCalls } from "./calls.js";
 import { release } from "./handle.js";
 import { HeldName } from "./held-name.js";
 import { O_PATH } from "./native.js";
@@ -16,7 +16,7 @@ const WALK_ATTEMPTS_MAX = 16;
 /** Opens, makes and removes the directories of live paths. It follows no symlink and crosses no mount (I12). */
 export class LiveDirectories {
   constructor(
-    private readonly calls: Calls,
+    private readonly calls: FileCalls,
     private readonly root: number,
   ) {}
 
@@ -72,7 +72,7 @@ export class LiveDirectories {
 
   /** The uppermost name of `path` that is missing. Undefined if something else is in the way, or if that cannot be told. */
   private async firstMissing(path: FilePath): Promise<FilePath | undefined> {
-    for (let at = path; at !== ""; at = parentOf(at) as FilePath) {
+    for (const at of [path, ...ancestorsOf(path)]) {
       const found = await this.calls.lookBeneath(this.root, parentOf(at) || ".", baseNameOf(at));
       if (found) return found.stat ? undefined : at;
     }

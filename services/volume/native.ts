@@ -81,13 +81,13 @@ export function openBeneath(root: number, path: string): Promise<number | undefi
 }
 
 /** As `openBeneath`, on this thread. */
-export const openBeneathNow = (root: number, path: string): number | undefined => openNow(root, path, beneath);
+export const openBeneathSync = (root: number, path: string): number | undefined => openAtSync(root, path, beneath);
 
 /** Opens the file `path` below `root` as `openBeneath` opens directories: for reading, or only for its attributes. */
-export const openFileNow = (root: number, path: string, isRead: boolean): number | undefined =>
-  openNow(root, path, isRead ? readBeneath : seenBeneath);
+export const openFileSync = (root: number, path: string, isRead: boolean): number | undefined =>
+  openAtSync(root, path, isRead ? readBeneath : seenBeneath);
 
-function openNow(root: number, path: string, as: ReturnType<typeof how>): number | undefined {
+function openAtSync(root: number, path: string, as: ReturnType<typeof how>): number | undefined {
   const fd = Number(syscall(OPENAT2, root, path, as, 24));
   return fd < 0 ? undefined : fd;
 }
@@ -99,18 +99,18 @@ const EBADF = osConstants.errno.EBADF;
 /** Tried on no file, because some sandboxes lack the call. There a flush takes its place, which does even more. */
 const hasSyncFileRange = syncFileRange(-1, 0, 0, BEGIN_WRITE_BACK) !== 0 && koffi.errno() === EBADF;
 
-/** Starts to write a file's dirty pages back, on this thread. `writeBackNow` reports what fails. */
-export function beginWriteBackNow(fd: number): void {
+/** Starts to write a file's dirty pages back, on this thread. `writeBackSync` reports what fails. */
+export function beginWriteBackSync(fd: number): void {
   if (hasSyncFileRange) syncFileRange(fd, 0, 0, BEGIN_WRITE_BACK);
 }
 
 /** Writes a file's dirty pages back and waits, on this thread. The kernel reports a failure once: never repeat it. */
-export function writeBackNow(fd: number): void {
+export function writeBackSync(fd: number): void {
   if (!hasSyncFileRange) fs.fdatasyncSync(fd);
   else if (syncFileRange(fd, 0, 0, WRITE_BACK) !== 0) throw lastError("sync_file_range");
 }
 
-/** As `beginWriteBackNow`, on koffi's pool. */
+/** As `beginWriteBackSync`, on koffi's pool. */
 export const beginWriteBack = (fd: number): Promise<void> =>
   pulse.watch(
     new Promise((resolve) => {
@@ -119,7 +119,7 @@ export const beginWriteBack = (fd: number): Promise<void> =>
     }),
   );
 
-/** As `writeBackNow`, on koffi's pool. */
+/** As `writeBackSync`, on koffi's pool. */
 export async function writeBack(fd: number): Promise<void> {
   if (hasSyncFileRange) await callInPool(syncFileRange, fd, 0, 0, WRITE_BACK);
   else await pulse.watch(fdatasync(fd));
@@ -149,7 +149,7 @@ export async function assertWritable(directory: string): Promise<void> {
 }
 
 /** As `assertWritable`, on this thread. */
-export const isWritableNow = (directory: number): boolean =>
+export const isWritableSync = (directory: number): boolean =>
   !hasAccess || faccessat(directory, ".", constants.W_OK | constants.X_OK, AT_EACCESS) === 0;
 
 /** AT_SYMLINK_NOFOLLOW, AT_NO_AUTOMOUNT and AT_EMPTY_PATH. */
@@ -199,7 +199,7 @@ export const unalignedBytes = (buffer: Uint8Array, size: number): number =>
   Number((BigInt(size) - (koffi.address(buffer) % BigInt(size))) % BigInt(size));
 
 /** Attributes that `Stat` does not have. */
-export interface Status {
+export interface ExtendedStat {
   readonly device: string;
   /** The mount through which it is seen; 0 for all where the kernel does not tell (before Linux 5.8). */
   readonly mount: bigint;
@@ -210,9 +210,9 @@ export interface Status {
 }
 
 /** Looks at `name` in `directory`, or at the directory itself for "". Undefined when that failed, for any reason. */
-export function statusOf(directory: number, name: string): Promise<Status | undefined> {
+export function statusOf(directory: number, name: string): Promise<ExtendedStat | undefined> {
   const found = Buffer.alloc(STATX_BYTES);
-  const looked = new Promise<Status | undefined>((resolve) => {
+  const looked = new Promise<ExtendedStat | undefined>((resolve) => {
     statx.async(directory, name, STATX_FLAGS, STATX_MASK, found, (error: Error | null, result: number) =>
       resolve(error || result !== 0 ? undefined : toStatus(found)),
     );
@@ -221,19 +221,19 @@ export function statusOf(directory: number, name: string): Promise<Status | unde
 }
 
 /** As `statusOf`, on this thread. */
-export function statusNow(directory: number, name: string): Status | undefined {
+export function statusSync(directory: number, name: string): ExtendedStat | undefined {
   const found = Buffer.allocUnsafe(STATX_BYTES);
   return statx(directory, name, STATX_FLAGS, STATX_MASK, found) === 0 ? toStatus(found) : undefined;
 }
 
 /** Fills `found` with the struct statx of `name` in `directory`, on this thread. */
-export function statxNow(directory: number, name: string, found: Uint8Array): "found" | "missing" | "failed" {
+export function statxSync(directory: number, name: string, found: Uint8Array): "found" | "missing" | "failed" {
   if (statx(directory, name, STATX_FLAGS, STATX_MASK, found) === 0) return "found";
   return koffi.errno() === osConstants.errno.ENOENT ? "missing" : "failed";
 }
 
 /** Reads the fields of struct statx. */
-const toStatus = (found: Buffer): Status => ({
+const toStatus = (found: Buffer): ExtendedStat => ({
   device: `${found.readUInt32LE(136)}:${found.readUInt32LE(140)}`,
   mount: found.readBigUInt64LE(144),
   isFrozen: (found.readUInt32LE(8) & FROZEN) !== 0,
@@ -249,10 +249,10 @@ export async function syncFileSystem(fd: number): Promise<void> {
 }
 
 /** Whether an open file has extended attributes, on this thread. True as well if that cannot be told. */
-export const hasXattrsNow = (fd: number): boolean => Number(flistxattr(fd, null, 0)) !== 0;
+export const hasXattrsSync = (fd: number): boolean => Number(flistxattr(fd, null, 0)) !== 0;
 
 /** Whether what is at `path` certainly has no extended attributes, on this thread. A symlink is not followed. */
-export const isBareNow = (path: string): boolean => Number(llistxattr(path, null, 0)) === 0;
+export const isBareSync = (path: string): boolean => Number(llistxattr(path, null, 0)) === 0;
 
 export async function setXattr(fd: number, name: string, value: Uint8Array): Promise<void> {
   await callInPool(fsetxattr, fd, name, value, value.length, 0);
@@ -272,7 +272,7 @@ export async function readXattrs(path: string, prefix: string, bytesMax: number)
 }
 
 /** As `readXattrs`, for an open file and on this thread. Undefined when it failed, for any reason. */
-export function readXattrsNow(fd: number, prefix: string, bytesMax: number): [string, Uint8Array][] | undefined {
+export function readXattrsSync(fd: number, prefix: string, bytesMax: number): [string, Uint8Array][] | undefined {
   const path = `/proc/self/fd/${fd}`;
   // Most files have none, which a call without a buffer tells.
   const listBytes = Number(listxattr(path, null, 0));

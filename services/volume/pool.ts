@@ -2,12 +2,12 @@
 import { createHash } from "node:crypto";
 import fs from "node:fs";
 import { promisify } from "node:util";
-import type { Calls, Filling } from "./calls.js";
+import type { FileCalls, Filling } from "./calls.js";
 import { dataIn } from "./holes.js";
 import { beginWriteBack, OPEN_PLAIN, openBeneath, writeBack } from "./native.js";
 import { counted, pulse } from "./pulse.js";
 import { toStat } from "./stat.js";
-import { codeOf, type Inspected, type Owner, type Stat, unless } from "./volume.js";
+import { codeOf, type FileOwner, type Inspected, type Stat, unless } from "./volume.js";
 
 export { copyWithHoles as copyFile } from "./holes.js";
 
@@ -28,7 +28,7 @@ const readDirectory = promisify(fs.readdir);
 const INSPECTED_BYTES = 256 * 1024;
 
 /** Each call on a thread of Node's pool. */
-export const pool: Calls = {
+export const pool: FileCalls = {
   open: counted(promisify(fs.open)),
   openBeneath,
   close: counted(promisify(fs.close)),
@@ -89,7 +89,7 @@ export const pool: Calls = {
   readdir: counted((path) => readDirectory(path)),
 };
 
-/** `Calls.readPiece` for a local volume, whose reads need not get past a cache. */
+/** `FileCalls.readPiece` for a local volume, whose reads need not get past a cache. */
 export async function readInPool(path: string, sizeBytes: number, position: number): Promise<Uint8Array | undefined> {
   const fd = await pool.open(path, OPEN_PLAIN).catch(() => undefined);
   if (fd === undefined) return undefined;
@@ -103,7 +103,7 @@ export async function readInPool(path: string, sizeBytes: number, position: numb
   }
 }
 
-/** `Calls.fill`, with `afterWrite` in the place of the start of the write-back. */
+/** `FileCalls.fill`, with `afterWrite` in the place of the start of the write-back. */
 export async function fill(
   fd: number,
   filling: Filling,
@@ -144,7 +144,7 @@ export function some(bytesWritten: number): number {
  * Gives away an open file, as far as this process may: only root may give it to another user, and others only to a
  * group that they belong to. Returns whether the group is the one that was wanted.
  */
-export async function give(fd: number, { uid, gid }: Owner): Promise<boolean> {
+export async function give(fd: number, { uid, gid }: FileOwner): Promise<boolean> {
   for (const user of [uid, -1])
     try {
       await pool.fchown(fd, user, gid);
@@ -156,7 +156,6 @@ export async function give(fd: number, { uid, gid }: Owner): Promise<boolean> {
 }
 
 // Calls that may take long are always made in the pool.
-export const readdirTypes = counted((path: string) => readDirectory(path, { withFileTypes: true }));
 export const writev = counted(promisify(fs.writev));
 export const fdatasync = counted(promisify(fs.fdatasync));
 export const fsync = counted(promisify(fs.fsync));

@@ -4,7 +4,7 @@ import { type DirectoryRights, NO_ACL } from "../model/acl.js";
 import { allOf } from "../model/each.js";
 import { baseNameOf, type FilePath, parentOf } from "../model/path.js";
 import { Caches } from "./caches.js";
-import type { Calls } from "./calls.js";
+import type { FileCalls } from "./calls.js";
 import { cephCalls, isOnCephFs } from "./cephfs.js";
 import { DirectHandle } from "./direct.js";
 import { dryRun } from "./dry-run.js";
@@ -59,7 +59,7 @@ export class PosixVolume implements Volume {
   private readonly directories: LiveDirectories;
 
   private constructor(
-    private readonly calls: Calls,
+    private readonly calls: FileCalls,
     private readonly root: number,
     private readonly controlDirectory: number,
     /** `.safefile`, open for reading, because syncfs takes no descriptor that was opened with O_PATH. */

@@ -1,5 +1,5 @@
 import { errnoName } from "../errors/index.js";
-import type { Calls } from "./calls.js";
+import type { FileCalls } from "./calls.js";
 import { askForFile } from "./native.js";
 import { fill, pool } from "./pool.js";
 import { codeOf } from "./volume.js";
@@ -26,7 +26,7 @@ const again =
   };
 
 /** The calls of a network volume. One to another host may take long, and in the pool many can wait at once. */
-export const steady: Calls = {
+export const steady: FileCalls = {
   ...pool,
   // It begins no write-back, because every staged file is flushed here.
   fill,

@@ -1,9 +1,9 @@
 /** Looks at many files in one trip to the volume's thread. */
 import fs from "node:fs";
 import { baseNameOf, type FilePath, parentOf } from "../model/path.js";
-import { openBeneathNow, STATX_BYTES, statxNow } from "./native.js";
-import { releaseNow } from "./now.js";
+import { openBeneathSync, STATX_BYTES, statxSync } from "./native.js";
 import { typeOfMode } from "./stat.js";
+import { releaseSync } from "./sync-calls.js";
 import type { Stat, Surveyed } from "./volume.js";
 
 /** A struct statx for each path, all zeros where the look failed; and each listing, joined by slashes. */
@@ -14,7 +14,7 @@ const NEEDED = 0x3df;
 const scratch = new Uint8Array(STATX_BYTES);
 
 /** `Volume.survey`, on this thread. */
-export function surveyNow(
+export function surveySync(
   root: number,
   control: number,
   paths: readonly FilePath[],
@@ -25,20 +25,20 @@ export function surveyNow(
   let directory: number | undefined;
   for (const [at, path] of paths.entries()) {
     if (parentOf(path) !== parent) {
-      if (directory !== undefined) releaseNow(directory);
+      if (directory !== undefined) releaseSync(directory);
       parent = parentOf(path);
-      directory = openBeneathNow(root, parent || ".");
+      directory = openBeneathSync(root, parent || ".");
     }
-    if (directory !== undefined && statxNow(directory, baseNameOf(path), scratch) === "found")
+    if (directory !== undefined && statxSync(directory, baseNameOf(path), scratch) === "found")
       stats.set(scratch, at * STATX_BYTES);
   }
-  if (directory !== undefined) releaseNow(directory);
+  if (directory !== undefined) releaseSync(directory);
   // An exception for each missing directory would cost more than all the rest.
-  return [stats, lists.map((name) => (statxNow(control, name, scratch) === "missing" ? "" : listNow(control, name)))];
+  return [stats, lists.map((name) => (statxSync(control, name, scratch) === "missing" ? "" : listSync(control, name)))];
 }
 
 /** The names in a control directory, joined by slashes; undefined when that failed, for any reason. */
-export function listNow(control: number, name: string): string | undefined {
+export function listSync(control: number, name: string): string | undefined {
   try {
     return fs.readdirSync(`/proc/self/fd/${control}/${name}`).join("/");
   } catch {

@@ -2,10 +2,18 @@ import fs from "node:fs";
 import type { DirectoryRights } from "../model/acl.js";
 import { baseNameOf, type FilePath, parentOf } from "../model/path.js";
 import type { Disk, DiskAttributes, DiskFile, DiskLive } from "./disk.js";
-import { isChangeableNow } from "./dry-run.js";
-import { CREATE, openBeneathNow, writeBackNow } from "./native.js";
-import { fillNow, lookNow, releaseNow, rightsOfOpenNow, statNow, unlessCode, writeNow } from "./now.js";
+import { isChangeableSync } from "./dry-run.js";
+import { CREATE, openBeneathSync, writeBackSync } from "./native.js";
 import { secondsOf, toStat } from "./stat.js";
+import {
+  fillSync,
+  lookSync,
+  releaseSync,
+  rightsOfOpenSync,
+  statOfSync,
+  unlessCode,
+  writeContentSync,
+} from "./sync-calls.js";
 import { DurabilityError, type Inspected, type Name, type Stat } from "./volume.js";
 
 /** Runs a call whose failure may mean that written bytes are lost. */
@@ -21,15 +29,15 @@ export class SyncFile implements DiskFile {
   constructor(readonly fd: number) {}
 
   fill(bytes: Uint8Array, { mode, mtimeNs, owner }: DiskAttributes): Inspected {
-    return fillNow(this.fd, { bytes, mode, owner, seconds: secondsOf(mtimeNs) });
+    return fillSync(this.fd, { bytes, mode, owner, seconds: secondsOf(mtimeNs) });
   }
 
   writeBack(): void {
-    durably(writeBackNow, this.fd);
+    durably(writeBackSync, this.fd);
   }
 
   stat(): Stat {
-    return statNow(this.fd);
+    return statOfSync(this.fd);
   }
 
   close(): void {
@@ -49,7 +57,7 @@ export class SyncLive implements DiskLive {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    if (this.ownsDirectory) releaseNow(this.directory);
+    if (this.ownsDirectory) releaseSync(this.directory);
   }
 }
 
@@ -77,7 +85,7 @@ export class SyncDisk implements Disk<SyncFile, SyncLive>, Disposable {
   ) {}
 
   [Symbol.dispose](): void {
-    if (this.parent) releaseNow(this.parent.directory);
+    if (this.parent) releaseSync(this.parent.directory);
     this.parent = undefined;
   }
 
@@ -87,7 +95,7 @@ export class SyncDisk implements Disk<SyncFile, SyncLive>, Disposable {
 
   /** The error does not say what is in the way. `Volume.locate` finds that out when the call is made again. */
   private open(path: string): number {
-    const directory = openBeneathNow(this.root, path || ".");
+    const directory = openBeneathSync(this.root, path || ".");
     if (directory === undefined) throw new Error("the directory cannot be opened");
     return directory;
   }
@@ -110,7 +118,7 @@ export class SyncDisk implements Disk<SyncFile, SyncLive>, Disposable {
     try {
       return { live, stat: this.stat(live) };
     } catch (error) {
-      releaseNow(live.directory);
+      releaseSync(live.directory);
       throw error;
     }
   }
@@ -125,13 +133,13 @@ export class SyncDisk implements Disk<SyncFile, SyncLive>, Disposable {
     const parent = this.enter(parentOf(path));
     // Only the directory can stand in the way of a missing name.
     if (parent.isChangeable && parent.missing === path) return;
-    parent.isChangeable = isChangeableNow(path, parent.directory, baseNameOf(path), this.controlDirectory);
+    parent.isChangeable = isChangeableSync(path, parent.directory, baseNameOf(path), this.controlDirectory);
     if (!parent.isChangeable) throw new Error("the path cannot be changed");
   }
 
   rights(directory: FilePath | "") {
     const parent = this.enter(directory);
-    parent.rights ??= rightsOfOpenNow(parent.directory);
+    parent.rights ??= rightsOfOpenSync(parent.directory);
     return parent.rights;
   }
 
@@ -142,7 +150,7 @@ export class SyncDisk implements Disk<SyncFile, SyncLive>, Disposable {
   createWith(name: Name, content: string): void {
     const file = this.create(name, 0o600);
     try {
-      writeNow(file.fd, Buffer.from(content));
+      writeContentSync(file.fd, Buffer.from(content));
     } finally {
       file.close();
     }
@@ -169,7 +177,7 @@ export class SyncDisk implements Disk<SyncFile, SyncLive>, Disposable {
   }
 
   stat({ at }: Name): Stat | undefined {
-    const found = lookNow(at);
+    const found = lookSync(at);
     return found && toStat(found);
   }
 

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { fileURLToPath } from "node:url";
 import { Worker } from "node:worker_threads";
-import type { Calls, Filling } from "./calls.js";
+import type { FileCalls, Filling } from "./calls.js";
 import type { OnDurabilityError } from "./handle.js";
-import type { Answer, CallName, Sent } from "./kernel.js";
+import type { CallName, KernelResult, Sent } from "./kernel.js";
 import { pool, readInPool } from "./pool.js";
 import { pulse } from "./pulse.js";
 import { Slots } from "./slots.js";
@@ -59,7 +59,7 @@ const UNPACKED: { readonly [Name in Sent[0]]?: (packed: never) => unknown } = {
   findBeneath: (found: PackedFound | undefined) => found && unpackFound(found),
 };
 
-function deliver(caller: Waiting | undefined, answer: Answer): void {
+function deliver(caller: Waiting | undefined, answer: KernelResult): void {
   if (answer.length === 2) caller?.reject(Object.assign(new Error(answer[1]), { code: answer[0] }));
   else if (caller) caller.resolve(UNPACKED[caller.name]?.(answer[0] as never) ?? answer[0]);
 }
@@ -76,7 +76,7 @@ class Order implements Waiting {
   }
 
   readonly resolve = (answers: unknown): void => {
-    const made = answers as readonly Answer[];
+    const made = answers as readonly KernelResult[];
     for (const [at, caller] of this.callers.entries()) {
       const answer = made[at];
       if (answer) deliver(caller, answer);
@@ -196,7 +196,7 @@ class CallThread {
     return true;
   }
 
-  private answered(answers: readonly Answer[]): void {
+  private answered(answers: readonly KernelResult[]): void {
     pulse.end();
     const callers = this.sent.shift() ?? [];
     if (this.waiting.length > 0) this.sendSoon();
@@ -211,7 +211,7 @@ class CallThread {
       trackUnmanagedFds: false,
       workerData: slots.memory,
     });
-    worker.on("message", (answers: readonly Answer[]) => this.answered(answers));
+    worker.on("message", (answers: readonly KernelResult[]) => this.answered(answers));
     // Thrown where nothing catches it: without its thread a replica cannot go on.
     worker.on("error", (error) => {
       throw error;
@@ -248,7 +248,7 @@ const on =
   (...values: unknown[]): Promise<never> =>
     calls.call(name, ...values);
 
-export const thread: Calls = {
+export const thread: FileCalls = {
   open: on("open"),
   openBeneath: on("openBeneath"),
   close: on("close"),

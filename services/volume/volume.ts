@@ -19,7 +19,7 @@ export interface LiveName extends Name, AsyncDisposable {
 export type EntryType = "file" | "directory" | "symlink" | "other";
 
 /** The user and the group that own a file. */
-export interface Owner {
+export interface FileOwner {
   readonly uid: number;
   readonly gid: number;
 }
@@ -38,7 +38,7 @@ export interface Attributes {
   /** Whether `mtimeNs` only stands for the present. `Handle.fill` may then keep the time of its write, if that is no earlier. */
   readonly isNow?: boolean | undefined;
   /** Set as far as this process has the right to. */
-  readonly owner?: Owner | undefined;
+  readonly owner?: FileOwner | undefined;
   /** Set on a file that has none yet. */
   readonly xattrs?: Xattrs;
   /** The access ACL, which goes with `mode`, for a file that has none yet; undefined for none. */
@@ -53,7 +53,7 @@ export interface Stat {
   readonly sizeBytes: number;
   /** Permission bits, 0 to 0o777. */
   readonly mode: number;
-  readonly owner: Owner;
+  readonly owner: FileOwner;
   readonly links: number;
   readonly mtimeNs: bigint;
   readonly ctimeNs: bigint;

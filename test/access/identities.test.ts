@@ -6,7 +6,7 @@ import path from "node:path";
 import { after, test } from "node:test";
 import { exportJWK, generateKeyPair, type JWTPayload, SignJWT } from "jose";
 import { Identities } from "../../services/access/identities.js";
-import { KeyServers } from "../../services/access/issuer.js";
+import { KeyServers } from "../../services/access/jwt-issuer.js";
 import { NamedFileError, Reloaded, readNamed } from "../../services/config/named-files.js";
 import { type SafeOperationError, UnauthenticatedError } from "../../services/errors/index.js";
 

@@ -6,7 +6,7 @@
 import type { OperationId } from "../../services/model/operation.js";
 import type { FilePath } from "../../services/model/path.js";
 import {
-  type History,
+  type CommitHistory,
   HistoryError,
   historyOf,
   type PathHistory,
@@ -18,7 +18,7 @@ import type { Plant } from "./plants.js";
 import { incarnationOf, NOTHING, type Operation, type Path, type State, Violation } from "./state.js";
 
 /** Collects what the journals have after their checkpoints, and what checkpoints and batons say about the rest. */
-function historyIn(state: State, plant: Plant | undefined): History {
+function historyIn(state: State, plant: Plant | undefined): CommitHistory {
   const named = [...state.checkpoints.values()].flatMap(({ foreignAborts }) => foreignAborts);
   const aborted = new Set(named as OperationId[]);
   const read = new Map<Operation, Recorded>();
@@ -107,7 +107,7 @@ export function cutAndReplay(state: State, names: ReadonlyMap<string, string>, p
   return after;
 }
 
-function read(state: State, plant: Plant | undefined): History {
+function read(state: State, plant: Plant | undefined): CommitHistory {
   try {
     return historyIn(state, plant);
   } catch (error) {

@@ -84,13 +84,13 @@ const LOST =
  */
 export const LEFT_TO_THE_KERNEL: Edit = {
   file: "services/volume/native.js",
-  text: "export function beginWriteBackNow(fd) {",
+  text: "export function beginWriteBackSync(fd) {",
   planted: `const allocate = libc.func("int fallocate(int fd, int mode, int64_t offset, int64_t length)");
     const write = fs.writeSync;
     if (!process.getBuiltinModule("node:worker_threads").isMainThread)
       fs.writeSync = (fd, bytes, ...rest) => (allocate(fd, 0, 0, bytes.length), write(fd, bytes, ...rest));
-    writeBackNow = () => undefined;
-    export function beginWriteBackNow(fd) {
+    writeBackSync = () => undefined;
+    export function beginWriteBackSync(fd) {
     return;`,
 };
 

@@ -41,7 +41,8 @@ export class Site {
   /** Makes a tree and removes it, appends with a request id, and takes a lock. */
   async prepare(): Promise<void> {
     this.rounds += 1;
-    for (const name of ["a", "b/c", "b/d"]) await patiently(() => this.client.write(`tree/${name}`, Buffer.from(name)));
+    for (const name of ["a", "b/c", "b/d"])
+      await withRetries(() => this.client.write(`tree/${name}`, Buffer.from(name)));
     const { result } = await this.client.append("log.txt", Buffer.from("line\n"), { requestId: this.requestId });
     this.operation = result?.operationId ?? "";
     for (const name of ["a", "b/c", "b/d"]) await this.client.remove(`tree/${name}`);
@@ -57,7 +58,7 @@ export class Site {
   private async restored(): Promise<bigint> {
     for (const untilMs = performance.now() + 60_000; ; ) {
       const options = { tree: true, asOf: { operation: this.operation } };
-      const { restoreId } = await patiently(() => this.other.startRestore("tree", options));
+      const { restoreId } = await withRetries(() => this.other.startRestore("tree", options));
       for await (const { event } of this.other.watchRestore(restoreId)) {
         if (event.case !== "progress" || event.value.state === RestoreState.RUNNING) continue;
         if (event.value.state === RestoreState.SUCCEEDED) return event.value.filesRestored;
@@ -73,7 +74,9 @@ export class Site {
   /** Fails when the loss has changed an answer, or when a request was executed twice. */
   async check(what: string): Promise<void> {
     const { client, other } = this;
-    const again = await patiently(() => other.append("log.txt", Buffer.from("line\n"), { requestId: this.requestId }));
+    const again = await withRetries(() =>
+      other.append("log.txt", Buffer.from("line\n"), { requestId: this.requestId }),
+    );
     assert.equal(again.result?.operationId, this.operation, `${what}: the repeated append was another one`);
     const lines = (await readFile(path.join(this.volume, "log.txt"), "utf8")).split("\n").length - 1;
     assert.equal(lines, this.rounds, `${what}: lines of ${this.rounds} appends`);
@@ -81,7 +84,7 @@ export class Site {
     for (const each of [client, other])
       for (const wish of [{ path: "locked", subtree: true }, { path: "locked/below" }])
         await assert.rejects(
-          patiently(() => each.locks.acquire(wish, { lockWaitMs: 0 })),
+          withRetries(() => each.locks.acquire(wish, { lockWaitMs: 0 })),
           (error) => isReason(error, "LOCK_TIMEOUT"),
           `${what}: two have the lock`,
         );
@@ -93,7 +96,7 @@ export class Site {
 }
 
 /** Repeats a call while the index is being rebuilt, which INDEX_UNAVAILABLE announces rightly. */
-export async function patiently<T>(call: () => Promise<T>): Promise<T> {
+export async function withRetries<T>(call: () => Promise<T>): Promise<T> {
   for (const untilMs = performance.now() + 60_000; ; ) {
     try {
       return await call();

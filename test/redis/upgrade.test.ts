@@ -11,7 +11,7 @@ import type { Replica } from "../support/replica.js";
 import { tempVolume } from "../support/volume.js";
 import { connect } from "../support/world.js";
 import { firstVersion } from "./first-version.js";
-import { begin, patiently } from "./site.js";
+import { begin, withRetries } from "./site.js";
 
 const config = { volumeLeaseMs: 0, leaseKeepMs: 0, heartbeatMs: 200 };
 const HOUR_MS = 3_600_000;
@@ -37,7 +37,7 @@ test("I3, I5: replicas of version 0.1 can be replaced one by one", { timeout: 60
   let appended = 0;
   const made = new Map<string, string | undefined>();
   const append = async (client: SafefileClient, requestId: string): Promise<void> => {
-    const { result } = await patiently(() => client.append("log", Buffer.from("line\n"), { requestId }));
+    const { result } = await withRetries(() => client.append("log", Buffer.from("line\n"), { requestId }));
     if (!made.has(requestId)) appended += 1;
     else assert.equal(result?.operationId, made.get(requestId), `${requestId} was done twice`);
     made.set(requestId, result?.operationId);

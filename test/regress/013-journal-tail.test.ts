@@ -4,7 +4,7 @@ import path from "node:path";
 import { test } from "node:test";
 import type { IncarnationId } from "../../services/model/operation.js";
 import { FrameType } from "../../services/storage/journal/frame.js";
-import { JournalCorruptError, JournalReader, type Reading } from "../../services/storage/journal/reader.js";
+import { JournalCorruptError, JournalReader, type ReadMode } from "../../services/storage/journal/reader.js";
 import { type Appended, JournalWriter } from "../../services/storage/journal/writer.js";
 import { openFormat } from "../../services/storage/protocol/format.js";
 import { PosixVolume } from "../../services/volume/posix.js";
@@ -46,7 +46,7 @@ class Journal {
     return Promise.all(payloads.map((payload) => this.writer.append(FrameType.operation, payload)));
   }
 
-  reader(reading: Reading): () => Promise<number> {
+  reader(reading: ReadMode): () => Promise<number> {
     const reader = new JournalReader(this.volume, this.incarnation, LIMITS.recordBytesMax, reading);
     return async () => {
       let frames = 0;

@@ -5,11 +5,11 @@ import { type TestContext, test } from "node:test";
 import type { FilePath } from "../../services/model/path.js";
 import { collected } from "../../services/restore/batches.js";
 import { Comparison } from "../../services/restore/comparison.js";
+import type { RestoreDependencies } from "../../services/restore/dependencies.js";
 import { FoundDirectories } from "../../services/restore/found-directories.js";
 import type { Intents } from "../../services/restore/intents.js";
 import type { Job } from "../../services/restore/job.js";
 import { ManagedPaths } from "../../services/restore/managed-paths.js";
-import type { Means } from "../../services/restore/means.js";
 import { Selection } from "../../services/restore/selection.js";
 import { HistoryDamagedError } from "../../services/storage/journal/packed.js";
 import { ioError, World } from "../support/core.js";
@@ -31,8 +31,10 @@ async function lostFiles(t: TestContext) {
     const selected = await collected(
       new Selection(managed, core.files, core.listing, core.revisions, job.request).run(),
     );
-    const means = core as unknown as Means;
-    const steps = await new Comparison(means, job, {} as Intents, new FoundDirectories(core.files)).stepsOf(selected);
+    const dependencies = core as unknown as RestoreDependencies;
+    const steps = await new Comparison(dependencies, job, {} as Intents, new FoundDirectories(core.files)).stepsOf(
+      selected,
+    );
     return steps.map(({ path, action, error }) => `${path} ${error?.reason ?? action}`).sort();
   };
   return { core, plan };

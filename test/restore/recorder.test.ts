@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { eachOf } from "../../services/model/each.js";
 import type { FilePath } from "../../services/model/path.js";
-import { type Entry, firstStatus, type Job } from "../../services/restore/job.js";
+import { firstStatus, type Job, type JobLogEntry } from "../../services/restore/job.js";
 import { JobStore } from "../../services/restore/job-store.js";
 import { Recorder, SupersededError, UNLOGGED_MAX } from "../../services/restore/recorder.js";
 import { blank, type Step } from "../../services/restore/step.js";
@@ -29,8 +29,8 @@ async function storeOf(cleanup: Cleanup): Promise<JobStore> {
  * set a pace of its own, and a slow one fills every entry whatever the recorder does.
  */
 function pacedLog(turns: number) {
-  const entries: Entry[] = [];
-  const append = async (_job: Job, entry: Entry): Promise<boolean> => {
+  const entries: JobLogEntry[] = [];
+  const append = async (_job: Job, entry: JobLogEntry): Promise<boolean> => {
     for (let turn = 0; turn < turns; turn++) await nextTurn();
     entries.push(entry);
     return true;

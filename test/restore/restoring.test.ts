@@ -3,8 +3,8 @@ import { existsSync, readFileSync, rmSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { AccessDeniedError, OutcomeUnknownError } from "../../services/errors/index.js";
 import type { FilePath } from "../../services/model/path.js";
+import type { RestoreDependencies } from "../../services/restore/dependencies.js";
 import type { Job } from "../../services/restore/job.js";
-import type { Means } from "../../services/restore/means.js";
 import { Restoring } from "../../services/restore/restoring.js";
 import { blank, type Step } from "../../services/restore/step.js";
 import type { Submit } from "../../services/write/pipeline/submit.js";
@@ -30,8 +30,13 @@ async function lostTree(t: TestContext, waysOf: (real: Submit) => Submit[]) {
   rmSync(`${world.root}/top`, { recursive: true });
   const ways = waysOf(core.submit);
   const submit: Submit = (wanted) => (ways.shift() ?? core.submit)(wanted);
-  const means = { ...core, submit, demand: () => undefined, limits: { lockWaitMs: 5_000 } } as unknown as Means;
-  const restoring = new Restoring(means, JOB, undefined, false);
+  const dependencies = {
+    ...core,
+    submit,
+    demand: () => undefined,
+    limits: { lockWaitMs: 5_000 },
+  } as unknown as RestoreDependencies;
+  const restoring = new Restoring(dependencies, JOB, undefined, false);
   const revisions = () => Promise.all(PATHS.map(async (path) => (await core.revisions.head(path))?.change.revision));
   return { root: world.root, steps, restoring, revisions };
 }

@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { EventEmitter } from "node:events";
 import type { Redis } from "ioredis";
 import { stampOf } from "../../services/index/feed/recent-requests.js";
-import { BOOK } from "../../services/locks/leases/script.js";
+import { LOCK_TABLE_SCRIPT } from "../../services/locks/leases/script.js";
 import { FakeLockTable } from "../locks/leases/fake-lock-table.js";
 
 interface Value {
@@ -13,7 +13,7 @@ interface Value {
 /** Constant, because this server never restarts. It only loses its data by a flush. */
 const RUN_ID = "f".repeat(40);
 
-const BOOK_SHA1 = createHash("sha1").update(BOOK).digest("hex");
+const LOCK_TABLE_SHA1 = createHash("sha1").update(LOCK_TABLE_SCRIPT).digest("hex");
 
 type Script = (redis: FakeRedis, prefix: string, args: (string | Buffer)[]) => unknown;
 
@@ -183,7 +183,7 @@ export class FakeRedis {
   }
 
   script(sha1: string, keyCount: number, given: readonly unknown[]): unknown {
-    if (sha1 === BOOK_SHA1) return this.table.run(String(given[keyCount]), given.slice(keyCount + 1).map(text));
+    if (sha1 === LOCK_TABLE_SHA1) return this.table.run(String(given[keyCount]), given.slice(keyCount + 1).map(text));
     const script = SCRIPTS[sha1];
     if (!script) throw new UnknownScriptError(sha1);
     const args = given.flat() as (string | Buffer)[];

@@ -12,7 +12,7 @@ import {
   type WatchEventsResponse,
 } from "@safefile/client";
 import { Redis as RedisClient } from "ioredis";
-import { BOOK } from "../../services/locks/leases/script.js";
+import { LOCK_TABLE_SCRIPT } from "../../services/locks/leases/script.js";
 import { textOf } from "../../services/locks/leases/server.js";
 import type { LeaseId } from "../../services/model/operation.js";
 import { wish } from "../locks/leases/wish.js";
@@ -59,7 +59,7 @@ async function hold({ volume, keys }: World): Promise<() => Promise<void>> {
     under: "" as const,
     owner: { ...owner, incarnation: "", sinceMs: 0 },
   };
-  await keys.eval(BOOK, 1, prefix, "install", entry.id, textOf(entry), 600_000);
+  await keys.eval(LOCK_TABLE_SCRIPT, 1, prefix, "install", entry.id, textOf(entry), 600_000);
   return async () => {
     await keys.zadd(`${prefix}until`, "XX", 0, entry.id);
     await keys.del(`${prefix}i:${entry.id}`);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Calls } from "../../services/volume/calls.js";
+import type { FileCalls } from "../../services/volume/calls.js";
 import { PosixHandle } from "../../services/volume/handle.js";
 
 test("I10: a file is closed only when a flush that was begun has ended, even if that fails", async () => {
@@ -9,7 +9,7 @@ test("I10: a file is closed only when a flush that was begun has ended, even if 
     const close = async (): Promise<void> => {
       isClosed = true;
     };
-    const handle = new PosixHandle({ close } as unknown as Calls, 1_000, () => undefined, true);
+    const handle = new PosixHandle({ close } as unknown as FileCalls, 1_000, () => undefined, true);
     const flush = Promise.withResolvers<void>();
     handle.sync = () => flush.promise;
     handle.beginSync();

@@ -4,14 +4,14 @@ import { status as Status } from "@grpc/grpc-js";
 import { type AuditEvent, AuditEventSchema } from "#gen/admin_service_pb.js";
 import { Outcome } from "#gen/common_pb.js";
 import { ErrorReason } from "#gen/errors_pb.js";
-import type { Recorded } from "../../monitoring/audit/listing.js";
+import type { RecordedCall } from "../../monitoring/audit/listing.js";
 
 const PATHS_MAX = 100;
 
 /** Where an entry has too many paths, the event has those for which `isWanted` is true. */
 export function toAuditEvent(
   volume: string,
-  { chain, sequence, timeMs, call }: Recorded,
+  { chain, sequence, timeMs, call }: RecordedCall,
   isWanted: (path: string) => boolean = () => true,
 ): AuditEvent {
   const { identity, method, paths, peer = "", rule = "", requestId = "", traceId = "", lockId = "", note = "" } = call;

@@ -1,6 +1,7 @@
 import { hash } from "node:crypto";
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
 import { type AuditEvent, AuditEventSchema } from "#gen/admin_service_pb.js";
+import { isWithin } from "../../model/path.js";
 import { CHAIN } from "../../monitoring/audit/entry.js";
 import { callsBefore, type EntryKey } from "../../monitoring/audit/listing.js";
 import { Room } from "../grpc/answer-size.js";
@@ -34,7 +35,6 @@ export const listAuditEvents =
     // A full volume must not keep an administrator from what is there.
     await trail?.flush().catch(() => undefined);
 
-    const isWithin = (each: string): boolean => path === "" || each === path || each.startsWith(`${path}/`);
     const events: AuditEvent[] = [];
     const damaged = new Set<string>();
     const room = new Room();
@@ -46,8 +46,8 @@ export const listAuditEvents =
       const matches =
         (identity === "" || call.identity === identity) &&
         (method === "" || call.method === method) &&
-        (path === "" || call.paths.some(isWithin));
-      const event = matches && toAuditEvent(volumeName, recorded, isWithin);
+        (path === "" || call.paths.some((each) => isWithin(each, path)));
+      const event = matches && toAuditEvent(volumeName, recorded, (each) => isWithin(each, path));
       if (events.length === size || ++searched > SEARCHED_MAX || (event && !room.takes(AuditEventSchema, event))) {
         nextPageToken = toPageToken(`${filter} ${last.timeMs} ${last.chain} ${last.sequence}`);
         break;

@@ -9,10 +9,15 @@ import {
 import { OverloadedError } from "../../errors/index.js";
 import { merged } from "../../model/merged.js";
 import type { Audit } from "../../monitoring/audit/audit.js";
-import { type Followed, Follower } from "../../monitoring/audit/follower.js";
+import { type FollowedEvent, Follower } from "../../monitoring/audit/follower.js";
 import type { IncidentKind } from "../../monitoring/incidents/incident.js";
 import type { Incidents } from "../../monitoring/incidents/incidents.js";
-import { isPosition, type Told, type WatchLimits, watchIncidents } from "../../monitoring/incidents/watch.js";
+import {
+  type IncidentWatchLimits,
+  isPosition,
+  type WatchedEvent,
+  watchIncidents,
+} from "../../monitoring/incidents/watch.js";
 import type { CallContext } from "../grpc/call.js";
 import { checkVolume, refuse } from "../grpc/fields.js";
 import { toIncident } from "../grpc/incident.js";
@@ -20,7 +25,7 @@ import { toPageToken } from "../grpc/page-token.js";
 import { toAuditEvent } from "./audit-event.js";
 import type { AdminHandler, AdminParts } from "./parts.js";
 
-export interface WatchEventsLimits extends WatchLimits {
+export interface WatchEventsLimits extends IncidentWatchLimits {
   readonly eventWatchesMax: number;
 }
 
@@ -85,14 +90,19 @@ export class WatchEvents {
     return await Follower.fromNow(this.audit.catalog);
   }
 
-  private async *withTrail(incidents: AsyncGenerator<Told>, follower: Follower, isNew: boolean, signal: AbortSignal) {
+  private async *withTrail(
+    incidents: AsyncGenerator<WatchedEvent>,
+    follower: Follower,
+    isNew: boolean,
+    signal: AbortSignal,
+  ) {
     // The first heartbeat has the position among incidents, without which a token is not complete.
-    if (isNew) yield (await incidents.next()).value as Told;
+    if (isNew) yield (await incidents.next()).value as WatchedEvent;
     const trail = follower.follow(this.limits.watchPollMs, signal);
-    yield* merged<Told | { position: string; followed: Followed }>([incidents, trail]);
+    yield* merged<WatchedEvent | { position: string; followed: FollowedEvent }>([incidents, trail]);
   }
 
-  private fromTrail(followed: Followed): WatchEventsResponse {
+  private fromTrail(followed: FollowedEvent): WatchEventsResponse {
     if (followed === "gap") return this.toEvent("gap");
     const about = { eventTime: timestampFromMs(followed.timeMs), severity: EventSeverity.INFO };
     if ("anchor" in followed)
@@ -108,7 +118,7 @@ export class WatchEvents {
     });
   }
 
-  private toEvent(event: Told["event"]): WatchEventsResponse {
+  private toEvent(event: WatchedEvent["event"]): WatchEventsResponse {
     const now = { eventTime: timestampFromMs(Date.now()) };
     if (event === "heartbeat")
       return create(WatchEventsResponseSchema, {

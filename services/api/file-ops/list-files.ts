@@ -1,7 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import { FileType } from "#gen/common_pb.js";
 import { ListFilesResponseSchema } from "#gen/file_ops_service_pb.js";
-import { problemOfPath } from "../../model/path.js";
+import { isWithin, problemOfPath } from "../../model/path.js";
 import type { EntryType } from "../../volume/volume.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkPageSize, checkVolume, refuse } from "../grpc/fields.js";
@@ -42,7 +42,6 @@ function fromListingToken(token: string, directory: string): Uint8Array {
   const within = after.subarray(0, Math.max(0, end)).toString();
   const name = after.subarray(end + 1).toString("latin1");
   if (end === 0 || (within !== "" && problemOfPath(within)) || ["", ".", ".."].includes(name)) wrong();
-  if (directory !== "" && within !== directory && !within.startsWith(`${directory}/`))
-    refuse("page_token", "belongs to another directory");
+  if (!isWithin(within, directory)) refuse("page_token", "belongs to another directory");
   return after;
 }

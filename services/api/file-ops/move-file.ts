@@ -2,7 +2,7 @@ import { create } from "@bufbuild/protobuf";
 import { MoveFileResponseSchema } from "#gen/file_ops_service_pb.js";
 import { AlreadyExistsError, PathInvalidError } from "../../errors/index.js";
 import type { Intent, Lease, Precondition } from "../../model/operation-request.js";
-import { type FilePath, problemOfPath } from "../../model/path.js";
+import { type FilePath, isBelow, problemOfPath } from "../../model/path.js";
 import type { TreeEntry } from "../../read/query/tree.js";
 import type { Finished } from "../../write/pipeline/pipeline.js";
 import { canonicalPath } from "../grpc/canonical-path.js";
@@ -11,10 +11,10 @@ import { toMade } from "../grpc/messages.js";
 import { plain, UNCONDITIONAL } from "../mutations.js";
 import type { FileOpsHandler, FileOpsParts } from "./parts.js";
 
-type Parts = Pick<FileOpsParts, "mutations" | "trees">;
+type MoveDependencies = Pick<FileOpsParts, "mutations" | "trees">;
 
 /** Moves a file; or a directory, by one operation for all that is in it, with both trees locked. */
-export const moveFile = (parts: Parts): FileOpsHandler<"moveFile"> => {
+export const moveFile = (parts: MoveDependencies): FileOpsHandler<"moveFile"> => {
   const { mutations } = parts;
   return async (request, context) => {
     checkVolume(request.volume, mutations.volumeName);
@@ -71,18 +71,18 @@ export const moveOf = (
 export function checkTarget(source: FilePath, targetPath: string, field = "target_path"): FilePath {
   const target = canonicalPath(targetPath, field);
   if (target === source) refuse(field, "must be another path than the source");
-  if (target.startsWith(`${source}/`)) refuse(field, "must not lie below the source");
+  if (isBelow(target, source)) refuse(field, "must not lie below the source");
   return target;
 }
 
-async function isTreeToMove({ mutations }: Parts, source: FilePath, target: FilePath): Promise<boolean> {
+async function isTreeToMove({ mutations }: MoveDependencies, source: FilePath, target: FilePath): Promise<boolean> {
   const { files } = mutations;
   return ((await files.peek(source)) ?? (await files.peek(target)))?.type === "directory";
 }
 
 /** The directory `source` with all that is in it; undefined when it is no directory. */
 async function treeToMove(
-  { mutations, trees }: Parts,
+  { mutations, trees }: MoveDependencies,
   source: FilePath,
   target: FilePath,
 ): Promise<TreeEntry[] | undefined> {

@@ -8,7 +8,7 @@ import type { Handlers } from "../grpc/call.js";
 import type { Mutations } from "../mutations.js";
 import type { Reading } from "../reading.js";
 import type { Copies } from "./copies.js";
-import type { UploadLimits } from "./upload-file.js";
+import type { UploadCallLimits } from "./upload-file.js";
 import type { WriteFilesLimits } from "./write-files.js";
 
 /** What the handlers of FileOpsService work on. */
@@ -21,7 +21,7 @@ export interface FileOpsParts {
   readonly revisions: Revisions;
   readonly outcomes: Outcomes;
   readonly watches: Watches;
-  readonly limits: WriteFilesLimits & UploadLimits;
+  readonly limits: WriteFilesLimits & UploadCallLimits;
   /** Aborted when this replica gives up the changes that have not reached the journal. */
   readonly aborting: AbortSignal;
 }

@@ -2,7 +2,7 @@ import { PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
 import type { FileInfo } from "../../model/file-info.js";
 import { type FilePath, problemOfPath } from "../../model/path.js";
 import type { Files } from "../../read/query/files.js";
-import type { Found, LeftOut, Listing, Page } from "../../read/query/listing.js";
+import type { LeftOut, ListedPath, Listing, Page } from "../../read/query/listing.js";
 import type { Rights } from "../grpc/rights.js";
 
 /** How many entries are looked at together. */
@@ -70,7 +70,7 @@ export class SeenListing {
     }
   }
 
-  private async lookAll(some: readonly Found[]): Promise<Look[]> {
+  private async lookAll(some: readonly ListedPath[]): Promise<Look[]> {
     const paths = some
       .flatMap((each) => (isLeftOut(each) ? [] : [each.path]))
       .filter((path) => this.rights.mayRead(path) || (this.isRecursive && this.rights.mayReadIn(path)));
@@ -78,7 +78,7 @@ export class SeenListing {
     return some.map((each) => this.look(each, isLeftOut(each) ? undefined : infos.get(each.path)));
   }
 
-  private look(found: Found, info: FileInfo | undefined): Look {
+  private look(found: ListedPath, info: FileInfo | undefined): Look {
     if (isLeftOut(found)) return this.rights.mayReadUnnamed(found.directory) ? { shown: found } : {};
     const { path } = found;
     if (!info) return {};

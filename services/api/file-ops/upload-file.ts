@@ -42,14 +42,14 @@ import { free, spend } from "../spent-buffers.js";
 import type { FileOpsHandler, FileOpsParts } from "./parts.js";
 import { UploadCheck } from "./upload-check.js";
 
-export interface UploadLimits {
+export interface UploadCallLimits {
   readonly uploadIdleMs: number;
 }
 
 type Messages = AsyncIterator<UploadFileRequest>;
 
 /** An upload whose header has been checked. */
-interface Wanted {
+interface UploadRequest {
   readonly header: UploadHeader;
   readonly path: FilePath;
   readonly options: Options;
@@ -64,7 +64,7 @@ export class UploadFile {
     private readonly mutations: Mutations,
     private readonly files: Files,
     private readonly outcomes: Outcomes,
-    private readonly limits: UploadLimits,
+    private readonly limits: UploadCallLimits,
   ) {}
 
   async run(requests: AsyncIterable<UploadFileRequest>, context: CallContext) {
@@ -100,7 +100,7 @@ export class UploadFile {
   }
 
   /** An upload without an id. Its bytes are dropped when the stream breaks. */
-  private async once(messages: Messages, wanted: Wanted): Promise<MutationResult> {
+  private async once(messages: Messages, wanted: UploadRequest): Promise<MutationResult> {
     const { header, path, options, context } = wanted;
     await using upload = this.mutations.uploads.begin();
     for (;;) {
@@ -121,7 +121,7 @@ export class UploadFile {
   }
 
   /** An upload with an id. Its bytes are kept when the stream breaks, and another stream can go on from there. */
-  private async kept(messages: Messages, wanted: Wanted): Promise<MutationResult> {
+  private async kept(messages: Messages, wanted: UploadRequest): Promise<MutationResult> {
     const { header, path, context } = wanted;
     const { uploads } = this.mutations;
     // A replica that drains ends these uploads at once, so that clients can resume them at another replica.
@@ -153,7 +153,7 @@ export class UploadFile {
     messages: Messages,
     first: ContentChunk,
     upload: KeptUpload,
-    { header, path, check }: Wanted,
+    { header, path, check }: UploadRequest,
     signal: AbortSignal,
   ): Promise<void> {
     for (let chunk: ContentChunk | undefined = first; chunk; ) {
@@ -172,7 +172,7 @@ export class UploadFile {
       throw upload.gap(upload.nextOffset ?? 0);
   }
 
-  private async commit(upload: KeptUpload, wanted: Wanted): Promise<MutationResult> {
+  private async commit(upload: KeptUpload, wanted: UploadRequest): Promise<MutationResult> {
     const { header, path, options, context } = wanted;
     const sizeBytes = header.sizeBytes === undefined ? upload.sizeBytes : Number(header.sizeBytes);
     if (upload.sizeBytes < sizeBytes)
@@ -202,7 +202,7 @@ export class UploadFile {
     }
   }
 
-  private async refusalByPrecondition({ path, options }: Wanted): Promise<unknown> {
+  private async refusalByPrecondition({ path, options }: UploadRequest): Promise<unknown> {
     const { etag, ifRevision } = options.precondition;
     if (etag === undefined && ifRevision === undefined) return undefined;
     try {
@@ -218,7 +218,7 @@ export class UploadFile {
    * The result of an earlier call with this request id whose answer was lost. Its bytes are gone, and need not be sent
    * again. `sha256` is the digest of the content, if it is known.
    */
-  private async earlier(wanted: Wanted, sha256?: Uint8Array): Promise<MutationResult | undefined> {
+  private async earlier(wanted: UploadRequest, sha256?: Uint8Array): Promise<MutationResult | undefined> {
     const { header, path, options, context } = wanted;
     const record = await this.outcomes.find({ ...options, identity: context.caller.identity }, path);
     const content = record && changeOf(record, path)?.content;
@@ -277,7 +277,7 @@ function release(data: Uint8Array, upload: { readonly isInFile: boolean }, check
 }
 
 /** The change that the header asks for, with the received bytes as its source. */
-const writeOf = ({ header, path }: Wanted, source: Source) => ({
+const writeOf = ({ header, path }: UploadRequest, source: Source) => ({
   path,
   kind: "WRITE" as const,
   source,
@@ -287,7 +287,11 @@ const writeOf = ({ header, path }: Wanted, source: Source) => ({
 });
 
 /** The error for a stream that cannot go on from the bytes that are kept; undefined when it can. */
-function refusalOf({ header, path }: Wanted, first: ContentChunk | undefined, heldBytes: number): Error | undefined {
+function refusalOf(
+  { header, path }: UploadRequest,
+  first: ContentChunk | undefined,
+  heldBytes: number,
+): Error | undefined {
   const { sizeBytes } = header;
   if (first)
     return first.offset > BigInt(heldBytes)

@@ -103,7 +103,7 @@ export class AuditedCall {
   }
 
   /** Wraps `submit`, so that the changes of this call are recorded when they commit. */
-  around(submit: Submit): Submit {
+  wrap(submit: Submit): Submit {
     return recording(this.auditing.trail, submit, () => {
       this.hasCommitted = true;
       return this.entry();

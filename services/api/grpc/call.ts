@@ -25,7 +25,7 @@ import { readable, readableOne } from "./requests.js";
 import { ALL_RIGHTS, CallerRights, type Rights } from "./rights.js";
 import { shownError, withoutUnread } from "./shown.js";
 import { toSafeOperationError, toServiceError } from "./status.js";
-import type { Answer, Wire } from "./wire.js";
+import type { UnaryCallback, Wire } from "./wire.js";
 
 /** What a handler knows of its call, besides the request. */
 export interface CallContext {
@@ -182,14 +182,14 @@ export class Calls {
     const implementation: grpc.UntypedServiceImplementation = {};
     for (const method of service.methods) {
       const handler = handlers[method.localName] as AnyHandler | undefined;
-      const handle = (call: Wire, callback?: Answer): void => this.run(method, handler, call, callback);
+      const handle = (call: Wire, callback?: UnaryCallback): void => this.run(method, handler, call, callback);
       implementation[method.localName] = handle as grpc.UntypedHandleCall;
     }
     return implementation;
   }
 
   /** Runs one call of any transport. `callback` takes the answer, unless the method streams its answers. */
-  run(method: DescMethod, handler: AnyHandler | undefined, call: Wire, callback: Answer | undefined): void {
+  run(method: DescMethod, handler: AnyHandler | undefined, call: Wire, callback: UnaryCallback | undefined): void {
     const rpc = { service: method.parent.typeName, method: method.name };
     this.handle(rpc, method, handler, call, callback).catch((error: unknown) => this.outside.error(error, method.name));
   }
@@ -199,7 +199,7 @@ export class Calls {
     method: DescMethod,
     handler: AnyHandler | undefined,
     call: Wire,
-    callback: Answer | undefined,
+    callback: UnaryCallback | undefined,
   ): Promise<void> {
     const ended = new Ended();
     const drained = streamsRequests(method) || isWatch(method) ? new AbortController() : undefined;
@@ -345,7 +345,7 @@ export class Calls {
     span: RpcSpan,
     facts: Map<string, string>,
     call: Wire,
-    callback: Answer | undefined,
+    callback: UnaryCallback | undefined,
     rights: Rights,
   ): SafeOperationError {
     // A call that has begun no change has changed nothing, whatever went wrong.

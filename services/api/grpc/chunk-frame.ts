@@ -1,7 +1,7 @@
 import { create, type DescMessage, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import { BinaryWriter, WireType } from "@bufbuild/protobuf/wire";
 import { type ContentChunk, ContentChunkSchema } from "#gen/common_pb.js";
-import type { Frame } from "./frames.js";
+import type { EncodedMessage } from "./frames.js";
 
 /** A message of a download, reduced to the field that may have a chunk. */
 interface Part {
@@ -15,8 +15,8 @@ const [DATA, OFFSET, CRC32C] = [data.number, offset.number, crc32c.number];
  * Returns the encoder for messages of type `schema`. Chunks of content, which are nearly all bytes of a download, are
  * encoded by hand: the library would copy their data into a buffer that grows by doubling.
  */
-export function encoderOf(schema: DescMessage): (message: object) => Frame {
-  const encode = (message: object): Frame => [
+export function encoderOf(schema: DescMessage): (message: object) => EncodedMessage {
+  const encode = (message: object): EncodedMessage => [
     toBinary(schema, create(schema, message as MessageInitShape<DescMessage>)),
   ];
   const chunk = schema.fields.find((field) => field.message === ContentChunkSchema && field.oneof?.name === "part");
@@ -27,7 +27,7 @@ export function encoderOf(schema: DescMessage): (message: object) => Frame {
   };
 }
 
-function encodeChunk(field: number, { data, offset, crc32c }: ContentChunk): Frame {
+function encodeChunk(field: number, { data, offset, crc32c }: ContentChunk): EncodedMessage {
   const inner = new BinaryWriter().tag(OFFSET, WireType.Varint).int64(offset);
   if (crc32c !== undefined) inner.tag(CRC32C, WireType.Bit32).fixed32(crc32c);
   // Protobuf allows any order of fields. With the data last, the other fields are one piece before it.

@@ -1,6 +1,6 @@
 import type { IncomingHttpHeaders, OutgoingHttpHeaders, ServerHttp2Stream } from "node:http2";
 import { status as Code } from "@grpc/grpc-js";
-import { type Frame, Frames, HEAD_BYTES } from "./frames.js";
+import { type EncodedMessage, Frames, HEAD_BYTES } from "./frames.js";
 import type { Session, Wire, WireStatus } from "./wire.js";
 
 const HEADERS = {
@@ -10,7 +10,7 @@ const HEADERS = {
 };
 const OK = { "grpc-status": Code.OK };
 
-type Status = Omit<WireStatus, "metadata"> & Partial<WireStatus>;
+type CallStatus = Omit<WireStatus, "metadata"> & Partial<WireStatus>;
 
 /** A gRPC call with one uncompressed request, served from its HTTP/2 stream. */
 export class DirectCall implements Wire {
@@ -23,7 +23,7 @@ export class DirectCall implements Wire {
   constructor(
     private readonly stream: ServerHttp2Stream,
     private readonly headers: IncomingHttpHeaders,
-    private readonly encode: (message: object) => Frame,
+    private readonly encode: (message: object) => EncodedMessage,
     timeoutMs: number | undefined,
   ) {
     this.session = stream.session as Session;
@@ -78,7 +78,7 @@ export class DirectCall implements Wire {
     this.finish(OK);
   }
 
-  emit(_event: "error", { code, details, metadata }: Status): void {
+  emit(_event: "error", { code, details, metadata }: CallStatus): void {
     this.finish({ "grpc-status": code, "grpc-message": encodeURI(details), ...metadata?.toHttp2Headers() });
   }
 

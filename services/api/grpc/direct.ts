@@ -9,7 +9,7 @@ import type { AnyHandler, Calls } from "./call.js";
 import { encoderOf } from "./chunk-frame.js";
 import { readRequest } from "./definition.js";
 import { DirectCall } from "./direct-call.js";
-import type { Answer } from "./wire.js";
+import type { UnaryCallback } from "./wire.js";
 
 /** None of their answers can exceed the largest message. */
 const DIRECT: ReadonlySet<string> = new Set(["WriteFile", "ReadFile", "StatFile"]);
@@ -28,7 +28,7 @@ function timeoutMsOf(header: unknown): number | undefined {
 }
 
 const answerTo =
-  (call: DirectCall): Answer =>
+  (call: DirectCall): UnaryCallback =>
   (failure, message) => {
     if (failure) return call.emit("error", failure);
     try {

@@ -1,5 +1,5 @@
 /** An encoded message, in pieces that follow each other. */
-export type Frame = readonly Uint8Array[];
+export type EncodedMessage = readonly Uint8Array[];
 
 /** The prefix that gRPC puts before each message: a flag, 0 for "not compressed", and the length. */
 export const HEAD_BYTES = 5;
@@ -14,7 +14,7 @@ export const HEAD_BYTES = 5;
 export class Frames {
   readonly byteLength: number;
 
-  constructor(private readonly frames: readonly Frame[]) {
+  constructor(private readonly frames: readonly EncodedMessage[]) {
     this.byteLength = frames.reduce((sum, frame) => sum + HEAD_BYTES + bytesOf(frame), -HEAD_BYTES);
   }
 
@@ -34,4 +34,4 @@ export class Frames {
   }
 }
 
-const bytesOf = (frame: Frame): number => frame.reduce((sum, { length }) => sum + length, 0);
+const bytesOf = (frame: EncodedMessage): number => frame.reduce((sum, { length }) => sum + length, 0);

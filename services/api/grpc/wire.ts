@@ -25,4 +25,4 @@ export interface Wire {
 }
 
 /** Ends a call that has one answer. */
-export type Answer = (failure: WireStatus | null, message: object | null) => void;
+export type UnaryCallback = (failure: WireStatus | null, message: object | null) => void;

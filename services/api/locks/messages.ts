@@ -7,7 +7,7 @@ import type { LockRecord } from "../../locks/client-locks/record.js";
 import type { Owner } from "../../locks/leases/entry.js";
 import type { LockRow } from "../../locks/leases/server.js";
 import type { Target } from "../../locks/leases/target.js";
-import type { FilePath } from "../../model/path.js";
+import { type FilePath, isWithin, treesAbove } from "../../model/path.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { refuse } from "../grpc/fields.js";
 import { toDuration } from "../grpc/messages.js";
@@ -57,14 +57,8 @@ function checkOverlaps(targets: readonly Target[]): void {
     scopes.set(path, scope);
   }
   for (const [at, { path }] of targets.entries())
-    for (const above of directoriesOver(path))
+    for (const above of treesAbove(path))
       if (scopes.get(above) === "subtree") refuse(`targets[${at}]`, "lies below another target, which covers it");
-}
-
-function* directoriesOver(path: string): Generator<string> {
-  if (path === "") return;
-  for (let end = path.lastIndexOf("/"); end > 0; end = path.lastIndexOf("/", end - 1)) yield path.slice(0, end);
-  yield "";
 }
 
 /** Unset or zero is the server's default; more than its limit is the limit. */
@@ -149,10 +143,4 @@ export const toWaiter = (volume: string, { entry }: LockRow, position: number): 
 
 /** Whether a target covers, or lies at or below, `path`. */
 export const touches = (targets: readonly Target[], path: FilePath | ""): boolean =>
-  targets.some(
-    ({ path: theirs, scope }) =>
-      theirs === path ||
-      path === "" ||
-      theirs.startsWith(`${path}/`) ||
-      (scope === "subtree" && (theirs === "" || path.startsWith(`${theirs}/`))),
-  );
+  targets.some(({ path: theirs, scope }) => isWithin(theirs, path) || (scope === "subtree" && isWithin(path, theirs)));

@@ -7,6 +7,7 @@ import {
   StartRestoreResponseSchema,
   type UndoSelector,
 } from "#gen/recovery_service_pb.js";
+import { isWithin } from "../../model/path.js";
 import { hasEnded } from "../../restore/job.js";
 import type { Cause, Overwrite, RestoreRequest } from "../../restore/request.js";
 import type { Restores } from "../../restore/restores.js";
@@ -174,4 +175,4 @@ export function checkGlobs(globs: readonly string[], field: string): readonly st
 }
 
 const isNested = (left: string, right: string): boolean =>
-  left === "" || left === right || left.startsWith(`${right}/`) || right.startsWith(`${left}/`);
+  (right !== "" && isWithin(left, right)) || isWithin(right, left);

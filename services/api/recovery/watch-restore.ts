@@ -1,7 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import { type WatchRestoreResponse, WatchRestoreResponseSchema } from "#gen/recovery_service_pb.js";
 import { RestoreError } from "../../errors/index.js";
-import { type Entry, hasEnded } from "../../restore/job.js";
+import { hasEnded, type JobLogEntry } from "../../restore/job.js";
 import { refuse } from "../grpc/fields.js";
 import type { Rights } from "../grpc/rights.js";
 import { followedBy, toItem, toProgress } from "./messages.js";
@@ -25,7 +25,7 @@ export const watchRestore = ({ restores }: RecoveryParts): RecoveryHandler<"watc
       throw new RestoreError({ problem: "The watch was ended; the restore goes on.", restoreId }, "UNAVAILABLE");
   };
 
-function eventsOf({ status, items }: Entry, rights: Rights): WatchRestoreResponse[] {
+function eventsOf({ status, items }: JobLogEntry, rights: Rights): WatchRestoreResponse[] {
   const at = (place: number, event: WatchRestoreResponse["event"]) =>
     create(WatchRestoreResponseSchema, { cursor: String(status.entry * PLACES + place), event });
   return [

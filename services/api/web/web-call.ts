@@ -5,8 +5,8 @@ import { TLSSocket } from "node:tls";
 import type { DescMethod } from "@bufbuild/protobuf";
 import { encoderOf } from "../grpc/chunk-frame.js";
 import { readRequest, Unreadable } from "../grpc/definition.js";
-import type { Frame } from "../grpc/frames.js";
-import type { Answer, Session, Wire, WireStatus } from "../grpc/wire.js";
+import type { EncodedMessage } from "../grpc/frames.js";
+import type { Session, UnaryCallback, Wire, WireStatus } from "../grpc/wire.js";
 
 export const GRPC_WEB = "application/grpc-web+proto";
 
@@ -35,7 +35,7 @@ export class WebCall extends EventEmitter implements Wire {
   readonly request: object;
   readonly metadata: Wire["metadata"];
   readonly session: Session;
-  private readonly encode: (message: object) => Frame;
+  private readonly encode: (message: object) => EncodedMessage;
 
   constructor(
     method: DescMethod,
@@ -56,7 +56,7 @@ export class WebCall extends EventEmitter implements Wire {
     this.on("error", (status: WireStatus) => this.end(status));
   }
 
-  readonly answer: Answer = (failure, message) => {
+  readonly answer: UnaryCallback = (failure, message) => {
     if (message) this.write(message);
     this.end(failure ?? undefined);
   };
@@ -75,7 +75,7 @@ export class WebCall extends EventEmitter implements Wire {
   }
 }
 
-function framed(flag: number, pieces: Frame): Frame {
+function framed(flag: number, pieces: EncodedMessage): EncodedMessage {
   const head = Buffer.alloc(HEAD_BYTES, flag);
   const sizeBytes = pieces.reduce((sum, { length }) => sum + length, 0);
   head.writeUInt32BE(sizeBytes, 1);

@@ -3,7 +3,7 @@ import { type PackBlock, PackBlockSchema, PackDirectorySchema } from "../../gen/
 import type { Handle } from "../../volume/volume.js";
 import { BlockKind, type Sealed } from "./block.js";
 import { joined, sha256Of } from "./bytes.js";
-import type { Place } from "./entries.js";
+import type { PackLocation } from "./entries.js";
 import { encodeTrailer } from "./envelope.js";
 import type { PackRef } from "./pack.js";
 import type { KeyRange } from "./table.js";
@@ -34,7 +34,7 @@ export class BlockWriter {
     private readonly settings: Settings,
   ) {}
 
-  async addChunk(bytes: Uint8Array): Promise<Place> {
+  async addChunk(bytes: Uint8Array): Promise<PackLocation> {
     if (this.chunksBytes + bytes.length > CONTENTS_BYTES_MAX) await this.endContents();
     const place = { block: this.blocks.length, offset: this.chunksBytes, length: bytes.length };
     this.chunks.push(bytes);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { BlockWriter } from "./block-writer.js";
-import type { Place } from "./entries.js";
+import type { PackLocation } from "./entries.js";
 
 /** New chunks of a path wait in memory up to this size, to be put side by side. */
 const WINDOW_BYTES_MAX = 32 * 1024 * 1024;
@@ -9,7 +9,7 @@ export interface Chunk {
   /** About how many chunks come before it in its file. All versions of one place in a file have the same position. */
   readonly position: number;
   /** Undefined while it waits. */
-  place: Place | undefined;
+  place: PackLocation | undefined;
 }
 
 /**
@@ -45,8 +45,8 @@ export class Chunks {
 }
 
 /** The places of chunks. Neighbours in a block become one. */
-export function placesOf(chunks: readonly Chunk[]): Place[] {
-  const places: Place[] = [];
+export function placesOf(chunks: readonly Chunk[]): PackLocation[] {
+  const places: PackLocation[] = [];
   for (const { place } of chunks) {
     assert(place, "chunks are placed before their path is added");
     const last = places.at(-1);

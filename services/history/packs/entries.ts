@@ -45,8 +45,8 @@ export function decodePath(value: Uint8Array): Omit<PackedPath, "changes"> {
   };
 }
 
-export type Place = Omit<Piece, "pack">;
-export type StoredBody = readonly Place[] | "lost";
+export type PackLocation = Omit<Piece, "pack">;
+export type StoredBody = readonly PackLocation[] | "lost";
 
 function encodeBody(body: StoredBody): stored.PackedBody | undefined {
   if (body.length === 0) return undefined;

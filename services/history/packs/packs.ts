@@ -19,7 +19,7 @@ import {
   type Piece,
 } from "./pack.js";
 import { type Block, PackFile, type PackParts } from "./pack-file.js";
-import { asKey, blocksWith, type Entry, entriesIn, type KeyRange } from "./table.js";
+import { asKey, blocksWith, entriesIn, type KeyRange, type TableEntry } from "./table.js";
 import type { Throttle } from "./throttle.js";
 import { inThread, type Work } from "./work.js";
 
@@ -36,7 +36,7 @@ const YIELD_BYTES = 256 * 1024;
 
 export type PathOrHash = FilePath | { readonly hash: PathHash };
 
-export interface Scan {
+export interface ScanOptions {
   /** With it, damaged blocks are skipped. A damaged directory is thrown all the same. */
   readonly onDamage?: ((error: PackDamagedError) => void) | undefined;
   readonly throttle?: Throttle | undefined;
@@ -109,7 +109,7 @@ export class Packs implements PackParts {
   }
 
   /** All paths, by their hashes. A path with entries in a skipped block has no ranges: its gaps were not removed. */
-  async *paths(ref: PackRef, scan: Scan = {}): AsyncGenerator<PackedPath> {
+  async *paths(ref: PackRef, scan: ScanOptions = {}): AsyncGenerator<PackedPath> {
     const file = await this.file(ref);
     const incomplete = new Set<string>();
     let open: { hash: string; head: Omit<PackedPath, "changes"> | undefined; changes: PackedChange[] } | undefined;
@@ -139,7 +139,7 @@ export class Packs implements PackParts {
   }
 
   /** All receipts, by their operation ids as text. */
-  async *receipts(ref: PackRef, scan: Scan = {}): AsyncGenerator<OperationRecord> {
+  async *receipts(ref: PackRef, scan: ScanOptions = {}): AsyncGenerator<OperationRecord> {
     const file = await this.file(ref);
     for (const block of file.blocksOf(BlockKind.receipts)) {
       const raw = await scanned(file, block, scan);
@@ -183,9 +183,9 @@ export class Packs implements PackParts {
     return bytes;
   }
 
-  private async entries(ref: PackRef, kind: BlockKind, keys: KeyRange): Promise<Entry[]> {
+  private async entries(ref: PackRef, kind: BlockKind, keys: KeyRange): Promise<TableEntry[]> {
     const file = await this.file(ref);
-    const found: Entry[] = [];
+    const found: TableEntry[] = [];
     for (const block of blocksWith(file.blocksOf(kind), keys))
       for (const entry of entriesIn(await this.cached(file, block), keys.firstKey)) {
         if (entry.key > keys.lastKey) break;
@@ -206,7 +206,7 @@ function keysOf(path: PathOrHash, first: number, last = Number.MAX_SAFE_INTEGER)
 }
 
 /** Reads a block past the cache, which a scan would only empty. Undefined for one that is skipped. */
-async function scanned(file: PackFile, block: Block, { onDamage, throttle }: Scan): Promise<Buffer | undefined> {
+async function scanned(file: PackFile, block: Block, { onDamage, throttle }: ScanOptions): Promise<Buffer | undefined> {
   await throttle?.spend(block.length);
   try {
     return await file.read(block);

@@ -13,7 +13,7 @@ import type { Throttle } from "./throttle.js";
 const ENTRY_HEADER_BYTES = 5;
 const BLOCK_BYTES = 64 * 1024;
 
-export interface Entry {
+export interface TableEntry {
   readonly key: string;
   readonly value: Buffer;
 }
@@ -33,7 +33,7 @@ const keyAt = (raw: Buffer, at: number): string => raw.toString("latin1", at + E
 const endAt = (raw: Buffer, at: number): number => valueAt(raw, at) + raw.readUInt32LE(at + 1);
 
 /** The entries of a block, from the first whose key is not below `fromKey`. */
-export function* entriesIn(raw: Buffer, fromKey = ""): Generator<Entry> {
+export function* entriesIn(raw: Buffer, fromKey = ""): Generator<TableEntry> {
   for (let at = fromKey === "" ? 0 : search(raw, fromKey); at < raw.length; at = endAt(raw, at))
     yield { key: keyAt(raw, at), value: raw.subarray(valueAt(raw, at), endAt(raw, at)) };
 }

@@ -1,5 +1,5 @@
 import { Worker } from "node:worker_threads";
-import { type Answer, type Job, type Jobs, runJob } from "./jobs.js";
+import { type JobResult, type Jobs, type PackJob, runJob } from "./jobs.js";
 
 /** Runs chunking, compression or encryption somewhere. */
 export type Work = <Name extends keyof Jobs>(
@@ -21,11 +21,11 @@ class JobThread {
   isEnded = false;
 
   constructor() {
-    this.worker.on("message", (answer: Answer) => this.answered(answer));
+    this.worker.on("message", (answer: JobResult) => this.answered(answer));
     this.worker.on("error", (error) => this.end(error));
   }
 
-  run(job: Job): Promise<unknown> {
+  run(job: PackJob): Promise<unknown> {
     const caller = Promise.withResolvers<unknown>();
     this.worker.postMessage(job);
     this.waiting.push(caller);
@@ -33,7 +33,7 @@ class JobThread {
     return caller.promise;
   }
 
-  private answered(answer: Answer): void {
+  private answered(answer: JobResult): void {
     const caller = this.waiting.shift();
     if ("error" in answer) caller?.reject(answer.error);
     else caller?.resolve(answer.value);

@@ -1,8 +1,8 @@
 /** The thread behind `inThread`. It answers jobs in their order. */
 import { parentPort } from "node:worker_threads";
-import { type Answer, type Job, runJob } from "./jobs.js";
+import { type JobResult, type PackJob, runJob } from "./jobs.js";
 
-function answer(job: Job): Answer {
+function answer(job: PackJob): JobResult {
   try {
     return { value: runJob(job) };
   } catch (error) {
@@ -10,4 +10,4 @@ function answer(job: Job): Answer {
   }
 }
 
-parentPort?.on("message", (job: Job) => parentPort?.postMessage(answer(job)));
+parentPort?.on("message", (job: PackJob) => parentPort?.postMessage(answer(job)));

@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { isWithin } from "../../model/path.js";
 
 const count = z.number().int().nonnegative();
 
@@ -38,9 +39,6 @@ export const DEFAULT_POLICY: Policy = {
   bytesMax: 0,
 };
 
-export const isWithin = (path: string, tree: string): boolean =>
-  tree === "" || path === tree || path.startsWith(`${tree}/`);
-
 /** The policy of the deepest tree that holds `path`; undefined for none, and then everything stays. */
 export const policyOf = (policies: readonly Policy[], path: string): Policy | undefined =>
   policies.filter((each) => isWithin(path, each.path)).sort((left, right) => right.path.length - left.path.length)[0];
@@ -56,7 +54,7 @@ const PERIODS = Object.entries({
 }) as ["hourly" | "daily" | "weekly" | "monthly" | "yearly", (ms: number) => number][];
 
 /** The revisions that one change made, and the time in which its path held them. */
-export interface Tenure {
+export interface Lifetime {
   readonly first: number;
   readonly last: number;
   readonly fromMs: number;
@@ -69,7 +67,7 @@ export interface Tenure {
 const NEWEST_KEPT = 2;
 
 /** The changes of one path that `policy` does not keep. Both lists are newest first. */
-export function expiredOf<T extends Tenure>(policy: Policy, changes: readonly T[], nowMs: number): T[] {
+export function expiredOf<T extends Lifetime>(policy: Policy, changes: readonly T[], nowMs: number): T[] {
   if (policy.keepAll) return [];
   const { last, withinMs, bytesMax } = policy;
   const isSizeOnly = bytesMax > 0 && last + withinMs === 0 && PERIODS.every(([rule]) => policy[rule] === 0);
@@ -88,7 +86,7 @@ export function expiredOf<T extends Tenure>(policy: Policy, changes: readonly T[
 }
 
 /** Whether the path held this change at the start of a period that the policy keeps. */
-const spansStart = (policy: Policy, { fromMs, untilMs }: Tenure, nowMs: number): boolean =>
+const spansStart = (policy: Policy, { fromMs, untilMs }: Lifetime, nowMs: number): boolean =>
   PERIODS.some(([rule, periodOf]) => {
     if (policy[rule] === 0) return false;
     return periodOf(untilMs - 1) > Math.max(periodOf(fromMs - 1), periodOf(nowMs) - policy[rule]);

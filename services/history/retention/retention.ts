@@ -1,4 +1,4 @@
-import { type FilePath, pathHash } from "../../model/path.js";
+import { type FilePath, isWithin, pathHash } from "../../model/path.js";
 import { FIRST_MS } from "../../read/query/timeline.js";
 import { fromPack, isPackDamage, joined } from "../archive.js";
 import type { ListedPack, Manifest } from "../manifest.js";
@@ -6,7 +6,7 @@ import { OvertakenError, rangeOf, sizeOf } from "../new-pack.js";
 import type { CoveredRange } from "../packs/pack.js";
 import type { Throttle } from "../packs/throttle.js";
 import type { HistoryParts } from "../parts.js";
-import { expiredOf, isWithin, type Policy, policyOf, type Tenure } from "./policy.js";
+import { expiredOf, type Lifetime, type Policy, policyOf } from "./policy.js";
 
 /** A packed change, or a range of removed ones. */
 interface Stretch extends Pick<CoveredRange, "first" | "last" | "firstTimeMs"> {
@@ -16,7 +16,7 @@ interface Stretch extends Pick<CoveredRange, "first" | "last" | "firstTimeMs"> {
 }
 
 /** A change that retention does not keep. */
-export interface Expired extends Tenure {
+export interface Expired extends Lifetime {
   readonly path: FilePath;
   readonly pack: string;
 }
@@ -58,7 +58,7 @@ export async function planRetention(
   return { policies, revisionsSeen, expired };
 }
 
-export const revisionsIn = (ranges: readonly Pick<Tenure, "first" | "last">[]): number =>
+export const revisionsIn = (ranges: readonly Pick<Lifetime, "first" | "last">[]): number =>
   ranges.reduce((sum, { first, last }) => sum + last - first + 1, 0);
 
 /**

@@ -10,8 +10,8 @@ const Counts = z.object({ bytes: count, revisions: count, findings: count, repai
 export type Counts = z.infer<typeof Counts>;
 
 /** The journals, packs and directories of batons that a verification has finished, and what it found there. */
-const Place = z.object({ done: z.array(z.string()), counts: Counts, findings: z.array(Finding) });
-export type Place = z.infer<typeof Place>;
+const Progress = z.object({ done: z.array(z.string()), counts: Counts, findings: z.array(Finding) });
+export type Progress = z.infer<typeof Progress>;
 
 /** `.safefile/verification`. It only spares work, so it is not flushed, and one that does not read counts as none. */
 const Bookmark = z.object({
@@ -19,7 +19,7 @@ const Bookmark = z.object({
   endedMs: z.number(),
   /** When the replica that is verifying last gave a sign; 0 when none is. */
   beatMs: z.number(),
-  unfinished: Place.optional(),
+  unfinished: Progress.optional(),
 });
 export type Bookmark = z.infer<typeof Bookmark>;
 

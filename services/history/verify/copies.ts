@@ -7,9 +7,9 @@ import { PACKS_DIRECTORY, type PackRef } from "../packs/pack.js";
 import { refOf } from "../packs/pack-file.js";
 import { asKey } from "../packs/table.js";
 import { JournalScan, journalsOf } from "./journal-scan.js";
-import { bytesOf, GONE, type Held, heldBy, heldIn, isUnreadable, matches, type Scope } from "./scope.js";
+import { bytesOf, GONE, type Held, heldBy, heldIn, isUnreadable, matches, type VerifyContext } from "./scope.js";
 
-export type Bytes = () => AsyncIterable<Uint8Array>;
+export type ContentReader = () => AsyncIterable<Uint8Array>;
 
 /** How many places are remembered for one content. */
 const PLACES_MAX = 256;
@@ -21,20 +21,20 @@ function ignoreUnusable(error: unknown): undefined {
 }
 
 /** Finds other copies of damaged contents: in records, objects and packs, and at each path that ever had them. */
-export class Copies {
+export class IntactCopies {
   /** By digest, then by a name of the place. */
-  private readonly places: Map<string, Map<string, Bytes>>;
+  private readonly places: Map<string, Map<string, ContentReader>>;
 
   private constructor(
-    private readonly scope: Scope,
+    private readonly scope: VerifyContext,
     wanted: readonly Held[],
   ) {
     this.places = new Map(wanted.map(({ content }) => [asKey(content.sha256), new Map()]));
   }
 
   /** Reads all records of the store once, unless nothing is wanted. */
-  static async search(scope: Scope, wanted: readonly Held[]): Promise<Copies> {
-    const copies = new Copies(scope, wanted);
+  static async search(scope: VerifyContext, wanted: readonly Held[]): Promise<IntactCopies> {
+    const copies = new IntactCopies(scope, wanted);
     if (wanted.length === 0) return copies;
     await copies.searchJournals();
     const { packs, keptForRepair } = await scope.manifest();
@@ -45,7 +45,7 @@ export class Copies {
   }
 
   /** A copy that has just read back right. If it goes away later, its bytes end early: check them again. */
-  async of(content: Content): Promise<Bytes | undefined> {
+  async of(content: Content): Promise<ContentReader | undefined> {
     const places = this.places.get(asKey(content.sha256));
     for (const [name, bytes] of places ?? []) {
       if (await matches(this.scope, content, bytes())) return bytes;

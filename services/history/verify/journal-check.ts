@@ -5,10 +5,10 @@ import { segmentName } from "../../storage/journal/position.js";
 import { objectNameOf } from "../../storage/objects/store.js";
 import { isDamage } from "../../storage/protocol/heads.js";
 import { succeeded, unless } from "../../volume/volume.js";
-import { type Bytes, Copies } from "./copies.js";
+import { type ContentReader, IntactCopies } from "./copies.js";
 import { type Finding, FROM_BACKUP } from "./finding.js";
 import { type Hole, JournalScan } from "./journal-scan.js";
-import { bytesOf, GONE, type Held, heldBy, isUnreadable, matches, type Scope } from "./scope.js";
+import { bytesOf, GONE, type Held, heldBy, isUnreadable, matches, type VerifyContext } from "./scope.js";
 
 /** How often a journal is read again until two passes agree. */
 const PASSES_MAX = 8;
@@ -19,7 +19,7 @@ interface BadObject extends Held {
 }
 
 /** Checks the records of a journal that are not packed, and their objects. */
-export async function* checkJournal(scope: Scope, incarnation: IncarnationId): AsyncGenerator<Finding> {
+export async function* checkJournal(scope: VerifyContext, incarnation: IncarnationId): AsyncGenerator<Finding> {
   const scan = new JournalScan(scope, incarnation);
   const bad: BadObject[] = [];
   for await (const { sequence, record } of scan.records())
@@ -33,7 +33,7 @@ export async function* checkJournal(scope: Scope, incarnation: IncarnationId): A
       if (!isPacked) bad.push({ ...held, problem, storeName });
     }
   for (const hole of await lasting(scope, incarnation, scan.holes)) yield await findingOf(scope, incarnation, hole);
-  const copies = await Copies.search(scope, scope.dryRun ? [] : bad);
+  const copies = await IntactCopies.search(scope, scope.dryRun ? [] : bad);
   for (const object of bad) {
     const { problem, path, revision, storeName } = object;
     const copy = await copies.of(object.content);
@@ -44,7 +44,11 @@ export async function* checkJournal(scope: Scope, incarnation: IncarnationId): A
   }
 }
 
-async function problemOf(scope: Scope, { content }: Held, name: string): Promise<BadObject["problem"] | undefined> {
+async function problemOf(
+  scope: VerifyContext,
+  { content }: Held,
+  name: string,
+): Promise<BadObject["problem"] | undefined> {
   try {
     const isSound = await unless(GONE, matches(scope, content, bytesOf(scope.volume, scope.volume.control(name))));
     return isSound ? undefined : isSound === false ? "CORRUPT" : "MISSING";
@@ -55,7 +59,11 @@ async function problemOf(scope: Scope, { content }: Held, name: string): Promise
 }
 
 /** An aborted operation may have removed its objects. One whose history is damaged counts as committed. */
-async function hasCommitted({ revisions }: Scope, operation: OperationId, { path, revision }: Held): Promise<boolean> {
+async function hasCommitted(
+  { revisions }: VerifyContext,
+  operation: OperationId,
+  { path, revision }: Held,
+): Promise<boolean> {
   try {
     return (await revisions.find(path, revision)).record.operation === operation;
   } catch (error) {
@@ -66,7 +74,11 @@ async function hasCommitted({ revisions }: Scope, operation: OperationId, { path
 }
 
 /** A writer or a compaction beside a pass makes holes that the next pass does not find. */
-async function lasting(scope: Scope, incarnation: IncarnationId, first: readonly Hole[]): Promise<readonly Hole[]> {
+async function lasting(
+  scope: VerifyContext,
+  incarnation: IncarnationId,
+  first: readonly Hole[],
+): Promise<readonly Hole[]> {
   let holes = first;
   for (let pass = 0; pass < PASSES_MAX && holes.length > 0; pass++) {
     const scan = new JournalScan(scope, incarnation);
@@ -79,7 +91,7 @@ async function lasting(scope: Scope, incarnation: IncarnationId, first: readonly
   return holes;
 }
 
-async function findingOf({ volume }: Scope, incarnation: IncarnationId, hole: Hole): Promise<Finding> {
+async function findingOf({ volume }: VerifyContext, incarnation: IncarnationId, hole: Hole): Promise<Finding> {
   const { sequence, last, offset } = hole;
   const storeName = segmentName(incarnation, hole.segment);
   const problem = (await volume.stat(volume.control(storeName))) ? "CORRUPT" : "MISSING";
@@ -89,7 +101,7 @@ async function findingOf({ volume }: Scope, incarnation: IncarnationId, hole: Ho
 }
 
 /** Replaces an object by one rename. False if the copy has changed meanwhile, or if the volume has no room. */
-async function replace(scope: Scope, { content, storeName }: BadObject, copy: Bytes): Promise<boolean> {
+async function replace(scope: VerifyContext, { content, storeName }: BadObject, copy: ContentReader): Promise<boolean> {
   const { volume } = scope;
   // If this replica dies here, the end of its incarnation removes the draft.
   const draft = volume.control(`fenced/${scope.incarnation.nextOperation()}.object`);

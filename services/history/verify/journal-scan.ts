@@ -5,7 +5,7 @@ import { JOURNAL_START, journalDirectory, type Mark, segmentName, segmentOf } fr
 import { decodeOperation } from "../../storage/journal/record.js";
 import { checkpointName } from "../../storage/protocol/names.js";
 import { type Handle, unless, type Volume } from "../../volume/volume.js";
-import { GONE, isUnreadable, type Scope } from "./scope.js";
+import { GONE, isUnreadable, type VerifyContext } from "./scope.js";
 
 const WINDOW_BYTES = 256 * 1024;
 /** Where a frame has the id of its incarnation. */
@@ -29,7 +29,7 @@ export class JournalScan {
   private durableSequence = 0;
 
   constructor(
-    private readonly scope: Scope,
+    private readonly scope: VerifyContext,
     private readonly incarnation: IncarnationId,
   ) {
     this.id = incarnationBytes(incarnation);

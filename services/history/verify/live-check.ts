@@ -5,14 +5,14 @@ import { type Baton, batonName, isFinished, parseBaton } from "../../storage/pro
 import { isDamage } from "../../storage/protocol/heads.js";
 import { codeOf, NotPlainError } from "../../volume/volume.js";
 import type { Finding } from "./finding.js";
-import { bytesOf, GONE, isUnreadable, matches, type Scope } from "./scope.js";
+import { bytesOf, GONE, isUnreadable, matches, type VerifyContext } from "./scope.js";
 
 /** What a path counts against the rate besides its bytes, for the calls that it takes. */
 const PATH_BYTES = 32 * 1024;
 
 /** Checks the live files of the paths whose batons are below `directory`. Batons also show a journal that is gone. */
 export async function* checkBatons(
-  scope: Scope,
+  scope: VerifyContext,
   directory: string,
   known: ReadonlyMap<PathHash, FilePath>,
 ): AsyncGenerator<Finding> {
@@ -29,12 +29,12 @@ export async function* checkBatons(
     }
 }
 
-export async function shardsIn({ volume }: Scope, directory: string): Promise<string[]> {
+export async function shardsIn({ volume }: VerifyContext, directory: string): Promise<string[]> {
   const names = (await volume.list(volume.control(directory))) ?? [];
   return names.filter((name) => /^[0-9a-f]{2}$/.test(name)).map((name) => `${directory}/${name}`);
 }
 
-async function pathOf({ journals }: Scope, { hash, last }: Baton): Promise<FilePath | undefined> {
+async function pathOf({ journals }: VerifyContext, { hash, last }: Baton): Promise<FilePath | undefined> {
   const record = await journals.find(last).catch((error: unknown) => {
     if (!isDamage(error) && !isUnreadable(error) && codeOf(error) !== "ENOENT") throw error;
   });
@@ -42,7 +42,7 @@ async function pathOf({ journals }: Scope, { hash, last }: Baton): Promise<FileP
 }
 
 /** Compares the bytes of a live file with its newest revision. It never changes the file. */
-export async function* checkLive(scope: Scope, path: FilePath): AsyncGenerator<Finding> {
+export async function* checkLive(scope: VerifyContext, path: FilePath): AsyncGenerator<Finding> {
   await scope.throttle.spend(PATH_BYTES);
   try {
     const head = await scope.revisions.head(path);
@@ -66,7 +66,10 @@ const DAMAGED: Finding = {
     "The live file is damaged: it has the size and time of this revision, but not its bytes. Roll the file back to this revision.",
 };
 
-async function differenceOf(scope: Scope, { path, content, inode, mtimeNs }: PathChange): Promise<Finding | undefined> {
+async function differenceOf(
+  scope: VerifyContext,
+  { path, content, inode, mtimeNs }: PathChange,
+): Promise<Finding | undefined> {
   const removed = content && differs("Another program has removed the file, or put something else in its place.");
   try {
     const found = await scope.volume.find(path);

@@ -3,9 +3,9 @@ import { codeOf } from "../../volume/volume.js";
 import { isPackDamage } from "../archive.js";
 import { BlockKind } from "../packs/block.js";
 import { PACKS_DIRECTORY, PackDamagedError, PackMissingError, type PackRef } from "../packs/pack.js";
-import { Copies } from "./copies.js";
+import { IntactCopies } from "./copies.js";
 import { type Finding, FROM_BACKUP } from "./finding.js";
-import { type Held, heldIn, isUnreadable, type Scope } from "./scope.js";
+import { type Held, heldIn, isUnreadable, type VerifyContext } from "./scope.js";
 
 interface Damage {
   /** What is wrong with the file, by offset. */
@@ -18,7 +18,7 @@ interface Damage {
 }
 
 /** Checks a pack's blocks against their digests. Its writer has compared each content with its own digest. */
-export async function* checkPack(scope: Scope, pack: PackRef): AsyncGenerator<Finding> {
+export async function* checkPack(scope: VerifyContext, pack: PackRef): AsyncGenerator<Finding> {
   const damage: Damage = { places: new Map(), hit: [], lost: [], isMissing: false };
   await inspect(scope, pack, damage).catch((error: unknown) => {
     if (error instanceof PackMissingError) damage.isMissing = true;
@@ -47,7 +47,7 @@ export async function* checkPack(scope: Scope, pack: PackRef): AsyncGenerator<Fi
   for (const held of lost) yield findingOf(held, "The content was lost to earlier damage.", advice);
 }
 
-const counts = async (scope: Scope, pack: PackRef): Promise<boolean> =>
+const counts = async (scope: VerifyContext, pack: PackRef): Promise<boolean> =>
   (await scope.manifest()).packs.some(({ name }) => name === pack.name);
 
 function note({ places }: Damage, error: unknown, offset: number): void {
@@ -56,7 +56,7 @@ function note({ places }: Damage, error: unknown, offset: number): void {
   else throw error;
 }
 
-async function inspect(scope: Scope, pack: PackRef, damage: Damage): Promise<void> {
+async function inspect(scope: VerifyContext, pack: PackRef, damage: Damage): Promise<void> {
   const packs = scope.history.packs.fresh();
   const file = await packs.file(pack);
   const checked = new Set<number>();
@@ -89,10 +89,10 @@ interface Repair {
 }
 
 /** Replaces the pack. Undefined if it stays. */
-async function repair(scope: Scope, pack: PackRef, { places, hit, lost }: Damage): Promise<Repair | undefined> {
+async function repair(scope: VerifyContext, pack: PackRef, { places, hit, lost }: Damage): Promise<Repair | undefined> {
   const { history } = scope;
   const wanted = [...hit, ...lost];
-  const copies = await Copies.search(scope, wanted);
+  const copies = await IntactCopies.search(scope, wanted);
   // A damaged pack is replaced even without a copy: it would hold up the retention of all its other revisions.
   let isWorthIt = places.size > 0;
   for (const { content } of lost) isWorthIt ||= (await copies.of(content)) !== undefined;
@@ -111,7 +111,7 @@ async function repair(scope: Scope, pack: PackRef, { places, hit, lost }: Damage
   return { saved, isWhole };
 }
 
-async function hasBytes(scope: Scope, { path, revision }: Held): Promise<boolean> {
+async function hasBytes(scope: VerifyContext, { path, revision }: Held): Promise<boolean> {
   for (const pack of (await scope.manifest()).packs.toReversed()) {
     const found = await scope.history.packs.find(pack, path, { revision }).catch((error: unknown) => {
       if (!isPackDamage(error)) throw error;

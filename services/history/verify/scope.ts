@@ -24,7 +24,7 @@ export interface VerifyParts {
 }
 
 /** What the checks of one verification share. */
-export interface Scope extends VerifyParts {
+export interface VerifyContext extends VerifyParts {
   readonly recordBytesMax: number;
   /** A file or a tree; "" is the whole store. */
   readonly tree: FilePath | "";
@@ -67,7 +67,11 @@ export async function* bytesOf(volume: Volume, name: Name): AsyncGenerator<Uint8
 }
 
 /** Whether `bytes` are those of `content`. */
-export async function matches(scope: Scope, content: Content, bytes: AsyncIterable<Uint8Array>): Promise<boolean> {
+export async function matches(
+  scope: VerifyContext,
+  content: Content,
+  bytes: AsyncIterable<Uint8Array>,
+): Promise<boolean> {
   const digest = createHash("sha256");
   let sizeBytes = 0;
   for await (const part of bytes) {

@@ -1,23 +1,23 @@
-import { type FilePath, type PathHash, pathHash } from "../../model/path.js";
+import { type FilePath, isWithin, type PathHash, pathHash } from "../../model/path.js";
 import { HistoryDamagedError } from "../../storage/journal/packed.js";
 import { journalDirectory } from "../../storage/journal/position.js";
 import { fromPack } from "../archive.js";
 import { PACKS_DIRECTORY, PackRefusedError } from "../packs/pack.js";
 import { Throttle } from "../packs/throttle.js";
-import type { Counts, Place } from "./bookmark.js";
+import type { Counts, Progress } from "./bookmark.js";
 import type { Finding } from "./finding.js";
 import { checkJournal } from "./journal-check.js";
 import { journalsOf } from "./journal-scan.js";
 import { checkBatons, checkLive, shardsIn } from "./live-check.js";
 import { checkPack } from "./pack-check.js";
-import type { Scope, VerifyParts } from "./scope.js";
+import type { VerifyContext, VerifyParts } from "./scope.js";
 
 /** A place remembers this many findings. A step that would exceed them is made again after a resume. */
 const FINDINGS_KEPT_MAX = 1000;
 /** A run of the whole store remembers this many paths. For each further one, it reads the record that its baton names. */
 const PATHS_KEPT_MAX = 200_000;
 
-export interface Wanted extends Pick<Scope, "tree" | "dryRun" | "signal" | "recordBytesMax"> {
+export interface VerificationOptions extends Pick<VerifyContext, "tree" | "dryRun" | "signal" | "recordBytesMax"> {
   readonly bytesPerSecond: number;
 }
 
@@ -29,16 +29,16 @@ const NO_COUNTS: Counts = { bytes: 0, revisions: 0, findings: 0, repaired: 0, da
  */
 export class Verification {
   readonly counts: Counts;
-  private readonly scope: Scope;
+  private readonly scope: VerifyContext;
   /** The paths met in records. Those of a tree spare the walk over all batons. */
   private readonly paths = new Map<PathHash, FilePath>();
   private expectedBytes = 0;
 
   constructor(
     parts: VerifyParts,
-    wanted: Wanted,
+    wanted: VerificationOptions,
     /** Where to go on. It moves with the run. */
-    readonly place: Place = { done: [], counts: { ...NO_COUNTS }, findings: [] },
+    readonly place: Progress = { done: [], counts: { ...NO_COUNTS }, findings: [] },
   ) {
     const { tree } = wanted;
     const throttle = new Throttle(wanted.bytesPerSecond, wanted.signal);
@@ -53,7 +53,7 @@ export class Verification {
         return throttle.spend(sizeBytes);
       },
       takes: ({ path, external }) => {
-        if (tree !== "" && path !== tree && !path.startsWith(`${tree}/`)) return false;
+        if (!isWithin(path, tree)) return false;
         if (tree !== "" || this.paths.size < PATHS_KEPT_MAX) this.paths.set(pathHash(path), path);
         this.counts.revisions += external ? 2 : 1;
         return true;

@@ -3,7 +3,7 @@ import type { Incidents } from "../../monitoring/incidents/incidents.js";
 import { type Bookmark, type Counts, readBookmark, writeBookmark } from "./bookmark.js";
 import type { Finding } from "./finding.js";
 import type { VerifyParts } from "./scope.js";
-import { Verification, type Wanted } from "./verification.js";
+import { Verification, type VerificationOptions } from "./verification.js";
 
 const PROGRESS_MS = 250;
 const BEAT_MS = 5_000;
@@ -16,7 +16,7 @@ export interface VerifyLimits {
   readonly recordBytesMax: number;
 }
 
-export interface VerifyRequest extends Omit<Wanted, "recordBytesMax"> {
+export interface VerifyRequest extends Omit<VerificationOptions, "recordBytesMax"> {
   readonly resume: boolean;
 }
 
@@ -57,8 +57,8 @@ export class Verifier {
     if (verifyMs === 0 || performance.now() - this.startMs < this.lookMs / 2) return;
     const { endedMs, beatMs } = await readBookmark(this.parts);
     // A time far ahead comes from a wrong clock, and must not put off verification until then.
-    const isWithin = (timeMs: number, spanMs: number): boolean => Math.abs(Date.now() - timeMs) < spanMs;
-    if (this.running || isWithin(endedMs, verifyMs) || isWithin(this.endedMs, verifyMs) || isWithin(beatMs, LOOK_MS))
+    const isRecent = (timeMs: number, spanMs: number): boolean => Math.abs(Date.now() - timeMs) < spanMs;
+    if (this.running || isRecent(endedMs, verifyMs) || isRecent(this.endedMs, verifyMs) || isRecent(beatMs, LOOK_MS))
       return;
     for await (const _event of this.verify({ tree: "", dryRun: false, resume: true, bytesPerSecond: 0, signal }, true));
   }

@@ -7,7 +7,7 @@ import { type FilePath, problemOfPath } from "../../model/path.js";
  * life of the Redis process: a rebuild starts a new log, and a Redis that restarts may have lost its last second and
  * gives the same numbers again.
  */
-export interface Position {
+export interface FeedPosition {
   readonly generation: string;
   readonly run: string;
   readonly sequence: number;
@@ -23,13 +23,13 @@ export interface ChangeHint {
 
 export interface ChangesPage {
   /** The position after the last of these changes. */
-  readonly position: Position;
+  readonly position: FeedPosition;
   readonly hints: readonly ChangeHint[];
   /** Whether the log has lost changes before the first of these. */
   readonly missed: boolean;
 }
 
-export const sameLog = (left: Position, right: Position): boolean =>
+export const sameLog = (left: FeedPosition, right: FeedPosition): boolean =>
   left.generation === right.generation && left.run === right.run;
 
 type Pipeline = ReturnType<Redis["pipeline"]>;
@@ -50,7 +50,7 @@ export class ChangesReader {
   ) {}
 
   /** The end of the log; undefined while the index is missing. */
-  async end(): Promise<Position | undefined> {
+  async end(): Promise<FeedPosition | undefined> {
     const pipeline = this.redis.pipeline().call("XREVRANGE", this.logKey, "+", "-", "COUNT", "1");
     const { answer, generation, run } = await this.read(pipeline as Pipeline);
     if (!generation) return undefined;
@@ -61,7 +61,7 @@ export class ChangesReader {
    * Returns up to `count` changes after `from`, and waits up to `blockMs` for the first. Returns undefined when the log
    * of `from` has been replaced.
    */
-  async after(from: Position, count: number, blockMs = 0): Promise<ChangesPage | undefined> {
+  async after(from: FeedPosition, count: number, blockMs = 0): Promise<ChangesPage | undefined> {
     const wait = blockMs > 0 ? ["BLOCK", String(blockMs)] : [];
     const id = `${from.sequence}-0`;
     const pipeline = this.redis.pipeline().call("XREAD", "COUNT", String(count), ...wait, "STREAMS", this.logKey, id);

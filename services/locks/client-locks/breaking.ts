@@ -2,7 +2,7 @@ import { LockEndedError } from "../../errors/index.js";
 import { isOperationId, type LeaseId, type OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import type { Resolution } from "../../storage/protocol/resolver.js";
-import type { Entry } from "../leases/entry.js";
+import type { LockEntry } from "../leases/entry.js";
 import type { Leases } from "../leases/leases.js";
 import { tuplesOf } from "../leases/server.js";
 import { type Broken, fromBrokenText, toBrokenText } from "./broken.js";
@@ -40,7 +40,7 @@ export class Breaking {
     return { ...broken, isRepeated: false };
   }
 
-  private async forget({ id, targets }: Entry, why: string): Promise<void> {
+  private async forget({ id, targets }: LockEntry, why: string): Promise<void> {
     await askAll(this.leases.quorum, pathOf(targets), "release", id, why, JSON.stringify(tuplesOf(targets)));
   }
 
@@ -48,7 +48,7 @@ export class Breaking {
    * Resolves the operations that hold the entries and have staged something, then every other unfinished owner of a
    * baton on their exclusive paths.
    */
-  private async stop(entries: readonly Entry[]): Promise<ReadonlyMap<OperationId, Resolution>> {
+  private async stop(entries: readonly LockEntry[]): Promise<ReadonlyMap<OperationId, Resolution>> {
     const stopped = new Map<OperationId, Resolution>();
     for (const { owner, targets } of entries) {
       const { operation } = owner;

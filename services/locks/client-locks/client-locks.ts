@@ -18,7 +18,7 @@ import type { LockRecords } from "./records.js";
 import { askAll, everyone, look } from "./seen.js";
 
 /** A client's request for a lock. */
-export interface Wanted {
+export interface ClientLockRequest {
   /** None of them overlaps another one. */
   readonly targets: readonly Target[];
   readonly ttlMs: number;
@@ -74,7 +74,7 @@ export class ClientLocks {
   }
 
   /** Waits for all targets. Throws like `Leases.acquire`, and LIMIT_EXCEEDED when there are too many locks. */
-  async acquire(wanted: Wanted): Promise<{ lock: HeldLock; waitedMs: number }> {
+  async acquire(wanted: ClientLockRequest): Promise<{ lock: HeldLock; waitedMs: number }> {
     const earlier = await this.earlier(wanted);
     if (earlier) return { lock: earlier, waitedMs: 0 };
     using _waiting = this.waiting.add(wanted.identity);
@@ -108,7 +108,7 @@ export class ClientLocks {
    * Turns a granted lease into a client's lock. First, earlier users of the paths lose the right to publish (I3): those
    * under ended locks because their files go, all others because the epochs rise. Then the lock gets its file.
    */
-  private async establish(wanted: Wanted, hold: HeldLease): Promise<HeldLock> {
+  private async establish(wanted: ClientLockRequest, hold: HeldLease): Promise<HeldLock> {
     const { entry } = hold;
     const { ttlMs, requestId, identity, requestSha256, labels } = wanted;
     const over = await this.records.conflicting(entry.targets, entry.id);
@@ -144,7 +144,7 @@ export class ClientLocks {
   }
 
   /** Finds the lock that an earlier call with this request id got, if it is still held. */
-  private async earlier(wanted: Wanted): Promise<HeldLock | undefined> {
+  private async earlier(wanted: ClientLockRequest): Promise<HeldLock | undefined> {
     const { requestId, requestSha256 } = wanted;
     if (requestId === "") return undefined;
     for (const record of await this.records.all()) {

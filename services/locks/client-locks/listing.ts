@@ -1,3 +1,4 @@
+import { isBelow, treesAbove } from "../../model/path.js";
 import { isInTheWay } from "../deadlocks/blockers.js";
 import type { LockRow } from "../leases/server.js";
 import { conflict, type Target } from "../leases/target.js";
@@ -56,8 +57,7 @@ function* holdersFor({ entry }: LockRow, byPath: ReadonlyMap<string, readonly Lo
 
 function* near({ path, scope }: Target, byPath: ReadonlyMap<string, unknown>): Generator<string> {
   yield path;
-  if (path !== "") yield "";
-  for (let end = path.lastIndexOf("/"); end > 0; end = path.lastIndexOf("/", end - 1)) yield path.slice(0, end);
+  yield* treesAbove(path);
   if (scope !== "subtree") return;
-  for (const other of byPath.keys()) if (path === "" ? other !== "" : other.startsWith(`${path}/`)) yield other;
+  for (const other of byPath.keys()) if (isBelow(other, path)) yield other;
 }

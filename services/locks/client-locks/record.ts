@@ -1,7 +1,7 @@
 import { z } from "zod";
 import type { LeaseId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
-import type { Entry } from "../leases/entry.js";
+import type { LockEntry } from "../leases/entry.js";
 import type { Target } from "../leases/target.js";
 
 const OwnerText = z.object({
@@ -32,7 +32,7 @@ const LockText = z.object({
 
 /** A client's lock as its file on the volume has it, so that it outlives Redis. Never changes. */
 export interface LockRecord {
-  readonly entry: Entry;
+  readonly entry: LockEntry;
   /** The fencing token of each target, in the same order; 0 for a shared one. */
   readonly tokens: readonly number[];
   readonly ttlMs: number;

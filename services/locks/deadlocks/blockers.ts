@@ -1,17 +1,18 @@
-import { areKin, type Entry } from "../leases/entry.js";
+import { treesAbove } from "../../model/path.js";
+import { areCompatible, type LockEntry } from "../leases/entry.js";
 import type { LockRow } from "../leases/server.js";
 import { conflict, type Target } from "../leases/target.js";
 
 /** An entry that keeps a waiting one from one of its targets. */
 export interface Blocking {
-  readonly entry: Entry;
+  readonly entry: LockEntry;
   readonly isHeld: boolean;
   /** The target of the waiting entry. */
   readonly target: Target;
 }
 
 interface QueuedTarget {
-  readonly entry: Entry;
+  readonly entry: LockEntry;
   readonly target: Target;
 }
 
@@ -21,7 +22,7 @@ interface Queue {
   readonly waiters: QueuedTarget[];
 }
 
-const goesBefore = (left: Entry, right: Entry): boolean =>
+const goesBefore = (left: LockEntry, right: LockEntry): boolean =>
   left.rank < right.rank || (left.rank === right.rank && left.id < right.id);
 
 /** Finds the entries that block a waiting one. They are kept by path, so entries on unrelated paths cost nothing. */
@@ -46,7 +47,7 @@ export class Blockers {
    * Yields the holders and waiters that block `entry`, by the same rule as the lock servers: conflicting holders, and
    * conflicting waiters with a lower rank. `nearest` stops at a waiter that all those ahead of it block, too.
    */
-  *of(entry: Entry, which: "nearest" | "all"): Generator<Blocking> {
+  *of(entry: LockEntry, which: "nearest" | "all"): Generator<Blocking> {
     for (const target of entry.targets)
       for (const queue of this.near(target)) {
         for (const { entry: other, target: theirs } of queue.holders)
@@ -58,7 +59,7 @@ export class Blockers {
 
   /** The queues of its path, of directories over it and, for a subtree, of what is below it. */
   private *near({ path, scope }: Target): Generator<Queue> {
-    for (const over of [path, ...directoriesOf(path)]) {
+    for (const over of [path, ...treesAbove(path)]) {
       const queue = this.queues.get(over);
       if (queue) yield queue;
     }
@@ -84,12 +85,12 @@ export class Blockers {
 }
 
 /**
- * Whether a holder can block `entry` at all: not if it is the lease under which `entry` acts, nor if the two are kin.
+ * Whether a holder can block `entry` at all: not if it is the lease under which `entry` acts, nor if the two are compatible.
  */
-export const isInTheWay = ({ id }: Entry, entry: Entry): boolean =>
-  id !== entry.id && id !== entry.under && !areKin(id, entry.id);
+export const isInTheWay = ({ id }: LockEntry, entry: LockEntry): boolean =>
+  id !== entry.id && id !== entry.under && !areCompatible(id, entry.id);
 
-function* ahead(waiters: readonly QueuedTarget[], entry: Entry, target: Target, which: "nearest" | "all") {
+function* ahead(waiters: readonly QueuedTarget[], entry: LockEntry, target: Target, which: "nearest" | "all") {
   let [low, high] = [0, waiters.length];
   while (low < high) {
     const middle = (low + high) >> 1;
@@ -103,9 +104,4 @@ function* ahead(waiters: readonly QueuedTarget[], entry: Entry, target: Target, 
     // All waiters ahead of this one block it, too.
     if (which === "nearest" && theirs.mode === "exclusive" && other.under === "") return;
   }
-}
-
-function* directoriesOf(path: string): Generator<string> {
-  for (let at = path.lastIndexOf("/"); at > 0; at = path.lastIndexOf("/", at - 1)) yield path.slice(0, at);
-  if (path !== "") yield "";
 }

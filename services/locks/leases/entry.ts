@@ -27,7 +27,7 @@ export interface Owner {
 }
 
 /** One request in a server's lock table. It holds all its targets or waits for all of them. */
-export interface Entry {
+export interface LockEntry {
   readonly id: LeaseId;
   readonly targets: readonly Target[];
   /**
@@ -49,7 +49,7 @@ export interface Entry {
  * do not conflict, because the replica itself puts the changes of a path in order. The ids tell: `<replica>.v<number>`
  * and `<replica>.p<number>`.
  */
-export function areKin(left: LeaseId, right: LeaseId): boolean {
+export function areCompatible(left: LeaseId, right: LeaseId): boolean {
   const dot = left.indexOf(".");
   const kinds = (left[dot + 1] ?? "") + (right[dot + 1] ?? "");
   return (kinds === "vp" || kinds === "pv") && dot > 0 && left.slice(0, dot + 1) === right.slice(0, dot + 1);
@@ -58,12 +58,12 @@ export function areKin(left: LeaseId, right: LeaseId): boolean {
 /** Whether it is a replica's lease on a single path, which the replica may keep for a moment after its last use. */
 export const isPathLease = (id: string): boolean => id[id.indexOf(".") + 1] === "p";
 /** Whether it is a replica's lease on the whole volume. */
-export const isVolumeLease = (id: string): boolean => id[id.indexOf(".") + 1] === "v";
+export const isKeptTreeLease = (id: string): boolean => id[id.indexOf(".") + 1] === "v";
 
 export type State = "holding" | "waiting";
 
 /** The path of an entry that locks one path alone, exclusively, and belongs to no party and no client's lock. */
-export function soloPath({ targets, under, owner }: Omit<Entry, "id" | "rank">): FilePath | undefined {
+export function soloPath({ targets, under, owner }: Omit<LockEntry, "id" | "rank">): FilePath | undefined {
   const [only] = targets;
   if (!only || targets.length > 1 || under !== "" || owner.party !== "") return undefined;
   return only.scope === "path" && only.mode === "exclusive" ? (only.path as FilePath) : undefined;

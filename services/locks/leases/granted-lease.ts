@@ -1,7 +1,7 @@
 import type { Lock } from "redlock";
 import { LockLostError } from "../../errors/index.js";
 import type { OperationId } from "../../model/operation.js";
-import type { Entry, Owner } from "./entry.js";
+import type { LockEntry, Owner } from "./entry.js";
 import type { PathLease } from "./path-queues.js";
 import type { Quorum } from "./quorum.js";
 import type { Waiter } from "./waiter.js";
@@ -28,7 +28,7 @@ export class GrantedLease implements PathLease {
 
   constructor(
     private readonly quorum: Quorum,
-    readonly entry: Entry,
+    readonly entry: LockEntry,
     private lock: Lock,
     private endsMs: number,
     private readonly termMs: number,
@@ -78,7 +78,7 @@ export class GrantedLease implements PathLease {
       this.hasFailed = false;
       this.want(wanted);
       void missing.then((servers) => {
-        if (!this.isOver && !this.lost.aborted) void this.quorum.mend(this.entry, servers, this.termMs);
+        if (!this.isOver && !this.lost.aborted) void this.quorum.replicate(this.entry, servers, this.termMs);
       });
     } catch {
       this.hasFailed = true; // the next tick tries again until the term ends

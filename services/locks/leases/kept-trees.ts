@@ -1,6 +1,6 @@
-import type { FilePath } from "../../model/path.js";
+import { type FilePath, isBelow, treesAbove } from "../../model/path.js";
+import type { KeptTreeLease } from "./kept-tree-lease.js";
 import { conflict, subtreeTarget, type Target } from "./target.js";
-import type { VolumeLease } from "./volume-lease.js";
 
 type Tree = FilePath | "";
 
@@ -10,39 +10,34 @@ const OUT_MAX = 64;
 const KNOWN_MAX = 1024;
 
 /** The trees that `path` lies in, the whole volume first. */
-function* treesOver(path: FilePath): Generator<Tree> {
-  yield "";
-  for (let end = path.indexOf("/"); end !== -1; end = path.indexOf("/", end + 1)) yield path.slice(0, end) as FilePath;
-}
+const treesOver = (path: FilePath): Tree[] => treesAbove(path).reverse();
 
 /** The trees that all of `paths` lie in. */
 const treesOverAll = (paths: readonly FilePath[]): Tree[] =>
-  [...treesOver(paths[0] as FilePath)].filter((tree) => paths.every((path) => isIn(tree, path)));
-
-const isIn = (tree: Tree, path: string): boolean => tree === "" || path.startsWith(`${tree}/`);
+  treesOver(paths[0] as FilePath).filter((tree) => paths.every((path) => isBelow(path, tree)));
 
 /**
  * Makes leases follow the work: a replica keeps the widest tree around its changes in which no other replica works. That is
  * the whole volume while it is alone. A tree that another replica wants is given up for narrower ones.
  */
 export class KeptTrees {
-  private readonly known = new Map<Tree, VolumeLease>();
+  private readonly known = new Map<Tree, KeptTreeLease>();
   /** Those that may be held or asked for. */
-  private readonly tried = new Set<VolumeLease>();
-  private readonly whole: VolumeLease;
+  private readonly tried = new Set<KeptTreeLease>();
+  private readonly whole: KeptTreeLease;
 
-  constructor(private readonly leaseOn: (tree: Tree) => VolumeLease) {
+  constructor(private readonly leaseOn: (tree: Tree) => KeptTreeLease) {
     this.whole = leaseOn("");
   }
 
   /** The leases that are held or asked for. */
-  get out(): VolumeLease[] {
+  get out(): KeptTreeLease[] {
     for (const lease of this.tried) if (!lease.isOut) this.tried.delete(lease);
     return [...this.tried];
   }
 
   /** The lease from which `path` can be lent. */
-  over(path: FilePath): VolumeLease | undefined {
+  over(path: FilePath): KeptTreeLease | undefined {
     if (this.whole.isLending()) return this.whole;
     for (const tree of treesOver(path)) if (this.known.get(tree)?.isLending()) return this.known.get(tree);
     return undefined;
@@ -51,7 +46,7 @@ export class KeptTrees {
   /** Waits for attempts under way. Returns whether one lease can lend all of `paths`. */
   async ready(paths: readonly FilePath[]): Promise<boolean> {
     for (const lease of this.out)
-      if (paths.every((path) => isIn(lease.tree, path)) && (await lease.ready())) return true;
+      if (paths.every((path) => isBelow(path, lease.tree)) && (await lease.ready())) return true;
     return false;
   }
 
@@ -65,8 +60,8 @@ export class KeptTrees {
     }
   }
 
-  private take(lease: VolumeLease): void {
-    const inside = this.out.filter(({ tree }) => isIn(lease.tree, tree));
+  private take(lease: KeptTreeLease): void {
+    const inside = this.out.filter(({ tree }) => isBelow(tree, lease.tree));
     // The other replicas may have left. Only an attempt tells, and this replica's narrower leases would be in its way.
     for (const narrower of inside) narrower.makeWay();
     if (inside.some(({ isOut }) => isOut) || this.out.length >= OUT_MAX) return;
@@ -74,7 +69,7 @@ export class KeptTrees {
     lease.ask();
   }
 
-  private at(tree: Tree): VolumeLease {
+  private at(tree: Tree): KeptTreeLease {
     if (tree === "") return this.whole;
     const lease = this.known.get(tree) ?? this.leaseOn(tree);
     if (this.known.size >= KNOWN_MAX) for (const [name, { isOut }] of this.known) if (!isOut) this.known.delete(name);

@@ -1,7 +1,7 @@
-import type { ServerLimits } from "./server.js";
-import type { VolumeLeaseLimits } from "./volume-lease.js";
+import type { KeptTreeLimits } from "./kept-tree-lease.js";
+import type { LockServerLimits } from "./server.js";
 
-export interface LeaseLimits extends ServerLimits, VolumeLeaseLimits {
+export interface LeaseLimits extends LockServerLimits, KeptTreeLimits {
   /** After how long a waiter asks again by itself, in case the message that wakes it is lost. */
   readonly wakeUpMsMax: number;
   /** How long an unused lease is kept for the next operation on its path; 0 gives it back at once. */

@@ -3,9 +3,10 @@ import { Redis, type RedisOptions } from "ioredis";
 import { ArgumentInvalidError, LockLostError, LockUnavailableError } from "../../errors/index.js";
 import type { LeaseId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
-import { type Entry, isPathLease, isVolumeLease, type Owner, soloPath } from "./entry.js";
+import { isKeptTreeLease, isPathLease, type LockEntry, type Owner, soloPath } from "./entry.js";
 import { GrantedLease } from "./granted-lease.js";
 import { alonePaths, jointLease, NotLentError } from "./joint-lease.js";
+import { KeptTreeLease } from "./kept-tree-lease.js";
 import { KeptTrees } from "./kept-trees.js";
 import { type LeaseLimits, queueMs } from "./lease-limits.js";
 import { type PathLease, PathQueues } from "./path-queues.js";
@@ -13,7 +14,6 @@ import { type Granted, Quorum } from "./quorum.js";
 import type { HeldLease, LeaseRequest } from "./request.js";
 import { LockServer, type Safety } from "./server.js";
 import { normalised, pathTarget, subtreeTarget } from "./target.js";
-import { VolumeLease } from "./volume-lease.js";
 import { endReason, timeoutOf } from "./wait-ends.js";
 import { Waiter, type Waiting } from "./waiter.js";
 
@@ -80,14 +80,14 @@ export class Leases {
     this.queues = new PathQueues(limits.leaseKeepMs, limits.leasesKeptMax, (held) => this.giveBack(held));
     this.trees = new KeptTrees(
       (tree) =>
-        new VolumeLease(
+        new KeptTreeLease(
           tree,
           this.quorum,
           limits,
           (lent) => this.ownEntry(tree, lent),
           (loan) => this.queues.lose(loan.path, loan),
           () => {
-            for (const waiter of this.waiters.values()) if (waiter.isLentOnly) waiter.rouse();
+            for (const waiter of this.waiters.values()) if (waiter.isLentOnly) waiter.wake();
           },
         ),
     );
@@ -111,7 +111,7 @@ export class Leases {
    * - the signal's reason when the caller is gone, and the error passed to `Waiting.fail`.
    */
   async acquire(request: LeaseRequest): Promise<HeldLease> {
-    const several = request.isBrief ? alonePaths(request) : undefined;
+    const several = request.isShortLived ? alonePaths(request) : undefined;
     const endMs = performance.now() + request.waitMs;
     // One rank for all attempts, so that the request keeps its place in the queue.
     const rank = this.rankOf(request);
@@ -123,7 +123,7 @@ export class Leases {
 
   private async acquireOne(request: LeaseRequest, rank: number, isLentOnly: boolean): Promise<HeldLease> {
     const entry = this.entryOf(request, rank);
-    const waiter = new Waiter(entry, this.quorum.majority, request.isBrief ?? false, isLentOnly);
+    const waiter = new Waiter(entry, this.quorum.majority, request.isShortLived ?? false, isLentOnly);
     const path = soloPath(entry);
     this.waiters.set(entry.id, waiter);
     if (path) this.queues.join(path, waiter);
@@ -166,7 +166,7 @@ export class Leases {
     return under === "" ? Math.max(1, this.arrivalUs() - owner.priority * this.limits.agingMs * 1000) : 1;
   }
 
-  private entryOf({ targets, owner, under = "" }: LeaseRequest, rank: number): Entry {
+  private entryOf({ targets, owner, under = "" }: LeaseRequest, rank: number): LockEntry {
     const full = { ...owner, incarnation: this.incarnation, sinceMs: Date.now() };
     const sorted = normalised(targets);
     if (sorted.length === 0) throw new ArgumentInvalidError({ field: "targets", problem: "none are given" });
@@ -178,14 +178,14 @@ export class Leases {
    * The entry of a lease for the replica itself: on a tree; or, with `lent`, on one path of it that a running
    * change already uses. That one has the lowest rank, since no waiter may go before it.
    */
-  private ownEntry(tree: FilePath | "", lent?: { readonly path: FilePath; readonly owner: Owner }): Entry {
+  private ownEntry(tree: FilePath | "", lent?: { readonly path: FilePath; readonly owner: Owner }): LockEntry {
     const owner = lent?.owner ?? { ...NOBODY, incarnation: this.incarnation, sinceMs: Date.now() };
     const id = this.newId(lent ? "p" : "v");
     const targets = [lent ? pathTarget(lent.path) : subtreeTarget(tree)];
     return { id, targets, rank: lent ? 1 : this.arrivalUs(), under: "", owner };
   }
 
-  /** `kind` makes the id tell `areKin` what the lease is for. */
+  /** `kind` makes the id tell `areCompatible` what the lease is for. */
   private newId(kind: "" | "p" | "v"): LeaseId {
     this.requests += 1;
     return `${this.nonce}.${kind}${this.requests}` as LeaseId;
@@ -213,7 +213,7 @@ export class Leases {
       if (handed && handed.remainingMs > 0) return this.use(waiter, path, handed);
       if (handed && path) this.refuse(waiter, path, handed);
       const mayAsk = path === undefined || this.queues.mayAsk(path, waiter);
-      const mayBorrow = mayAsk && waiter.isBrief && path !== undefined && !this.queues.isAskedFor(path, waiter);
+      const mayBorrow = mayAsk && waiter.isShortLived && path !== undefined && !this.queues.isAskedFor(path, waiter);
       const lent = mayBorrow ? this.trees.over(path)?.lend(path) : undefined;
       const held = lent ?? (mayAsk ? await this.ask(waiter, request, waitMs) : undefined);
       if (held) return this.use(waiter, path, held);
@@ -261,7 +261,7 @@ export class Leases {
       waiter.mayDeadlock = vote.parties;
       waiter.waitedFor = vote.blocker?.entry.owner ?? waiter.waitedFor;
       const blocker = vote.blocker?.entry.id ?? "";
-      waiter.leastWaitMs = isVolumeLease(blocker) ? VOLUME_WAIT_MS : isPathLease(blocker) ? KEPT_WAIT_MS : 0;
+      waiter.leastWaitMs = isKeptTreeLease(blocker) ? VOLUME_WAIT_MS : isPathLease(blocker) ? KEPT_WAIT_MS : 0;
     }
     return undefined;
   }
@@ -277,7 +277,7 @@ export class Leases {
       held.lost.addEventListener("abort", () => this.queues.lose(path, held), { once: true });
       // Changes under this lease come after those that were made under the volume's.
       for (const lease of this.trees.out) lease.noteOperation(path, undefined);
-      if (waiter.isBrief) this.trees.consider([path]);
+      if (waiter.isShortLived) this.trees.consider([path]);
     }
     return held;
   }
@@ -324,7 +324,7 @@ export class Leases {
         isReleased = true;
         if (path) this.queues.pass(path, held);
         else this.giveBack(held);
-        if (!path && waiter.isBrief) this.trees.consider(entry.targets.map((each) => each.path as FilePath));
+        if (!path && waiter.isShortLived) this.trees.consider(entry.targets.map((each) => each.path as FilePath));
       },
       leave: async () => {
         await held.leave();

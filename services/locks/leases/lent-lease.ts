@@ -1,10 +1,10 @@
 import { LockLostError } from "../../errors/index.js";
 import type { OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
-import type { Entry, Owner } from "./entry.js";
+import type { LockEntry, Owner } from "./entry.js";
 import type { GrantedLease } from "./granted-lease.js";
+import type { KeptTreeLease } from "./kept-tree-lease.js";
 import type { PathLease } from "./path-queues.js";
-import type { VolumeLease } from "./volume-lease.js";
 import type { Waiter } from "./waiter.js";
 
 /** One path of the replica's lease on the whole volume, lent to one operation after the other. */
@@ -16,14 +16,14 @@ export class LentLease implements PathLease {
   constructor(
     readonly path: FilePath,
     private readonly whole: GrantedLease,
-    private readonly from: VolumeLease,
+    private readonly from: KeptTreeLease,
   ) {}
 
   private get held(): GrantedLease {
     return this.own ?? this.whole;
   }
 
-  get entry(): Entry {
+  get entry(): LockEntry {
     return this.held.entry;
   }
 
@@ -50,8 +50,8 @@ export class LentLease implements PathLease {
     return false;
   }
 
-  mayPassTo({ isBrief }: Waiter): boolean {
-    return isBrief && this.own === undefined && this.from.isLending(this.whole);
+  mayPassTo({ isShortLived }: Waiter): boolean {
+    return isShortLived && this.own === undefined && this.from.isLending(this.whole);
   }
 
   async release(): Promise<boolean> {

@@ -1,12 +1,12 @@
 import type { OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
-import type { Entry, Owner } from "./entry.js";
+import type { LockEntry, Owner } from "./entry.js";
 import { conflict, pathTarget } from "./target.js";
 import type { Waiter } from "./waiter.js";
 
 /** A lease on one path, granted for it or lent from the volume's, for one operation of this replica after the other. */
 export interface PathLease {
-  readonly entry: Entry;
+  readonly entry: LockEntry;
   readonly lost: AbortSignal;
   /** How long it may still be relied on. */
   readonly remainingMs: number;
@@ -52,7 +52,7 @@ export class PathQueues {
   ) {}
 
   /**
-   * Puts `waiter` into the queue by its rank. Once roused, it uses the lease it was handed, or asks the lock servers.
+   * Puts `waiter` into the queue by its rank. Once woken, it uses the lease it was handed, or asks the lock servers.
    */
   join(path: FilePath, waiter: Waiter): void {
     const queue = this.queues.get(path) ?? { waiters: [], held: undefined };
@@ -116,7 +116,7 @@ export class PathQueues {
       queue.waiters.shift();
       first.handed = free;
     }
-    if (first && (first.handed || !queue.held)) first.rouse();
+    if (first && (first.handed || !queue.held)) first.wake();
     if (queue.waiters.length === 0 && !queue.held) this.queues.delete(path);
   }
 
@@ -167,7 +167,7 @@ export class PathQueues {
   }
 
   /** Gives back the idle leases that `entry` conflicts with. */
-  yieldTo(entry: Entry): void {
+  yieldTo(entry: LockEntry): void {
     if (this.idle.size === 0) return;
     for (const target of entry.targets) {
       if (target.scope === "path") this.want(target.path as FilePath);

@@ -3,7 +3,7 @@ import type { Redis } from "ioredis";
 import Redlock, { type Lock } from "redlock";
 import { RedisFailure } from "../../errors/index.js";
 import type { LeaseId } from "../../model/operation.js";
-import { type Entry, soloPath } from "./entry.js";
+import { type LockEntry, soloPath } from "./entry.js";
 import { type LockRow, type LockServer, parseRow, type Reply, textOf, tuplesOf } from "./server.js";
 import type { Target } from "./target.js";
 
@@ -65,7 +65,7 @@ const releaseArgs = (id: LeaseId, why: EndReason | "ends", targets: readonly Tar
 ];
 
 interface Asking {
-  readonly entry: Entry;
+  readonly entry: LockEntry;
   /** As the lock table keeps it; not needed for a renewal. */
   readonly text: string;
   readonly waitMs: number;
@@ -117,7 +117,7 @@ export class Quorum {
   }
 
   /** Asks once. A server that refuses keeps the request in its queue for `waitMs`; with 0 it keeps nothing. */
-  async acquire(entry: Entry, waitMs: number, termMs = this.termMs): Promise<Vote> {
+  async acquire(entry: LockEntry, waitMs: number, termMs = this.termMs): Promise<Vote> {
     this.sendReleases();
     const askedMs = performance.now();
     const text = textOf(entry);
@@ -155,7 +155,7 @@ export class Quorum {
    * Begins the term anew. Returns until when the lease may be relied on, the lowest rank that waits for it, and the
    * servers that lack it, once all have answered. Throws when no majority has it.
    */
-  async renew(entry: Entry, lock: Lock, termMs: number): Promise<Renewed> {
+  async renew(entry: LockEntry, lock: Lock, termMs: number): Promise<Renewed> {
     const askedMs = performance.now();
     const asking: Asking = { entry, text: "", waitMs: 0, termMs, replies: [], without: new Set(), failures: [] };
     this.asking.set(entry.id, asking);
@@ -174,9 +174,9 @@ export class Quorum {
    * Puts a lease back on servers that lack it, because they were busy with another request or restarted. Otherwise one
    * such server after the other would leave the lease with a minority. These servers count from the next renewal on.
    */
-  async mend(entry: Entry, missing: readonly LockServer[], termMs: number): Promise<void> {
+  async replicate(entry: LockEntry, missing: readonly LockServer[], termMs: number): Promise<void> {
     const text = textOf(entry);
-    await Promise.allSettled(missing.map((server) => server.ask("mend", entry.id, text, termMs)));
+    await Promise.allSettled(missing.map((server) => server.ask("replicate", entry.id, text, termMs)));
   }
 
   /** Whether a server has granted a request on which no majority has decided yet. */

@@ -1,5 +1,5 @@
 import type { LeaseId, OperationId } from "../../model/operation.js";
-import type { Entry, Owner } from "./entry.js";
+import type { LockEntry, Owner } from "./entry.js";
 import type { Target } from "./target.js";
 
 export interface LeaseRequest {
@@ -12,7 +12,7 @@ export interface LeaseRequest {
   /** The lease under which the request acts, mostly a client's lock. It covers the targets and does not block them. */
   readonly under?: LeaseId | "";
   /** Whether the change takes no longer than a flush. Then it may use the lease on the whole volume. */
-  readonly isBrief?: boolean;
+  readonly isShortLived?: boolean;
   /**
    * Called when the lock servers are asked for the first time. Other questions sent at that moment cost no extra wait.
    */
@@ -22,7 +22,7 @@ export interface LeaseRequest {
 /** A lease as its user sees it. Leases give order and deadlines; safety never depends on them, only on batons. */
 export interface HeldLease {
   readonly id: LeaseId;
-  readonly entry: Entry;
+  readonly entry: LockEntry;
   /** Aborted with LOCK_LOST when the term ran out, by the monotonic clock, before it could be renewed. */
   readonly lost: AbortSignal;
   /** Throws LOCK_LOST when the term has run out, even if the timer that aborts `lost` is late. */

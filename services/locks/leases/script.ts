@@ -5,7 +5,7 @@
  * KEYS[1] is the prefix of all keys, ARGV[1] the verb:
  *
  * - `acquire` grants an entry or queues it; `yield` turns a grant into a wait; `release` removes entries;
- * - `renew` begins a term anew; `mend` puts a lease back that a majority of the other servers has;
+ * - `renew` begins a term anew; `replicate` puts a lease back that a majority of the other servers has;
  * - `install` puts a client's lock back, also while the server may not vote;
  * - `look` and `list` read; `bless` lets the server vote after a restart or a flush.
  *
@@ -23,7 +23,7 @@
  * A replica's lease on the whole volume, `<replica>.v<number>`, does not conflict with its leases on single paths,
  * `<replica>.p<number>`. Requests remove the ended entries that they meet; `clean` and `sweep` remove the rest.
  */
-export const BOOK = `
+export const LOCK_TABLE_SCRIPT = `
 local P, verb = KEYS[1], ARGV[1]
 local time = redis.call('TIME')
 local now = tonumber(time[1]) * 1000000 + tonumber(time[2])
@@ -166,7 +166,7 @@ local function below(path)
   return redis.call('ZRANGEBYLEX', P .. 'n', '[' .. path .. '/', '(' .. path .. '0')
 end
 
-local function areKin(one, other)
+local function areCompatible(one, other)
   local dot = string.find(one, '.', 1, true)
   if not dot or string.sub(one, 1, dot) ~= string.sub(other, 1, dot) then return false end
   local kinds = string.sub(one, dot + 1, dot + 1) .. string.sub(other, dot + 1, dot + 1)
@@ -177,7 +177,7 @@ end
 local function blockerAt(path, onlySubtrees, mode, id, rank, to)
   local function matters(member)
     return not (onlySubtrees and string.sub(member, 2, 2) == 'p') and (mode == 'x' or string.sub(member, 1, 1) == 'x')
-      and not areKin(string.sub(member, 3), id[1])
+      and not areCompatible(string.sub(member, 3), id[1])
   end
   for member, score in members(path, '-inf', to, matters) do
     local theirs = string.sub(member, 3)
@@ -302,7 +302,7 @@ local function wake(targets)
 end
 
 -- Writes all entries onto their paths again when Redis has lost one of the keys that say which paths have entries.
-local function mend(targets)
+local function repair(targets)
   local noTrees = redis.call('EXISTS', P .. 't') == 0
   local isBroken = isLost()
   for _, target in ipairs(targets) do
@@ -335,7 +335,7 @@ if verb == 'acquire' then
   local entry = cjson.decode(entryText)
   local remainingMs = termOf(entry.u)
   if not remainingMs then return { -2, now } end
-  mend(entry.t)
+  repair(entry.t)
   local found = blockerOf(entry, id)
   if found then
     local theirs = lineOf(found)
@@ -366,7 +366,7 @@ if verb == 'renew' then
 end
 
 -- Only a server that may vote takes it: any other may have forgotten a lease that conflicts with this one.
-if verb == 'mend' then
+if verb == 'replicate' then
   local run, id, entryText, termMs = ARGV[2], ARGV[3], ARGV[4], ARGV[5]
   if redis.call('GET', P .. 'ready') ~= run then return { -1, now } end
   local entry = cjson.decode(entryText)

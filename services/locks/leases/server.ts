@@ -4,11 +4,11 @@ import { RedisFailure, type RedisServer, redisServer } from "../../errors/index.
 import type { LeaseId } from "../../model/operation.js";
 import { Gathering } from "../../redis/gathering.js";
 import { reconnectToPrimary, Trouble } from "../../redis/trouble.js";
-import type { Entry, Owner } from "./entry.js";
-import { BOOK } from "./script.js";
+import type { LockEntry, Owner } from "./entry.js";
+import { LOCK_TABLE_SCRIPT } from "./script.js";
 import type { Mode, Scope, Target } from "./target.js";
 
-export interface ServerLimits {
+export interface LockServerLimits {
   /** Term of a lease. A server that may have forgotten leases does not vote for this long. */
   readonly leaseMs: number;
   /** How long a command may take before the server counts as silent. */
@@ -16,7 +16,7 @@ export interface ServerLimits {
 }
 
 /** Receives what a server says to this replica's waiters and holders. */
-export interface Listener {
+export interface LockServerListener {
   /** `id` may have become first in the queue of `server`. */
   go(server: LockServer, id: LeaseId): void;
   /** A request of rank `rank` waits for the lease `id`. */
@@ -42,7 +42,7 @@ export interface EventListener {
   missed(server: LockServer): void;
 }
 
-export type Verb = "acquire" | "renew" | "yield" | "release" | "install" | "look" | "list" | "bless" | "mend";
+export type Verb = "acquire" | "renew" | "yield" | "release" | "install" | "look" | "list" | "bless" | "replicate";
 /**
  * `result` is 1 for yes and 0 for no; -1 when the server may not vote; -2 when the lease under which an entry acts has
  * ended. Then the server's clock in microseconds, and what the verb returns.
@@ -50,12 +50,12 @@ export type Verb = "acquire" | "renew" | "yield" | "release" | "install" | "look
 export type Reply = readonly [result: number, nowUs: number, ...rest: unknown[]];
 
 export interface LockRow {
-  readonly entry: Entry;
+  readonly entry: LockEntry;
   readonly state: "holding" | "waiting";
   readonly remainingMs: number;
 }
 
-const SHA1 = createHash("sha1").update(BOOK).digest("hex");
+const SHA1 = createHash("sha1").update(LOCK_TABLE_SCRIPT).digest("hex");
 const BLESS_RETRY_MS = 50;
 const PROBE_MS = 100;
 
@@ -93,9 +93,9 @@ export class LockServer {
     /** May contain a password, so it never appears in logs, errors or traces (I15). */
     readonly url: string,
     volumeId: string,
-    private readonly limits: ServerLimits,
+    private readonly limits: LockServerLimits,
     private readonly safety: Safety,
-    private readonly listener: Listener,
+    private readonly listener: LockServerListener,
     private readonly onError: (error: Error) => void,
     connect: (to: string, options: RedisOptions) => Redis,
   ) {
@@ -171,7 +171,7 @@ export class LockServer {
 
   /** Runs one verb of the script. Throws RedisFailure or NotVotingError. */
   async ask(verb: Verb, ...args: (string | number)[]): Promise<Reply> {
-    if (verb === "acquire" || verb === "mend") {
+    if (verb === "acquire" || verb === "replicate") {
       if (this.silent) throw this.trouble.of(new Error("timed out"));
       if (!this.votingRun && this.refusal) throw this.refusal;
       if (!this.votingRun) throw new NotVotingError(`Redis at ${this.name} may not vote yet`);
@@ -196,7 +196,7 @@ export class LockServer {
       if (!(error instanceof Error && error.message.startsWith("NOSCRIPT"))) throw this.noteSilence(error);
     }
     try {
-      return (await this.client.eval(BOOK, 1, this.prefix, verb, ...args)) as unknown as Reply;
+      return (await this.client.eval(LOCK_TABLE_SCRIPT, 1, this.prefix, verb, ...args)) as unknown as Reply;
     } catch (error) {
       throw this.noteSilence(error);
     }
@@ -320,7 +320,7 @@ class Clock {
 const runOf = (info: unknown): string => /^run_id:([0-9a-f]{40})\r?$/m.exec(String(info))?.[1] ?? "";
 
 /** Formats an entry for the lock table. */
-export function textOf({ targets, rank, under, owner }: Entry): string {
+export function textOf({ targets, rank, under, owner }: LockEntry): string {
   return JSON.stringify({ r: rank, u: under, p: owner.party, t: tuplesOf(targets), o: owner });
 }
 

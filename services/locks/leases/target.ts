@@ -1,4 +1,4 @@
-import type { FilePath } from "../../model/path.js";
+import { type FilePath, isBelow, isWithin } from "../../model/path.js";
 
 /** `subtree` covers a path and everything below it; "" is the root. */
 export type Scope = "path" | "subtree";
@@ -15,9 +15,6 @@ export interface Target {
 export const pathTarget = (path: FilePath): Target => ({ path, scope: "path", mode: "exclusive" });
 export const subtreeTarget = (path: FilePath | ""): Target => ({ path, scope: "subtree", mode: "exclusive" });
 
-const isBelow = (path: string, directory: string): boolean =>
-  directory === "" ? path !== "" : path.startsWith(`${directory}/`);
-
 /** Whether some path belongs to both. */
 export function overlap(left: Target, right: Target): boolean {
   if (left.path === right.path) return true;
@@ -32,7 +29,7 @@ export const conflict = (left: Target, right: Target): boolean =>
 /** Whether a lease on `outer` gives every right that one on `inner` would. */
 export function covers(outer: Target, inner: Target): boolean {
   if (outer.mode === "shared" && inner.mode === "exclusive") return false;
-  if (outer.scope === "subtree") return inner.path === outer.path || isBelow(inner.path, outer.path);
+  if (outer.scope === "subtree") return isWithin(inner.path, outer.path);
   return inner.scope === "path" && inner.path === outer.path;
 }
 

@@ -1,6 +1,6 @@
 import type { Lease } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/path.js";
-import type { Entry } from "./entry.js";
+import type { LockEntry } from "./entry.js";
 import type { Leases } from "./leases.js";
 import { subtreeTarget } from "./target.js";
 
@@ -10,7 +10,7 @@ export interface TreeLeaseRequest {
   readonly traceId: string;
   readonly signal: AbortSignal;
   /** The client's lock under which the trees are changed. It does not block the lease, and must last. */
-  readonly lock?: Pick<Entry, "id" | "owner"> | undefined;
+  readonly lock?: Pick<LockEntry, "id" | "owner"> | undefined;
 }
 
 /** A lease on whole trees for a caller that changes them by several operations. Disposing of it gives it back. */

@@ -1,4 +1,4 @@
-import type { Entry, Owner } from "./entry.js";
+import type { LockEntry, Owner } from "./entry.js";
 import type { PathLease } from "./path-queues.js";
 import type { LockServer } from "./server.js";
 
@@ -7,7 +7,7 @@ const OTHERS_MS = 3;
 
 /** A request that waits, as the deadlock detection sees it. */
 export interface Waiting {
-  readonly entry: Entry;
+  readonly entry: LockEntry;
   readonly waitedMs: number;
   /** Whether some party may hold leases while it waits for others: without one there is no deadlock cycle. */
   readonly mayDeadlock: boolean;
@@ -17,7 +17,7 @@ export interface Waiting {
 
 /** A request of this replica that waits for its lease: what wakes it, and what it has learned meanwhile. */
 export class Waiter {
-  private wake: (() => void) | undefined;
+  private endSleep: (() => void) | undefined;
   private isWoken = false;
   private said = new Set<LockServer>();
   private others: NodeJS.Timeout | undefined;
@@ -47,10 +47,10 @@ export class Waiter {
   readonly sinceMs = performance.now();
 
   constructor(
-    readonly entry: Entry,
+    readonly entry: LockEntry,
     private readonly majority: number,
-    /** See `LeaseRequest.isBrief`. */
-    readonly isBrief: boolean,
+    /** See `LeaseRequest.isShortLived`. */
+    readonly isShortLived: boolean,
     /**
      * Whether its request holds other paths already. Then it must not wait for another replica: that could deadlock.
      */
@@ -58,9 +58,9 @@ export class Waiter {
   ) {}
 
   /** Wakes it, because it may be its turn within this replica. */
-  rouse(): void {
+  wake(): void {
     this.isWoken = true;
-    this.wake?.();
+    this.endSleep?.();
   }
 
   /**
@@ -68,13 +68,13 @@ export class Waiter {
    */
   go(server: LockServer): void {
     this.said.add(server);
-    if (this.said.size >= this.majority) this.rouse();
-    else this.others ??= setTimeout(() => this.rouse(), OTHERS_MS).unref();
+    if (this.said.size >= this.majority) this.wake();
+    else this.others ??= setTimeout(() => this.wake(), OTHERS_MS).unref();
   }
 
   fail(error: Error): void {
     this.failure = error;
-    this.rouse();
+    this.wake();
   }
 
   /** Must be called before the waiter looks again, so that it misses no wake-up after that. */
@@ -93,11 +93,11 @@ export class Waiter {
       const end = (): void => {
         clearTimeout(timer);
         signal.removeEventListener("abort", end);
-        this.wake = undefined;
+        this.endSleep = undefined;
         resolve();
       };
       const timer = setTimeout(end, msMax);
-      this.wake = end;
+      this.endSleep = end;
       signal.addEventListener("abort", end, { once: true });
     });
   }

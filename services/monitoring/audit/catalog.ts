@@ -1,6 +1,6 @@
 import type { Volume } from "../../volume/volume.js";
 import { decodeEntry, recoveredChainOf, toAnchor } from "./entry.js";
-import { type Contents, chainsOn, readSegment, type Segment, segmentsOf } from "./segment.js";
+import { chainsOn, readSegment, type Segment, type SegmentContents, segmentsOf } from "./segment.js";
 
 /** What is read of a segment at first, to find its last entries. */
 const TAIL_BYTES = 64 * 1024;
@@ -8,7 +8,7 @@ const TAIL_BYTES = 64 * 1024;
 export const LATE_MS = 600_000;
 
 /** A segment, and how it ends. */
-export interface Extent extends Segment {
+export interface SegmentExtent extends Segment {
   readonly sizeBytes: number;
   /** `firstSequence - 1` when it has no entry. */
   readonly lastSequence: number;
@@ -21,8 +21,8 @@ export interface Extent extends Segment {
 export interface Chain {
   readonly name: string;
   /** Oldest first; never empty. */
-  readonly segments: readonly Extent[];
-  readonly last: Extent;
+  readonly segments: readonly SegmentExtent[];
+  readonly last: SegmentExtent;
   /** Whether no change is missing: its replica has ended it, or it was completed from the journal. */
   readonly isComplete: boolean;
   /** Whether it no longer grows. */
@@ -51,7 +51,7 @@ export class Catalog {
   private async read(name: string, recovered: Chain | undefined): Promise<Chain | undefined> {
     const known = this.known.get(name);
     const closed = new Map(known?.segments.slice(0, known.isSettled ? undefined : -1).map((each) => [each.name, each]));
-    const segments: Extent[] = [];
+    const segments: SegmentExtent[] = [];
     for (const segment of await segmentsOf(this.volume, name)) {
       const extent = closed.get(segment.name) ?? (await this.extentOf(segment));
       if (extent) segments.push(extent);
@@ -62,7 +62,7 @@ export class Catalog {
     return { name, segments, last, isComplete: last.hasEnd || recovered !== undefined, isSettled };
   }
 
-  private async extentOf(segment: Segment): Promise<Extent | undefined> {
+  private async extentOf(segment: Segment): Promise<SegmentExtent | undefined> {
     const tail = await readSegment(this.volume, segment, -TAIL_BYTES);
     const contents = !tail || startOfLastWrite(tail) ? tail : await readSegment(this.volume, segment);
     if (!contents) return undefined;
@@ -80,5 +80,5 @@ export class Catalog {
   }
 }
 
-const startOfLastWrite = ({ frames }: Contents) =>
+const startOfLastWrite = ({ frames }: SegmentContents) =>
   frames.findLast(({ sequence, durableSequence }) => sequence === durableSequence + 1);

@@ -75,14 +75,14 @@ export type Body = z.infer<typeof Body>;
 
 /** `previous` is the hash of the entry before; in a first entry, the name of the chain. */
 const Link = z.object({ timeMs: whole, previous: z.string() });
-export type Entry = Body & z.infer<typeof Link>;
+export type AuditEntry = Body & z.infer<typeof Link>;
 
 /** `kind` comes first, for `isCall`. */
 export const encodeEntry = ({ kind, ...fields }: Body, timeMs: number, previous: string): Buffer =>
   Buffer.from(JSON.stringify({ kind, timeMs, ...fields, previous }));
 
 /** Undefined for bytes that no replica has written. */
-export function decodeEntry(payload: Uint8Array): Entry | undefined {
+export function decodeEntry(payload: Uint8Array): AuditEntry | undefined {
   try {
     const fields: unknown = JSON.parse(Buffer.from(payload.buffer, payload.byteOffset, payload.length).toString());
     return Object.assign(Body.parse(fields), Link.parse(fields));

@@ -1,12 +1,12 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Catalog, type Chain, LATE_MS } from "./catalog.js";
 import { CHAIN, decodeEntry, type Removal } from "./entry.js";
-import type { Recorded } from "./listing.js";
+import type { RecordedCall } from "./listing.js";
 import { inTurns, readSegment } from "./segment.js";
 
 const POSITION = new RegExp(`^\\d{1,15}( ${CHAIN}\\.\\d{1,15}\\.\\d{1,15})*$`);
 
-export type Followed = Recorded | { readonly anchor: string; readonly timeMs: number } | "gap";
+export type FollowedEvent = RecordedCall | { readonly anchor: string; readonly timeMs: number } | "gap";
 
 /** The last entry that was read of a chain. */
 interface Reached {
@@ -50,7 +50,7 @@ export class Follower {
   }
 
   /** Yields what is recorded, each with the position behind it, until `signal` is aborted. */
-  async *follow(pollMs: number, signal: AbortSignal): AsyncGenerator<{ position: string; followed: Followed }> {
+  async *follow(pollMs: number, signal: AbortSignal): AsyncGenerator<{ position: string; followed: FollowedEvent }> {
     for (;;) {
       const startMs = Date.now();
       const chains = await this.catalog.chains();
@@ -67,7 +67,7 @@ export class Follower {
     return reached ? reached.sequence < sequence : lastMs >= this.horizonMs;
   }
 
-  private async *readOn({ name: chain, segments }: Chain): AsyncGenerator<Followed> {
+  private async *readOn({ name: chain, segments }: Chain): AsyncGenerator<FollowedEvent> {
     let at: Reached = this.reached.get(chain) ?? { sequence: 0, timeMs: 0 };
     for (const segment of segments.filter(({ lastSequence }) => lastSequence > at.sequence)) {
       const { name } = segment;

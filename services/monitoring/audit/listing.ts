@@ -1,4 +1,4 @@
-import type { Catalog, Extent } from "./catalog.js";
+import type { Catalog, SegmentExtent } from "./catalog.js";
 import { type CallEntry, decodeEntry } from "./entry.js";
 import { inTurns, readSegment } from "./segment.js";
 
@@ -9,7 +9,7 @@ export interface EntryKey {
   readonly sequence: number;
 }
 
-export interface Recorded extends EntryKey {
+export interface RecordedCall extends EntryKey {
   readonly call: CallEntry;
 }
 
@@ -23,11 +23,11 @@ export async function* callsBefore(
   before: EntryKey,
   startMs: number,
   damaged: Set<string>,
-): AsyncGenerator<Recorded> {
+): AsyncGenerator<RecordedCall> {
   const chains = await catalog.chains();
   const growing = new Set(chains.map(({ last }) => last));
 
-  async function* callsIn(segment: Extent): AsyncGenerator<Recorded, undefined> {
+  async function* callsIn(segment: SegmentExtent): AsyncGenerator<RecordedCall, undefined> {
     const contents = await readSegment(catalog.volume, segment);
     if (!contents) return;
     const { frames, isDamaged, endOffset, sizeBytes } = contents;
@@ -53,7 +53,7 @@ export async function* callsBefore(
     .filter(({ firstMs, lastMs }) => firstMs <= before.timeMs && lastMs >= startMs)
     .sort((left, right) => left.lastMs - right.lastMs);
   /** Open segments with their next call, the newest last. There is about one for each replica that ran at the time. */
-  const open: { next: Recorded; rest: ReturnType<typeof callsIn> }[] = [];
+  const open: { next: RecordedCall; rest: ReturnType<typeof callsIn> }[] = [];
   const advance = async (rest: ReturnType<typeof callsIn>): Promise<void> => {
     const { value: next } = await rest.next();
     if (next) open.push({ next, rest });
@@ -61,7 +61,7 @@ export async function* callsBefore(
   };
   for (;;) {
     while ((unread.at(-1)?.lastMs ?? -1) >= (open.at(-1)?.next.timeMs ?? 0))
-      await advance(callsIn(unread.pop() as Extent));
+      await advance(callsIn(unread.pop() as SegmentExtent));
     const newest = open.pop();
     if (!newest) return;
     yield newest.next;

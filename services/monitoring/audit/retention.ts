@@ -1,5 +1,5 @@
 import { succeeded, type Volume } from "../../volume/volume.js";
-import { type Catalog, type Chain, type Extent, LATE_MS } from "./catalog.js";
+import { type Catalog, type Chain, LATE_MS, type SegmentExtent } from "./catalog.js";
 import type { ChainWriter, RetentionLimits } from "./chain-writer.js";
 import { type Removal, recoveredChainOf } from "./entry.js";
 import { bookkeepingIn, chainDirectory } from "./segment.js";
@@ -7,7 +7,7 @@ import { bookkeepingIn, chainDirectory } from "./segment.js";
 /** How many segments one round removes. Each is read first, and a replica that drains waits for the round. */
 const SEGMENTS_MAX = 64;
 
-export interface Retained {
+export interface AuditRetention {
   readonly segments: number;
   /** Whether `auditBytesMax` took entries that `auditKeepMs` would have kept. */
   readonly isEarly: boolean;
@@ -22,7 +22,7 @@ export async function applyRetention(
   writer: ChainWriter,
   ownSequence: number,
   limits: RetentionLimits,
-): Promise<Retained> {
+): Promise<AuditRetention> {
   const { volume } = catalog;
   const chains = await catalog.chains({ isExact: true });
   const nowMs = Date.now();
@@ -50,7 +50,7 @@ export const furthest = (removals: readonly Removal[]): Map<string, Removal> =>
   new Map(removals.toSorted((left, right) => left.sequence - right.sequence).map((each) => [each.chain, each]));
 
 /** The segments that are too old or too many, oldest first. */
-function beyondLimits(chains: readonly Chain[], nowMs: number, limits: RetentionLimits): Extent[] {
+function beyondLimits(chains: readonly Chain[], nowMs: number, limits: RetentionLimits): SegmentExtent[] {
   const dated = chains.flatMap(({ segments }) => {
     // A chain loses only its beginning, also where its clock was set back.
     let timeMs = 0;
@@ -60,7 +60,7 @@ function beyondLimits(chains: readonly Chain[], nowMs: number, limits: Retention
     });
   });
   let sizeBytes = dated.reduce((sum, { segment }) => sum + segment.sizeBytes, 0);
-  const beyond: Extent[] = [];
+  const beyond: SegmentExtent[] = [];
   for (const { segment, timeMs } of dated.sort((left, right) => left.timeMs - right.timeMs)) {
     if (sizeBytes <= limits.auditBytesMax && timeMs >= nowMs - limits.auditKeepMs) break;
     sizeBytes -= segment.sizeBytes;
@@ -70,7 +70,11 @@ function beyondLimits(chains: readonly Chain[], nowMs: number, limits: Retention
 }
 
 /** The removals that `old` records, as far as their chains are still there or a seal may still name them. */
-async function stillNeeded(volume: Volume, old: readonly Extent[], chains: readonly Chain[]): Promise<Removal[]> {
+async function stillNeeded(
+  volume: Volume,
+  old: readonly SegmentExtent[],
+  chains: readonly Chain[],
+): Promise<Removal[]> {
   const names = new Set(chains.map(({ name }) => name));
   const startMs = Math.min(...chains.map(({ segments }) => segments[0]?.firstMs ?? 0));
   const removals: Removal[] = [];

@@ -3,7 +3,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { type IncarnationId, incarnationBytes } from "../../model/operation.js";
 import { decodeFrame, FRAME_HEADER_BYTES, type Frame } from "../../storage/journal/frame.js";
 import { unless, type Volume } from "../../volume/volume.js";
-import { CHAIN, decodeEntry, type Entry, isCall } from "./entry.js";
+import { type AuditEntry, CHAIN, decodeEntry, isCall } from "./entry.js";
 
 export const AUDIT_DIRECTORY = "audit";
 const CHAIN_NAME = new RegExp(`^${CHAIN}$`);
@@ -44,7 +44,7 @@ export async function segmentsOf(volume: Volume, chain: string): Promise<Segment
   return segments.sort((left, right) => left.firstSequence - right.firstSequence);
 }
 
-export interface Contents {
+export interface SegmentContents {
   readonly frames: readonly Frame[];
   readonly sizeBytes: number;
   /** The offset behind the last frame. What follows is a write that is under way, was torn by a crash, or is damaged. */
@@ -54,7 +54,7 @@ export interface Contents {
 }
 
 /** Reads a segment from `offset` on; a negative one counts from the end. Undefined when the segment has been removed. */
-export async function readSegment(volume: Volume, segment: Segment, offset = 0): Promise<Contents | undefined> {
+export async function readSegment(volume: Volume, segment: Segment, offset = 0): Promise<SegmentContents | undefined> {
   const handle = await unless(["ENOENT"], volume.openFollowed(volume.control(segment.name)));
   if (!handle) return undefined;
   await using open = handle;
@@ -91,7 +91,7 @@ function* framesIn(bytes: Buffer, { chain }: Segment): Generator<{ frame: Frame;
 }
 
 /** The entries of a segment that are about the trail itself: all but calls. */
-export async function bookkeepingIn(volume: Volume, segment: Segment): Promise<Entry[]> {
+export async function bookkeepingIn(volume: Volume, segment: Segment): Promise<AuditEntry[]> {
   const { frames = [] } = (await readSegment(volume, segment)) ?? {};
   return frames.flatMap(({ payload }) => (isCall(payload) ? [] : (decodeEntry(payload) ?? [])));
 }

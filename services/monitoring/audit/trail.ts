@@ -3,7 +3,7 @@ import type { Catalog } from "./catalog.js";
 import { ChainWriter, type RetentionLimits } from "./chain-writer.js";
 import type { CallEntry, Coverage } from "./entry.js";
 import { Failures } from "./failures.js";
-import { applyRetention, type Retained } from "./retention.js";
+import { type AuditRetention, applyRetention } from "./retention.js";
 
 /** How long entries wait for others, to share a flush. */
 const FLUSH_MS = 100;
@@ -122,7 +122,7 @@ export class Trail {
     return anchor;
   }
 
-  retain(): Promise<Retained> {
+  retain(): Promise<AuditRetention> {
     return applyRetention(this.catalog, this.writer, this.coveredEntry, this.limits);
   }
 

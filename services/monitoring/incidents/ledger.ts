@@ -3,7 +3,7 @@ import { succeeded, type Volume } from "../../volume/volume.js";
 import { Incident } from "./incident.js";
 
 /** An incident with the times of its files, which come from the volume's clock and so compare between replicas. */
-export interface Entry {
+export interface LedgerEntry {
   readonly incident: Incident;
   readonly recordedMs: number;
   /** When its end was recorded; undefined when the incident was over from the start, or still lasts. */
@@ -31,7 +31,7 @@ interface Leaf {
 export class Ledger {
   /** What was read from each file. As files never change, one read is enough. */
   private readonly read = new Map<string, Leaf | undefined>();
-  private reading: Promise<readonly Entry[]> | undefined;
+  private reading: Promise<readonly LedgerEntry[]> | undefined;
   private made = false;
 
   constructor(
@@ -50,7 +50,7 @@ export class Ledger {
   }
 
   /** All incidents, newest first. */
-  all(): Promise<readonly Entry[]> {
+  all(): Promise<readonly LedgerEntry[]> {
     this.reading ??= this.readAll().finally(() => {
       this.reading = undefined;
     });
@@ -79,10 +79,10 @@ export class Ledger {
     return true;
   }
 
-  private async readAll(): Promise<readonly Entry[]> {
+  private async readAll(): Promise<readonly LedgerEntry[]> {
     const names = new Set(await this.volume.list(this.volume.control(DIRECTORY)));
     for (const known of this.read.keys()) if (!names.has(known)) this.read.delete(known);
-    const entries: Entry[] = [];
+    const entries: LedgerEntry[] = [];
     for (const name of names) {
       if (!ID.test(name)) continue;
       const entry = await this.entryOf(name, names.has(`${name}${RESOLVED}`));
@@ -92,7 +92,7 @@ export class Ledger {
   }
 
   /** Undefined when the incident was removed meanwhile, or its file is damaged: the others must still be listed. */
-  private async entryOf(id: string, isResolved: boolean): Promise<Entry | undefined> {
+  private async entryOf(id: string, isResolved: boolean): Promise<LedgerEntry | undefined> {
     const leaf = await this.leaf(id);
     const resolved = isResolved ? await this.leaf(`${id}${RESOLVED}`) : undefined;
     if (!leaf) return undefined;
@@ -136,5 +136,5 @@ export class Ledger {
 }
 
 /** A sort key: time, then id. The time is padded, so that keys compare as text. */
-export const order = ({ incident }: Pick<Entry, "incident">): string =>
+export const order = ({ incident }: Pick<LedgerEntry, "incident">): string =>
   `${String(Math.max(0, incident.createTimeMs)).padStart(16, "0")}.${incident.id}`;

@@ -1,14 +1,14 @@
 import type { Incident } from "./incident.js";
 import type { Incidents } from "./incidents.js";
-import { type Entry, KEPT_PART } from "./ledger.js";
+import { KEPT_PART, type LedgerEntry } from "./ledger.js";
 
 /** One event of a watch. A later watch resumes after it with `position`. */
-export interface Told {
+export interface WatchedEvent {
   readonly position: string;
   readonly event: { readonly incident: Incident } | "gap" | "heartbeat";
 }
 
-export interface WatchLimits {
+export interface IncidentWatchLimits {
   /** How often the volume is read for incidents that other replicas recorded. */
   readonly watchPollMs: number;
   readonly watchHeartbeatMs: number;
@@ -69,9 +69,9 @@ export const isPosition = (text: string): boolean => Position.parse(text) !== un
 export async function* watchIncidents(
   incidents: Incidents,
   from: string,
-  limits: WatchLimits,
+  limits: IncidentWatchLimits,
   signal: AbortSignal,
-): AsyncGenerator<Told> {
+): AsyncGenerator<WatchedEvent> {
   const { ledger } = incidents;
   const first = happened(await orAborted(ledger.all(), signal));
   const resumed = Position.parse(from);
@@ -109,7 +109,7 @@ export async function* watchIncidents(
 }
 
 /** The beginnings and ends of all incidents, oldest first. One that was over when recorded has no separate end. */
-function happened(entries: readonly Entry[]): readonly Happened[] {
+function happened(entries: readonly LedgerEntry[]): readonly Happened[] {
   const all = entries.flatMap(({ incident, recordedMs, resolvedMs }): Happened[] => {
     const short = incident.id.slice(1 - NAME_LETTERS);
     const { resolveTimeMs: _later, ...open } = incident;

@@ -14,7 +14,7 @@ const buckets = z.custom<Record<string, number>>(
 );
 
 /** A replica at one moment. */
-const Status = z.object({
+const ReplicaStatus = z.object({
   host: z.string(),
   version: z.string(),
   state: z.enum(["RECOVERING", "SERVING", "DRAINING", "STOPPED", "DEAD"]),
@@ -36,11 +36,11 @@ const Status = z.object({
     })
     .optional(),
 });
-export type Status = z.infer<typeof Status>;
+export type ReplicaStatus = z.infer<typeof ReplicaStatus>;
 
 /** A file of `.safefile/reports/`: what one replica did in each of ten minutes, and how it was at their end. */
-export const Page = z.object({
-  status: Status,
+export const ReportPage = z.object({
+  status: ReplicaStatus,
   minutes: z.array(
     z.tuple([
       count,
@@ -52,7 +52,7 @@ export const Page = z.object({
     ]),
   ),
 });
-export type Page = z.infer<typeof Page>;
+export type ReportPage = z.infer<typeof ReportPage>;
 
 /** The beginning of the step of `stepMs` that `timeMs` lies in. */
 export const startOf = (timeMs: number, stepMs: number): number => timeMs - (timeMs % stepMs);

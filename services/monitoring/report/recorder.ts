@@ -2,7 +2,7 @@ import { monitorEventLoopDelay } from "node:perf_hooks";
 import { VERSION } from "../../model/version.js";
 import type { ExpendableFiles } from "../../volume/expendable.js";
 import { Figures, type Group, takeFigures } from "../telemetry/figures.js";
-import { HOUR_MS, MINUTE_MS, type Page, pageName, type Status, startOf, WINDOW_MS_MAX } from "./page.js";
+import { HOUR_MS, MINUTE_MS, pageName, type ReplicaStatus, type ReportPage, startOf, WINDOW_MS_MAX } from "./page.js";
 
 /** How many pages wait for a volume that takes none: those of a day. */
 const UNWRITTEN_MAX = 144;
@@ -13,7 +13,7 @@ const RESOLUTION_MS = 20;
 
 /** What the parts of the replica say of themselves. */
 export interface Gauges {
-  readonly state: Status["state"];
+  readonly state: ReplicaStatus["state"];
   readonly journalBytes: number;
   readonly replayBytes: number;
   readonly operations: number;
@@ -23,9 +23,9 @@ export interface Gauges {
 }
 
 /** Sorts the figures of this replica into minutes, and keeps them on the volume, where all replicas read them. */
-export class Recorder {
+export class ReportRecorder {
   /** The present page, and earlier ones that are not written yet; by name. */
-  readonly pages = new Map<string, Page>();
+  readonly pages = new Map<string, ReportPage>();
   /** The delays of the event loop between the last two ticks. */
   delay = { p99Ms: 0, maxMs: 0 };
   private wroteInMs = 0;

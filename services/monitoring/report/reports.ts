@@ -1,9 +1,9 @@
 import type { FileSystem } from "../../volume/file-system.js";
 import type { Incident } from "../incidents/incident.js";
 import type { Figures } from "../telemetry/figures.js";
-import type { Status } from "./page.js";
+import type { ReplicaStatus } from "./page.js";
 import type { Probe } from "./probe.js";
-import type { Recorder } from "./recorder.js";
+import type { ReportRecorder } from "./recorder.js";
 import type { Window, Windows } from "./windows.js";
 
 const REPLICAS_MAX = 200;
@@ -25,7 +25,7 @@ export interface BackupSize {
 
 /** Where reports and metrics get the present state from. */
 export interface Sources {
-  readonly recorder: Recorder;
+  readonly recorder: ReportRecorder;
   readonly fileSystem: Probe<FileSystem>;
   readonly backup: Probe<BackupSize>;
   readonly locks: Probe<{ readonly held: number; readonly waiting: number }>;
@@ -38,7 +38,7 @@ export interface Sources {
 
 export interface ReportedReplica {
   readonly incarnation: string;
-  readonly status: Status;
+  readonly status: ReplicaStatus;
   readonly figures: Figures;
 }
 
@@ -95,7 +95,7 @@ export class Reports {
   /** This replica, the others that run, then those that ended within the window; newest first. */
   private replicasOf(window: Window, open: ReadonlySet<string>, incidents: readonly Incident[], timeMs: number) {
     const died = new Set(incidents.filter(({ kind }) => kind === "REPLICA_DEAD").map(({ subject }) => subject));
-    const stateOf = (incarnation: string, status: Status): Status["state"] => {
+    const stateOf = (incarnation: string, status: ReplicaStatus): ReplicaStatus["state"] => {
       if (status.state === "STOPPED" || open.has(incarnation)) return status.state;
       // A replica closes its incarnation a little before it ends.
       return died.has(incarnation) || timeMs - status.timeMs > this.overdueMs ? "DEAD" : "DRAINING";

@@ -1,7 +1,7 @@
 import { LRUCache } from "lru-cache";
 import type { ExpendableFiles } from "../../volume/expendable.js";
 import { Figures } from "../telemetry/figures.js";
-import { HOUR_MS, MINUTE_MS, PAGE_MS, Page, parsePageName, type Status, startOf } from "./page.js";
+import { HOUR_MS, MINUTE_MS, PAGE_MS, parsePageName, type ReplicaStatus, ReportPage, startOf } from "./page.js";
 import { PAGES_MAX } from "./recorder.js";
 
 const READS_PARALLEL = 8;
@@ -14,7 +14,7 @@ export interface Window {
   readonly total: Figures;
   readonly steps: readonly Figures[];
   /** By incarnation, each with the last status that it wrote. */
-  readonly replicas: ReadonlyMap<string, { readonly status: Status; readonly figures: Figures }>;
+  readonly replicas: ReadonlyMap<string, { readonly status: ReplicaStatus; readonly figures: Figures }>;
   readonly warnings: readonly string[];
 }
 
@@ -29,11 +29,16 @@ export class Windows {
   constructor(private readonly files: ExpendableFiles) {}
 
   /** `own` has pages that are newer than their files. */
-  async read(nowMs: number, lengthMs: number, own: ReadonlyMap<string, Page>, signal: AbortSignal): Promise<Window> {
+  async read(
+    nowMs: number,
+    lengthMs: number,
+    own: ReadonlyMap<string, ReportPage>,
+    signal: AbortSignal,
+  ): Promise<Window> {
     const stepMs = lengthMs <= 6 * HOUR_MS ? MINUTE_MS : lengthMs <= 48 * HOUR_MS ? PAGE_MS : HOUR_MS;
     const startMs = startOf(nowMs - lengthMs, stepMs);
     const steps = Array.from({ length: Math.floor((nowMs - startMs) / stepMs) + 1 }, () => new Figures());
-    const replicas = new Map<string, { status: Status; figures: Figures }>();
+    const replicas = new Map<string, { status: ReplicaStatus; figures: Figures }>();
     const names = [...new Set([...(await this.files.list()), ...own.keys()])];
     const wanted = names
       .flatMap((name) => parsePageName(name) ?? [])
@@ -82,21 +87,21 @@ export class Windows {
   }
 
   /** Undefined when the file cannot be read, as after a power cut. */
-  private async page(name: string): Promise<Page | undefined> {
+  private async page(name: string): Promise<ReportPage | undefined> {
     try {
-      return Page.parse(JSON.parse(await this.files.read(name)));
+      return ReportPage.parse(JSON.parse(await this.files.read(name)));
     } catch {
       return undefined;
     }
   }
 
-  private async sum(name: string, startMs: number): Promise<Page | undefined> {
+  private async sum(name: string, startMs: number): Promise<ReportPage | undefined> {
     const cached = this.sums.get(name);
-    if (cached) return JSON.parse(cached) as Page;
+    if (cached) return JSON.parse(cached) as ReportPage;
     const page = await this.page(name);
     if (!page) return undefined;
     const figures = page.minutes.reduce((sum, [, stored]) => sum.merge(stored), new Figures());
-    const sum: Page = { status: page.status, minutes: [[startMs, figures.toJSON()]] };
+    const sum: ReportPage = { status: page.status, minutes: [[startMs, figures.toJSON()]] };
     this.sums.set(name, JSON.stringify(sum));
     return sum;
   }

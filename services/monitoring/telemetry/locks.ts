@@ -33,7 +33,7 @@ const leases = meter.createObservableGauge("safefile.lock.leases", {
 });
 
 /** The part of the result of the stage `lock` that telemetry reads. */
-export interface Granted {
+export interface LockResult {
   readonly wait: LeaseWait;
   /** Called when the lease is released. */
   onReleased: ((heldMs: number) => void) | undefined;
@@ -46,7 +46,7 @@ export function watchLeases(count: () => { readonly waiting: number; readonly he
 }
 
 /** Records a granted lease, and links its span to the call that was in the way, which may be of another replica. */
-export function granted(span: Span | undefined, lease: Granted): void {
+export function granted(span: Span | undefined, lease: LockResult): void {
   const { waitedMs, hasWaited, isKept, holder } = lease.wait;
   waits.record(waitedMs / 1000, { reason: "OK" });
   requests.add(1, { waited: hasWaited, reason: "OK" });
@@ -83,7 +83,7 @@ export function refused(waitedMs: number, reason: string): void {
 }
 
 /** Undefined when the stage's result has no lease. */
-export function grantedIn(result: unknown): Granted | undefined {
+export function grantedIn(result: unknown): LockResult | undefined {
   if (typeof result !== "object" || result === null || !("wait" in result)) return undefined;
-  return result as Granted;
+  return result as LockResult;
 }

@@ -1,6 +1,6 @@
 import { metrics } from "@opentelemetry/api";
 import { SafeOperationError } from "../../errors/index.js";
-import type { Submit, Wanted } from "../../write/pipeline/submit.js";
+import type { Submission, Submit } from "../../write/pipeline/submit.js";
 import { BOUNDARIES_SECONDS } from "./boundaries.js";
 import { figures } from "./figures.js";
 import { reasonOf, resultOf } from "./reason.js";
@@ -52,7 +52,7 @@ export const measuring =
   };
 
 /** The kind of the one change. An operation on several paths that is no move of a file is a transaction. */
-function kindOf({ intents }: Wanted): string {
+function kindOf({ intents }: Submission): string {
   if (intents.length === 1) return intents[0]!.kind;
   return intents.length === 2 && intents.some(({ kind }) => kind === "MOVE") ? "MOVE" : "TRANSACTION";
 }

@@ -27,7 +27,7 @@ export interface Page {
   readonly next: Uint8Array | undefined;
 }
 
-export type Found = { readonly path: FilePath } | LeftOut;
+export type ListedPath = { readonly path: FilePath } | LeftOut;
 
 /** Lists live directories in pages. Paths are sorted by component, so a directory comes right before its content. */
 export class Listing {
@@ -47,7 +47,7 @@ export class Listing {
     directory: FilePath | "",
     options: { recursive: boolean; after: Uint8Array; count: number },
   ): Promise<Page> {
-    const found: Found[] = [];
+    const found: ListedPath[] = [];
     for await (const run of this.runsBelow(directory, options.recursive, options.after)) {
       found.push(...run);
       if (found.length > options.count) break;
@@ -67,12 +67,12 @@ export class Listing {
   }
 
   /** All entries below `directory` after the path `after`, in order, with those that no request can name. */
-  async *entriesBelow(directory: FilePath | "", recursive: boolean, after: Uint8Array): AsyncGenerator<Found> {
+  async *entriesBelow(directory: FilePath | "", recursive: boolean, after: Uint8Array): AsyncGenerator<ListedPath> {
     for await (const run of this.runsBelow(directory, recursive, after)) yield* run;
   }
 
   /** The same, several at a time. */
-  private runsBelow(directory: FilePath | "", recursive: boolean, after: Uint8Array): AsyncGenerator<Found[]> {
+  private runsBelow(directory: FilePath | "", recursive: boolean, after: Uint8Array): AsyncGenerator<ListedPath[]> {
     const within = directory === "" ? after : after.subarray(Buffer.byteLength(directory) + 1);
     return this.below(directory, recursive, within.length === 0 ? [] : namesIn(within), true);
   }
@@ -82,10 +82,10 @@ export class Listing {
     recursive: boolean,
     after: readonly Uint8Array[],
     isTop: boolean,
-  ): AsyncGenerator<Found[]> {
+  ): AsyncGenerator<ListedPath[]> {
     const [from = NOTHING, ...rest] = after;
     const entries = await this.entries(directory, from, isTop);
-    const run: Found[] = [];
+    const run: ListedPath[] = [];
     for (const entry of entries) {
       const isListed = entry === entries[0] && Buffer.compare(bytesOf(entry), from) === 0;
       const found = inDirectory(directory, entry);
@@ -115,17 +115,17 @@ export class Listing {
 const NOTHING = new Uint8Array();
 const SLASH = "/".charCodeAt(0);
 
-export const isLeftOut = (found: Found): found is LeftOut => "problem" in found;
+export const isLeftOut = (found: ListedPath): found is LeftOut => "problem" in found;
 
 /** Turns an entry of `directory` into a path, or says why no request can name it. */
-function inDirectory(directory: FilePath | "", entry: LiveEntry): Found {
+function inDirectory(directory: FilePath | "", entry: LiveEntry): ListedPath {
   const path = directory === "" ? entry.name : `${directory}/${entry.name}`;
   const problem = (entry.bytes ? problemOfName(entry.bytes) : problemOfPath(entry.name)) ?? problemOfPath(path);
   if (problem === undefined) return { path: path as FilePath };
   return { directory, name: bytesOf(entry), type: entry.type, problem };
 }
 
-function bytesOfPath(found: Found): Uint8Array {
+function bytesOfPath(found: ListedPath): Uint8Array {
   if (!isLeftOut(found)) return Buffer.from(found.path);
   const { directory, name } = found;
   return directory === "" ? name : Buffer.concat([Buffer.from(`${directory}/`), name]);

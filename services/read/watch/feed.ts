@@ -3,16 +3,16 @@ import {
   type ChangeHint,
   type ChangesPage,
   type ChangesTail,
-  type Position,
+  type FeedPosition,
   sameLog,
 } from "../../index/redis/changes.js";
 
 /** Receives changes from the feed. Its methods must not block, since the feed serves all watches of the replica. */
-export interface Listener {
+export interface FeedListener {
   /** Receives new changes. With them, the listener has received everything up to `position`. */
-  hear(hints: readonly ChangeHint[], position: Position): void;
+  hear(hints: readonly ChangeHint[], position: FeedPosition): void;
   /** Reports a gap: changes up to `position` may be missing. The feed continues after it. */
-  miss(position: Position): void;
+  miss(position: FeedPosition): void;
 }
 
 /** The part of the index that the feed uses. */
@@ -38,8 +38,8 @@ const RETRY_MS = 100;
  * When the last listener has left, the feed is idle again.
  */
 export class Feed {
-  private readonly listeners = new Set<Listener>();
-  private position: Position | undefined;
+  private readonly listeners = new Set<FeedListener>();
+  private position: FeedPosition | undefined;
   private begun = Promise.withResolvers<void>();
   private running: Promise<void> | undefined;
   private answering = false;
@@ -55,7 +55,7 @@ export class Feed {
   }
 
   /** Sends `listener` all changes after the returned position, until that is disposed. */
-  async listen(listener: Listener, signal: AbortSignal): Promise<Position & Disposable> {
+  async listen(listener: FeedListener, signal: AbortSignal): Promise<FeedPosition & Disposable> {
     this.listeners.add(listener);
     const end = (): void => void this.listeners.delete(listener);
     this.running ??= this.follow();

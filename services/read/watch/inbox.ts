@@ -1,22 +1,22 @@
-import type { ChangeHint, Position } from "../../index/redis/changes.js";
-import type { Listener } from "./feed.js";
-import { covers, type Scope } from "./scope.js";
+import type { ChangeHint, FeedPosition } from "../../index/redis/changes.js";
+import type { FeedListener } from "./feed.js";
+import { covers, type WatchScope } from "./scope.js";
 
-export type Arrival = { readonly hint: ChangeHint } | { readonly gap: Position };
+export type Arrival = { readonly hint: ChangeHint } | { readonly gap: FeedPosition };
 
 /** The queue of one watch. It is bounded: a slow caller gets a gap instead of filling the memory (I14). */
-export class Inbox implements Listener {
+export class Inbox implements FeedListener {
   private waiting: Arrival[] = [];
   private wake: (() => void) | undefined;
   /** All changes up to this position have been received. */
-  private heard: Position | undefined;
+  private heard: FeedPosition | undefined;
 
   constructor(
-    private readonly scope: Scope,
+    private readonly scope: WatchScope,
     private readonly arrivalsMax: number,
   ) {}
 
-  hear(hints: readonly ChangeHint[], position: Position): void {
+  hear(hints: readonly ChangeHint[], position: FeedPosition): void {
     this.heard = position;
     for (const hint of hints) {
       if (!covers(this.scope, hint.path)) continue;
@@ -26,14 +26,14 @@ export class Inbox implements Listener {
     if (this.waiting.length > 0) this.wake?.();
   }
 
-  miss(position: Position): void {
+  miss(position: FeedPosition): void {
     this.heard = position;
     // The queued changes come before the gap. A caller lists the files again after a gap, and so sees them.
     this.waiting = [{ gap: position }];
     this.wake?.();
   }
 
-  get position(): Position | undefined {
+  get position(): FeedPosition | undefined {
     return this.heard;
   }
 

@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import type { Position } from "../../index/redis/changes.js";
+import type { FeedPosition } from "../../index/redis/changes.js";
 
 const VERSION = "1";
 const GENERATION = /^[0-9A-Za-z/-]{1,120}$/;
@@ -11,13 +11,13 @@ const CHECK_DIGITS = 8;
 const checkOf = (body: string): string => createHash("sha256").update(body).digest("hex").slice(0, CHECK_DIGITS);
 
 /** The token with which a later watch resumes after `position`. Callers treat it as opaque. */
-export function toResumeToken({ generation, run, sequence }: Position): string {
+export function toResumeToken({ generation, run, sequence }: FeedPosition): string {
   const body = [VERSION, generation, run, sequence].join(" ");
   return Buffer.from(`${body} ${checkOf(body)}`).toString("base64url");
 }
 
 /** Parses a resume token; undefined for anything that `toResumeToken` did not make. */
-export function fromResumeToken(token: string): Position | undefined {
+export function fromResumeToken(token: string): FeedPosition | undefined {
   const text = Buffer.from(token, "base64url").toString("latin1");
   const [version = "", generation = "", run = "", sequence = "", check = "", ...more] = text.split(" ");
   if (version !== VERSION || more.length > 0 || Buffer.from(text, "latin1").toString("base64url") !== token)

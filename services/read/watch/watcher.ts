@@ -1,6 +1,6 @@
 import { LRUCache } from "lru-cache";
 import { IndexUnavailableError } from "../../errors/index.js";
-import { type ChangeHint, type ChangesReader, type Position, sameLog } from "../../index/redis/changes.js";
+import { type ChangeHint, type ChangesReader, type FeedPosition, sameLog } from "../../index/redis/changes.js";
 import type { RevisionInfo } from "../../model/file-info.js";
 import type { FilePath } from "../../model/path.js";
 import { type Head, isDamage } from "../../storage/protocol/heads.js";
@@ -8,12 +8,12 @@ import { revisionsOf } from "../query/revisions.js";
 import type { Chains } from "./chains.js";
 import type { Feed } from "./feed.js";
 import { Inbox } from "./inbox.js";
-import { covers, type Scope } from "./scope.js";
+import { covers, type WatchScope } from "./scope.js";
 
 /** `position` becomes the event's resume token: a later watch continues after it. */
 export type WatchEvent =
-  | { readonly kind: "change"; readonly position: Position; readonly revision: RevisionInfo }
-  | { readonly kind: "gap" | "heartbeat"; readonly position: Position };
+  | { readonly kind: "change"; readonly position: FeedPosition; readonly revision: RevisionInfo }
+  | { readonly kind: "gap" | "heartbeat"; readonly position: FeedPosition };
 
 /** For how many paths one watch remembers the last revision that it sent. */
 const SENT_MAX = 10_000;
@@ -38,14 +38,14 @@ export class Watcher {
     private readonly feed: Feed,
     private readonly changes: ChangesReader,
     private readonly chains: Chains,
-    private readonly scope: Scope,
+    private readonly scope: WatchScope,
     private readonly limits: { readonly watchBufferMax: number; readonly watchHeartbeatMs: number },
     private readonly onError: (error: unknown) => void,
   ) {
     this.inbox = new Inbox(scope, limits.watchBufferMax);
   }
 
-  async *run(from: Position | undefined, signal: AbortSignal): AsyncGenerator<WatchEvent> {
+  async *run(from: FeedPosition | undefined, signal: AbortSignal): AsyncGenerator<WatchEvent> {
     const at = from && (yield* this.catchUp(from, signal));
     using heard = await this.feed.listen(this.inbox, signal);
     // Without a token, the watch begins at the end of the log. The feed may be behind and still send older changes.
@@ -79,7 +79,7 @@ export class Watcher {
   }
 
   /** Sends what the log holds after the token `from`, and returns the position reached. */
-  private async *catchUp(from: Position, signal: AbortSignal): AsyncGenerator<WatchEvent, Position> {
+  private async *catchUp(from: FeedPosition, signal: AbortSignal): AsyncGenerator<WatchEvent, FeedPosition> {
     const { position: end } = await this.now();
     if (sameLog(from, end) && from.sequence <= end.sequence) {
       const reached = yield* this.pages(from, signal, end.sequence);
@@ -93,10 +93,10 @@ export class Watcher {
 
   /** Sends the changes from `from` up to `until`. Returns undefined when the log was replaced meanwhile. */
   private async *pages(
-    from: Position,
+    from: FeedPosition,
     signal: AbortSignal,
     until: number,
-  ): AsyncGenerator<WatchEvent, Position | undefined> {
+  ): AsyncGenerator<WatchEvent, FeedPosition | undefined> {
     let position = from;
     while (position.sequence < until && !signal.aborted) {
       const page = await this.changes.after(position, PAGE_MAX);
@@ -112,20 +112,20 @@ export class Watcher {
     return position;
   }
 
-  private async now(): Promise<{ position: Position }> {
+  private async now(): Promise<{ position: FeedPosition }> {
     const position = await this.changes.end();
     if (!position) throw new IndexUnavailableError();
     return { position };
   }
 
   /** After a gap the caller lists the files again, so the memory of what was sent to it starts anew. */
-  private gap(position: Position): WatchEvent {
+  private gap(position: FeedPosition): WatchEvent {
     this.sent.clear();
     return { kind: "gap", position };
   }
 
   /** Reads the announced change from the volume and sends it, after revisions of its path that were not sent yet. */
-  private async *tell(hint: ChangeHint, position: Position): AsyncGenerator<WatchEvent> {
+  private async *tell(hint: ChangeHint, position: FeedPosition): AsyncGenerator<WatchEvent> {
     const { path } = hint;
     const last = this.sent.get(path);
     if (last !== undefined && hint.revision <= last) return;
@@ -162,5 +162,5 @@ export class Watcher {
 }
 
 /** The later of two positions; in different logs, `now`. */
-const later = (begin: Position, now: Position): Position =>
+const later = (begin: FeedPosition, now: FeedPosition): FeedPosition =>
   sameLog(begin, now) && begin.sequence > now.sequence ? begin : now;

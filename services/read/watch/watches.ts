@@ -1,8 +1,8 @@
 import { DrainingError, IndexUnavailableError, OverloadedError } from "../../errors/index.js";
-import type { ChangesReader, Position } from "../../index/redis/changes.js";
+import type { ChangesReader, FeedPosition } from "../../index/redis/changes.js";
 import type { Chains } from "./chains.js";
 import type { Feed } from "./feed.js";
-import type { Scope } from "./scope.js";
+import type { WatchScope } from "./scope.js";
 import { type WatchEvent, Watcher } from "./watcher.js";
 
 export interface WatchLimits {
@@ -29,7 +29,7 @@ export class Watches {
   ) {}
 
   /** Yields the changes in `scope` after `from`, or new ones only, until `signal` is aborted. */
-  async *watch(scope: Scope, from: Position | undefined, signal: AbortSignal): AsyncGenerator<WatchEvent> {
+  async *watch(scope: WatchScope, from: FeedPosition | undefined, signal: AbortSignal): AsyncGenerator<WatchEvent> {
     const { watchersMax, indexTimeoutMs } = this.limits;
     if (this.leaving.signal.aborted) throw new DrainingError();
     if (this.underWay >= watchersMax) throw new OverloadedError({ what: "watches of files", limit: watchersMax });

@@ -2,7 +2,7 @@ import { LimitExceededError, PathNotFoundError, SafeOperationError } from "../..
 import { eachOf } from "../../model/each.js";
 import { shownName } from "../../model/entry-name.js";
 import type { FileInfo, RevisionInfo } from "../../model/file-info.js";
-import type { FilePath } from "../../model/path.js";
+import { ancestorsOf, type FilePath } from "../../model/path.js";
 import { changeOf } from "../../model/record.js";
 import type { Files } from "../../read/query/files.js";
 import { isLeftOut, type Listing } from "../../read/query/listing.js";
@@ -13,7 +13,7 @@ import type { Volume } from "../../volume/volume.js";
 import { directoryThen } from "../directory.js";
 import type { ManagedPaths } from "../managed-paths.js";
 import { TreeGlobs } from "../tree-globs.js";
-import { directoriesOver, ENTRIES_MAX } from "./entry.js";
+import { ENTRIES_MAX } from "./entry.js";
 import { ExportIncompleteError } from "./errors.js";
 import type { WrittenEntry } from "./tar-writer.js";
 import { Warnings } from "./warnings.js";
@@ -67,7 +67,7 @@ export class ExportPlan {
     await eachOf(await this.candidates(), PARALLEL, (path) => this.add(path, false));
     const parents = new Set<FilePath>();
     for (const path of planned.keys())
-      for (const parent of directoriesOver(path)) if (parent.length >= tree.length) parents.add(parent);
+      for (const parent of ancestorsOf(path)) if (parent.length >= tree.length) parents.add(parent);
     await eachOf(parents, PARALLEL, async (path) => {
       if (planned.get(path)?.from === "directory") return;
       if (planned.delete(path))

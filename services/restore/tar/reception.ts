@@ -1,8 +1,8 @@
 import { ChecksumMismatchError, LimitExceededError } from "../../errors/index.js";
-import { type FilePath, problemOfPath } from "../../model/path.js";
+import { ancestorsOf, type FilePath, problemOfPath } from "../../model/path.js";
 import { XATTR_BYTES_MAX } from "../../volume/volume.js";
 import { decompressed } from "./compression.js";
-import { directoriesOver, ENTRIES_MAX } from "./entry.js";
+import { ENTRIES_MAX } from "./entry.js";
 import { ArchiveInvalidError } from "./errors.js";
 import type { Spool, Spooled } from "./spool.js";
 import { quoted, type ReadEntry, readTar } from "./tar-reader.js";
@@ -54,7 +54,7 @@ export class Reception {
       if (problem) this.leaveOut(`${quoted(entry.path)} ${problem}`);
     }
     for (const path of taken.keys())
-      for (const parent of directoriesOver(path))
+      for (const parent of ancestorsOf(path))
         if (taken.get(parent)?.type === "file")
           throw new ArchiveInvalidError(`has ${quoted(parent)} as a file, and ${quoted(path)} in it`);
     if (taken.size === 0)

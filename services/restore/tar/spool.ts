@@ -9,7 +9,7 @@ import type { FilePath } from "../../model/path.js";
 import { readHandle } from "../../storage/objects/store.js";
 import { appendWithHoles } from "../../volume/holes.js";
 import type { Handle } from "../../volume/volume.js";
-import type { Entry } from "./entry.js";
+import type { TarEntry } from "./entry.js";
 import { SpoolDamagedError } from "./errors.js";
 
 const HEAD_BYTES = 8;
@@ -26,7 +26,7 @@ export interface SpooledContent {
   readonly sha256: string;
 }
 
-export interface Spooled extends SpooledContent, Pick<Entry, "type" | "mode" | "owner"> {
+export interface Spooled extends SpooledContent, Pick<TarEntry, "type" | "mode" | "owner"> {
   readonly target: FilePath;
   readonly mtimeNs: string;
   /** Values in base64. */

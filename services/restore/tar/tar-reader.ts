@@ -1,7 +1,7 @@
 import { Header } from "tar";
 import { shownName } from "../../model/entry-name.js";
 import { ByteReader } from "./byte-reader.js";
-import type { Entry } from "./entry.js";
+import type { TarEntry } from "./entry.js";
 import { ArchiveInvalidError } from "./errors.js";
 import {
   ACCESS_ACL,
@@ -29,7 +29,7 @@ const LONG_NAMES: Readonly<Record<string, string>> = { L: "path", K: "linkpath" 
 const DIGEST_COMMENT = new RegExp(`^${DIGEST}([0-9a-f]{64})$`);
 
 /** An entry as the archive has it. Its path is not checked. */
-export interface ReadEntry extends Omit<Entry, "type"> {
+export interface ReadEntry extends Omit<TarEntry, "type"> {
   readonly type: (typeof KINDS)[keyof typeof KINDS] | "special file";
   readonly linkPath: string;
   readonly hasAcl: boolean;

@@ -1,6 +1,6 @@
 import { Header } from "tar";
 import { hasEntries, textOfAcl } from "../../model/acl.js";
-import type { Entry } from "./entry.js";
+import type { TarEntry } from "./entry.js";
 import { ACCESS_ACL, BLOCK_BYTES, DEFAULT_ACL, DIGEST, encodeRecord, encodeTime, paddingOf, XATTR } from "./pax.js";
 
 const CHUNK_BYTES = 256 * 1024;
@@ -8,7 +8,7 @@ const CHUNK_BYTES = 256 * 1024;
 export const END_BYTES = 2 * BLOCK_BYTES;
 const ZEROS = Buffer.alloc(END_BYTES);
 
-export interface WrittenEntry extends Entry {
+export interface WrittenEntry extends TarEntry {
   /** In the kernel's form. */
   readonly acl?: Uint8Array | undefined;
   readonly defaultAcl?: Uint8Array | undefined;
@@ -60,7 +60,7 @@ export async function* writeTar(entries: AsyncIterable<WrittenEntry>): AsyncGene
   yield Buffer.concat([...held, ZEROS]);
 }
 
-const nameOf = ({ path, type }: Entry): string => (type === "file" ? path : `${path}/`);
+const nameOf = ({ path, type }: TarEntry): string => (type === "file" ? path : `${path}/`);
 
 function blockOf(header: Header): Uint8Array {
   const block = Buffer.alloc(BLOCK_BYTES);

@@ -4,7 +4,7 @@ import { FrameType } from "./frame.js";
 import { JOURNAL_START, journalDirectory, segmentOf } from "./position.js";
 import { JournalCorruptError, JournalReader } from "./reader.js";
 import { decodeOperation } from "./record.js";
-import { type Place, Table } from "./table.js";
+import { type RecordLocation, Table } from "./table.js";
 
 /**
  * Finds records in the journal of another incarnation. Most records that are looked for are new, so it reads the newest
@@ -30,12 +30,12 @@ export class Followed {
   ) {}
 
   /** Remembers where another reader has found the record of operation `sequence`. */
-  note(sequence: number, place: Place): void {
+  note(sequence: number, place: RecordLocation): void {
     this.table.set(sequence, place);
   }
 
   /** Where the record of operation `sequence` is; undefined when the journal holds none so far. */
-  find(sequence: number): Promise<Place | undefined> {
+  find(sequence: number): Promise<RecordLocation | undefined> {
     const known = this.table.get(sequence);
     if (known) return Promise.resolve(known);
     const found = this.looking.catch(() => undefined).then(() => this.look(sequence));
@@ -43,7 +43,7 @@ export class Followed {
     return found;
   }
 
-  private async look(sequence: number): Promise<Place | undefined> {
+  private async look(sequence: number): Promise<RecordLocation | undefined> {
     if (this.table.get(sequence)) return this.table.get(sequence);
     await this.readOn();
     while (!this.table.get(sequence) && this.first > this.lowest) {

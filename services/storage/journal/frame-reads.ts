@@ -8,7 +8,7 @@ import { readFrameAt } from "./reader.js";
 const GAP_BYTES_MAX = 128 * 1024;
 const SPAN_BYTES_MAX = 1024 * 1024;
 
-interface Wanted {
+interface PendingRead {
   readonly at: Position;
   readonly mayShare: boolean;
   readonly resolve: (frame: Frame | Promise<Frame>) => void;
@@ -19,7 +19,7 @@ interface Wanted {
  * of a tree do that was written in one go.
  */
 export class FrameReads {
-  private wanted: Wanted[] = [];
+  private wanted: PendingRead[] = [];
 
   constructor(
     private readonly volume: Volume,
@@ -42,10 +42,10 @@ export class FrameReads {
       for (const run of runsOf(some)) void this.readRun(run);
   }
 
-  private async readRun(run: readonly Wanted[]): Promise<void> {
+  private async readRun(run: readonly PendingRead[]): Promise<void> {
     const { volume, recordBytesMax } = this;
-    const { incarnation, segment, offset: from } = (run[0] as Wanted).at;
-    const spanBytes = (run.at(-1) as Wanted).at.offset - from;
+    const { incarnation, segment, offset: from } = (run[0] as PendingRead).at;
+    const spanBytes = (run.at(-1) as PendingRead).at.offset - from;
     const name = volume.control(segmentName(incarnation, segment));
     // The last frame is taken to be about as long as the others. A frame that is not read whole is read again by itself,
     // which also reports what is wrong.
@@ -67,8 +67,8 @@ export class FrameReads {
 const copied = (frame: Frame): Frame => ({ ...frame, payload: new Uint8Array(frame.payload) });
 
 /** Sorts the frames of one segment into runs of neighbours. */
-function runsOf(some: Wanted[]): Wanted[][] {
-  const runs: Wanted[][] = [];
+function runsOf(some: PendingRead[]): PendingRead[][] {
+  const runs: PendingRead[][] = [];
   let [start, last] = [0, 0];
   for (const each of some.sort((left, right) => left.at.offset - right.at.offset)) {
     const { offset } = each.at;

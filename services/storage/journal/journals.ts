@@ -10,7 +10,7 @@ import { FrameReads } from "./frame-reads.js";
 import { NOTHING_PACKED, type Packed, type PackedReceipt } from "./packed.js";
 import { Passing } from "./passing.js";
 import { incarnationName, JOURNAL_START, journalDirectory, type Mark, type Position, segmentOf } from "./position.js";
-import { JournalCorruptError, JournalReader, type Reading, readFrameAt, type Span } from "./reader.js";
+import { JournalCorruptError, type JournalRange, JournalReader, type ReadMode, readFrameAt } from "./reader.js";
 import { type Checkpoint, decodeAbort, decodeOperation, encodeAbort } from "./record.js";
 import { encodeInPieces } from "./record-pieces.js";
 import { Table } from "./table.js";
@@ -19,7 +19,7 @@ import type { Appended, JournalWriter } from "./writer.js";
 const FINAL_WINDOW_BYTES = 64 * 1024;
 
 /** The change of a path by an operation. A known `revision` spares a search in packs. */
-export interface Wanted {
+export interface ChangeKey {
   readonly operation: OperationId;
   readonly path: FilePath;
   readonly revision?: number;
@@ -141,7 +141,7 @@ export class Journals {
    * As `find`, for a pass over many paths. What it reads from journals stays only in `Passing`, so a caller must not keep
    * these records. Undefined also where a record cannot be read: `find` then reports the cause.
    */
-  async findAll(wanted: readonly Wanted[]): Promise<(OperationRecord | undefined)[]> {
+  async findAll(wanted: readonly ChangeKey[]): Promise<(OperationRecord | undefined)[]> {
     const reads = new Map<OperationId, Promise<OperationRecord | undefined>>();
     const records = wanted.map(({ operation, path, revision }) => {
       const known = this.cached(operation, path) ?? reads.get(operation);
@@ -241,7 +241,7 @@ export class Journals {
     let segment = Math.max(1, ...names.flatMap((name) => segmentOf(name) ?? []));
     while (segment > this.firstSegmentOf(incarnation) && !(await this.beginsBy(incarnation, segment, sequence)))
       segment -= 1;
-    let from: Span["from"] = segment === 1 ? JOURNAL_START : { sequence: undefined, segment, offset: 0 };
+    let from: JournalRange["from"] = segment === 1 ? JOURNAL_START : { sequence: undefined, segment, offset: 0 };
     for await (const scanned of this.read(incarnation, "salvaging", { from })) {
       if (scanned.sequence > sequence + 1) break;
       from = scanned.next;
@@ -281,7 +281,7 @@ export class Journals {
     return now?.at.sequence !== mark?.at.sequence || now?.isFinal !== mark?.isFinal;
   }
 
-  private async *read(incarnation: IncarnationId, reading: Reading, span: Span): AsyncGenerator<Scanned> {
+  private async *read(incarnation: IncarnationId, reading: ReadMode, span: JournalRange): AsyncGenerator<Scanned> {
     for (let from = span.from ?? JOURNAL_START; ; ) {
       const mark = this.packed.markOf(incarnation);
       if (mark?.isFinal) return;
@@ -298,7 +298,11 @@ export class Journals {
     }
   }
 
-  private async *readSegments(incarnation: IncarnationId, reading: Reading, span: Span): AsyncGenerator<Scanned> {
+  private async *readSegments(
+    incarnation: IncarnationId,
+    reading: ReadMode,
+    span: JournalRange,
+  ): AsyncGenerator<Scanned> {
     const reader = new JournalReader(this.volume, incarnation, this.limits.recordBytesMax, reading, span);
     for await (const frames of reader.readOn()) {
       for (const { type, sequence, payload, at } of frames) {

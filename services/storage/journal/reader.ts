@@ -10,14 +10,14 @@ import { JOURNAL_START, type Mark, type Position, segmentName } from "./position
  *     following    stops, and tries again at the next call: a writer may be about to write it
  *     salvaging    goes on behind it if later records show that it is damaged
  */
-export type Reading = "strict" | "following" | "salvaging";
+export type ReadMode = "strict" | "following" | "salvaging";
 
 const WINDOW_BYTES = 1024 * 1024;
 /** What `readFrameAt` reads at first: most records are shorter. */
 const FIRST_PIECE_BYTES = 8 * 1024;
 
 /** Which part of a journal to read; all of it by default. */
-export interface Span {
+export interface JournalRange {
   /** Where to begin. `sequence` is undefined at the start of a segment if the last record before it is not known. */
   readonly from?: Omit<Mark, "sequence"> & { readonly sequence: number | undefined };
   /** Whether to end with the segment in which the reading begins. */
@@ -59,8 +59,8 @@ export class JournalReader {
     private readonly volume: Volume,
     private readonly incarnation: IncarnationId,
     private readonly recordBytesMax: number,
-    private readonly reading: Reading,
-    private readonly span: Span = {},
+    private readonly reading: ReadMode,
+    private readonly span: JournalRange = {},
   ) {
     this.id = incarnationBytes(incarnation);
     ({ segment: this.segment, offset: this.offset, sequence: this.sequence } = span.from ?? JOURNAL_START);

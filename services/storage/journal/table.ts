@@ -1,7 +1,7 @@
 import type { Position } from "./position.js";
 
 /** Where a record is, within the journal of one incarnation. */
-export type Place = Omit<Position, "incarnation">;
+export type RecordLocation = Omit<Position, "incarnation">;
 
 const PAGE_ENTRIES = 4096;
 
@@ -10,7 +10,7 @@ export class Table {
   /** Segment and offset in turn; segment 0 for no record. In pages, because many operations never get a record. */
   private readonly pages = new Map<number, Uint32Array>();
 
-  set(sequence: number, { segment, offset }: Place): void {
+  set(sequence: number, { segment, offset }: RecordLocation): void {
     const number = Math.floor(sequence / PAGE_ENTRIES);
     let page = this.pages.get(number);
     if (!page) {
@@ -28,7 +28,7 @@ export class Table {
       if (page.every((value, at) => at % 2 === 1 || value < segment)) this.pages.delete(number);
   }
 
-  get(sequence: number): Place | undefined {
+  get(sequence: number): RecordLocation | undefined {
     const page = this.pages.get(Math.floor(sequence / PAGE_ENTRIES));
     if (!page) return undefined;
     const entry = 2 * (sequence % PAGE_ENTRIES);

@@ -5,7 +5,7 @@ import { NO_OPERATION, type OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import { changeOf, leavesNothing, type OperationRecord, type PathChange, withoutBytes } from "../../model/record.js";
 import { type Name, NotPlainError, type Stat, unless, type Volume } from "../../volume/volume.js";
-import type { Journals, Wanted } from "../journal/journals.js";
+import type { ChangeKey, Journals } from "../journal/journals.js";
 import { type Gap, gapAt, HistoryDamagedError } from "../journal/packed.js";
 import { JournalCorruptError } from "../journal/reader.js";
 import { digestOf } from "../objects/store.js";
@@ -57,8 +57,8 @@ export class Heads {
   }
 
   /** `headAt` by `Journals.findAll`. Where an answer is missing, `headAt` has it, or the cause. */
-  async headsAt(wanted: readonly (Wanted | undefined)[]): Promise<(Head | undefined)[]> {
-    const asked = wanted.filter((each): each is Wanted => each !== undefined && each.operation !== NO_OPERATION);
+  async headsAt(wanted: readonly (ChangeKey | undefined)[]): Promise<(Head | undefined)[]> {
+    const asked = wanted.filter((each): each is ChangeKey => each !== undefined && each.operation !== NO_OPERATION);
     const records = await this.journals.findAll(asked);
     let next = 0;
     return wanted.map((each) => {

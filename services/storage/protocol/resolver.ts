@@ -1,6 +1,6 @@
 import { eachOf } from "../../model/each.js";
 import { type OperationId, partsOf } from "../../model/operation.js";
-import type { FilePath } from "../../model/path.js";
+import { type FilePath, isBelow } from "../../model/path.js";
 import { changeOf, type PathChange } from "../../model/record.js";
 import { codeOf, type Name, NotPlainError, type Stat, succeeded, unless, type Volume } from "../../volume/volume.js";
 import type { Journals } from "../journal/journals.js";
@@ -131,7 +131,7 @@ export class Resolver {
     );
     // Directories are removed last, the deepest first, when what was in them is gone.
     await goThrough(steps.filter(removesDirectory).reverse(), 1, async ({ index, path }) => {
-      for (const [below, failure] of failures) if (below.startsWith(`${path}/`)) throw failure;
+      for (const [below, failure] of failures) if (isBelow(below, path)) throw failure;
       await this.finishRemove(operation, index, path);
     });
     // Another replica may have finished it meanwhile, and a missing name is no obstacle: look for each name this time.

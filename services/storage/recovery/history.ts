@@ -23,13 +23,13 @@ export interface Witness {
 }
 
 /** What is known beside the records that were read. */
-export interface Known {
+export interface Evidence {
   readonly witnesses: ReadonlyMap<FilePath, Witness>;
   /** Whether the record of `operation` may lie before a checkpoint, in a part that was not read. */
   isUnread(operation: OperationId): boolean;
 }
 
-const NOTHING_MORE: Known = { witnesses: new Map(), isUnread: () => false };
+const NOTHING_MORE: Evidence = { witnesses: new Map(), isUnread: () => false };
 
 export interface PathHistory {
   /** The committed operations that were read, oldest first. */
@@ -40,7 +40,7 @@ export interface PathHistory {
   readonly epoch: number;
 }
 
-export interface History {
+export interface CommitHistory {
   readonly paths: ReadonlyMap<FilePath, PathHistory>;
   /** Operations that did not commit, but have a record and no abort. They need one, or a replay may bring them back. */
   readonly leftOut: readonly OperationId[];
@@ -67,8 +67,8 @@ interface Step {
 export function historyOf(
   records: readonly Recorded[],
   aborted: ReadonlySet<OperationId>,
-  known: Known = NOTHING_MORE,
-): History {
+  known: Evidence = NOTHING_MORE,
+): CommitHistory {
   const steps = new Map<FilePath, Step[]>();
   for (const { operation, changes } of records) {
     for (const { path, epoch, baseOperation } of changes) {
@@ -133,7 +133,7 @@ function intersection(
   return new Set([...allowed].filter((operation) => isAbove(operation) || ancestors.has(operation)));
 }
 
-function chainOf(path: FilePath, list: Step[], out: ReadonlySet<OperationId>, known: Known): OperationId[] {
+function chainOf(path: FilePath, list: Step[], out: ReadonlySet<OperationId>, known: Evidence): OperationId[] {
   const chain: OperationId[] = [];
   for (const step of list.toSorted((left, right) => left.epoch - right.epoch)) {
     if (out.has(step.operation)) continue;

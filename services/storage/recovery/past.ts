@@ -9,11 +9,11 @@ import { JOURNAL_START, type Mark } from "../journal/position.js";
 import type { Checkpoint } from "../journal/record.js";
 import { type Baton, type Batons, isFinished } from "../protocol/batons.js";
 import { MissingRecordError } from "../protocol/heads.js";
-import { type History, historyOf, type Recorded, type Witness } from "./history.js";
+import { type CommitHistory, historyOf, type Recorded, type Witness } from "./history.js";
 import { type Wave, waveOf } from "./waves.js";
 
 /** How much of the journals is read: all that is not packed, or what came after their checkpoints. */
-export type Extent = "all" | "unresolved";
+export type ReadExtent = "all" | "unresolved";
 
 /** How far a journal was read, and the operations of other incarnations that it, or its checkpoint, aborts. */
 interface Reading {
@@ -73,7 +73,7 @@ export class Past {
     journals: Journals,
     checkpoints: Checkpoints,
     batons: Batons,
-    extent: Extent,
+    extent: ReadExtent,
     parallel: number,
   ): Promise<Past> {
     // A replica that has finished its replay may compact meanwhile, and the reading would then have holes.
@@ -87,7 +87,7 @@ export class Past {
     }
   }
 
-  private async readAll(checkpoints: Checkpoints, extent: Extent, parallel: number): Promise<void> {
+  private async readAll(checkpoints: Checkpoints, extent: ReadExtent, parallel: number): Promise<void> {
     const { journals } = this;
     for (const each of await journals.incarnations())
       await this.readJournal(each, extent === "all" ? journals.packed.markOf(each) : await checkpoints.read(each));
@@ -98,7 +98,7 @@ export class Past {
   }
 
   /** Throws HistoryError when the journals contradict each other. */
-  history(): History {
+  history(): CommitHistory {
     const isUnread = (operation: OperationId): boolean =>
       (this.readings.get(partsOf(operation).incarnation)?.from?.at.sequence ?? 0) > 0;
     return historyOf([...this.records.values()], this.aborted, { witnesses: this.witnesses, isUnread });

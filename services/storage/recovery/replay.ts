@@ -13,7 +13,7 @@ import type { Incarnation } from "../protocol/incarnation.js";
 import { Boots } from "./boots.js";
 import type { Closing } from "./closing.js";
 import { Generations } from "./generations.js";
-import type { History, PathHistory } from "./history.js";
+import type { CommitHistory, PathHistory } from "./history.js";
 import { Leftovers } from "./leftovers.js";
 import { Past } from "./past.js";
 import { Repairs } from "./repairs.js";
@@ -38,7 +38,7 @@ interface Course {
   readonly before: ReadonlySet<IncarnationId>;
   readonly leftovers: Leftovers;
   readonly past: Past;
-  readonly history: History;
+  readonly history: CommitHistory;
   /** Operations that are left out and have no abort yet. */
   readonly notAborted: OperationId[];
   /** Paths that are not known yet to be as they were acknowledged. What other programs make of the others stays. */
@@ -56,9 +56,9 @@ export class Replay {
   /** The replay under way, also between two attempts; undefined after it. */
   private course: Course | undefined;
   /** The history of the records after the checkpoints. */
-  private history: History | undefined;
+  private history: CommitHistory | undefined;
   /** The history of all records, read only when a path is not in `history`. */
-  private wholeHistory: History | undefined;
+  private wholeHistory: CommitHistory | undefined;
   private readonly boots: Boots;
   private readonly repairs: Repairs;
   private readonly generations: Generations;

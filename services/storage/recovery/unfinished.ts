@@ -5,7 +5,7 @@ import {
   VolumeFullError,
   VolumeUnavailableError,
 } from "../../errors/index.js";
-import type { FilePath } from "../../model/path.js";
+import { type FilePath, isWithin } from "../../model/path.js";
 import { codeOf } from "../../volume/volume.js";
 
 /** A replay has not come to its end, because the volume is full or read-only. Nothing is lost; it can go on later. */
@@ -40,9 +40,6 @@ export class UnfinishedReplayError extends Error {
       : new VolumeFullError(this, what, facts);
   }
 }
-
-const isWithin = (path: string, directory: string): boolean =>
-  directory === "" || path === directory || path.startsWith(`${directory}/`);
 
 /** The errno by which a volume says that it is full or read-only; undefined for any other error. */
 export function refusalIn(error: unknown): string | undefined {

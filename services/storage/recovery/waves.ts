@@ -1,4 +1,4 @@
-import { type FilePath, parentOf } from "../../model/path.js";
+import { ancestorsOf, type FilePath } from "../../model/path.js";
 import type { PathChange } from "../../model/record.js";
 
 /** What the head of a path left there: nothing, a directory, a file, or nothing in the place of a directory. */
@@ -19,22 +19,16 @@ export function waveOf(change: Pick<PathChange, "kind" | "content"> | undefined)
  */
 export function inOrder({ gone, made, files, removed }: Waves): readonly [inTheWay: Waves, rest: Waves] {
   const coming = [...made, ...files];
-  const parents = new Set(coming.flatMap(parentsOf));
+  const parents = new Set(coming.flatMap(ancestorsOf));
   const comingFiles = new Set<string>(files);
   const names = new Set(coming.map(folded));
   const isInTheWay = (path: FilePath): boolean =>
-    parents.has(path) || names.has(folded(path)) || parentsOf(path).some((parent) => comingFiles.has(parent));
+    parents.has(path) || names.has(folded(path)) || ancestorsOf(path).some((parent) => comingFiles.has(parent));
   const isNot = (path: FilePath): boolean => !isInTheWay(path);
   return [
     { gone: gone.filter(isInTheWay), made: [], files: [], removed: removed.filter(isInTheWay) },
     { gone: gone.filter(isNot), made, files, removed: removed.filter(isNot) },
   ];
-}
-
-function parentsOf(path: FilePath): string[] {
-  const parents: string[] = [];
-  for (let at = parentOf(path); at !== ""; at = parentOf(at as FilePath)) parents.push(at);
-  return parents;
 }
 
 /**

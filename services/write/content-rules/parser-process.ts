@@ -1,6 +1,6 @@
 import { type ChildProcess, fork } from "node:child_process";
 import type { Violation } from "../../errors/index.js";
-import type { Answer, Job } from "./parser/job.js";
+import type { ParseJob, ParseResult } from "./parser/job.js";
 import type { Schema, SchemaFile, Syntax } from "./rule.js";
 
 export interface ParserLimits {
@@ -27,7 +27,7 @@ export class ParserProcess implements Disposable {
 
   constructor(private readonly limits: ParserLimits) {}
 
-  compile(files: readonly SchemaFile[]): Promise<Pick<Answer, "problem" | "missing">> {
+  compile(files: readonly SchemaFile[]): Promise<Pick<ParseResult, "problem" | "missing">> {
     return this.ask({ kind: "compile", files });
   }
 
@@ -48,7 +48,7 @@ export class ParserProcess implements Disposable {
     this.child = undefined;
   }
 
-  private async ask(job: Job): Promise<Answer> {
+  private async ask(job: ParseJob): Promise<ParseResult> {
     // A process that was killed from outside says nothing about the content, so a new one gets the job.
     const answer = (await this.attempt(job)) ?? (await this.attempt(job));
     if (!answer) throw new Error("a parser process has ended twice without an answer");
@@ -62,10 +62,10 @@ export class ParserProcess implements Disposable {
   }
 
   /** Undefined when the process ends for a reason that is not known. */
-  private async attempt(job: Job): Promise<Answer | undefined> {
+  private async attempt(job: ParseJob): Promise<ParseResult | undefined> {
     const child = this.child?.connected ? this.child : this.start();
-    const { promise, resolve } = Promise.withResolvers<Answer | undefined>();
-    const end = (answer?: Answer): void => {
+    const { promise, resolve } = Promise.withResolvers<ParseResult | undefined>();
+    const end = (answer?: ParseResult): void => {
       this[Symbol.dispose]();
       resolve(answer);
     };

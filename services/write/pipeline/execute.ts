@@ -15,7 +15,7 @@ import { Drafted } from "./drafted.js";
 import { type Given, give } from "./given.js";
 import type { LockedOperation } from "./locked-operation.js";
 import type { Plan } from "./plan.js";
-import { type NewDirectory, Rights } from "./rights.js";
+import { FilePermissions, type NewDirectory } from "./rights.js";
 import type { Staged, StagedFile } from "./staged.js";
 
 /** Files of one operation that are filled at once. Each keeps one or two chunks in memory. */
@@ -34,7 +34,7 @@ interface Written {
 
 /** Fourth stage: fills the staged files. Never touches a live one. */
 export class Execute {
-  private readonly rights: Rights;
+  private readonly rights: FilePermissions;
 
   constructor(
     private readonly volume: Volume,
@@ -46,7 +46,7 @@ export class Execute {
     },
     private readonly contents: Contents | undefined,
   ) {
-    this.rights = new Rights(volume);
+    this.rights = new FilePermissions(volume);
   }
 
   async run(plan: Plan, base: Base, locked: LockedOperation): Promise<Staged> {

@@ -5,7 +5,7 @@ import { endedUnder } from "../../locks/client-locks/ended.js";
 import type { Leases } from "../../locks/leases/leases.js";
 import { pathTarget, subtreeTarget, type Target } from "../../locks/leases/target.js";
 import type { LeaseId } from "../../model/operation.js";
-import { isBrief, type Lease, type Operation } from "../../model/operation-request.js";
+import { isShortLived, type Lease, type Operation } from "../../model/operation-request.js";
 import { ownedId } from "../../model/owned-id.js";
 import type { Attempt } from "../../storage/protocol/attempt.js";
 import type { Drafts } from "./drafts.js";
@@ -67,7 +67,7 @@ export class Lock {
     const { lockWaitMs: waitMs, signal } = operation;
     const under: LeaseId | "" = underLock ?? operation.under ?? "";
     const asked = { targets: targetsOf(operation), path, waitMs, signal, under, owner };
-    const request = { ...asked, isBrief: isBrief(operation), onAsking };
+    const request = { ...asked, isShortLived: isShortLived(operation), onAsking };
     try {
       return await this.leases.acquire(request);
     } catch (error) {

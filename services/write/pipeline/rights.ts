@@ -2,12 +2,12 @@ import { type DirectoryRights, NO_ACL, type Permissions, permissionsIn, withMode
 import type { Content } from "../../model/content.js";
 import type { Intent } from "../../model/operation-request.js";
 import { type FilePath, parentOf } from "../../model/path.js";
-import { type Owner, unless, type Volume } from "../../volume/volume.js";
+import { type FileOwner, unless, type Volume } from "../../volume/volume.js";
 
 /** Owner, permission bits and ACL of a file. */
 export interface FileRights extends Permissions {
   /** Undefined for the user and the group that the service runs as. */
-  readonly owner: Owner | undefined;
+  readonly owner: FileOwner | undefined;
 }
 
 /** Permission bits and rights of a new directory. */
@@ -17,13 +17,13 @@ export interface NewDirectory {
 }
 
 /** The user and the group that the service runs as. */
-export const own = (): Owner => ({ uid: process.geteuid?.() ?? 0, gid: process.getegid?.() ?? 0 });
+export const own = (): FileOwner => ({ uid: process.geteuid?.() ?? 0, gid: process.getegid?.() ?? 0 });
 
 /**
  * Decides owner, mode and ACL of new files and directories: the same as if a program had created them at their live
  * path. The kernel does not, because they are created below `.safefile/` and renamed from there.
  */
-export class Rights {
+export class FilePermissions {
   constructor(private readonly volume: Volume) {}
 
   /**

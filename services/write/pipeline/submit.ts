@@ -7,7 +7,7 @@ import type { Finished, Pipeline } from "./pipeline.js";
 import { requestSha256 } from "./request-digest.js";
 
 /** A change as a handler or a restore requests it. */
-export interface Wanted {
+export interface Submission {
   readonly intents: readonly Intent[];
   readonly checks?: readonly Check[];
   /** JSON that identifies the request where its intents may differ when it is repeated; otherwise they identify it. */
@@ -30,7 +30,7 @@ export interface Wanted {
 }
 
 /** Runs a change through the pipeline. `onBegin` receives the operation, with its ids, before anything is changed. */
-export type Submit = (wanted: Wanted, onBegin?: (operation: Operation) => void) => Promise<Finished>;
+export type Submit = (wanted: Submission, onBegin?: (operation: Operation) => void) => Promise<Finished>;
 
 /** How often a change begins that meets a file which a cache had hidden. */
 const ATTEMPTS_MAX = 3;
@@ -53,7 +53,7 @@ export const submitTo =
   };
 
 /** Adds ids, sorts the paths, and computes the digest that tells a repeated request from a reused request id (I5). */
-function toOperation({ asked, ...wanted }: Wanted, id: OperationId): Operation {
+function toOperation({ asked, ...wanted }: Submission, id: OperationId): Operation {
   const intents = wanted.intents.toSorted(byPath);
   const checks = (wanted.checks ?? []).toSorted(byPath);
   return {

@@ -1,7 +1,7 @@
 import { ArgumentInvalidError, PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
 import { eachOf } from "../../model/each.js";
 import type { Intent, Operation } from "../../model/operation-request.js";
-import { pathHash } from "../../model/path.js";
+import { ancestorsOf, pathHash } from "../../model/path.js";
 import type { Batons } from "../../storage/protocol/batons.js";
 import { codeOf, NotPlainError, type Stat, type Volume } from "../../volume/volume.js";
 import type { Contents } from "./contents.js";
@@ -76,7 +76,6 @@ function checkDistinct({ intents, checks }: Operation): void {
   }
   for (const { path, kind } of intents) if (!kind.endsWith("_DIRECTORY")) files.add(path);
   for (const { path } of intents)
-    for (let end = path.indexOf("/"); end !== -1; end = path.indexOf("/", end + 1))
-      if (files.has(path.slice(0, end)))
-        throw new ArgumentInvalidError({ field: "path", problem: `${path} lies below another path of the operation` });
+    if (ancestorsOf(path).some((above) => files.has(above)))
+      throw new ArgumentInvalidError({ field: "path", problem: `${path} lies below another path of the operation` });
 }

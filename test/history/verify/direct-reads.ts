@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import fs from "node:fs";
-import type { Calls } from "../../../services/volume/calls.js";
+import type { FileCalls } from "../../../services/volume/calls.js";
 import { PosixHandle } from "../../../services/volume/handle.js";
 import { pool } from "../../../services/volume/pool.js";
 import { toStat } from "../../../services/volume/stat.js";
 import type { Handle, Name } from "../../../services/volume/volume.js";
 import type { Tamper } from "../../support/core.js";
 
-const calls: Calls = {
+const calls: FileCalls = {
   ...pool,
   read: async (fd, into, position) => fs.readSync(fd, into, 0, into.length, position),
   fstat: async (fd) => toStat(fs.fstatSync(fd, { bigint: true })),

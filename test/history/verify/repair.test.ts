@@ -3,7 +3,7 @@ import { readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { parseKeys } from "../../../services/history/packs/keys.js";
 import { Packs } from "../../../services/history/packs/packs.js";
-import type { Wanted } from "../../../services/history/verify/verification.js";
+import type { VerificationOptions } from "../../../services/history/verify/verification.js";
 import type { FilePath } from "../../../services/model/path.js";
 import { ContentCorruptError } from "../../../services/storage/objects/store.js";
 import { ioError, refusal, type Tamper, World } from "../../support/core.js";
@@ -17,7 +17,7 @@ async function start(t: TestContext, tamper: Tamper = {}) {
   const world = await World.start(t);
   const core = await world.core({ config: SMALL, tamper });
   for (const bytes of [OLD, NEW]) await core.write("a", bytes);
-  const verify = async (wanted?: Partial<Wanted>): Promise<string[]> => {
+  const verify = async (wanted?: Partial<VerificationOptions>): Promise<string[]> => {
     const findings = await findingsOf(core, wanted);
     return findings
       .map(

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import test from "node:test";
 import { LockDeadlockError } from "../../../services/errors/index.js";
 import { Deadlocks } from "../../../services/locks/deadlocks/deadlocks.js";
-import type { Entry, State } from "../../../services/locks/leases/entry.js";
+import type { LockEntry, State } from "../../../services/locks/leases/entry.js";
 import { Quorum } from "../../../services/locks/leases/quorum.js";
 import { type LockRow, type LockServer, textOf } from "../../../services/locks/leases/server.js";
 import { agreed } from "../../../services/locks/leases/view.js";
@@ -46,7 +46,7 @@ function scene(looks: readonly (readonly Given[])[], here: string, more: Partial
   const told: string[] = [];
   const waiting = here.split(" ").map(
     (id): Waiting => ({
-      entry: { id, under: "" } as Entry,
+      entry: { id, under: "" } as LockEntry,
       waitedMs: 400,
       mayDeadlock: true,
       fail: (error) => {
@@ -111,7 +111,7 @@ test("a replica asks no server while its requests have waited only briefly or ca
     const { look, asked } = scene([CIRCLE], "4", more);
     assert.deepEqual([await look(), asked()], [0, 0]);
   }
-  const under = { id: "4", under: "lock" } as Entry;
+  const under = { id: "4", under: "lock" } as LockEntry;
   assert.equal(await scene([CIRCLE], "4", { mayDeadlock: false, entry: under }).look(), 1, "it acts for a lock");
 });
 

@@ -4,9 +4,9 @@ import type { Redis } from "ioredis";
 import { LockDeadlockError, LockTimeoutError } from "../../../services/errors/index.js";
 import { Deadlocks } from "../../../services/locks/deadlocks/deadlocks.js";
 import type { DeadlockCycle } from "../../../services/locks/deadlocks/graph.js";
-import type { Entry } from "../../../services/locks/leases/entry.js";
+import type { LockEntry } from "../../../services/locks/leases/entry.js";
 import { Leases } from "../../../services/locks/leases/leases.js";
-import { BOOK } from "../../../services/locks/leases/script.js";
+import { LOCK_TABLE_SCRIPT } from "../../../services/locks/leases/script.js";
 import { conflict, type Target } from "../../../services/locks/leases/target.js";
 import type { LeaseId } from "../../../services/model/operation.js";
 import { FakeRedis, FakeRedisClient } from "../../sim/fake-redis.js";
@@ -17,7 +17,7 @@ import { reach, stuck, type Wait, waitsOf } from "../leases/truth.js";
 import { wish } from "../leases/wish.js";
 
 const VOLUME = "circles";
-const BOOK_SHA1 = createHash("sha1").update(BOOK).digest("hex");
+const LOCK_TABLE_SHA1 = createHash("sha1").update(LOCK_TABLE_SCRIPT).digest("hex");
 const LIMITS = {
   leaseMs: 10_000,
   commandTimeoutMs: 1_000,
@@ -80,7 +80,7 @@ class World {
   private readonly replicas: Leases[] = [];
   private readonly stop = new AbortController();
   /** What is held, from the grant until the holder says that it is done. */
-  private readonly held = new Map<LeaseId, Entry>();
+  private readonly held = new Map<LeaseId, LockEntry>();
   private readonly sinceMs = new Map<LeaseId, number>();
   private readonly stuckMs = new Map<LeaseId, number>();
   readonly foundMs: number[] = [];
@@ -174,7 +174,7 @@ class World {
 
   private isGranted(id: LeaseId): boolean {
     const found = this.servers.filter((server) => {
-      const [, , text] = server.script(BOOK_SHA1, 1, ["", "look", id]) as [number, number, string];
+      const [, , text] = server.script(LOCK_TABLE_SHA1, 1, ["", "look", id]) as [number, number, string];
       return text.startsWith("h");
     });
     return found.length > this.servers.length / 2;
@@ -285,7 +285,7 @@ class World {
       wish(targets, { party, priority: this.pick([0, 0, 0, -5, 3]), waitMs, signal: caller.signal }),
     );
     // `acquire` has just added it to the waiting requests, so it is the last one.
-    const own = [...leases.waiting()].at(-1)?.entry as Entry;
+    const own = [...leases.waiting()].at(-1)?.entry as LockEntry;
     assert(own, name);
     const hold = await asked;
     const entry = { ...own, id: hold.id };

@@ -1,4 +1,4 @@
-import type { Entry } from "../../../services/locks/leases/entry.js";
+import type { LockEntry } from "../../../services/locks/leases/entry.js";
 import { parseRow, type Reply } from "../../../services/locks/leases/server.js";
 import { conflict, overlap, type Target } from "../../../services/locks/leases/target.js";
 import type { LeaseId } from "../../../services/model/operation.js";
@@ -43,8 +43,8 @@ export class FakeLockTable {
         return this.acquire(nowUs, first, second as LeaseId, third, Number(fourth), Number(fifth));
       case "renew":
         return this.renew(nowUs, first as LeaseId, Number(second));
-      case "mend":
-        return this.mend(nowUs, first, second as LeaseId, third, Number(fourth));
+      case "replicate":
+        return this.replicate(nowUs, first, second as LeaseId, third, Number(fourth));
       case "yield":
         return this.yield(nowUs, first as LeaseId, Number(second));
       case "release":
@@ -86,7 +86,7 @@ export class FakeLockTable {
 
   private acquire(nowUs: number, run: string, id: LeaseId, text: string, termMs: number, waitMs: number): Reply {
     if (this.ready !== run) return [-1, nowUs];
-    const entry = parseRow(id, `w${text}`, 0)?.entry as Entry;
+    const entry = parseRow(id, `w${text}`, 0)?.entry as LockEntry;
     const remainingMs = this.termOf(entry.under);
     if (remainingMs === undefined) return [-2, nowUs];
     const [blocker] = this.table.blockers(entry);
@@ -111,7 +111,7 @@ export class FakeLockTable {
    * The lowest rank among the requests that wait for these paths, for a subtree above them, or for a path below one of
    * them.
    */
-  private wanted({ id, targets }: Entry): string {
+  private wanted({ id, targets }: LockEntry): string {
     const ranks = [...this.table.list()]
       .filter(({ state, entry }) => state === "waiting" && entry.id !== id)
       .filter(({ entry }) => entry.targets.some((theirs) => targets.some((own) => isAtOrOver(theirs, own))))
@@ -123,7 +123,7 @@ export class FakeLockTable {
    * Notifies holders that are in the way of `entry`: of a single path or of a tree, which they may give back
    * early.
    */
-  private tellHolders(entry: Entry): void {
+  private tellHolders(entry: LockEntry): void {
     for (const { state, entry: theirs } of this.table.list()) {
       const isInTheWay = theirs.targets.some(
         (target) => target.mode === "exclusive" && entry.targets.some((own) => conflict(own, target)),
@@ -143,12 +143,12 @@ export class FakeLockTable {
     return [1, nowUs, remainingMs, this.wanted(line.entry)];
   }
 
-  private mend(nowUs: number, run: string, id: LeaseId, text: string, termMs: number): Reply {
+  private replicate(nowUs: number, run: string, id: LeaseId, text: string, termMs: number): Reply {
     return this.ready === run ? this.install(nowUs, id, text, termMs) : [-1, nowUs];
   }
 
   private install(nowUs: number, id: LeaseId, text: string, termMs: number): Reply {
-    const entry = parseRow(id, `h${text}`, 0)?.entry as Entry;
+    const entry = parseRow(id, `h${text}`, 0)?.entry as LockEntry;
     if ([...this.table.blockers(entry)].some(({ state }) => state === "holding")) return [0, nowUs];
     this.put(id, `h${text}`, termMs);
     return [1, nowUs];

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
-import { isVolumeLease } from "../../../services/locks/leases/entry.js";
+import { isKeptTreeLease } from "../../../services/locks/leases/entry.js";
 import type { Leases } from "../../../services/locks/leases/leases.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { Dice } from "./dice.js";
@@ -14,9 +14,9 @@ let made = 0;
 
 /** Changes a new path in `directory`. Returns the kept tree from which it was lent, if it was. */
 async function change(leases: Leases, directory: string): Promise<string | undefined> {
-  const hold = await leases.acquire(wish(`${directory}/${made++}`, { isBrief: true }));
+  const hold = await leases.acquire(wish(`${directory}/${made++}`, { isShortLived: true }));
   hold.release();
-  return isVolumeLease(hold.id) ? hold.entry.targets[0]?.path : undefined;
+  return isKeptTreeLease(hold.id) ? hold.entry.targets[0]?.path : undefined;
 }
 
 test("each replica keeps the widest tree in which it works alone, and gives up only one that is wanted", async (t) => {
@@ -51,10 +51,10 @@ test("no path has two holders while kept trees come and go", async (t) => {
     const dice = new Dice(seed);
     for (let at = 0; at < 400; at++) {
       const path = `t${dice.below(30) === 0 ? dice.below(3) : seed % 3}/d${dice.below(2)}/${dice.below(2)}`;
-      const hold = await (replicas.all[seed % 3] as Leases).acquire(wish(path, { isBrief: true }));
+      const hold = await (replicas.all[seed % 3] as Leases).acquire(wish(path, { isShortLived: true }));
       assert(!used.has(path), `${path} has two holders`);
       used.add(path);
-      if (isVolumeLease(hold.id) && hold.entry.targets[0]?.path) fromTrees += 1;
+      if (isKeptTreeLease(hold.id) && hold.entry.targets[0]?.path) fromTrees += 1;
       await turn();
       used.delete(path);
       hold.release();

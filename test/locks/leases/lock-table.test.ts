@@ -3,8 +3,8 @@ import { randomUUID } from "node:crypto";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Redis } from "ioredis";
-import { areKin, type Entry, soloPath } from "../../../services/locks/leases/entry.js";
-import { BOOK } from "../../../services/locks/leases/script.js";
+import { areCompatible, type LockEntry, soloPath } from "../../../services/locks/leases/entry.js";
+import { LOCK_TABLE_SCRIPT } from "../../../services/locks/leases/script.js";
 import { parseRow, type Reply, textOf, tuplesOf } from "../../../services/locks/leases/server.js";
 import { conflict, normalised, subtreeTarget, type Target } from "../../../services/locks/leases/target.js";
 import type { LeaseId } from "../../../services/model/operation.js";
@@ -86,7 +86,7 @@ type Found = readonly [id: string, text: string, leftMs: number];
 
 /** One random history. Each step is compared between both tables, and with the conflict rule in plain code. */
 class Story {
-  private readonly entries = new Map<LeaseId, Entry>();
+  private readonly entries = new Map<LeaseId, LockEntry>();
   private count = 0;
   private lines: readonly Listed[] = [];
   private life = LIVES[0] as string;
@@ -114,7 +114,7 @@ class Story {
     else if (draw < 65) await this.release();
     else if (draw < 73) await this.same("yield", id, ms);
     else if (draw < 81) await this.same("renew", id, ms);
-    else if (draw < 86) await this.same("mend", this.life, id, text, ms);
+    else if (draw < 86) await this.same("replicate", this.life, id, text, ms);
     else if (draw < 91) await this.same("look", id);
     // An entry to install was held before, so no holder may be in its way.
     else if (draw < 95 && !this.blockers(entry).some(({ state }) => state === "holding"))
@@ -143,7 +143,7 @@ class Story {
     await this.same("bless", this.life, "look");
   }
 
-  private async acquire(id: LeaseId, entry: Entry, ms: number): Promise<void> {
+  private async acquire(id: LeaseId, entry: LockEntry, ms: number): Promise<void> {
     const waitMs = this.random.chance(0.8) ? ms : 0;
     const blockers = this.blockers(entry);
     const isUnderNothing =
@@ -187,14 +187,14 @@ class Story {
    * The entries that keep `entry` from holding, by the rule: conflicting holders, and conflicting requests that came
    * before.
    */
-  private blockers(entry: Entry): Listed[] {
-    const isBefore = (other: Entry): boolean =>
+  private blockers(entry: LockEntry): Listed[] {
+    const isBefore = (other: LockEntry): boolean =>
       other.rank < entry.rank || (other.rank === entry.rank && other.id < entry.id);
     return this.lines.filter(
       ({ entry: other, state }) =>
         other.id !== entry.id &&
         other.id !== entry.under &&
-        !areKin(other.id, entry.id) &&
+        !areCompatible(other.id, entry.id) &&
         (state === "holding" || (entry.under === "" && isBefore(other))) &&
         other.targets.some((theirs) => entry.targets.some((own) => conflict(theirs, own))),
     );
@@ -223,20 +223,25 @@ class Story {
     const holders = this.lines.filter(({ state }) => state === "holding");
     for (const { entry } of holders)
       for (const { entry: other } of holders)
-        if (entry.id < other.id && entry.under !== other.id && other.under !== entry.id && !areKin(entry.id, other.id))
+        if (
+          entry.id < other.id &&
+          entry.under !== other.id &&
+          other.under !== entry.id &&
+          !areCompatible(entry.id, other.id)
+        )
           for (const target of entry.targets)
             assert.ok(!other.targets.some((theirs) => conflict(theirs, target)), "two conflicting holders");
   }
 
-  private somebody(): [LeaseId, Entry] {
+  private somebody(): [LeaseId, LockEntry] {
     const known = [...this.entries.keys()];
     const isNew = known.length === 0 || (known.length < 14 && this.random.chance(0.3));
-    const entry = isNew ? this.entry() : (this.entries.get(this.random.of(known)) as Entry);
+    const entry = isNew ? this.entry() : (this.entries.get(this.random.of(known)) as LockEntry);
     this.entries.set(entry.id, entry);
     return [entry.id, entry];
   }
 
-  private entry(): Entry {
+  private entry(): LockEntry {
     this.count += 1;
     const { random } = this;
     if (random.chance(0.1)) return this.volumeLease();
@@ -253,7 +258,7 @@ class Story {
   }
 
   /** The lease on the whole volume, which any replica may have. */
-  private volumeLease(): Entry {
+  private volumeLease(): LockEntry {
     const rank = 1 + this.random.below(12);
     return { id: this.id("v"), targets: [subtreeTarget("")], rank, under: "", owner: NOBODY };
   }
@@ -282,7 +287,7 @@ test(`${RUNS} random histories: the script in a Redis and the table in memory an
     client.disconnect();
     listener.disconnect();
   });
-  const sha1 = (await client.script("LOAD", BOOK)) as string;
+  const sha1 = (await client.script("LOAD", LOCK_TABLE_SCRIPT)) as string;
   for (let seed = FIRST; seed < FIRST + RUNS; seed++) {
     const twins = new Twins(client, listener, sha1);
     await twins.begin();

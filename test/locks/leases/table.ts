@@ -1,9 +1,9 @@
-import { areKin, type Entry, type State } from "../../../services/locks/leases/entry.js";
+import { areCompatible, type LockEntry, type State } from "../../../services/locks/leases/entry.js";
 import { conflict, type Target } from "../../../services/locks/leases/target.js";
 import type { LeaseId } from "../../../services/model/operation.js";
 
 export interface Listed {
-  readonly entry: Entry;
+  readonly entry: LockEntry;
   readonly state: State;
 }
 
@@ -38,23 +38,23 @@ export class LockTable {
    * The entries that keep `entry` from holding its targets: conflicting holders, and conflicting requests with a lower
    * rank. A request under another entry waits only for holders, and not for that entry.
    */
-  *blockers(entry: Entry): Generator<Listed> {
+  *blockers(entry: LockEntry): Generator<Listed> {
     for (const target of entry.targets)
       for (const line of this.near(target)) if (blocks(line, entry, target)) yield line;
   }
 
-  isBlocked(entry: Entry): boolean {
+  isBlocked(entry: LockEntry): boolean {
     return !this.blockers(entry).next().done;
   }
 
   /** Adds a request, as holding when no other is in its way, or else as waiting. */
-  request(entry: Entry): State {
+  request(entry: LockEntry): State {
     const state = this.isBlocked(entry) ? "waiting" : "holding";
     this.put(entry, state);
     return state;
   }
 
-  put(entry: Entry, state: State): void {
+  put(entry: LockEntry, state: State): void {
     this.take(entry.id);
     const line: Line = { entry, state };
     this.lines.set(entry.id, line);
@@ -97,14 +97,14 @@ export class LockTable {
   }
 }
 
-function blocks(line: Line, entry: Entry, target: Target): boolean {
+function blocks(line: Line, entry: LockEntry, target: Target): boolean {
   const { id, targets } = line.entry;
-  if (id === entry.id || id === entry.under || areKin(id, entry.id)) return false;
+  if (id === entry.id || id === entry.under || areCompatible(id, entry.id)) return false;
   if (line.state === "waiting" && (entry.under !== "" || !isEarlier(line.entry, entry))) return false;
   return targets.some((theirs) => conflict(theirs, target));
 }
 
-const isEarlier = (left: Entry, right: Entry): boolean =>
+const isEarlier = (left: LockEntry, right: LockEntry): boolean =>
   left.rank < right.rank || (left.rank === right.rank && left.id < right.id);
 
 const goesBefore = (left: Line, right: Line): boolean =>

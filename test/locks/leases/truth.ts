@@ -1,4 +1,4 @@
-import type { Entry } from "../../../services/locks/leases/entry.js";
+import type { LockEntry } from "../../../services/locks/leases/entry.js";
 import type { LeaseId } from "../../../services/model/operation.js";
 import { type Listed, LockTable } from "./table.js";
 
@@ -14,7 +14,7 @@ export interface Wait {
 export function waitsOf(lines: readonly Listed[]): Wait[] {
   const table = new LockTable();
   for (const { entry, state } of lines) table.put(entry, state);
-  const partyOf = ({ owner, under, id }: Entry): string => {
+  const partyOf = ({ owner, under, id }: LockEntry): string => {
     const over = under === "" ? undefined : table.get(under);
     return owner.party || (over ? partyOf(over.entry) : under || id);
   };

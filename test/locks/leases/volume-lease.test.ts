@@ -22,7 +22,7 @@ async function three(t: TestContext, count: number, limits = {}): Promise<Replic
 }
 
 const brief = (path: string | readonly Target[], more: Partial<LeaseRequest> = {}): LeaseRequest =>
-  wish(path, { isBrief: true, ...more });
+  wish(path, { isShortLived: true, ...more });
 
 /** The ids of all entries at the servers. */
 const ids = async (replicas: Replicas): Promise<Set<string>> =>
@@ -108,7 +108,7 @@ test("a path that is being requested from the lock servers is not lent to a more
       leave();
       hold.release();
     };
-    await Promise.all([use(wish(targets)), use(wish(targets, { isBrief: true, priority: 100 }))]);
+    await Promise.all([use(wish(targets)), use(wish(targets, { isShortLived: true, priority: 100 }))]);
   }
   assert.deepEqual(observer.conflicts, []);
   await replicas.empty();
@@ -207,7 +207,7 @@ test("no two holders conflict while one replica after the other takes the volume
         };
         const second = pathTarget(dice.of(names) as FilePath);
         const targets = isSubtree || dice.chance(0.85) || second.path === target.path ? [target] : [target, second];
-        const request = wish(targets, { isBrief: dice.chance(0.8), party: dice.chance(0.02) ? "client" : "" });
+        const request = wish(targets, { isShortLived: dice.chance(0.8), party: dice.chance(0.02) ? "client" : "" });
         const hold = await (replicas.all[worker % 3] as Leases).acquire(request);
         if (hold.entry.id.includes(".v")) lent += 1;
         const leave = observer.enter(targets, hold);

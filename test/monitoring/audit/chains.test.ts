@@ -6,7 +6,7 @@ import { monotonicFactory } from "ulid";
 import { incarnationBytes } from "../../../services/model/operation.js";
 import { Catalog } from "../../../services/monitoring/audit/catalog.js";
 import { ChainWriter } from "../../../services/monitoring/audit/chain-writer.js";
-import { type CallEntry, decodeEntry, type Entry } from "../../../services/monitoring/audit/entry.js";
+import { type AuditEntry, type CallEntry, decodeEntry } from "../../../services/monitoring/audit/entry.js";
 import { Follower } from "../../../services/monitoring/audit/follower.js";
 import { callsBefore } from "../../../services/monitoring/audit/listing.js";
 import {
@@ -109,10 +109,10 @@ test("each manipulation is found, or is one that the manual says needs an anchor
 
   const remove = (chain: string) => () => rmSync(path.join(directory, chain), { recursive: true });
   const rewrite = (chain: string) => async () => {
-    const entries: Entry[] = [];
+    const entries: AuditEntry[] = [];
     for (const segment of await segmentsOf(volume, chain))
       for (const { payload } of (await readSegment(volume, segment))?.frames ?? [])
-        entries.push(decodeEntry(payload) as Entry);
+        entries.push(decodeEntry(payload) as AuditEntry);
     remove(chain)();
     await using writer = new ChainWriter(volume, chain, LIMITS);
     for (const [at, entry] of entries.entries()) writer.append(at === 7 ? callOf("harmless") : entry, entry.timeMs);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { rm, writeFile } from "node:fs/promises";
 import test from "node:test";
 import { HOUR_MS, MINUTE_MS } from "../../../services/monitoring/report/page.js";
-import { Recorder } from "../../../services/monitoring/report/recorder.js";
+import { ReportRecorder } from "../../../services/monitoring/report/recorder.js";
 import { Windows } from "../../../services/monitoring/report/windows.js";
 import { figures } from "../../../services/monitoring/telemetry/figures.js";
 import { ExpendableFiles } from "../../../services/volume/expendable.js";
@@ -19,7 +19,10 @@ test("figures stay in their minutes across pages, a volume that takes none, and 
   t.mock.timers.enable({ apis: ["Date"], now: startMs });
   const files = new ExpendableFiles(volume, "reports");
   const idle = { journalBytes: 0, replayBytes: 0, operations: 0, waiting: 0, streams: 0, restores: 0 };
-  const recorder = new Recorder(files, "01JZZZZZZZZZZZZZZZZZZZZZZZ", "host", () => ({ state: "SERVING", ...idle }));
+  const recorder = new ReportRecorder(files, "01JZZZZZZZZZZZZZZZZZZZZZZZ", "host", () => ({
+    state: "SERVING",
+    ...idle,
+  }));
   await writeFile(`${root}/.safefile/reports`, "in the way");
   const minutes = Array.from({ length: 35 }, (_, at) => at + 1);
   for (const minute of minutes) {

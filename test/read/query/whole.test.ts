@@ -5,7 +5,7 @@ import nodePath from "node:path";
 import { type TestContext, test } from "node:test";
 import { create, toBinary } from "@bufbuild/protobuf";
 import { ReadFileResponseSchema } from "#gen/file_ops_service_pb.js";
-import { type Part, Reading } from "../../../services/api/reading.js";
+import { type DownloadMessage, Reading } from "../../../services/api/reading.js";
 import type { FilePath } from "../../../services/model/path.js";
 import type { Name } from "../../../services/volume/volume.js";
 import { type Core, type CoreOptions, World } from "../../support/core.js";
@@ -18,14 +18,14 @@ async function begin(t: TestContext, options: CoreOptions = {}): Promise<{ world
   return { world, core: await world.core(options) };
 }
 
-async function read(core: Core, range: { offset: number; limit: number } = RANGE): Promise<Part["part"][]> {
+async function read(core: Core, range: { offset: number; limit: number } = RANGE): Promise<DownloadMessage["part"][]> {
   const reading = new Reading("volume", core.files, core.revisions, core.store, 10);
-  const parts: Part["part"][] = [];
+  const parts: DownloadMessage["part"][] = [];
   for await (const { part } of await reading.live({ ...RANGE, ...range })) parts.push(part);
   return parts;
 }
 
-const textOf = (parts: readonly Part["part"][]): string =>
+const textOf = (parts: readonly DownloadMessage["part"][]): string =>
   parts.map(({ case: name, value }) => (name === "chunk" ? Buffer.from(value.data).toString() : "")).join("");
 
 test("a small file is read whole in one step, with the same description as `open` gives", async (t) => {
@@ -62,7 +62,7 @@ test("a file read in one step gives the same messages as an opened file", async 
   }
 });
 
-const encoded = (parts: readonly Part["part"][]): Buffer[] =>
+const encoded = (parts: readonly DownloadMessage["part"][]): Buffer[] =>
   parts.map((part) => Buffer.from(toBinary(ReadFileResponseSchema, create(ReadFileResponseSchema, { part }))));
 
 test("a file changed by an outside program is not read in one step, and is reported as changed", async (t) => {

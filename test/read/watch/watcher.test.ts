@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import type { ChangeHint, ChangesPage, ChangesReader, Position } from "../../../services/index/redis/changes.js";
+import type { ChangeHint, ChangesPage, ChangesReader, FeedPosition } from "../../../services/index/redis/changes.js";
 import type { OperationId } from "../../../services/model/operation.js";
 import type { FilePath } from "../../../services/model/path.js";
 import type { OperationRecord, PathChange } from "../../../services/model/record.js";
 import { Chains } from "../../../services/read/watch/chains.js";
 import { Feed } from "../../../services/read/watch/feed.js";
 import { Inbox } from "../../../services/read/watch/inbox.js";
-import { covers, type Scope } from "../../../services/read/watch/scope.js";
+import { covers, type WatchScope } from "../../../services/read/watch/scope.js";
 import { type WatchEvent, Watcher } from "../../../services/read/watch/watcher.js";
 import { type Head, MissingRecordError } from "../../../services/storage/protocol/heads.js";
 
@@ -49,13 +49,13 @@ const hint = (sequence: number, revision: number, path = PATH): ChangeHint => ({
 /** A log of changes that the test writes, read in the same way as the one in Redis. */
 class Log {
   hints: ChangeHint[] = [];
-  position: Position = { ...LOG, sequence: 0 };
+  position: FeedPosition = { ...LOG, sequence: 0 };
 
-  async end(): Promise<Position> {
+  async end(): Promise<FeedPosition> {
     return { ...this.position, sequence: this.hints.at(-1)?.sequence ?? 0 };
   }
 
-  async after(from: Position, count: number): Promise<ChangesPage | undefined> {
+  async after(from: FeedPosition, count: number): Promise<ChangesPage | undefined> {
     await new Promise((resolve) => setTimeout(resolve, 1));
     if (from.generation !== this.position.generation || from.run !== this.position.run) return undefined;
     const hints = this.hints.filter(({ sequence }) => sequence > from.sequence).slice(0, count);
@@ -74,7 +74,7 @@ async function said(
   chains: Chains,
   log: Log,
   add: (log: Log) => void,
-  from?: Position,
+  from?: FeedPosition,
 ): Promise<{ events: WatchEvent[]; texts: string[]; problems: unknown[] }> {
   const problems: unknown[] = [];
   const feed = new Feed({ followChanges: () => log, onMissing: () => undefined }, (error) => problems.push(error));
@@ -134,7 +134,7 @@ test("I8: a hint that the volume does not confirm is not reported", async (t) =>
 test("a watch continues after its token, but a token of another log, or one that is too old, gets a gap", async (t) => {
   const log = (): Log => Object.assign(new Log(), { hints: [hint(7, 1), hint(8, 2), hint(9, 3)] });
   const nothing = (): void => undefined;
-  const from = (sequence: number, other = {}): Position => ({ ...LOG, sequence, ...other });
+  const from = (sequence: number, other = {}): FeedPosition => ({ ...LOG, sequence, ...other });
   assert.deepEqual((await said(t, history(3), log(), nothing, from(7))).texts, ["r2", "r3"]);
   assert.deepEqual((await said(t, history(3), log(), nothing, from(9))).texts, []);
   assert.deepEqual((await said(t, history(3), log(), nothing, from(6))).texts, ["r1", "r2", "r3"]);
@@ -173,8 +173,8 @@ test("the queue for a slow watcher is bounded, and one gap stands for everything
 });
 
 test("a watch covers its path and the direct entries, or everything below", () => {
-  const scope = (path: string, recursive: boolean): Scope => ({ path: path as FilePath, recursive });
-  const covered = (where: Scope, ...paths: string[]) => paths.map((path) => covers(where, path as FilePath));
+  const scope = (path: string, recursive: boolean): WatchScope => ({ path: path as FilePath, recursive });
+  const covered = (where: WatchScope, ...paths: string[]) => paths.map((path) => covers(where, path as FilePath));
   assert.deepEqual(covered(scope("", false), "a", "a/b"), [true, false]);
   assert.deepEqual(covered(scope("", true), "a", "a/b/c"), [true, true]);
   assert.deepEqual(covered(scope("a", false), "a", "a/b", "a/b/c", "ab", "b"), [true, true, false, false, false]);

@@ -12,8 +12,8 @@ import type { Journals } from "../../../services/storage/journal/journals.js";
 import { NOTHING_PACKED } from "../../../services/storage/journal/packed.js";
 import type { Checkpoint } from "../../../services/storage/journal/record.js";
 import type { Baton, Batons } from "../../../services/storage/protocol/batons.js";
-import type { History as Decided, Recorded } from "../../../services/storage/recovery/history.js";
-import { type Extent, Past } from "../../../services/storage/recovery/past.js";
+import type { CommitHistory, Recorded } from "../../../services/storage/recovery/history.js";
+import { Past, type ReadExtent } from "../../../services/storage/recovery/past.js";
 
 export const PATHS = ["p", "q", "r"] as FilePath[];
 export const INCARNATIONS = [
@@ -177,7 +177,7 @@ export class Remains {
     readonly batons: Map<PathHash, Baton>,
   ) {}
 
-  read(extent: Extent): Promise<Past> {
+  read(extent: ReadExtent): Promise<Past> {
     const journals = {
       packed: NOTHING_PACKED,
       incarnations: async () => this.lives.filter(({ journal }) => journal.length > 0).map(({ id }) => id),
@@ -205,7 +205,7 @@ export class Remains {
   }
 
   /** What a killed replay leaves: its aborts, and each baton either untouched, taken for the repair, or repaired. */
-  repairPartly({ paths, leftOut }: Decided, choose: () => number): Remains {
+  repairPartly({ paths, leftOut }: CommitHistory, choose: () => number): Remains {
     const journal = leftOut.map((operation): Entry => ({ type: "abort", operation }));
     const replayer = {
       id: REPLAYER,

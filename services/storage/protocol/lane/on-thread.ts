@@ -1,7 +1,7 @@
 /** The lane's end on the volume's thread. `thread-lane.ts` is the other one. */
 import { workerData } from "node:worker_threads";
-import { releaseNow } from "../../../volume/now.js";
 import { packInspected, packStat } from "../../../volume/stat.js";
+import { releaseSync } from "../../../volume/sync-calls.js";
 import { SyncDisk, SyncFile, SyncLive } from "../../../volume/sync-disk.js";
 import { DurabilityError } from "../../../volume/volume.js";
 import { enter } from "./enter.js";
@@ -52,7 +52,7 @@ export const JOBS = {
     using disk = new SyncDisk(root, control);
     let { reached, stats, error } = await publish(disk, { ...sent, files, target });
     if (reached === "finished") {
-      if (target.by !== "directory") releaseNow(target.live.directory);
+      if (target.by !== "directory") releaseSync(target.live.directory);
       for (const file of files)
         try {
           file.close();

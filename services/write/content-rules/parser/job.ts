@@ -2,7 +2,7 @@ import type { Violation } from "../../../errors/index.js";
 import type { SchemaFile, Syntax } from "../rule.js";
 
 /** What a replica asks of a parser process. */
-export type Job =
+export type ParseJob =
   | { readonly kind: "compile"; readonly files: readonly SchemaFile[] }
   | { readonly kind: "detect"; readonly head: Uint8Array }
   | {
@@ -16,7 +16,7 @@ export type Job =
     };
 
 /** The answer to a job; empty when there is nothing to object to. */
-export interface Answer {
+export interface ParseResult {
   /** Why the schema does not compile. */
   readonly problem?: string;
   /** A file that the schema refers to, and the URI of the schema itself. */

@@ -4,7 +4,7 @@ import { fileTypeFromBuffer } from "file-type";
 import { LRUCache } from "lru-cache";
 import type { Violation } from "../../../errors/index.js";
 import type { Syntax } from "../rule.js";
-import type { Answer, Job } from "./job.js";
+import type { ParseJob, ParseResult } from "./job.js";
 import { MalformedError } from "./parsed.js";
 import { SYNTAXES } from "./syntaxes.js";
 import { Validator } from "./validator.js";
@@ -17,7 +17,7 @@ const validators = new LRUCache<string, Validator>({ max: SCHEMAS_MAX });
 const timed = new Script("work()");
 const context = createContext();
 
-async function answer(job: Job): Promise<Answer> {
+async function answer(job: ParseJob): Promise<ParseResult> {
   if (job.kind === "compile") return Validator.examine(job.files);
   // The library throws for some damaged archives.
   if (job.kind === "detect") return { type: (await fileTypeFromBuffer(job.head).catch(() => undefined))?.mime };
@@ -61,6 +61,6 @@ function shown(text: string): string {
   return short.replace(/[\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}]/gu, (each) => `\\u{${each.codePointAt(0)?.toString(16)}}`);
 }
 
-process.on("message", async (job: Job) => process.send?.(await answer(job)));
+process.on("message", async (job: ParseJob) => process.send?.(await answer(job)));
 // Terminals and systemd signal all processes of a replica, which still needs this one while it drains.
 for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => undefined);

@@ -1,4 +1,4 @@
-export interface Place {
+export interface TextPosition {
   readonly line: number;
   readonly column?: number;
 }
@@ -8,20 +8,20 @@ export interface Parsed {
   /** Its data in the types of JSON. */
   value(): unknown;
   /** Where the value with these keys and indexes is written, or the nearest one above it. */
-  placeOf(keys: readonly string[]): Place | undefined;
+  placeOf(keys: readonly string[]): TextPosition | undefined;
 }
 
 /** A text is not well-formed. */
 export class MalformedError extends Error {
   constructor(
     problem: string,
-    readonly place: Place,
+    readonly place: TextPosition,
   ) {
     super(problem);
   }
 }
 
-export function placeAt(text: string, offset: number): Place {
+export function placeAt(text: string, offset: number): TextPosition {
   let [line, start] = [1, 0];
   for (const { 0: end, index } of text.slice(0, offset).matchAll(/\r\n?|\n/g))
     [line, start] = [line + 1, index + end.length];

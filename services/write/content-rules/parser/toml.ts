@@ -1,5 +1,5 @@
 import { parse, TomlError } from "smol-toml";
-import { MalformedError, type Parsed, type Place } from "./parsed.js";
+import { MalformedError, type Parsed, type TextPosition } from "./parsed.js";
 
 /** How much text the search for a line may parse. After that, the error names the value alone. */
 const SEARCH_CHARS_MAX = 32 * 1024 * 1024;
@@ -29,7 +29,7 @@ function asJson(value: unknown): unknown {
 }
 
 /** The library keeps no places. So this searches for the longest beginning of the text that lacks the value. */
-function placeOf(text: string, keys: readonly string[]): Place | undefined {
+function placeOf(text: string, keys: readonly string[]): TextPosition | undefined {
   const lines = text.split(/(?<=\n)/);
   let leftChars = SEARCH_CHARS_MAX;
   let lacking = 0;

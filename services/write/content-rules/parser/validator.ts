@@ -4,7 +4,7 @@ import { Ajv2020 } from "ajv/dist/2020.js";
 import formats from "ajv-formats";
 import type { Violation } from "../../../errors/index.js";
 import type { SchemaFile } from "../rule.js";
-import type { Answer } from "./job.js";
+import type { ParseResult } from "./job.js";
 import { MalformedError, type Parsed } from "./parsed.js";
 import { SYNTAXES } from "./syntaxes.js";
 
@@ -57,7 +57,7 @@ export class Validator {
   }
 
   /** Says why the files do not compile, if they do not. */
-  static examine(files: readonly SchemaFile[]): Answer {
+  static examine(files: readonly SchemaFile[]): ParseResult {
     try {
       new Validator(files);
       return {};

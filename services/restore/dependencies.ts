@@ -17,7 +17,7 @@ import type { JobStore } from "./job-store.js";
 import type { ManagedPaths } from "./managed-paths.js";
 
 /** What jobs work with. */
-export interface Means {
+export interface RestoreDependencies {
   readonly volume: Volume;
   readonly incarnation: Incarnation;
   readonly jobs: JobStore;

@@ -1,12 +1,12 @@
 import { LRUCache } from "lru-cache";
 import type { OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
-import type { Entry, Owner } from "./entry.js";
+import type { LockEntry, Owner } from "./entry.js";
 import { GrantedLease } from "./granted-lease.js";
 import { LentLease } from "./lent-lease.js";
 import type { Quorum } from "./quorum.js";
 
-export interface VolumeLeaseLimits {
+export interface KeptTreeLimits {
   /** Its term: how long others wait when its holder dies. Never longer than `leaseMs`; 0 disables the lease. */
   readonly volumeLeaseMs: number;
   /** The pause between two attempts. It doubles when the lease was refused, or soon wanted by another replica. */
@@ -36,11 +36,11 @@ const LAST = 1 / 10;
  *   A change that still runs gets a lease on its own path (`detach`), so that other replicas need not wait for it.
  * - lost: the term ran out. All loans end at once.
  *
- * This replica's leases on single paths do not conflict with it (`areKin`): `PathQueues` orders the changes of a path.
+ * This replica's leases on single paths do not conflict with it (`areCompatible`): `PathQueues` orders the changes of a path.
  */
-export class VolumeLease {
+export class KeptTreeLease {
   private held: GrantedLease | undefined;
-  private asking: Entry | undefined;
+  private asking: LockEntry | undefined;
   private taking: Promise<void> | undefined;
   private grantedMs = 0;
   private readonly loans = new Set<LentLease>();
@@ -60,9 +60,9 @@ export class VolumeLease {
   constructor(
     readonly tree: FilePath | "",
     private readonly quorum: Quorum,
-    private readonly limits: VolumeLeaseLimits,
+    private readonly limits: KeptTreeLimits,
     /** Makes the entry for the whole tree or, with `lent`, for a path whose loan gets a lease of its own. */
-    private readonly newEntry: (lent?: { readonly path: FilePath; readonly owner: Owner }) => Entry,
+    private readonly newEntry: (lent?: { readonly path: FilePath; readonly owner: Owner }) => LockEntry,
     /** Called for each loan that ended early, with the lease. */
     private readonly onLost: (loan: LentLease) => void,
     /** Called when lending stops. */

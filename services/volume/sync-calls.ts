@@ -3,7 +3,7 @@ import { hash } from "node:crypto";
 import fs from "node:fs";
 import type { Filling } from "./calls.js";
 import { dataIn } from "./holes.js";
-import { beginWriteBackNow, OPEN_PLAIN, openBeneathNow, readXattrsNow } from "./native.js";
+import { beginWriteBackSync, OPEN_PLAIN, openBeneathSync, readXattrsSync } from "./native.js";
 import { NOTHING, some } from "./pool.js";
 import { ACL, toRights } from "./rights.js";
 import { toStat } from "./stat.js";
@@ -19,13 +19,13 @@ export function unlessCode<T>(codes: readonly string[], call: () => T): T | unde
   }
 }
 
-export const statNow = (fd: number): Stat => toStat(fs.fstatSync(fd, { bigint: true }));
+export const statOfSync = (fd: number): Stat => toStat(fs.fstatSync(fd, { bigint: true }));
 
-export const lookNow = (at: string): fs.BigIntStats | undefined =>
+export const lookSync = (at: string): fs.BigIntStats | undefined =>
   unlessCode(NOTHING, () => fs.lstatSync(at, { bigint: true, throwIfNoEntry: false }));
 
 /** As `release`. */
-export function releaseNow(fd: number): void {
+export function releaseSync(fd: number): void {
   try {
     fs.closeSync(fd);
   } catch {
@@ -34,7 +34,7 @@ export function releaseNow(fd: number): void {
 }
 
 /** Opens a plain file; undefined for anything else, and if it cannot be opened. */
-export function plainNow(path: string): { readonly fd: number; readonly stat: Stat } | undefined {
+export function openPlainSync(path: string): { readonly fd: number; readonly stat: Stat } | undefined {
   let fd: number;
   try {
     fd = fs.openSync(path, OPEN_PLAIN);
@@ -45,14 +45,14 @@ export function plainNow(path: string): { readonly fd: number; readonly stat: St
     const stat = toStat(fs.fstatSync(fd, { bigint: true }));
     if (stat.type === "file") return { fd, stat };
   } catch (error) {
-    releaseNow(fd);
+    releaseSync(fd);
     throw error;
   }
-  releaseNow(fd);
+  releaseSync(fd);
   return undefined;
 }
 
-export function readNow(
+export function readAtSync(
   fd: number,
   sizeBytes: number,
   position: number,
@@ -67,21 +67,21 @@ export function readNow(
 /** The buffer that `inspect` reads into. Its bytes never leave this thread. */
 let inspected = Buffer.alloc(0);
 
-export function inspectNow(fd: number, sizeBytes: number): Inspected {
+export function inspectSync(fd: number, sizeBytes: number): Inspected {
   if (inspected.length < sizeBytes) inspected = Buffer.allocUnsafeSlow(sizeBytes);
-  const sha256 = hash("sha256", readNow(fd, sizeBytes, 0, inspected), "binary");
+  const sha256 = hash("sha256", readAtSync(fd, sizeBytes, 0, inspected), "binary");
   // By way of a string, which spares the digest an allocation of its own.
-  return { stat: statNow(fd), sha256: Buffer.from(sha256, "latin1") };
+  return { stat: statOfSync(fd), sha256: Buffer.from(sha256, "latin1") };
 }
 
 /** As `give`. */
-function giveNow(fd: number, uid: number, gid: number): void {
+function giveSync(fd: number, uid: number, gid: number): void {
   const isGiven = unlessCode(["EPERM"], () => fs.fchownSync(fd, uid, gid) ?? true);
   if (!isGiven) unlessCode(["EPERM"], () => fs.fchownSync(fd, -1, gid));
 }
 
 /** Writes the content of an empty file. Blocks of zeros become holes. */
-export function writeNow(fd: number, bytes: Uint8Array): void {
+export function writeContentSync(fd: number, bytes: Uint8Array): void {
   let end = 0;
   for (const [from, to] of dataIn(bytes, 0))
     for (end = from; end < to; ) end += some(fs.writeSync(fd, bytes, end, to - end, end));
@@ -89,29 +89,29 @@ export function writeNow(fd: number, bytes: Uint8Array): void {
 }
 
 /** `Calls.fill`. */
-export function fillNow(fd: number, { bytes, mode, seconds, owner }: Filling): Inspected {
-  writeNow(fd, bytes);
-  beginWriteBackNow(fd);
+export function fillSync(fd: number, { bytes, mode, seconds, owner }: Filling): Inspected {
+  writeContentSync(fd, bytes);
+  beginWriteBackSync(fd);
   fs.futimesSync(fd, seconds, seconds);
-  const found = inspectNow(fd, bytes.length);
+  const found = inspectSync(fd, bytes.length);
   const isGiven = owner !== undefined && (owner.uid !== found.stat.owner.uid || owner.gid !== found.stat.owner.gid);
   if (found.stat.mode === mode && !isGiven) return found;
   fs.fchmodSync(fd, mode);
-  if (isGiven) giveNow(fd, owner.uid, owner.gid);
-  return { ...found, stat: statNow(fd) };
+  if (isGiven) giveSync(fd, owner.uid, owner.gid);
+  return { ...found, stat: statOfSync(fd) };
 }
 
-export function rightsNow(root: number, path: string) {
-  const directory = openBeneathNow(root, path);
+export function rightsSync(root: number, path: string) {
+  const directory = openBeneathSync(root, path);
   if (directory === undefined) return undefined;
   try {
-    return rightsOfOpenNow(directory);
+    return rightsOfOpenSync(directory);
   } finally {
-    releaseNow(directory);
+    releaseSync(directory);
   }
 }
 
-export function rightsOfOpenNow(directory: number) {
-  const acls = readXattrsNow(directory, ACL, XATTR_BYTES_MAX);
+export function rightsOfOpenSync(directory: number) {
+  const acls = readXattrsSync(directory, ACL, XATTR_BYTES_MAX);
   return acls && toRights(fs.fstatSync(directory), acls);
 }

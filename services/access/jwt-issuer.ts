@@ -11,7 +11,7 @@ const COOLDOWN_MS = 30_000;
 const RETRY_MS = 1_000;
 
 /** A caller, and until when its token names it. */
-export interface Named {
+export interface VerifiedToken {
   readonly caller: Caller;
   readonly untilMs: number;
 }
@@ -24,7 +24,7 @@ export class Issuer {
   ) {}
 
   /** Throws UnauthenticatedError for a token that names no caller, and CredentialsUncheckedError without the keys. */
-  async callerOf(token: string): Promise<Named> {
+  async callerOf(token: string): Promise<VerifiedToken> {
     const { name, issuer, audience, algorithms, groupsClaim } = this.entry;
     const options = { issuer, audience, algorithms, requiredClaims: ["exp", "sub"], clockTolerance: CLOCK_S };
     const { payload } = await jwtVerify(token, this.keys, options).catch((error: unknown) => {
