@@ -30,7 +30,7 @@ export interface Terms {
 
 const NEVER = new AbortController().signal;
 const WAIT_MS = 60_000;
-/** The defaults of services/config/config.ts. */
+/** The defaults of services/config/locks.ts. */
 const DEFAULTS = {
   commandTimeoutMs: 1_000,
   wakeUpMsMax: 200,

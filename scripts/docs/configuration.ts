@@ -6,18 +6,21 @@ import type { Page } from "./page.js";
 /** The sections of the page. Each begins with the given setting, in the order of the schema. */
 const SECTIONS: Readonly<Record<string, string>> = {
   listen: "Addresses and callers",
-  contentRulesFile: "Content rules",
   audit: "Audit trail",
   callerCallsPerSecondMax: "Limits for each caller",
   volumeName: "The volume",
   redisUrls: "Redis servers",
   inlineBytesMax: "Contents and calls",
+  contentRulesFile: "Content rules",
+  compactMs: "Compaction and packs",
+  verifyMs: "Verification",
   leaseMs: "Leases and locks",
-  redisTimeoutMs: "Redis",
+  redisTimeoutMs: "Redis and the index",
   changesKeptMax: "Watches",
   segmentBytesMax: "Journal, checkpoints and recovery",
   heartbeatMs: "Replicas",
-  incidentsMax: "Incidents, listings and restores",
+  incidentsMax: "Incidents, the report and the webhook",
+  restoresMax: "Restores",
 };
 
 const INTRODUCTION = `# Configuration

@@ -1,7 +1,5 @@
 /** The settings for rules about what files may hold. */
-import { file, number } from "./fields.js";
-
-const MiB = 1024 * 1024;
+import { file, MiB, number } from "./fields.js";
 
 export const contentSettings = {
   contentRulesFile: file(

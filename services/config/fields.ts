@@ -2,6 +2,9 @@
 import { z } from "zod";
 import { toWholeNumber } from "./value.js";
 
+export const KiB = 1024;
+export const MiB = 1024 * KiB;
+
 export const number = (value: number, min: number, max: number, reason: string) =>
   z.preprocess(toWholeNumber, z.number().int().min(min).max(max)).default(value).describe(reason);
 

@@ -1,7 +1,6 @@
 /** The settings of compaction. Retention policies are kept on the volume, so that all replicas apply the same. */
-import { file, number } from "./fields.js";
+import { file, MiB, number } from "./fields.js";
 
-const MiB = 1024 * 1024;
 const HOUR_MS = 3_600_000;
 
 export const historySettings = {

@@ -1,8 +1,20 @@
-/** The settings for the report and the webhook. */
+/** The settings for incidents, the report and the webhook. */
 import { z } from "zod";
 import { file, number } from "./fields.js";
 
 export const monitoringSettings = {
+  incidentsMax: number(
+    1_000,
+    10,
+    100_000,
+    "How many incidents the volume keeps, one file each. The oldest are removed. A listing holds all of them in memory.",
+  ),
+  incidentsPerMinuteMax: number(
+    10,
+    1,
+    1_000,
+    "How many incidents of one kind a replica records per minute. Further ones are only counted, so that a flood does not fill the disk.",
+  ),
   reportMs: number(
     5_000,
     100,

@@ -1,7 +1,6 @@
 /** The settings of the verification of the store. */
-import { number } from "./fields.js";
+import { MiB, number } from "./fields.js";
 
-const MiB = 1024 * 1024;
 const DAY_MS = 24 * 3_600_000;
 
 export const verifySettings = {

@@ -1,7 +1,6 @@
 import type { Logger } from "pino";
 import type { Audit } from "../monitoring/audit/audit.js";
-
-type Repeat = (what: string, signal: AbortSignal, work: () => Promise<void>, everyMs?: number) => void;
+import type { Loops } from "./loops.js";
 
 /** Begins this replica's chain, then seals, completes and shortens the audit trail until `signal` is aborted. */
 export async function tendAudit(
@@ -9,7 +8,7 @@ export async function tendAudit(
   config: { readonly auditSealMs: number },
   log: Logger,
   signal: AbortSignal,
-  repeat: Repeat,
+  loops: Loops,
 ): Promise<void> {
   if (!trail) return;
   const complete = async (): Promise<void> => {
@@ -22,8 +21,8 @@ export async function tendAudit(
     const { segments, isEarly } = await trail.retain();
     if (isEarly) log.warn({ segments }, "auditBytesMax removed audit entries that are younger than auditKeepMs");
   };
-  repeat("completion of the audit trail", signal, complete);
-  repeat("sealing of the audit trail", signal, seal, config.auditSealMs);
+  loops.repeat("completion of the audit trail", signal, complete);
+  loops.repeat("sealing of the audit trail", signal, seal, config.auditSealMs);
   // Changes are refused until the chain is on the volume. If that fails, reads are served all the same.
   if (!signal.aborted) await sealed.promise;
 }

@@ -15,6 +15,8 @@ import { UnfinishedReplayError } from "../storage/recovery/unfinished.js";
 import { pulse } from "../volume/pulse.js";
 import { assemble, type Components, type ReplicaState } from "./assembly.js";
 import { tendAudit } from "./audit-upkeep.js";
+import { Loops } from "./loops.js";
+import { Upkeep } from "./upkeep.js";
 import { within } from "./within.js";
 
 const DRAIN_STEP_MS = 10;
@@ -55,7 +57,6 @@ export class Replica implements ReplicaState {
   private readonly stopping = new AbortController();
   /** Aborted when no change is under way. The heartbeat goes on until then, or others would stop the changes. */
   private readonly closing = new AbortController();
-  private readonly loops: Promise<void>[] = [];
   private beats = 0;
   private isConnected = false;
   private serving = false;
@@ -68,6 +69,7 @@ export class Replica implements ReplicaState {
   /** When the time for draining is over, by the monotonic clock. */
   private drainedByMs = 0;
   private components!: Components;
+  private loops!: Loops;
 
   private constructor(
     private readonly config: Config,
@@ -85,6 +87,7 @@ export class Replica implements ReplicaState {
   ): Promise<Replica> {
     const replica = new Replica(config, log, leave, onDrained);
     replica.components = await assemble(config, log, replica);
+    replica.loops = new Loops(log, replica.components.notices, config.heartbeatMs);
     return replica;
   }
 
@@ -109,11 +112,16 @@ export class Replica implements ReplicaState {
     const { server, engine } = this.components;
     const { index, leases } = engine;
     // The heartbeat comes first: recovery may take longer than other replicas wait for one.
-    this.repeat("beat", this.closing.signal, () => this.beat());
+    this.loops.repeat("beat", this.closing.signal, () => this.beat());
     // Listens before it recovers, which may take long. So health and refused calls tell the reason meanwhile.
     const addresses = await server.listen(this.config.listen);
     if (this.config.healthListen !== undefined) await server.listenForHealth(this.config.healthListen);
-    this.repeat("reading the files of settings", this.closing.signal, () => this.components.files.look(), FILES_MS);
+    this.loops.repeat(
+      "reading the files of settings",
+      this.closing.signal,
+      () => this.components.files.look(),
+      FILES_MS,
+    );
     this.components.monitoring.start();
     // Recovery does not wait for Redis: it needs only the volume, and other programs read these files already.
     await this.replay();
@@ -126,8 +134,8 @@ export class Replica implements ReplicaState {
       const ended = await deadlocks.look(this.closing.signal);
       if (ended > 0) this.log.info({ ended }, "broke deadlocks by ending waits");
     };
-    this.repeat("the search for deadlocks", this.closing.signal, look, this.config.deadlockLookMs);
-    if (this.unfinished) this.loops.push(this.takePartLater());
+    this.loops.repeat("the search for deadlocks", this.closing.signal, look, this.config.deadlockLookMs);
+    if (this.unfinished) this.loops.add(this.takePartLater());
     else await this.takePart();
     this.recovered = true;
     setInterval(() => this.lookAtVolume(), this.config.volumeSilentMs / LOOKS).unref();
@@ -157,24 +165,16 @@ export class Replica implements ReplicaState {
   /** Begins what a replica does beside reads, once the volume is recovered: changes, and care for other replicas. */
   private async takePart(): Promise<void> {
     const { engine } = this.components;
-    await this.withRetries(() => this.lookAfterOthers());
+    const upkeep = new Upkeep(this.components, this.config, this.log);
+    await this.withRetries(() => upkeep.recoverOthers());
     // Earlier incarnations may have committed changes that they did not send to Redis. The index and watches need them.
     await this.withRetries(() => engine.tails.indexAll());
-    await tendAudit(this.components.audit, this.config, this.log, this.draining.signal, this.repeat.bind(this));
+    await tendAudit(this.components.audit, this.config, this.log, this.draining.signal, this.loops);
     engine.checkpointer.start();
     this.takesChanges = true;
-    this.loops.push(engine.history.run(this.draining.signal));
-    this.repeat("the check of Redis' settings", this.closing.signal, () => this.components.redis.look());
-    this.repeat("recovery", this.draining.signal, () => this.lookAfterOthers());
-    this.repeat("repair of the index", this.draining.signal, () => this.lookAfterIndex());
-    this.repeat("the takeover of restores", this.draining.signal, () => this.components.restores.look());
-    this.repeat("cleaning of archives", this.draining.signal, () =>
-      this.components.imports.clean(this.components.restores),
-    );
-    this.repeat("cleaning of uploads", this.draining.signal, () => this.cleanUploads(), this.config.uploadCleanMs);
-    const { verifier } = this.components;
-    this.repeat("verification", this.draining.signal, () => verifier.runIfDue(this.draining.signal), verifier.lookMs);
-    this.repeat("cleaning of locks", this.draining.signal, () => this.cleanLocks(), this.config.lockCleanMs);
+    this.loops.add(engine.history.run(this.draining.signal));
+    this.loops.repeat("the check of Redis' settings", this.closing.signal, () => this.components.redis.look());
+    upkeep.start(this.loops, this.draining.signal);
   }
 
   /** Serves reads alone until the replay ends, then takes part. */
@@ -246,31 +246,6 @@ export class Replica implements ReplicaState {
     this.components.notices.indexAnswers();
   }
 
-  private async lookAfterOthers(): Promise<void> {
-    const { index, rebuild, survivor } = this.components.engine;
-    await index.noteOlder(await survivor.others());
-    const rebuilt = await rebuild.runIfMissing();
-    if (rebuilt) this.components.notices.rebuilt(rebuilt);
-    const ended = await survivor.look();
-    if (ended.length === 0) return;
-    this.log.info({ incarnations: ended }, "ended dead incarnations");
-  }
-
-  private async lookAfterIndex(): Promise<void> {
-    const records = await this.components.engine.repair.look();
-    if (records > 0) this.log.warn({ records }, "Redis had lost recent changes; they are indexed again");
-  }
-
-  private async cleanUploads(): Promise<void> {
-    const removed = await this.components.engine.uploads.clean();
-    if (removed > 0) this.log.info({ removed }, "removed unfinished uploads that were not resumed in time");
-  }
-
-  private async cleanLocks(): Promise<void> {
-    const removed = await this.components.engine.clientLocks.clean();
-    if (removed > 0) this.log.info({ removed }, "removed the files of expired locks");
-  }
-
   /**
    * Refuses calls while the volume does not answer, and answers those that wait for it. Their threads hang, but the
    * event loop does not, so health checks go on (I14).
@@ -289,25 +264,6 @@ export class Replica implements ReplicaState {
       notices.volumeAnswers();
     }
     server.setServing(this.serving && !isSilent);
-  }
-
-  /** Does `work` every `everyMs` until `signal` is aborted. */
-  private repeat(
-    what: string,
-    signal: AbortSignal,
-    work: () => Promise<void>,
-    everyMs = this.config.heartbeatMs,
-  ): void {
-    const loop = async (): Promise<void> => {
-      while (!signal.aborted) {
-        await work().catch((error: unknown) => {
-          this.components.notices.failed(error);
-          this.log.warn({ error: String(error) }, `${what} failed; it is tried again`);
-        });
-        await sleep(everyMs, undefined, { signal, ref: false }).catch(() => undefined);
-      }
-    };
-    this.loops.push(loop().catch((error: unknown) => this.log.error({ err: error }, what)));
   }
 
   onDrain(reason: string): void {
@@ -366,7 +322,7 @@ export class Replica implements ReplicaState {
     await this.components.engine.batons.kept.passAllOn();
     await announcer.drained(limit);
     this.closing.abort();
-    await Promise.all(this.loops);
+    await this.loops.ended();
     notices.incidents.closeAll();
     await notices.incidents.written();
     if (pipeline.size > 0) throw new Error(`${pipeline.size} changes have not ended`);

@@ -11,17 +11,18 @@ import { dryRun } from "./dry-run.js";
 import { failed, type OnDurabilityError, PosixHandle, release } from "./handle.js";
 import { HeldName } from "./held-name.js";
 import { judge, type VolumeKind } from "./kind.js";
-import { LiveDirectories, OPEN_DIRECTORY } from "./live-directories.js";
+import { LiveDirectories } from "./live-directories.js";
 import { type LiveEntry, readEntries } from "./live-entries.js";
-import { CREATE, O_PATH, OPEN_PLAIN, syncFileSystem } from "./native.js";
-import { copyFile, fsync, NOTHING, pool, statfs } from "./pool.js";
-import { handNothingOn, readAcl, setRights } from "./rights.js";
+import { CREATE, syncFileSystem } from "./native.js";
+import { openPlainFd } from "./plain-file.js";
+import { copyFile, fsync, NOTHING } from "./pool.js";
+import { readAcl, setRights } from "./rights.js";
+import { CONTROL, openRoot } from "./root.js";
 import { NFS, withoutSillyRenames } from "./silly-renames.js";
 import { secondsOf } from "./stat.js";
-import { isStale, steady } from "./steady.js";
+import { steady } from "./steady.js";
 import { inOrder, thread, threadVolumes } from "./thread.js";
 import {
-  codeOf,
   type Ended,
   type Examined,
   type Glance,
@@ -32,27 +33,17 @@ import {
   oneByOne,
   type Stat,
   type Surveyed,
-  succeeded,
   unless,
   type Volume,
-  VolumeRefusedError,
   XATTR_BYTES_MAX,
   type Xattrs,
 } from "./volume.js";
 import { xattrBytes, xattrsAt } from "./xattrs.js";
 
-const CONTROL = ".safefile";
 /** Entries of the root that are no files of users: Safefile's own, and what ext4 makes in the root of a file system. */
 const NOT_LIVE = new Set([CONTROL, "lost+found"]);
-const OPEN_ATTEMPTS_MAX = 5;
 /** The most that `readSmall` reads. */
 const SMALL_BYTES_MAX = 64 * 1024;
-/** What is wrong with a directory that cannot be opened as a volume, and what to do about it. */
-const PROBLEMS: Readonly<Record<string, string>> = {
-  ENOENT: "does not exist; create the directory, or mount it",
-  ENOTDIR: "is not a directory",
-  EACCES: "or its .safefile may not be read and written by the user that runs this process; make that user their owner",
-};
 
 /** A volume on a directory tree of the real file system. */
 export class PosixVolume implements Volume {
@@ -75,41 +66,13 @@ export class PosixVolume implements Volume {
     this.directories = new LiveDirectories(calls, root);
   }
 
-  /**
-   * Opens `directory` as a volume, and makes `.safefile/` on first use. Throws VolumeRefusedError for a directory that
-   * is missing or that this process may not use, and for a file system that ignores case: there one file could have two
-   * batons, and `.safefile` another name (I12, I13).
-   */
+  /** Opens `directory` as a volume. See `openRoot` for what it refuses. */
   static async open(
     directory: string,
     kind: "auto" | VolumeKind,
     onDurabilityError: OnDurabilityError,
   ): Promise<PosixVolume> {
-    try {
-      return await PosixVolume.tryOpen(directory, kind, onDurabilityError);
-    } catch (error) {
-      const problem = PROBLEMS[codeOf(error) ?? ""];
-      throw problem === undefined ? error : new VolumeRefusedError(`${directory} ${problem}`, { cause: error });
-    }
-  }
-
-  private static async tryOpen(
-    directory: string,
-    kind: "auto" | VolumeKind,
-    onDurabilityError: OnDurabilityError,
-  ): Promise<PosixVolume> {
-    const root = await pool.open(directory, O_PATH | constants.O_DIRECTORY);
-    const at = `/proc/self/fd/${root}`;
-    await succeeded(pool.mkdir(`${at}/${CONTROL}`, 0o700), ["EEXIST"]);
-    const control = await pool.open(`${at}/${CONTROL}`, OPEN_DIRECTORY);
-    for (const name of ["", "staging", "uploads"])
-      await unless(["ENOENT"], handNothingOn(`/proc/self/fd/${control}/${name}`));
-    if ((await unless(["ENOENT"], pool.lstat(`${at}/${CONTROL.toUpperCase()}`))) !== undefined)
-      throw new VolumeRefusedError(
-        `${directory} is on a file system that ignores upper and lower case in names; use a case-sensitive one`,
-      );
-    const synced = await pool.open(`${at}/${CONTROL}`, constants.O_RDONLY | constants.O_DIRECTORY);
-    const { type } = await statfs(at);
+    const { root, control, synced, type } = await openRoot(directory);
     const judged = judge(kind, type);
     // This id changes with every start of the kernel.
     const bootId = readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
@@ -241,33 +204,13 @@ export class PosixVolume implements Volume {
     if (!this.caches) return this.openRead(name);
     await this.caches.beforeStat(name.at);
     // EINVAL: the file system has no direct reads.
-    const fd = await unless(["EINVAL"], this.openPlainFd(name, constants.O_RDONLY | constants.O_DIRECT));
+    const fd = await unless(["EINVAL"], openPlainFd(this.calls, name, constants.O_RDONLY | constants.O_DIRECT));
     return fd === undefined ? this.openRead(name) : new DirectHandle(this.calls, fd, this.onDurabilityError);
   }
 
   private async openPlain(name: Name, access: number): Promise<Handle> {
-    const fd = await this.openPlainFd(name, access);
+    const fd = await openPlainFd(this.calls, name, access);
     return new PosixHandle(this.calls, fd, this.onDurabilityError, access === constants.O_RDONLY);
-  }
-
-  private async openPlainFd(name: Name, access: number, attempt = 1): Promise<number> {
-    const fd = await this.calls.open(name.at, access | OPEN_PLAIN).catch((error: unknown) => {
-      const code = codeOf(error);
-      if (code === "ELOOP") throw new NotPlainError(name.at, "symlink");
-      if (code === "EISDIR") throw new NotPlainError(name.at, "directory");
-      if (code === "ENXIO") throw new NotPlainError(name.at, "special");
-      throw error;
-    });
-    try {
-      const { type } = await this.calls.fstat(fd);
-      if (type === "file") return fd;
-      throw new NotPlainError(name.at, type === "directory" ? "directory" : "special");
-    } catch (error) {
-      await release(this.calls, fd);
-      // Another host has replaced the file since it was opened.
-      if (isStale(error) && attempt < OPEN_ATTEMPTS_MAX) return await this.openPlainFd(name, access, attempt + 1);
-      throw error;
-    }
   }
 
   async createWith(name: Name, content: string, sync: boolean): Promise<void> {
@@ -346,7 +289,7 @@ export class PosixVolume implements Volume {
   async copyDurably(source: Name, target: Name): Promise<void> {
     // copyFile would follow a symlink, or wait for a FIFO, that another program puts there meanwhile. This descriptor
     // is of a plain file (I12).
-    const from = await this.openPlainFd(source, constants.O_RDONLY);
+    const from = await openPlainFd(this.calls, source, constants.O_RDONLY);
     try {
       const flags = constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE;
       await copyFile(`/proc/self/fd/${from}`, target.at, flags);

@@ -6,7 +6,6 @@ import type { Policies } from "../../access/policy-set.js";
 import {
   CallEndedError,
   DrainingError,
-  LimitExceededError,
   NotImplementedError,
   OutcomeUnknownError,
   OverloadedError,
@@ -14,12 +13,14 @@ import {
   VolumeUnavailableError,
   WatchRenewedError,
 } from "../../errors/index.js";
-import { type Rpc, type RpcSpan, traced } from "../../monitoring/telemetry/rpc.js";
+import { type RpcSpan, traced } from "../../monitoring/telemetry/rpc.js";
 import { toClientError } from "../../storage/protocol/client-error.js";
+import { paced, type Several, sendStream } from "./answer-stream.js";
 import { AuditedCall, type Auditing } from "./audited-call.js";
 import { type Allowance, type CallerLimitSettings, CallerLimits } from "./caller-limits.js";
 import { credentialsOf, peerOf } from "./connection.js";
 import { type Request, Unreadable } from "./definition.js";
+import { Ended } from "./ended.js";
 import { hasManyChanges, isWatch, streamsAnswers, streamsRequests, worksWithoutVolume } from "./method-kind.js";
 import { readable, readableOne } from "./requests.js";
 import { ALL_RIGHTS, CallerRights, type Rights } from "./rights.js";
@@ -47,8 +48,6 @@ export interface CallContext {
   readonly facts: Map<string, string>;
 }
 
-type Sent = (message: object) => Promise<void>;
-
 /** The handlers of a service, by its methods' names. What is missing answers UNIMPLEMENTED. */
 export type Handlers<S extends DescService> = {
   readonly [K in keyof S["method"]]?: Handler<S["method"][K]>;
@@ -61,8 +60,6 @@ type Handler<M extends DescMethod> = M["methodKind"] extends "unary"
     : M["methodKind"] extends "client_streaming"
       ? (requests: AsyncIterable<Request<M>>, context: CallContext) => Promise<Reply<M>>
       : (requests: AsyncIterable<Request<M>>, context: CallContext) => AsyncIterable<Reply<M>>;
-/** A stream of messages; or, as an array, a few that are complete and are sent in one write. */
-export type Several<T> = AsyncIterable<T> | readonly [T, ...T[]];
 type Reply<M extends DescMethod> = MessageInitShape<M["output"]>;
 
 type RequestStream = Wire & grpc.ServerReadableStream<object, object>;
@@ -95,41 +92,25 @@ export interface CallsOutside {
   refusalOf(method: string, request: { readonly path?: string } | undefined): SafeOperationError | undefined;
 }
 
-/** A call that has not been answered yet. */
+/** A call that has not been answered yet. The steps of `Calls.handle` fill in the fields that are not read-only. */
 interface OpenCall {
   readonly method: DescMethod;
-  readonly facts: ReadonlyMap<string, string>;
+  readonly wire: Wire;
+  /** Takes the answer, unless the method streams its answers. */
+  readonly callback: UnaryCallback | undefined;
+  readonly span: RpcSpan;
+  readonly audit: AuditedCall | undefined;
+  readonly facts: Map<string, string>;
   readonly ended: Ended;
   /**
    * Aborted when the replica drains. It ends watches, and streams of requests that still arrive; a change that was
    * received goes on. Undefined for all other calls.
    */
   readonly drained: AbortController | undefined;
-  /** Answers the call now, whatever its handler does later. */
-  readonly fail: (error: unknown) => void;
+  caller: Caller;
+  allowance: Allowance | undefined;
+  rights: Rights;
 }
-
-/** Tells a handler that its call has ended early. The signal is made on demand, since few calls need one. */
-class Ended {
-  private controller: AbortController | undefined;
-  /** Set when the call has ended early. */
-  reason: unknown;
-
-  get signal(): AbortSignal {
-    if (!this.controller) {
-      this.controller = new AbortController();
-      if (this.reason !== undefined) this.controller.abort(this.reason);
-    }
-    return this.controller.signal;
-  }
-
-  abort(reason: unknown): void {
-    this.reason ??= reason;
-    this.controller?.abort(this.reason);
-  }
-}
-
-const isComplete = <T>(messages: Several<T>): messages is readonly [T, ...T[]] => Array.isArray(messages);
 
 /** Runs the handler of each call with a span and a signal for its end, and sends errors as google.rpc.Status. */
 export class Calls {
@@ -173,7 +154,7 @@ export class Calls {
       const operationId = each.facts.get("operation_id") ?? "";
       const ofMany = hasManyChanges(each.method);
       const isOpen = isChange(each) || ofMany;
-      each.fail(isOpen ? new OutcomeUnknownError({ path, operationId }, refusal, ofMany) : refusal);
+      this.fail(each, isOpen ? new OutcomeUnknownError({ path, operationId }, refusal, ofMany) : refusal);
     }
   }
 
@@ -189,182 +170,170 @@ export class Calls {
   }
 
   /** Runs one call of any transport. `callback` takes the answer, unless the method streams its answers. */
-  run(method: DescMethod, handler: AnyHandler | undefined, call: Wire, callback: UnaryCallback | undefined): void {
+  run(method: DescMethod, handler: AnyHandler | undefined, wire: Wire, callback: UnaryCallback | undefined): void {
     const rpc = { service: method.parent.typeName, method: method.name };
-    this.handle(rpc, method, handler, call, callback).catch((error: unknown) => this.outside.error(error, method.name));
-  }
-
-  private async handle(
-    rpc: Rpc,
-    method: DescMethod,
-    handler: AnyHandler | undefined,
-    call: Wire,
-    callback: UnaryCallback | undefined,
-  ): Promise<void> {
-    const ended = new Ended();
-    const drained = streamsRequests(method) || isWatch(method) ? new AbortController() : undefined;
-    const carrier = { get: (key: string) => call.metadata.get(key)[0]?.toString() };
+    const carrier = { get: (key: string) => wire.metadata.get(key)[0]?.toString() };
     this.underWay += 1;
-    await traced(carrier, rpc, async (span) => {
-      const facts = new Map<string, string>();
-      let rights = ALL_RIGHTS;
-      const { auditing } = this.outside;
-      const audit = auditing && new AuditedCall(auditing, method, peerOf(call), span);
-      const fail = (error: unknown): void => {
-        if (!this.open.delete(open)) return;
-        ended.abort(error);
-        const failure = this.fail(error, method, span, facts, call, callback, rights);
-        audit?.failed(failure, facts);
-      };
-      const open: OpenCall = { method, facts, ended, drained, fail };
-      this.open.add(open);
-      // grpc-js emits this at the end of every call, also when it was answered.
-      call.on("cancelled", () => this.open.has(open) && ended.abort(new CallEndedError()));
-      let renewal: NodeJS.Timeout | undefined;
-      let allowance: Allowance | undefined;
-      try {
-        const { callers } = this.outside;
-        const { callerLimits } = this;
-        const host = callerLimits.isSet ? peerOf(call).host : "";
-        const caller = callers ? await callerLimits.identify(callers, credentialsOf(call), host) : NO_NAME;
-        if (audit) audit.identity = caller.identity;
-        const request = streamsRequests(method) || call.request instanceof Unreadable ? undefined : call.request;
-        if (request) audit?.note(request);
-        // The call may have been answered meanwhile. A change that began after that would contradict the answer.
-        if (ended.reason !== undefined) throw ended.reason;
-        if (caller !== NO_NAME || callerLimits.isSet) allowance = callerLimits.admit(caller, host, method, request);
-        if (!handler) throw new NotImplementedError({ what: `${rpc.service}/${rpc.method}` });
-        if (this.underWay > this.limits.callsMax)
-          throw new OverloadedError({ what: "calls under way", limit: this.limits.callsMax });
-        const { policies } = this.outside;
-        if (policies) {
-          rights = new CallerRights(policies, caller, method);
-          if (audit) audit.rights = rights;
-          // Before anything is looked at, so that the answer does not depend on what is there.
-          if (!streamsRequests(method)) rights.admit(readableOne(call.request));
-        }
-        const refusal = this.outside.refusalOf(method.name, call.request);
-        if (refusal) throw refusal;
-        if (!this.outside.volumeAnswers && !worksWithoutVolume(method))
-          throw new VolumeUnavailableError(new Error("the volume has answered no call for volumeSilentMs"));
-        const recorded = audit?.begin();
-        if (recorded) await recorded.then(() => ended.signal.throwIfAborted());
-        if (isWatch(method) && caller !== NO_NAME)
-          renewal = setTimeout(() => {
-            drained?.abort(new WatchRenewedError());
-            ended.abort(drained?.signal.reason);
-          }, this.limits.connectionAgeMsMax);
-        const context: CallContext = {
-          caller,
-          rights,
-          audit,
-          get traceId() {
-            return span.traceId;
-          },
-          spanId: span.spanId,
-          facts,
-          get signal() {
-            return ended.signal;
-          },
-        };
-        const pace = allowance?.pace;
-        const admit = (message: object): Promise<void> | undefined => {
-          // Each of many changes is refused and recorded by itself, by the handler.
-          if (!hasManyChanges(method)) {
-            audit?.note(message);
-            rights.admit(message);
-          }
-          return pace?.(message, AbortSignal.any([ended.signal, (drained ?? ended).signal]));
-        };
-        const isStream = drained && streamsRequests(method);
-        const input = isStream ? readable(call as RequestStream, drained.signal, admit) : readableOne(call.request);
-        const output = handler(input, context);
-        if (streamsAnswers(method)) {
-          const isDownload = !streamsRequests(method) && !isWatch(method);
-          const messages = (await output) as Several<object>;
-          await this.stream(
-            pace && isDownload ? paced(messages, pace, ended.signal) : messages,
-            call,
-            ended,
-            isDownload,
-          );
-          if (isWatch(method)) drained?.signal.throwIfAborted();
-          audit?.succeeded();
-          if (this.open.delete(open)) call.end();
-        } else {
-          const answer = await output;
-          audit?.succeeded(answer);
-          if (this.open.delete(open)) callback?.(null, withoutUnread(answer, rights));
-        }
-      } catch (error) {
-        // A watch that was ended throws an error of its own. Its caller needs the reason, such as that the replica drains.
-        fail(isWatch(method) && drained?.signal.aborted ? drained.signal.reason : error);
-      } finally {
-        clearTimeout(renewal);
-        allowance?.[Symbol.dispose]();
-      }
-    });
-    this.underWay -= 1;
+    traced(carrier, rpc, (span) => this.handle(this.begin(method, wire, callback, span), handler)).then(
+      () => {
+        this.underWay -= 1;
+      },
+      (error: unknown) => {
+        this.underWay -= 1;
+        this.outside.error(error, method.name);
+      },
+    );
   }
 
-  /** Sends the messages of a stream. A download whose caller takes no message for `readIdleMs` is ended. */
-  private async stream(output: Several<object>, call: Wire, ended: Ended, isDownload: boolean): Promise<void> {
-    if (isComplete(output)) {
-      if (ended.reason !== undefined) throw ended.reason;
-      call.write(output);
-      return;
+  /** The life of a call. */
+  private async handle(call: OpenCall, handler: AnyHandler | undefined): Promise<void> {
+    const { method, ended, drained } = call;
+    const { callers } = this.outside;
+    let renewal: NodeJS.Timeout | undefined;
+    try {
+      const host = this.callerLimits.isSet ? peerOf(call.wire).host : "";
+      if (callers) call.caller = await this.callerLimits.identify(callers, credentialsOf(call.wire), host);
+      this.admit(call, host);
+      if (!handler) throw new NotImplementedError({ what: `${method.parent.typeName}/${method.name}` });
+      this.checkLoad();
+      this.authorize(call);
+      this.checkVolume(call);
+      const recorded = call.audit?.begin();
+      if (recorded) await recorded.then(() => ended.signal.throwIfAborted());
+      renewal = this.scheduleRenewal(call);
+      const output = await handler(inputOf(call), contextOf(call));
+      if (streamsAnswers(method)) await this.answerWithStream(call, output as Several<object>);
+      else this.answer(call, output);
+    } catch (error) {
+      // A watch that was ended throws an error of its own. Its caller needs the reason, such as that the replica drains.
+      this.fail(call, isWatch(method) && drained?.signal.aborted ? drained.signal.reason : error);
+    } finally {
+      clearTimeout(renewal);
+      call.allowance?.[Symbol.dispose]();
     }
-    const { signal } = ended;
-    const send: Sent = (message) =>
-      new Promise((resolve, reject) => {
-        if (signal.aborted) reject(signal.reason);
-        else if (call.write(message)) resolve();
-        else {
-          const { readIdleMs } = this.limits;
-          const limit = `${readIdleMs} ms without taking a message`;
-          const stalled = (): void => reject(new LimitExceededError({ field: "stream", limit }));
-          const timer = isDownload ? setTimeout(stalled, readIdleMs) : undefined;
-          const leave = (): void => {
-            clearTimeout(timer);
-            reject(signal.reason);
-          };
-          signal.addEventListener("abort", leave, { once: true });
-          call.once("drain", () => {
-            clearTimeout(timer);
-            signal.removeEventListener("abort", leave);
-            resolve();
-          });
-        }
-      });
-    for await (const message of output) await send(message);
   }
 
-  private fail(
-    error: unknown,
-    method: DescMethod,
-    span: RpcSpan,
-    facts: Map<string, string>,
-    call: Wire,
-    callback: UnaryCallback | undefined,
-    rights: Rights,
-  ): SafeOperationError {
+  private begin(method: DescMethod, wire: Wire, callback: UnaryCallback | undefined, span: RpcSpan): OpenCall {
+    const { auditing } = this.outside;
+    const call: OpenCall = {
+      method,
+      wire,
+      callback,
+      span,
+      audit: auditing && new AuditedCall(auditing, method, peerOf(wire), span),
+      facts: new Map(),
+      ended: new Ended(),
+      drained: streamsRequests(method) || isWatch(method) ? new AbortController() : undefined,
+      caller: NO_NAME,
+      allowance: undefined,
+      rights: ALL_RIGHTS,
+    };
+    this.open.add(call);
+    // grpc-js emits this at the end of every call, also when it was answered.
+    wire.on("cancelled", () => this.open.has(call) && call.ended.abort(new CallEndedError()));
+    return call;
+  }
+
+  /** Notes the caller and its request for the audit trail, and counts the call against the caller's limits. */
+  private admit(call: OpenCall, host: string): void {
+    const { method, wire, audit, caller, ended } = call;
+    if (audit) audit.identity = caller.identity;
+    const request = streamsRequests(method) || wire.request instanceof Unreadable ? undefined : wire.request;
+    if (request) audit?.note(request);
+    // The call may have been answered meanwhile. A change that began after that would contradict the answer.
+    if (ended.reason !== undefined) throw ended.reason;
+    if (caller !== NO_NAME || this.callerLimits.isSet)
+      call.allowance = this.callerLimits.admit(caller, host, method, request);
+  }
+
+  private checkLoad(): void {
+    if (this.underWay > this.limits.callsMax)
+      throw new OverloadedError({ what: "calls under way", limit: this.limits.callsMax });
+  }
+
+  /** Asks the policies before anything is looked at, so that the answer does not depend on what is there. */
+  private authorize(call: OpenCall): void {
+    const { policies } = this.outside;
+    if (!policies) return;
+    call.rights = new CallerRights(policies, call.caller, call.method);
+    if (call.audit) call.audit.rights = call.rights;
+    if (!streamsRequests(call.method)) call.rights.admit(readableOne(call.wire.request));
+  }
+
+  private checkVolume({ method, wire }: OpenCall): void {
+    const refusal = this.outside.refusalOf(method.name, wire.request);
+    if (refusal) throw refusal;
+    if (!this.outside.volumeAnswers && !worksWithoutVolume(method))
+      throw new VolumeUnavailableError(new Error("the volume has answered no call for volumeSilentMs"));
+  }
+
+  /** Ends the watch of a caller with a name after a time, so that its credentials are checked again. */
+  private scheduleRenewal({ method, caller, drained, ended }: OpenCall): NodeJS.Timeout | undefined {
+    if (!isWatch(method) || caller === NO_NAME) return undefined;
+    return setTimeout(() => {
+      drained?.abort(new WatchRenewedError());
+      ended.abort(drained?.signal.reason);
+    }, this.limits.connectionAgeMsMax);
+  }
+
+  private answer(call: OpenCall, message: object): void {
+    call.audit?.succeeded(message);
+    if (this.open.delete(call)) call.callback?.(null, withoutUnread(message, call.rights));
+  }
+
+  private async answerWithStream(call: OpenCall, messages: Several<object>): Promise<void> {
+    const { method, wire, ended } = call;
+    const isDownload = !streamsRequests(method) && !isWatch(method);
+    const pace = isDownload ? call.allowance?.pace : undefined;
+    const idleMs = isDownload ? this.limits.readIdleMs : undefined;
+    await sendStream(pace ? paced(messages, pace, ended.signal) : messages, wire, ended, idleMs);
+    if (isWatch(method)) call.drained?.signal.throwIfAborted();
+    call.audit?.succeeded();
+    if (this.open.delete(call)) wire.end();
+  }
+
+  /** Answers the call with an error now, whatever its handler does later. */
+  private fail(call: OpenCall, error: unknown): void {
+    if (!this.open.delete(call)) return;
+    const { span, facts } = call;
+    call.ended.abort(error);
     // A call that has begun no change has changed nothing, whatever went wrong.
-    const failure = toSafeOperationError(facts.has("operation_id") ? error : toClientError(error));
-    if (failure.reason === "INTERNAL") this.outside.error(error, method.name);
+    const failure = toSafeOperationError(isChange(call) ? error : toClientError(error));
+    if (failure.reason === "INTERNAL") this.outside.error(error, call.method.name);
     this.outside.failed(failure, span.traceId);
     span.fail(failure);
-    const status = toServiceError(shownError(failure, rights), facts.set("trace_id", span.traceId));
-    if (callback) callback(status, null);
-    else call.emit("error", status);
-    return failure;
+    const status = toServiceError(shownError(failure, call.rights), facts.set("trace_id", span.traceId));
+    if (call.callback) call.callback(status, null);
+    else call.wire.emit("error", status);
+    call.audit?.failed(failure, facts);
   }
 }
 
-async function* paced(messages: Several<object>, pace: NonNullable<Allowance["pace"]>, signal: AbortSignal) {
-  for await (const message of messages) {
-    await pace(message, signal);
-    yield message;
-  }
+const contextOf = ({ caller, rights, audit, span, facts, ended }: OpenCall): CallContext => ({
+  caller,
+  rights,
+  audit,
+  get traceId() {
+    return span.traceId;
+  },
+  spanId: span.spanId,
+  facts,
+  get signal() {
+    return ended.signal;
+  },
+});
+
+/** The one request of the call, or its stream of requests. Each message of a stream is admitted as it arrives. */
+function inputOf({ method, wire, audit, rights, allowance, ended, drained }: OpenCall): unknown {
+  if (!drained || !streamsRequests(method)) return readableOne(wire.request);
+  return readable(wire as RequestStream, drained.signal, (message) => {
+    // Each of many changes is refused and recorded by itself, by the handler.
+    if (!hasManyChanges(method)) {
+      audit?.note(message);
+      rights.admit(message);
+    }
+    return allowance?.pace?.(message, AbortSignal.any([ended.signal, drained.signal]));
+  });
 }
 
 /** Whether the call has begun a change: `Mutations` then puts the operation into its facts. */

@@ -1,0 +1,52 @@
+import { LimitExceededError } from "../../errors/index.js";
+import type { Allowance } from "./caller-limits.js";
+import type { Ended } from "./ended.js";
+import type { Wire } from "./wire.js";
+
+/** A stream of messages; or, as an array, a few that are complete and are sent in one write. */
+export type Several<T> = AsyncIterable<T> | readonly [T, ...T[]];
+
+const isComplete = <T>(messages: Several<T>): messages is readonly [T, ...T[]] => Array.isArray(messages);
+
+/** Sends the messages of a stream. A download whose caller takes no message for `idleMs` is ended. */
+export async function sendStream(
+  output: Several<object>,
+  call: Wire,
+  ended: Ended,
+  idleMs: number | undefined,
+): Promise<void> {
+  if (isComplete(output)) {
+    if (ended.reason !== undefined) throw ended.reason;
+    call.write(output);
+    return;
+  }
+  const { signal } = ended;
+  const send = (message: object): Promise<void> =>
+    new Promise((resolve, reject) => {
+      if (signal.aborted) reject(signal.reason);
+      else if (call.write(message)) resolve();
+      else {
+        const limit = `${idleMs} ms without taking a message`;
+        const stalled = (): void => reject(new LimitExceededError({ field: "stream", limit }));
+        const timer = idleMs === undefined ? undefined : setTimeout(stalled, idleMs);
+        const leave = (): void => {
+          clearTimeout(timer);
+          reject(signal.reason);
+        };
+        signal.addEventListener("abort", leave, { once: true });
+        call.once("drain", () => {
+          clearTimeout(timer);
+          signal.removeEventListener("abort", leave);
+          resolve();
+        });
+      }
+    });
+  for await (const message of output) await send(message);
+}
+
+export async function* paced(messages: Several<object>, pace: NonNullable<Allowance["pace"]>, signal: AbortSignal) {
+  for await (const message of messages) {
+    await pace(message, signal);
+    yield message;
+  }
+}

@@ -1,0 +1,12 @@
+/** The settings of restore jobs. */
+import { number } from "./fields.js";
+
+export const restoreSettings = {
+  restoresMax: number(16, 1, 1_000, "Concurrent restore jobs in one replica."),
+  restoreParallel: number(
+    8,
+    1,
+    64,
+    "How many files one restore job handles at once, each with a chunk in memory. Of small files it handles 32 times as many.",
+  ),
+};

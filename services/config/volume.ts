@@ -1,0 +1,21 @@
+/** The settings that say which volume a replica serves, and what it logs. */
+import { z } from "zod";
+
+export const volumeSettings = {
+  volumeName: z
+    .string()
+    .regex(/^[a-z0-9][a-z0-9-]{0,62}$/, "must be 1 to 63 of a-z, 0-9 and -, and not begin with -")
+    .default("main")
+    .describe("The name by which requests address the volume."),
+  volumeRoot: z.string().min(1).default("./data").describe("The directory to serve. It must exist."),
+  volumeKind: z
+    .enum(["auto", "local", "network"])
+    .default("auto")
+    .describe(
+      "`network` when other hosts mount the same directory tree, otherwise `local`. `auto` takes `local` for file systems that only one host can mount (ext4, XFS, btrfs, ZFS, F2FS and others, tmpfs, and overlayfs in containers) and `network` for all others. The log says which it took, and why. On a `network` volume a replica recovers nothing after a power cut, because the server does.",
+    ),
+  logLevel: z
+    .enum(["silent", "error", "warn", "info", "debug"])
+    .default("info")
+    .describe("The least severe level that is logged."),
+};

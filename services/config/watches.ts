@@ -1,0 +1,36 @@
+/** The settings of the calls that follow changes and events. */
+import { number } from "./fields.js";
+
+export const watchSettings = {
+  changesKeptMax: number(
+    100_000,
+    100,
+    10_000_000,
+    "How many changes Redis keeps for watches that resume, at some 150 bytes each. A watch that resumes from an older token gets a gap.",
+  ),
+  watchersMax: number(256, 1, 10_000, "Concurrent WatchFiles calls in one replica. Each has a queue in memory."),
+  watchBufferMax: number(
+    1_000,
+    10,
+    100_000,
+    "How many changes may wait for one WatchFiles caller. A caller that falls further behind gets a gap instead of the changes.",
+  ),
+  watchHeartbeatMs: number(
+    10_000,
+    50,
+    600_000,
+    "How long a watch stays silent before its caller gets a heartbeat with a newer resume token.",
+  ),
+  eventWatchesMax: number(
+    64,
+    1,
+    10_000,
+    "Concurrent WatchEvents calls in one replica. Each reads the volume regularly.",
+  ),
+  watchPollMs: number(
+    1_000,
+    10,
+    60_000,
+    "Interval at which WatchEvents and WatchLocks look for what happened on other replicas.",
+  ),
+};

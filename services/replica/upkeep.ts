@@ -1,0 +1,49 @@
+import type { Logger } from "pino";
+import type { Config } from "../config/config.js";
+import type { Components } from "./assembly.js";
+import type { Loops } from "./loops.js";
+
+/** What a serving replica does for the whole volume: it recovers dead replicas, repairs the index, and cleans up. */
+export class Upkeep {
+  constructor(
+    private readonly components: Components,
+    private readonly config: Pick<Config, "uploadCleanMs" | "lockCleanMs">,
+    private readonly log: Logger,
+  ) {}
+
+  start(loops: Loops, signal: AbortSignal): void {
+    const { restores, imports, verifier } = this.components;
+    loops.repeat("recovery", signal, () => this.recoverOthers());
+    loops.repeat("repair of the index", signal, () => this.repairIndex());
+    loops.repeat("the takeover of restores", signal, () => restores.look());
+    loops.repeat("cleaning of archives", signal, () => imports.clean(restores));
+    loops.repeat("cleaning of uploads", signal, () => this.cleanUploads(), this.config.uploadCleanMs);
+    loops.repeat("verification", signal, () => verifier.runIfDue(signal), verifier.lookMs);
+    loops.repeat("cleaning of locks", signal, () => this.cleanLocks(), this.config.lockCleanMs);
+  }
+
+  async recoverOthers(): Promise<void> {
+    const { index, rebuild, survivor } = this.components.engine;
+    await index.noteOlder(await survivor.others());
+    const rebuilt = await rebuild.runIfMissing();
+    if (rebuilt) this.components.notices.rebuilt(rebuilt);
+    const ended = await survivor.look();
+    if (ended.length === 0) return;
+    this.log.info({ incarnations: ended }, "ended dead incarnations");
+  }
+
+  private async repairIndex(): Promise<void> {
+    const records = await this.components.engine.repair.look();
+    if (records > 0) this.log.warn({ records }, "Redis had lost recent changes; they are indexed again");
+  }
+
+  private async cleanUploads(): Promise<void> {
+    const removed = await this.components.engine.uploads.clean();
+    if (removed > 0) this.log.info({ removed }, "removed unfinished uploads that were not resumed in time");
+  }
+
+  private async cleanLocks(): Promise<void> {
+    const removed = await this.components.engine.clientLocks.clean();
+    if (removed > 0) this.log.info({ removed }, "removed the files of expired locks");
+  }
+}
