@@ -54,7 +54,7 @@ install-times: build ## install each package with empty caches, one at a time, a
 generate: setup ## generate code from proto/
 	@scripts/generate.sh
 
-docs: build ## make the pages of docs/ that come from protos and settings
+docs: build ## make the pages and figures that come from protos, settings and bench/RESULTS.md
 	@node dist/scripts/docs/main.js
 
 version: build ## set a new version in all packages, lock files, deployment files and pages: make version VERSION=1.2.3
@@ -139,9 +139,14 @@ demo: build ## show the story on a real tree
 	@$(redis) && exec node dist/demo/main.js
 
 # SAFEFILE_BENCH_DIR puts the volumes elsewhere, SAFEFILE_BENCH_WHERE says where that is; SAFEFILE_BENCH_CASES names
-# words of titles, as bench/cases.ts has them, for some of it only.
+# words of titles, as bench/cases.ts has them, for some of it only, which SAFEFILE_BENCH_RECORD=1 records, too.
 bench: build ## measure Safefile against what people would use instead; adds to bench/RESULTS.md, takes half an hour
-	@$(redis) && exec node dist/bench/main.js
+	@$(redis) && node dist/bench/main.js
+	@node dist/scripts/docs/main.js
+
+.PHONY: bench-headline
+bench-headline: ## measure and record the overwrites that the README shows, in four minutes
+	@SAFEFILE_BENCH_CASES="overwrite of 4 KiB over" SAFEFILE_BENCH_ROUNDS=3 SAFEFILE_BENCH_MS=700 SAFEFILE_BENCH_WARM_MS=7000 SAFEFILE_BENCH_RECORD=1 $(MAKE) bench
 
 bench-quick: build ## the same in two minutes, printed only
 	@$(redis) && exec node dist/bench/main.js quick

@@ -10,24 +10,6 @@ export interface Column {
   readonly load: Omit<Load, "ms">;
 }
 
-/**
- * The least ratio of two contenders that Safefile aims for, per column. It is compared with the median over all rounds.
- * Undefined: no goal for that column.
- */
-export interface Goal {
-  readonly contender: ContenderName;
-  readonly against: ContenderName;
-  readonly atLeast: readonly (number | undefined)[];
-}
-
-/** The least share of a contender's speed in the column `against` that it must keep in `column`. */
-export interface Growth {
-  readonly contender: ContenderName;
-  readonly column: string;
-  readonly against: string;
-  readonly atLeast: number;
-}
-
 export interface Case {
   readonly title: string;
   /** The unit of the table's numbers. */
@@ -35,8 +17,6 @@ export interface Case {
   readonly columns: readonly Column[];
   /** The first one is the basis of the ratios. */
   readonly contenders: readonly ContenderName[];
-  readonly goals: readonly Goal[];
-  readonly growth?: readonly Growth[];
   /** Whether `make bench-quick` runs it. */
   readonly isQuick: boolean;
 }
@@ -66,13 +46,6 @@ export const CASES: readonly Case[] = [
       "MinIO",
       "bare grpc-js",
     ],
-    goals: [
-      { contender: "engine", against: "hand loop", atLeast: [2.8, 4, 5] },
-      { contender: "Safefile", against: "hand loop", atLeast: [1.7, 2, 2.5] },
-      { contender: "Safefile, WriteFiles", against: "hand loop", atLeast: [undefined, undefined, 4] },
-      { contender: "Safefile", against: "MinIO", atLeast: [undefined, 2.5, 3] },
-      { contender: "Safefile, 2 replicas, 2 trees", against: "Safefile", atLeast: [undefined, 1, 1] },
-    ],
     isQuick: true,
   },
   {
@@ -80,7 +53,6 @@ export const CASES: readonly Case[] = [
     unit: "operations a second",
     columns: [1, 16, 64].map((concurrency) => at(concurrency, { workload: "write", ...small })),
     contenders: ["engine, bytes left to the kernel", "engine"],
-    goals: [{ contender: "engine", against: "engine, bytes left to the kernel", atLeast: [0.9, 0.9, 0.9] }],
     isQuick: true,
   },
   {
@@ -88,7 +60,6 @@ export const CASES: readonly Case[] = [
     unit: "operations a second",
     columns: [1, 16, 64].map((concurrency) => at(concurrency, { workload: "write", ...small })),
     contenders: ["Safefile", "Safefile, guarded"],
-    goals: [{ contender: "Safefile, guarded", against: "Safefile", atLeast: [0.8, 0.8, 0.8] }],
     isQuick: false,
   },
   {
@@ -100,7 +71,6 @@ export const CASES: readonly Case[] = [
       { title: "1,000 paths, 64 KiB", load: { workload: "write", concurrency: 16, paths: PATHS, sizeBytes: 64 * KiB } },
     ],
     contenders: ["hand loop", "engine", "Safefile", "naive pipeline"],
-    goals: [],
     isQuick: false,
   },
   {
@@ -108,7 +78,6 @@ export const CASES: readonly Case[] = [
     unit: "operations a second",
     columns: [1, 16, 64].map((concurrency) => at(concurrency, { workload: "write", paths: "new", sizeBytes: 4 * KiB })),
     contenders: ["hand loop", "engine", "Safefile"],
-    goals: [],
     isQuick: false,
   },
   {
@@ -116,7 +85,6 @@ export const CASES: readonly Case[] = [
     unit: "operations a second",
     columns: [1, 16].map((concurrency) => at(concurrency, { workload: "ten", paths: 100, sizeBytes: 4 * KiB })),
     contenders: ["Safefile, one by one", "Safefile", "hand loop"],
-    goals: [{ contender: "Safefile", against: "Safefile, one by one", atLeast: [5] }],
     isQuick: true,
   },
   {
@@ -124,7 +92,6 @@ export const CASES: readonly Case[] = [
     unit: "operations a second",
     columns: [1, 16, 64].map((concurrency) => at(concurrency, { workload: "read", ...small })),
     contenders: ["bare grpc-js", "Safefile", "hand loop"],
-    goals: [{ contender: "Safefile", against: "bare grpc-js", atLeast: [0.85, 0.85, 0.85] }],
     isQuick: true,
   },
   {
@@ -132,7 +99,6 @@ export const CASES: readonly Case[] = [
     unit: "operations a second",
     columns: [1, 16, 64].map((concurrency) => at(concurrency, { workload: "stat", ...small })),
     contenders: ["bare grpc-js", "Safefile", "hand loop"],
-    goals: [],
     isQuick: false,
   },
   {
@@ -149,10 +115,6 @@ export const CASES: readonly Case[] = [
       },
     ]),
     contenders: ["bare grpc-js", "Safefile", "dd conv=fsync"],
-    goals: [
-      { contender: "Safefile", against: "bare grpc-js", atLeast: [0.7, undefined, 0.85] },
-      { contender: "Safefile", against: "dd conv=fsync", atLeast: [0.6] },
-    ],
     isQuick: false,
   },
   {
@@ -167,15 +129,6 @@ export const CASES: readonly Case[] = [
       ];
     }),
     contenders: ["Safefile"],
-    goals: [],
-    growth: [
-      {
-        contender: "Safefile",
-        column: `overwrite, ${MANY.toLocaleString("en")}`,
-        against: `overwrite, ${PATHS.toLocaleString("en")}`,
-        atLeast: 0.8,
-      },
-    ],
     isQuick: false,
   },
 ];

@@ -10,6 +10,8 @@ export interface LineChart {
   readonly title: string;
   /** May end with a unit after a comma, such as "time, min". Each tick then shows the unit. */
   readonly xLabel: string;
+  /** The ticks of the x axis and their texts, in place of round numbers. */
+  readonly xTicks?: readonly (readonly [x: number, text: string])[];
   readonly yLabel: string;
   readonly series: readonly Series[];
   /** Positions on the x axis at which something happened. */
@@ -36,6 +38,7 @@ const COLOURS: readonly (readonly [light: string, dark: string])[] = [
   ["#d55e00", "#ff9e4a"],
   ["#009e73", "#3ddbb0"],
   ["#a8508a", "#e9a3cf"],
+  ["#6e7781", "#9198a1"],
 ];
 
 const rulesFor = (theme: 0 | 1): string =>
@@ -77,12 +80,17 @@ export function stacked(charts: readonly LineChart[]): string {
   ].join("\n");
 }
 
-function bodyOf({ title, xLabel, yLabel, series, marks = [], markName = "", log = false }: LineChart): string {
+function bodyOf(chart: LineChart): string {
+  const { title, xLabel, yLabel, series, marks = [], markName = "", log = false } = chart;
   const all = series.flatMap((each) => each.points);
   const xs = all.map(([x]) => x);
   const ys = all.map(([, y]) => y).filter((y) => !Number.isNaN(y) && !(log && y <= 0));
   const [first, last] = [Math.min(...xs), Math.max(...xs)];
-  const xTicks = linearTicks(first, last, X_TICKS).filter((tick) => tick >= first && tick <= last);
+  const xTicks =
+    chart.xTicks ??
+    linearTicks(first, last, X_TICKS)
+      .filter((tick) => tick >= first && tick <= last)
+      .map((tick) => [tick, withUnit(tick, xLabel)] as const);
   const yTicks = log ? logTicks(Math.min(...ys), Math.max(...ys)) : linearTicks(0, Math.max(...ys), Y_TICKS);
   const xScale = scale(first, last, LEFT, RIGHT, false);
   const yScale = scale(yTicks[0] as number, yTicks.at(-1) as number, BOTTOM, TOP, log);
@@ -100,9 +108,9 @@ function bodyOf({ title, xLabel, yLabel, series, marks = [], markName = "", log 
       const y = round(yScale(tick));
       return `${line(LEFT, y, RIGHT, y, "grid")}${text(LEFT - 8, y + 4, withUnit(tick, yLabel), "end", "quiet")}`;
     }),
-    ...xTicks.map((tick) => {
+    ...xTicks.map(([tick, words]) => {
       const x = round(xScale(tick));
-      return `${line(x, BOTTOM, x, BOTTOM + 5, "axis")}${text(x, BOTTOM + 19, withUnit(tick, xLabel), "middle", "quiet")}`;
+      return `${line(x, BOTTOM, x, BOTTOM + 5, "axis")}${text(x, BOTTOM + 19, words, "middle", "quiet")}`;
     }),
     ...marks
       .filter((x) => x >= first && x <= last)

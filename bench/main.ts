@@ -1,5 +1,6 @@
 /** `make bench` and `make bench-quick`: compares Safefile with what people would use instead, in interleaved rounds. */
 
+import { execFileSync } from "node:child_process";
 import { mkdtemp, rm } from "node:fs/promises";
 import { loadavg, tmpdir } from "node:os";
 import path from "node:path";
@@ -17,7 +18,6 @@ import { revisions } from "./figures/revisions.js";
 import { trees } from "./figures/trees.js";
 import { versions } from "./figures/versions.js";
 import type { Findings } from "./load.js";
-import { drawOverview } from "./overview.js";
 import { LeftOutError, peer } from "./peers.js";
 import { ContenderProcess } from "./process.js";
 import { type Found, tableOf } from "./report.js";
@@ -30,6 +30,9 @@ const MS = Number(process.env.SAFEFILE_BENCH_MS ?? (isQuick ? 500 : 2_000));
 const WARM_MS = Number(process.env.SAFEFILE_BENCH_WARM_MS ?? (isQuick ? 1_000 : 15_000));
 /** Runs only the cases and figures whose title contains one of these words. */
 const ONLY = (process.env.SAFEFILE_BENCH_CASES ?? "").split(",").filter(Boolean);
+
+/** A run of some cases is mostly an experiment, so it only prints unless it is told to record. */
+const isRecorded = !isQuick && (ONLY.length === 0 || process.env.SAFEFILE_BENCH_RECORD === "1");
 
 /** Contenders that could not be compared, with the reason. */
 const leftOut = new Map<string, string>();
@@ -99,58 +102,55 @@ async function measure(each: Measure, base: string): Promise<Figure[]> {
   }
 }
 
-const tell =
-  (what: string) =>
-  (error: unknown): void => {
-    process.exitCode = 1;
-    process.stderr.write(`${what}: ${error instanceof Error ? error.stack : error}\n`);
-  };
+const isWanted = (name: string): boolean => ONLY.length === 0 || ONLY.some((word) => name.includes(word));
 
-/** A failure does not discard the other measurements. It appears in the report, and in the exit code. */
-async function sectionOf(title: string, measured: () => Promise<string>): Promise<string> {
+/** The command that repeats one measurement with the settings of this run. */
+function commandFor(name: string): string {
+  const settings = ["ROUNDS", "MS", "WARM_MS"].flatMap((each) => {
+    const value = process.env[`SAFEFILE_BENCH_${each}`];
+    return value ? [`SAFEFILE_BENCH_${each}=${value}`] : [];
+  });
+  // A comma separates the words of SAFEFILE_BENCH_CASES.
+  const words = name.replace(/\s*\d*,.*/, "");
+  return [`SAFEFILE_BENCH_CASES="${words}"`, ...settings, `make ${isQuick ? "bench-quick" : "bench"}`].join(" ");
+}
+
+const base = await mkdtemp(path.join(process.env.SAFEFILE_BENCH_DIR ?? tmpdir(), "safefile-bench-"));
+const fileSystem = execFileSync("findmnt", ["-fno", "FSTYPE", "-T", base], { encoding: "utf8" }).trim();
+
+/** Prints or records one section. A failure leaves the recorded one as it is, and the other measurements go on. */
+async function report(name: string, measured: () => Promise<string>): Promise<void> {
+  // Each file system has sections of its own. The README shows those of ext4.
+  const title = `${name[0]?.toUpperCase()}${name.slice(1)}${fileSystem === "ext4" ? "" : `, on ${fileSystem}`}`;
   try {
-    return await measured();
+    const table = await measured();
+    const volume = process.env.SAFEFILE_BENCH_WHERE ?? fileSystem;
+    const origin = `${machine()}, load ${loadavg()[0]?.toFixed(1)}. Volume: ${volume}.`;
+    const section = `## ${title}\n\n${origin}\n\`${commandFor(name)}\`\n\n${table}\n`;
+    if (isRecorded) await publish(section);
+    else process.stdout.write(section);
   } catch (error) {
-    tell(title)(error);
-    return `### ${title}\n\nNot measured: ${error instanceof Error ? error.message : error}\n`;
+    process.exitCode = 1;
+    process.stderr.write(`${title}: ${error instanceof Error ? error.stack : error}\n`);
   }
 }
 
-const isWanted = (name: string): boolean => ONLY.length === 0 || ONLY.some((word) => name.includes(word));
+/** Says which contenders of a case were left out, and which build of MinIO ran. */
+async function peersOf({ contenders }: Case): Promise<string> {
+  const lines = contenders.flatMap((name) => (leftOut.has(name) ? [`Without ${name}: ${leftOut.get(name)}`] : []));
+  if (contenders.includes("MinIO") && !leftOut.has("MinIO"))
+    lines.push(execFileSync(await peer("minio"), ["--version"], { encoding: "utf8" }).split("\n", 1)[0] ?? "");
+  return lines.map((line) => `\n- ${line}`).join("");
+}
 
-const base = await mkdtemp(path.join(process.env.SAFEFILE_BENCH_DIR ?? tmpdir(), "safefile-bench-"));
 try {
-  const cases = CASES.filter(({ title, isQuick: isShort }) => (!isQuick || isShort) && isWanted(title));
-  const sections: string[] = [];
-  for (const each of cases)
-    sections.push(
-      await sectionOf(each.title, async () => {
-        const found = await runCase(each, base);
-        if (!isQuick && each === CASES[0]) await drawOverview(each, found).catch(tell("overview.svg"));
-        return tableOf(each, found);
-      }),
-    );
-  await peer("seaweedfs").catch(noteLeftOut("SeaweedFS"));
-  for (const [name, each] of Object.entries(FIGURES)) {
-    if (isQuick || !isWanted(name)) continue;
-    const title = `Figures: ${name}`;
-    sections.push(await sectionOf(title, async () => figuresTable(title, await measure(each, base))));
-  }
-  const report = [
-    `## ${isQuick ? "`make bench-quick`" : "`make bench`"}`,
-    "",
-    `${machine()}, load ${loadavg()[0]?.toFixed(1)}.`,
-    `${ROUNDS} rounds of ${MS} ms after ${WARM_MS / 1_000} s of warming up. Directory: ${process.env.SAFEFILE_BENCH_WHERE ?? "the system's own"}.`,
-    "The callers, the replicas and Redis (append-only, with an fsync for every write) share the processors. The numbers are",
-    "medians over the rounds. Each ratio compares two contenders in the same round.",
-    "",
-    ...[...leftOut].map(([name, reason]) => `- Without ${name}: ${reason}`),
-    ...(leftOut.size > 0 ? [""] : []),
-    ...sections,
-  ].join("\n");
-  // A partial run must not replace the complete section in RESULTS.md.
-  if (isQuick || ONLY.length > 0) process.stdout.write(report);
-  else await publish(report);
+  for (const each of CASES.filter(({ title, isQuick: isShort }) => (!isQuick || isShort) && isWanted(title)))
+    await report(each.title, async () => {
+      const table = tableOf(each, await runCase(each, base));
+      return `${ROUNDS} rounds of ${MS} ms after ${WARM_MS / 1_000} s of warming up.\n${table}${await peersOf(each)}`;
+    });
+  for (const [name, each] of Object.entries(FIGURES))
+    if (!isQuick && isWanted(name)) await report(name, async () => figuresTable(await measure(each, base)));
 } finally {
   await rm(base, { recursive: true, force: true });
 }

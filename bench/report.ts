@@ -1,4 +1,4 @@
-import type { Case, Goal, Growth } from "./cases.js";
+import type { Case } from "./cases.js";
 import type { ContenderName } from "./contenders/index.js";
 import { type Findings, median } from "./load.js";
 
@@ -14,9 +14,9 @@ const MB = 1e6;
 const value = (each: Case, column: number, { perSecond }: Findings): number =>
   each.unit === "MB a second" ? (perSecond * (each.columns[column]?.load.sizeBytes ?? 0)) / MB : perSecond;
 
-/** The ratios of two contenders or two columns, one for each round. */
-export function ratios(found: Found, of: ContenderName, to: ContenderName, column: number, against = column): number[] {
-  const [ours = [], theirs = []] = [found.get(of)?.[column], found.get(to)?.[against]];
+/** The ratios of two contenders, one for each round. */
+function ratios(found: Found, of: ContenderName, to: ContenderName, column: number): number[] {
+  const [ours = [], theirs = []] = [found.get(of)?.[column], found.get(to)?.[column]];
   return ours.flatMap(({ perSecond }, round) => {
     const other = theirs[round];
     return other ? [perSecond / other.perSecond] : [];
@@ -41,35 +41,27 @@ export function tableOf(each: Case, found: Found): string {
   );
   const heads = ["", ...each.columns.map(({ title }) => title)];
   return [
-    `### ${each.title}`,
-    "",
     `Ratio to ${first} in the same round (lowest–highest), ${each.unit}, latency p50 / p99, processor time of all processes for one operation.`,
     "",
     `| ${heads.join(" | ")} |`,
     `|${heads.map(() => "---|").join("")}`,
     ...rows,
     "",
-    ...each.goals.flatMap((goal) => verdict(each, goal, found)),
-    ...(each.growth ?? []).map((growth) => kept(each, growth, found)),
-    "",
   ].join("\n");
 }
 
-function kept({ columns }: Case, { contender, column, against, atLeast }: Growth, found: Found): string {
-  const [at, from] = [column, against].map((wanted) => columns.findIndex(({ title }) => title === wanted));
-  const reached = median(ratios(found, contender, contender, at as number, from));
-  const verdict = reached >= atLeast ? "**met**" : "missed";
-  return `- Goal, ${contender}, ${column} to ${against}: ${digits(reached)} × of ${atLeast} × ${verdict}`;
+/** A cell of a table that `tableOf` has written, in the digits that stand there. */
+export interface Cell {
+  readonly rate: string;
+  readonly latency: string;
 }
 
-/** Empty if one of the two contenders could not run. */
-function verdict(each: Case, { contender, against, atLeast }: Goal, found: Found): string[] {
-  const parts = atLeast.flatMap((least, column) => {
-    if (least === undefined) return [];
-    const reached = median(ratios(found, contender, against, column));
-    if (Number.isNaN(reached)) return [];
-    const where = each.columns[column]?.title;
-    return [`${where}: ${digits(reached)} × of ${least} × ${reached >= least ? "**met**" : "missed"}`];
-  });
-  return parts.length === 0 ? [] : [`- Goal, ${contender} to ${against}: ${parts.join("; ")}`];
+/** Reads a table of `tableOf`. A contender or a column that was not measured has no cell. */
+export function cellOf(table: string, contender: ContenderName, column: string): Cell | undefined {
+  const rows = table
+    .split("\n")
+    .flatMap((line) => (line.startsWith("|") ? [line.split("|").map((cell) => cell.trim())] : []));
+  const text = rows.find(([, name]) => name === contender)?.[rows[0]?.indexOf(column) ?? -1] ?? "";
+  const [, rate, latency] = /(?:^|<br>)([\d,.]+)<br>([\d,.]+ \/ [\d,.]+ ms)/.exec(text) ?? [];
+  return rate && latency ? { rate, latency } : undefined;
 }

@@ -1,15 +1,40 @@
+import { spawnSync } from "node:child_process";
 import { readFile, writeFile } from "node:fs/promises";
 import { cpus, release, totalmem } from "node:os";
+import { VERSION } from "../services/model/version.js";
+
+/** Outside a clone there is no commit. */
+const commit = (): string =>
+  spawnSync("git", ["describe", "--always", "--dirty"], {
+    cwd: import.meta.dirname,
+    encoding: "utf8",
+  }).stdout?.trim() || "unknown";
 
 /** The date, the versions and the machine, which all figures depend on. */
 export const machine = (): string =>
-  `${new Date().toISOString().slice(0, 10)}, Node ${process.version}, Linux ${release()}, ` +
+  `Version ${VERSION} (commit ${commit()}), ${new Date().toISOString().slice(0, 10)}, Node ${process.version}, Linux ${release()}, ` +
   `${cpus().length} × ${cpus()[0]?.model.trim()}, ${Math.round(totalmem() / 2 ** 30)} GiB`;
+
+/** Reads the version and the number of cores that `machine` has written into a section. */
+export function originOf(section: string): { readonly version: string; readonly cores: string } {
+  const [, version, cores] = /^Version (\S+) \(commit .*?, (\d+) × /m.exec(section) ?? [];
+  if (!version || !cores) throw new Error(`"${section.split("\n", 1)[0]}" in RESULTS.md names no version and machine`);
+  return { version, cores };
+}
+
+const sectionsOf = (text: string): string[] => text.trimEnd().split(/\n(?=## )/);
+
+/** The section of `text` that has this title. */
+export function sectionIn(text: string, title: string): string {
+  const section = sectionsOf(text).find((each) => each.startsWith(`## ${title}\n`));
+  if (!section) throw new Error(`RESULTS.md has no section "${title}"`);
+  return section;
+}
 
 /** Replaces the section of `text` with the same heading as `section`, or adds it at the end. */
 export function withSection(text: string, section: string): string {
   const heading = section.trimStart().split("\n", 1)[0] ?? "";
-  const sections = text.trimEnd().split(/\n(?=## )/);
+  const sections = sectionsOf(text);
   const at = sections.findIndex((each) => each.split("\n", 1)[0] === heading);
   sections.splice(at === -1 ? sections.length : at, 1, `${section.trim()}\n`);
   return `${sections.map((each) => each.trimEnd()).join("\n\n")}\n`;

@@ -41,5 +41,3 @@ else
 fi
 build minio github.com/minio/minio
 build restic github.com/restic/restic/cmd/restic
-# The proxy refused the list of versions, the newest version, a tagged version and a commit. So none could be pinned.
-leave_out seaweedfs "the Go module proxy served none of its versions (403) when the peers were pinned"

@@ -16,7 +16,7 @@ const ENTRIES = 200_000;
 const ENTRIES_A_FLUSH = 100;
 const CALL = { identity: "spiffe://acme.example/ns/ci/sa/build", peer: "10.0.0.7:51234", rule: "build" };
 
-const figure = (what: string, value: string): Figure => ({ what, value, goal: "", isMet: undefined });
+const figure = (what: string, value: string): Figure => ({ what, value });
 
 async function timed(what: string, work: () => Promise<void>): Promise<Figure> {
   const before = process.cpuUsage();

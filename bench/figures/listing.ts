@@ -7,7 +7,6 @@ import { startSafefile } from "../contenders/safefile.js";
 import type { Measure } from "./figure.js";
 
 const ENTRIES = 100_000;
-const GOAL = 0.4;
 const COMMAND = fileURLToPath(new URL("../../../clients/cli/dist/main.js", import.meta.url));
 
 async function secondsOf(program: string, ...words: string[]): Promise<number> {
@@ -26,5 +25,5 @@ export const listing: Measure = async (cleanup, directory) => {
   const ours = await secondsOf(process.execPath, COMMAND, "--address", `${replicas[0]?.address}`, "ls", "many");
   const what = `\`safefile ls\` of ${ENTRIES.toLocaleString("en")} files without a history, to \`ls -l\``;
   const value = `${(plain / ours).toFixed(3)} × (${ours.toFixed(1)} s, ${plain.toFixed(1)} s)`;
-  return [{ what, value, goal: `${GOAL} ×`, isMet: plain / ours >= GOAL }];
+  return [{ what, value }];
 };

@@ -12,7 +12,6 @@ const STREAMS = 64;
 const UPLOAD_BYTES = 16 * MiB;
 const LOAD_MS = 10_000;
 const SAMPLE_MS = 50;
-const STREAMS_MIB_MAX = 250;
 
 async function residentMiB(pid: number): Promise<number> {
   const kib = /VmRSS:\s+(\d+)/.exec(await readFile(`/proc/${pid}/status`, "utf8"))?.[1];
@@ -53,14 +52,13 @@ export const memory: Measure = async (cleanup, directory) => {
   const busy = await peakMiB(pid, worker.run(load));
   const later = await peakMiB(pid, upload());
   const MB = (mib: number): string => `${Math.round(mib)} MiB`;
-  const judged = (mib: number) => ({ value: MB(mib), goal: `≤ ${STREAMS_MIB_MAX} MiB`, isMet: mib <= STREAMS_MIB_MAX });
   return [
-    { what: "idle", value: MB(rest), goal: "", isMet: undefined },
+    { what: "idle", value: MB(rest) },
     {
       what: `highest, ${STREAMS} parallel uploads of ${MB(UPLOAD_BYTES / MiB)} on ${CONNECTIONS} connections`,
-      ...judged(alone),
+      value: MB(alone),
     },
-    { what: `highest, then 64 callers for ${LOAD_MS / 1000} s`, value: MB(busy), goal: "", isMet: undefined },
-    { what: "highest, then the uploads again", ...judged(later) },
+    { what: `highest, then 64 callers for ${LOAD_MS / 1000} s`, value: MB(busy) },
+    { what: "highest, then the uploads again", value: MB(later) },
   ] satisfies Figure[];
 };

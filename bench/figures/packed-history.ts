@@ -29,8 +29,6 @@ const PACKS = 20;
 /** Every fiftieth revision is of one path. All other paths have ten. */
 const DEEP_EVERY = 50;
 const PATHS = REVISIONS / 10;
-const PAGE_MS_MAX = 3;
-const BYTES_MAX = 110;
 
 const bytesOf = (operation: OperationId): Buffer => Buffer.from(`the content of ${operation}\n`);
 
@@ -136,11 +134,9 @@ export const packedHistory: Measure = async (cleanup, directory) => {
     return {
       what: `${what}: p50, the replica's processor time`,
       value: `${ms.toFixed(2)} ms, ${processorMs.toFixed(1)} ms`,
-      goal: `≤ ${PAGE_MS_MAX} ms`,
-      isMet: ms <= PAGE_MS_MAX,
     };
   };
-  const plain = (what: string, value: string): Figure => ({ what, value, goal: "", isMet: undefined });
+  const plain = (what: string, value: string): Figure => ({ what, value });
   const deep = (REVISIONS / DEEP_EVERY).toLocaleString("en");
   return [
     plain(
@@ -154,8 +150,6 @@ export const packedHistory: Measure = async (cleanup, directory) => {
     {
       what: "memory in Redis per revision",
       value: `${redisBytes.toFixed(0)} bytes`,
-      goal: `≤ ${BYTES_MAX} bytes`,
-      isMet: redisBytes <= BYTES_MAX,
     },
     await page(`the newest 100 of ${deep} revisions of a path, again and again`, 100, () => "deep"),
     await page("the newest 20 of them", 20, () => "deep"),

@@ -11,7 +11,6 @@ const OPERATIONS = Number(process.env.SAFEFILE_BENCH_REPLAY ?? 16_000);
 const PATHS = 10_000;
 const SIZE_BYTES = 16 * 1024;
 const GIB = 1024 ** 3;
-const SECONDS_MAX = 10;
 const READY_MS_MAX = 600_000;
 /** Prevents checkpoints, so that a replay has to read the whole journal. */
 const env = { SAFEFILE_CHECKPOINT_MS: "3600000", SAFEFILE_CHECKPOINT_BYTES: `${16 * GIB}` };
@@ -58,7 +57,5 @@ async function start(cleanup: Cleanup, directory: string, left: "all files kept"
   return {
     what: `start after a power cut: ${size}, ${left}, no checkpoint`,
     value: `${seconds.toFixed(1)} s, ${perGib.toFixed(1)} s a GiB`,
-    goal: `≤ ${SECONDS_MAX} s a GiB`,
-    isMet: perGib <= SECONDS_MAX,
   };
 }

@@ -13,11 +13,9 @@ import type { Figure, Measure } from "./figure.js";
 const REVISIONS = 1_000_000;
 const PATHS = 100_000;
 const BATCH = 1_000;
-const BYTES_MAX = 110;
 const INCARNATION = "01ARZ3NDEKTSV4RRFFQ69G5FAV" as IncarnationId;
 /** As many revisions of one path as can be written in a minute. */
 const DEEP = 20_000;
-const PAGE_MS_MAX = 3;
 
 export async function usedBytes(redis: Redis): Promise<number> {
   return Number(/used_memory:(\d+)/.exec(await redis.info("memory"))?.[1]);
@@ -44,8 +42,6 @@ async function memory(cleanup: Cleanup, redis: Redis, url: string): Promise<Figu
   return {
     what: `memory in Redis per revision: ${REVISIONS.toLocaleString("en")} revisions of ${PATHS.toLocaleString("en")} paths, without request ids`,
     value: `${bytes.toFixed(0)} bytes`,
-    goal: `≤ ${BYTES_MAX} bytes`,
-    isMet: bytes <= BYTES_MAX,
   };
 }
 
@@ -64,8 +60,6 @@ export const revisions: Measure = async (cleanup, directory) => {
     {
       what: `listing the newest 100 of ${DEEP.toLocaleString("en")} revisions of another path, p50`,
       value: `${p50Ms.toFixed(2)} ms`,
-      goal: `≤ ${PAGE_MS_MAX} ms`,
-      isMet: p50Ms <= PAGE_MS_MAX,
     },
   ];
 };

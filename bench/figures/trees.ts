@@ -24,7 +24,7 @@ type Cost = Pick<Figures, "seconds" | "processorSeconds">;
 function figureOf({ title, files }: Tree, what: string, { seconds, processorSeconds }: Cost): Figure {
   const megabytes = [...files.values()].reduce((sum, { length }) => sum + length, 0) / 1e6;
   const value = `${seconds.toFixed(2)} s, ${(megabytes / seconds).toFixed(0)} MB a second, ${processorSeconds.toFixed(1)} s of processor`;
-  return { what: `${what}, ${title}`, value, goal: "", isMet: undefined };
+  return { what: `${what}, ${title}`, value };
 }
 
 /** Times `work`, and the processor time that the process `pid` takes meanwhile. */
@@ -88,10 +88,9 @@ async function measure(source: Tree, cleanup: Cleanup, directory: string): Promi
   await run({ command: ["diff", "-rq", tree, path.join(volume, "tree")] });
   await sync();
   const bare = restoreBare(source.files, path.join(directory, "bare"));
-  const goal = theirs && { goal: "restic's time", isMet: restored.seconds <= theirs.restore.seconds };
   return [
     figure("WriteFiles, with a revision per file", written),
-    { ...figure("restore of the lost tree", restored), ...goal },
+    figure("restore of the lost tree", restored),
     figure("the protocol's file calls for that restore, alone", bare),
     ...(theirs ? [figure("restic backup", theirs.backup), figure("restic restore", theirs.restore)] : []),
     figure("cp -a and sync", copied),

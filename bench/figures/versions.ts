@@ -15,7 +15,6 @@ const VERSIONS =
   5.101.2 5.101.3 5.102.0 5.102.1 5.103.0 5.104.0 5.104.1 5.105.0 5.105.1 5.105.2 5.105.3 5.105.4 5.106.0 5.106.1 5.106.2`.split(
     /\s+/,
   );
-const SHARE_MAX = 1 / 3;
 /** Compaction runs once, at the end, where it is timed. */
 const SETTINGS = { SAFEFILE_COMPACT_MS: "86400000" };
 
@@ -108,7 +107,7 @@ export const versions: Measure = async (cleanup, directory) => {
   own.processorSeconds += (await usageOf(replica.pid))!.processorSeconds - startSeconds;
   for (const [file, bytes] of first) assert(bytes.equals((await client.readRevision(file, 1)).bytes), file);
 
-  const plain = (what: string, value: string): Figure => ({ what, value, goal: "", isMet: undefined });
+  const plain = (what: string, value: string): Figure => ({ what, value });
   const historyBytes = await bytesIn(path.join(control, "history"));
   const figures = [
     plain(`${PACKAGE} ${VERSIONS[0]} to ${VERSIONS.at(-1)}: all ${VERSIONS.length} trees`, mb(treesBytes)),
@@ -131,8 +130,6 @@ export const versions: Measure = async (cleanup, directory) => {
     figures.push({
       what: `${what} ÷ restic's repository`,
       value: share.toFixed(2),
-      goal: "≤ 0.33",
-      isMet: share <= SHARE_MAX,
     });
   }
   return figures;

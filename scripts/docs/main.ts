@@ -1,5 +1,5 @@
 /**
- * Makes the pages that come from the protos, the settings and the command, and checks all links.
+ * Makes the pages that come from the protos, the settings, the command and the benchmarks, and checks all links.
  *
  *  node dist/scripts/docs/main.js            writes the pages
  *  node dist/scripts/docs/main.js --check    fails if a page is out of date or a link is broken
@@ -9,15 +9,20 @@ import path from "node:path";
 import { apiPages } from "./api.js";
 import { cliPage } from "./cli.js";
 import { configurationPage } from "./configuration.js";
+import { figurePages } from "./figures.js";
 import { brokenLinks } from "./links.js";
 
 const root = path.resolve(import.meta.dirname, "../../..");
 const isCheck = process.argv.includes("--check");
 const problems: string[] = [];
 
-for (const page of [...apiPages(root), configurationPage(), await cliPage()]) {
+const made = [...apiPages(root), configurationPage(), await cliPage()].map((page) => ({
+  ...page,
+  text: `<!-- Made by \`make docs\`. -->\n\n${page.text}\n`,
+}));
+for (const page of [...made, ...figurePages((file) => readFileSync(path.join(root, file), "utf8"))]) {
   const file = path.join(root, page.path);
-  const text = `<!-- Made by \`make docs\`. -->\n\n${page.text}\n`;
+  const { text } = page;
   if (existsSync(file) && readFileSync(file, "utf8") === text) continue;
   if (isCheck) problems.push(`${page.path} is out of date: run \`make docs\` and commit the result`);
   else {

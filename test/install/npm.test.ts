@@ -9,7 +9,7 @@ import { Cleanup } from "../support/cleanup.js";
 import { BASH, buildPackages, codeOf, freshClone, newUser, type Place, ROOT, report, SLOW, shell } from "./machine.js";
 
 const CLIENT_README = "clients/typescript/README.md";
-const [FROM_GIT = "", SERVE = ""] = codeOf("README.md", "npm install").split("\n");
+const [FROM_CLONE = "", SERVE = ""] = codeOf("README.md", "npm install").split("\n");
 
 test("a new user installs", SLOW, async (t) => {
   const shared = Cleanup.of(t);
@@ -40,10 +40,16 @@ test("a new user installs", SLOW, async (t) => {
     await shell("safefile export long | safefile import - copy; cmp data/{,copy/}long/numbers", host);
   });
 
+  await t.test("the server from a clone, as the README says", SLOW, async (t) => {
+    const cleanup = Cleanup.of(t);
+    const script = `git clone -q "$REPOSITORY" clone && cd clone\n${FROM_CLONE}`;
+    const user = await install(t, cleanup, "server, from clone", script);
+    await quickStart(user, await serve(cleanup, user));
+  });
+
   await t.test("the server from git", SLOW, async (t) => {
     const cleanup = Cleanup.of(t);
-    assert.equal(codeOf("docs/install.md", "git+").trim(), FROM_GIT);
-    const user = await install(t, cleanup, "server, from git", FROM_GIT);
+    const user = await install(t, cleanup, "server, from git", codeOf("docs/install.md", "git+"));
     await quickStart(user, await serve(cleanup, user));
     const list =
       "cd global/lib/node_modules/@safefile/server; find . -name node_modules -prune -o -type f -print | sort";

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
-import { existsSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { after, before, test } from "node:test";
-import { fileURLToPath } from "node:url";
 import type { DescMethod } from "@bufbuild/protobuf";
 import { AdminService } from "#gen/admin_service_pb.js";
 import { FileOpsService } from "#gen/file_ops_service_pb.js";
@@ -74,34 +73,10 @@ for (const method of METHODS) {
   }
 }
 
-/** Reads the README's table with the columns `RPC` and `status`: RPC → "works" or "later". */
-function statusTable(readme: string): Map<string, string> {
-  const rows = readme.split("\n").map((line) => line.split("|").map((cell) => cell.trim()));
-  const head = rows.findIndex(([, first, second]) => first === "RPC" && second === "status");
-  assert.ok(head >= 0, "README.md has no table of RPCs: a row `| RPC | status |`, then one row for each RPC");
-  const statuses = new Map<string, string>();
-  for (const [, names, status = ""] of rows.slice(head + 2).slice(0, lengthOfTable(rows.slice(head + 2)))) {
-    assert.match(status, /^(works|later)$/, `README.md: the status of ${names} must be works or later`);
-    for (const [, name = ""] of names!.matchAll(/`([A-Za-z.]+)`/g)) {
-      assert.ok(!statuses.has(name), `README.md has ${name} twice in its table of RPCs`);
-      statuses.set(name, status);
-    }
-  }
-  return statuses;
-}
-
-function lengthOfTable(rows: readonly string[][]): number {
-  const end = rows.findIndex((cells) => cells.length < 4);
-  return end < 0 ? rows.length : end;
-}
-
-test("the README's table of RPCs agrees with the server's answers", () => {
-  const readme = fileURLToPath(new URL("README.md", root));
-  assert.ok(existsSync(readme), "there is no README.md, so nobody is told which RPCs work");
-  const said = statusTable(readFileSync(readme, "utf8"));
-  const found = METHODS.map((method) => {
-    const { code } = answers.get(fullName(method))!;
-    return [method.name, code === "UNIMPLEMENTED" ? "later" : "works"] as const;
-  });
-  assert.deepEqual(Object.fromEntries([...said].sort()), Object.fromEntries([...found].sort()));
+test("every RPC of the protos is listed as implemented, and none answers UNIMPLEMENTED", () => {
+  assert.deepEqual([...implemented].sort(), METHODS.map(fullName).sort());
+  assert.deepEqual(
+    [...answers].filter(([, { code }]) => code === "UNIMPLEMENTED"),
+    [],
+  );
 });

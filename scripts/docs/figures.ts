@@ -1,0 +1,96 @@
+/** Takes the figures of the README and of the performance page from the recorded results of the benchmarks. */
+import { CASES, type Case } from "../../bench/cases.js";
+import type { ContenderName } from "../../bench/contenders/index.js";
+import { overviewOf } from "../../bench/overview.js";
+import { cellOf } from "../../bench/report.js";
+import { originOf, sectionIn } from "../../bench/results.js";
+import type { Page } from "./page.js";
+
+const BEGIN = "<!-- Figures from bench/RESULTS.md, made by `make docs`. -->";
+const END = "<!-- End of the figures. -->";
+
+function caseOf(start: string): Case {
+  const found = CASES.find(({ title }) => title.startsWith(start));
+  if (!found) throw new Error(`no case of bench/cases.ts begins with "${start}"`);
+  return found;
+}
+
+const OVERWRITE = caseOf("Durable overwrite of 4 KiB");
+const READ = caseOf("Read of 4 KiB");
+const LARGE = caseOf("Large files");
+
+interface Row {
+  readonly what: string;
+  readonly of: Case;
+  readonly column: string;
+  readonly ours?: ContenderName;
+  readonly peers: readonly ContenderName[];
+}
+
+const WRITERS: readonly ContenderName[] = ["hand loop", "MinIO", "write-file-atomic"];
+const ROWS: readonly Row[] = [
+  { what: "overwrite of 4 KiB, 1 caller", of: OVERWRITE, column: "1", peers: WRITERS },
+  { what: "the same, 64 callers", of: OVERWRITE, column: "64", peers: WRITERS },
+  { what: "the same by WriteFiles", of: OVERWRITE, column: "64", ours: "Safefile, WriteFiles", peers: [] },
+  { what: "read of 4 KiB, 1 caller", of: READ, column: "1", peers: ["bare grpc-js", "hand loop"] },
+  { what: "the same, 64 callers", of: READ, column: "64", peers: ["bare grpc-js", "hand loop"] },
+  { what: "upload of 1 GiB", of: LARGE, column: "upload of 1 GiB", peers: ["bare grpc-js", "dd conv=fsync"] },
+  { what: "download of 1 GiB", of: LARGE, column: "download of 1 GiB", peers: ["bare grpc-js"] },
+];
+
+function summaryOf(results: string): string {
+  const rows = ROWS.map(({ what, of, column, ours = "Safefile", peers }) => {
+    const section = sectionIn(results, of.title);
+    const own = cellOf(section, ours, column);
+    if (!own) throw new Error(`"${of.title}" in RESULTS.md has no figure of ${ours} for ${column}`);
+    const theirs = peers.flatMap((name) => {
+      const cell = cellOf(section, name, column);
+      return cell ? [`${name} ${cell.rate}`] : [];
+    });
+    // One large transfer has no spread of latencies.
+    const [rate, latency] = of === LARGE ? [`${own.rate} MB`, ""] : [own.rate, own.latency];
+    return `| ${what} | ${rate} | ${latency} | ${theirs.join("; ")} | ${originOf(section).version} |`;
+  });
+  const head = "| on ext4 | Safefile, a second | latency p50 / p99 | others in the same run, a second | version |";
+  return [head, "|---|---|---|---|---|", ...rows].join("\n");
+}
+
+const HEADLINE: readonly (readonly [ContenderName, string])[] = [
+  ["Safefile", "Safefile, a call for each file"],
+  ["Safefile, WriteFiles", "Safefile, a stream of files (WriteFiles)"],
+  ["hand loop", "a loop by hand (copy, fsync, rename), without locks or verification"],
+  ["MinIO", "MinIO with versions"],
+  ["write-file-atomic", "write-file-atomic, which keeps no earlier version"],
+];
+
+function headlineOf(section: string): string {
+  const { version, cores } = originOf(section);
+  const rows = HEADLINE.flatMap(([name, what]) => {
+    const [one, many] = ["1", "64"].map((column) => cellOf(section, name, column));
+    return one && many ? [`| ${what} | ${one.rate} | ${many.rate} | ${many.latency} |`] : [];
+  });
+  return [
+    `Overwrites of 4 KiB a second on ext4, measured with version ${version} on ${cores} cores that callers, replica and Redis share:`,
+    "",
+    "| | 1 caller | 64 callers | latency p50 / p99 at 64 |",
+    "|---|---|---|---|",
+    ...rows,
+  ].join("\n");
+}
+
+/** The whole texts of the README, its chart and the performance page. `read` gives a file of the repository. */
+export function figurePages(read: (file: string) => string): Page[] {
+  const results = read("bench/RESULTS.md");
+  const overwrites = sectionIn(results, OVERWRITE.title);
+  const filled = (file: string, figures: string): Page => {
+    const text = read(file);
+    const [begin, end] = [text.indexOf(BEGIN), text.indexOf(END)];
+    if (begin < 0 || end < begin) throw new Error(`${file} must have the lines ${BEGIN} and ${END}`);
+    return { path: file, text: `${text.slice(0, begin)}${BEGIN}\n\n${figures}\n\n${text.slice(end)}` };
+  };
+  return [
+    filled("README.md", headlineOf(overwrites)),
+    filled("docs/performance.md", summaryOf(results)),
+    { path: "bench/overview.svg", text: overviewOf(OVERWRITE, overwrites) },
+  ];
+}
