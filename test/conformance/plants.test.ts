@@ -15,7 +15,7 @@ const service = startService(cleanup);
 service.catch(() => undefined);
 after(() => cleanup.end());
 
-// This tests the cases, so one client is enough. `make conformance-plants` runs them with all others, too.
+// This tests the cases, so one client is enough. `make conformance PLANTS=all` runs them with all others, too.
 const [first, ...others] = languages();
 const planted = process.env.SAFEFILE_TEST_PLANTS === "all" ? [first!, ...others] : [first!];
 
