@@ -14,7 +14,7 @@ export PATH := $(bin):$(path_outside)
 # Set only for recipes, and looked up there: `make help` must work before `make setup`.
 redis = export REDIS_SERVER_BIN="$$(scripts/ensure-redis.sh)"
 
-.PHONY: help setup build console-pictures packages install-times generate docs vendor check check-lint check-layers check-types check-protos check-docs test test-quick test-nfs conformance crash plants linear sim model coverage mutate run recover demo bench bench-quick bench-locks bench-network bench-peers profile soak clean
+.PHONY: help setup build console-pictures packages install-times generate docs vendor check check-lint check-layers check-types check-protos check-docs test test-quick test-slow test-all test-nfs conformance crash plants linear sim model coverage mutate run recover demo bench bench-quick bench-locks bench-network bench-peers profile soak clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
@@ -84,13 +84,19 @@ check-docs: build ## made pages are current, and no link or path in docs and com
 check-version: build ## every package, lock file, deployment file and page has the version of package.json
 	@node dist/scripts/version/main.js --check
 
-# Counts of the long tests: SAFEFILE_TEST_KILLS (20), SAFEFILE_TEST_ZOMBIES (10). One file: make test TESTS=test/locks/leases
-test: build ## run all tests, or those whose path holds $TESTS
-	@$(redis) && node scripts/test.mjs $(TESTS)
+# test/tiers.ts says which tests are slow. TESTS=test/locks/leases runs whole files, of either tier.
+test: build ## the fast tier: every RPC and every promise, without root or other toolchains; or the files whose path holds $TESTS
+	@$(redis) && node scripts/test.mjs $(or $(TESTS),--tier fast)
 
 quick = $(addprefix test/,locks config errors index/feed storage/journal write/pipeline write/uploads regress system/files system/changes) clients/cli/src clients/typescript/src
-test-quick: build ## run the tests of the parts, of fixed bugs and of the most used calls, within three minutes
-	@$(redis) && node scripts/test.mjs $(quick)
+test-quick: build ## of the fast tier, the tests of the parts, of fixed bugs and of the most used calls
+	@$(redis) && node scripts/test.mjs --tier fast $(quick)
+
+test-slow: build ## what `make test` leaves out: high counts, power cuts, installations, the clients of all languages
+	@$(redis) && node scripts/test.mjs --tier slow
+
+test-all: build ## both tiers
+	@$(redis) && node scripts/test.mjs
 
 # LANGUAGES=go,rust for some; PLANTS=all plants each case's bug for each language, too.
 conformance: build ## run one table of cases with the clients of all languages

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { Cleanup } from "../support/cleanup.js";
-import { errorsAt, type Fault, isEverything, isWanted } from "./fault.js";
+import { errorsAt, type Fault, isEverything, isWanted, sampleOf } from "./fault.js";
 import { chosen } from "./operations.js";
 import { runPoint } from "./point.js";
 import { Site, type Victim } from "./site.js";
@@ -34,9 +34,9 @@ describe("an error at every call", { concurrency: LANES, timeout: 3_600_000 }, (
       // The first change creates directories, and makes calls for that which no later change makes.
       await run(COUNTED, []);
       const { calls } = await run(COUNTED, []);
-      const faults = errorsAt(calls).filter((fault, index) =>
-        isEverything ? isWanted(fault, calls) : index % SAMPLE === at % SAMPLE,
-      );
+      const faults = isEverything
+        ? errorsAt(calls).filter((fault) => isWanted(fault, calls))
+        : sampleOf(errorsAt(calls), SAMPLE, at);
       assert(faults.length > 0, "there is no such point");
       const told = { COMMITTED: 0, NOT_COMMITTED: 0, UNKNOWN: 0 };
       let [missed, left] = [0, 0];

@@ -148,6 +148,13 @@ const POINTS = process.env.SAFEFILE_TEST_POINTS;
 /** Whether all errors are run, and not only a sample. */
 export const isEverything = POINTS !== undefined;
 
+/** The runner draws this seed for each run and prints it with a failure. CI sets it to 0. */
+const SAMPLE_SEED = Number(process.env.SAFEFILE_TEST_SAMPLE ?? 0);
+
+/** One in `every` of `points`. Which ones depends on `offset` and on the seed of the run. */
+export const sampleOf = <T>(points: readonly T[], every: number, offset: number): T[] =>
+  points.filter((_point, index) => index % every === (offset + SAMPLE_SEED) % Math.min(every, points.length));
+
 /** Whether SAFEFILE_TEST_POINTS asks for `fault`. */
 export const isWanted = (fault: Fault, calls: readonly Call[]): boolean =>
   POINTS === undefined || POINTS === "all" || POINTS.split(",").includes(calls[fault.at - 1]?.name ?? "");

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { Cleanup } from "../support/cleanup.js";
-import { isWanted, killsAt } from "./fault.js";
+import { isWanted, killsAt, sampleOf } from "./fault.js";
 import { chosen } from "./operations.js";
 import { runPoint } from "./point.js";
 import { Site, type Victim } from "./site.js";
@@ -34,7 +34,7 @@ describe("killed at every call", { concurrency: LANES, timeout: 3_600_000 }, () 
       assert(calls.length > 10, `only ${calls.length} calls were seen`);
       const { onLane } = await undisturbed.disarm();
       const wanted = killsAt(calls).filter((fault) => isWanted(fault, calls));
-      const faults = isSample ? wanted.filter((_fault, index) => index % SAMPLE === at % SAMPLE) : wanted;
+      const faults = isSample ? sampleOf(wanted, SAMPLE, at) : wanted;
       assert(faults.length > 0, "there is no such point");
       next = start();
       await undisturbed.end();

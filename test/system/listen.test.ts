@@ -111,9 +111,9 @@ test("a directory that cannot be served is refused with a clear message", async 
   assert.match(await refused(directory), /the volume has format 99 .* start a newer version/);
 });
 
-const asRoot = { skip: process.getuid?.() !== 0 && "starting as another user needs root" };
-
-test("a directory that the replica's user may not use is refused with a clear message", asRoot, async () => {
+test("a directory that the replica's user may not use is refused with a clear message", {
+  skip: process.getuid?.() !== 0 && "starting as another user needs root",
+}, async () => {
   const directory = await tempVolume(cleanup);
   const mayNot = /may not be read and written by the user that runs this process/;
   assert.match(await refusal({ volume: directory, uid: NOBODY }), mayNot);

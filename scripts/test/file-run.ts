@@ -1,0 +1,81 @@
+import { readFileSync } from "node:fs";
+import path from "node:path";
+import { Readable } from "node:stream";
+import { run } from "node:test";
+import { spec, type TestEvent } from "node:test/reporters";
+import type { Part } from "../../test/tiers.js";
+import { ROOT } from "./files.js";
+
+/** The limit for one test. A test that needs longer sets its own. */
+const TEST_MS_MAX = 120_000;
+/** The unit of times in /proc. */
+const TICKS_PER_SECOND = 100;
+
+export interface Counts {
+  passed: number;
+  failed: number;
+  skipped: number;
+}
+
+export interface FileRun extends Counts {
+  readonly seconds: number;
+  /** Of the file's process and of all that it has waited for. */
+  readonly processorSeconds: number;
+}
+
+/** Runs one compiled file in a process of its own, and hands its report to `write`. */
+export async function runFile(
+  compiled: string,
+  { only, except, env }: Part,
+  signal: AbortSignal,
+  write: (text: string) => void,
+): Promise<FileRun> {
+  const file = path.join(ROOT, compiled);
+  const beginMs = performance.now();
+  const events = run({
+    files: [file],
+    cwd: ROOT,
+    execArgv: ["--enable-source-maps"],
+    env: { ...process.env, ...env },
+    testNamePatterns: only,
+    testSkipPatterns: except,
+    timeout: TEST_MS_MAX,
+    signal,
+  });
+  let counts: Counts = { passed: 0, failed: 1, skipped: 0 };
+  let isEmpty = false;
+  async function* counted(): AsyncGenerator<TestEvent> {
+    for await (const event of events as AsyncIterable<TestEvent>) {
+      // A file without a test is reported as one passing test with the file's name.
+      if (event.type === "test:pass" && event.data.name === file) isEmpty = true;
+      if (event.type === "test:summary" && event.data.file === undefined) {
+        const { passed, cancelled, skipped, todo, tests } = event.data.counts;
+        // A suite whose hook fails is not among the tests.
+        const failed = Math.max(tests - passed - skipped - todo, cancelled, event.data.success ? 0 : 1);
+        counts = { passed, failed, skipped: skipped + todo };
+      }
+      // The lines that name no file are the totals, which the runner prints once for all files.
+      if (event.type !== "test:diagnostic" || event.data.file !== undefined) yield event;
+    }
+  }
+  for await (const text of Readable.from(counted()).compose(new spec())) write(String(text));
+  if (isEmpty) {
+    write(`No test ran in ${compiled}.\n`);
+    counts = { passed: 0, failed: 1, skipped: 0 };
+  }
+  return {
+    ...counts,
+    seconds: Math.round((performance.now() - beginMs) / 100) / 10,
+    processorSeconds: sinceLastFile(),
+  };
+}
+
+let ticksBefore = 0;
+
+/** The kernel adds the time of a child to its parent's when the child has ended, so the growth is that of one file. */
+function sinceLastFile(): number {
+  const fields = readFileSync("/proc/self/stat", "utf8").split(") ").at(-1)!.split(" ");
+  const ticks = Number(fields[13]) + Number(fields[14]) - ticksBefore;
+  ticksBefore += ticks;
+  return Math.round((10 * ticks) / TICKS_PER_SECOND) / 10;
+}

@@ -1,0 +1,102 @@
+/**
+ * Runs the compiled tests. The last line of the output is `N passed, N failed, N skipped`.
+ *
+ *   node scripts/test.mjs [--tier fast|slow] [words]     only files whose path contains one of the words
+ *
+ * Fails if a test fails, if no test ran, or if a test's source is not compiled. Otherwise a test could silently stop
+ * running.
+ */
+import { randomInt } from "node:crypto";
+import { setMaxListeners } from "node:events";
+import { existsSync } from "node:fs";
+import { tmpdir } from "node:os";
+import path from "node:path";
+import { parseArgs } from "node:util";
+import { redisServer } from "../../test/support/redis.js";
+import { fits, IN_MEMORY, type Part, partOf, SLOW, type Tier } from "../../test/tiers.js";
+import { type Counts, runFile } from "./file-run.js";
+import { ROOT, type TestFile, testFiles } from "./files.js";
+import { scratchIn, scratchInMemory } from "./scratch.js";
+import { inSlots } from "./slots.js";
+import { recordedTimes, reportTimes, type Time } from "./times.js";
+
+/** The limit for the whole run, in case a test file does not exit. */
+const RUN_MS_MAX = Number(process.env.SAFEFILE_TEST_MINUTES ?? 75) * 60_000;
+const SAMPLES = 10_000;
+
+interface Planned extends TestFile {
+  readonly part: Part;
+}
+
+/** The files to run, the longest first, so that no long file runs alone in the end. */
+function plan(tier: Tier | undefined, words: readonly string[]): Planned[] {
+  const recorded = recordedTimes().filter((time) => time.tier === (tier ?? "whole"));
+  const seconds = ({ source }: TestFile) => recorded.find(({ file }) => file === source)?.seconds ?? 0;
+  const place = ({ source }: TestFile) => {
+    const at = SLOW.findIndex((slow) => fits(slow.path, source));
+    return at < 0 ? SLOW.length : at;
+  };
+  return testFiles()
+    .filter(({ source }) => words.length === 0 || words.some((word) => source.includes(word)))
+    .flatMap((file) => {
+      const part = tier === undefined ? {} : partOf(file.source, tier);
+      return part ? [{ ...file, part }] : [];
+    })
+    .sort((left, right) => place(left) - place(right) || seconds(right) - seconds(left));
+}
+
+async function runAll(files: readonly Planned[], tier: Tier | undefined): Promise<Counts> {
+  process.env.REDIS_SERVER_BIN = redisServer();
+  // The tests start thousands of processes, which would each compile the same modules.
+  process.env.NODE_COMPILE_CACHE ??= scratchIn(tmpdir());
+  process.env.SAFEFILE_TEST_SAMPLE ??= String(randomInt(SAMPLES));
+  const wantsMemory = ({ source }: TestFile) => IN_MEMORY.some((each) => fits(each, source));
+  const memory = files.some(wantsMemory) ? scratchInMemory() : undefined;
+  const signal = AbortSignal.timeout(RUN_MS_MAX);
+  // Each running file listens to these.
+  setMaxListeners(0, signal, process);
+
+  const totals: Counts = { passed: 0, failed: 0, skipped: 0 };
+  const times: Time[] = [];
+  const failures = new Map<string, string>();
+  await inSlots(files, async (file) => {
+    const env = { ...file.part.env, ...(memory && wantsMemory(file) && { TMPDIR: memory }) };
+    // Reports of several files would mix, so each is printed when its file has ended.
+    let report = "";
+    const { passed, failed, skipped, ...time } = await runFile(file.compiled, { ...file.part, env }, signal, (text) => {
+      if (files.length === 1) process.stdout.write(text);
+      else report += text;
+    });
+    if (files.length > 1) process.stdout.write(`\n== ${file.source}, ${time.seconds} s\n${report}`);
+    totals.passed += passed;
+    totals.failed += failed;
+    totals.skipped += skipped;
+    times.push({ file: file.source, tier: tier ?? "whole", ...time });
+    if (failed > 0) failures.set(file.source, report.split("failing tests:").at(-1) ?? "");
+  });
+
+  reportTimes(times);
+  for (const [source, report] of failures) {
+    console.log(`\n== ${source} failed\n${report.trim()}`);
+    const variables = Object.entries({ ...(tier && partOf(source, tier)?.env) }).map((pair) => pair.join("="));
+    variables.push(`SAFEFILE_TEST_SAMPLE=${process.env.SAFEFILE_TEST_SAMPLE}`);
+    console.log(`To repeat it: ${variables.join(" ")} make test TESTS=${source}`);
+  }
+  return totals;
+}
+
+async function main(): Promise<Counts> {
+  const { values, positionals } = parseArgs({ options: { tier: { type: "string" } }, allowPositionals: true });
+  const { tier } = values;
+  if (tier !== undefined && tier !== "fast" && tier !== "slow") throw new Error(`There is no tier "${tier}".`);
+  const files = plan(tier, positionals);
+  const missing = files.filter(({ compiled }) => !existsSync(path.join(ROOT, compiled)));
+  if (files.length > 0 && missing.length === 0) return await runAll(files, tier);
+  for (const { source } of missing) console.error(`Not compiled: ${source}. Run \`make build\`.`);
+  if (files.length === 0) console.error("No test was found.");
+  return { passed: 0, failed: Math.max(1, missing.length), skipped: 0 };
+}
+
+const { passed, failed, skipped } = await main();
+console.log(`${passed} passed, ${failed} failed, ${skipped} skipped`);
+process.exitCode = failed > 0 || passed === 0 ? 1 : 0;

@@ -1,0 +1,111 @@
+/**
+ * The two tiers of tests. `make test` runs the fast tier, which needs no root and no toolchain but Node. A test is in
+ * the fast tier unless `SLOW` names it. `make test-all` and `make test TESTS=...` run whole files at full counts.
+ */
+export type Tier = "fast" | "slow";
+
+export interface Slow {
+  /** A test file without `.test.ts`, or a folder with its slash. The first entry that fits a file counts. */
+  readonly path: string;
+  /** Only the tests with such a name are slow. */
+  readonly only?: RegExp;
+  /** The tests with such a name are fast. */
+  readonly except?: RegExp;
+  /** Both tiers run the file, each with its share of the cases. Tests that `only` names stay in the slow tier. */
+  readonly shares?: Readonly<Record<Tier, Readonly<Record<string, string>>>>;
+}
+
+const OVERWRITE = /: overwrite, /;
+
+/** Files start in this order, so the longest come first. */
+export const SLOW: readonly Slow[] = [
+  // Minutes each.
+  { path: "test/plants/" },
+  { path: "test/install/clients" },
+  { path: "test/faults/kill-points", except: OVERWRITE },
+  { path: "test/install/npm" },
+  { path: "test/faults/error-points", except: OVERWRITE },
+  { path: "test/install/container" },
+  { path: "test/faults/power-cut" },
+  { path: "test/install/packages" },
+  { path: "test/faults/unrecovered" },
+  { path: "test/network/" },
+  {
+    path: "test/sim/sim",
+    only: /the same twice/,
+    shares: { fast: { SAFEFILE_TEST_SEEDS: "100" }, slow: { SAFEFILE_TEST_SEEDS: "1900", SAFEFILE_TEST_SEED: "101" } },
+  },
+  // These wait for the clients of other languages, which CI builds meanwhile.
+  { path: "test/conformance/conformance", except: /^typescript client$/ },
+  { path: "test/conformance/" },
+  { path: "test/monitoring/telemetry/go-trace" },
+
+  // High counts, large data, or many starts of a replica.
+  { path: "test/crash/contended" },
+  { path: "test/crash/kill", shares: { fast: { SAFEFILE_TEST_KILLS: "3" }, slow: { SAFEFILE_TEST_KILLS: "17" } } },
+  { path: "test/faults/" },
+  { path: "test/install/" },
+  { path: "test/history/kills" },
+  { path: "test/history/steps" },
+  { path: "test/history/simulated" },
+  { path: "test/history/packs/pack" },
+  { path: "test/history/verify/damages" },
+  { path: "test/restore/takeover" },
+  { path: "test/restore/random-trees" },
+  { path: "test/model/model" },
+  { path: "test/demo/demo" },
+  { path: "test/formats/" },
+  { path: "test/redis/upgrade" },
+  { path: "test/redis/refuses" },
+  { path: "test/monitoring/audit/crash" },
+
+  // These need root.
+  { path: "test/system/hung" },
+  { path: "test/system/refused-for-good" },
+  { path: "test/system/by-hand" },
+  { path: "test/system/not-root" },
+  { path: "test/system/incidents", only: /a full volume refuses changes at once/ },
+  { path: "test/system/listen", only: /the replica's user may not use/ },
+  { path: "test/storage/recovery/refused" },
+  { path: "test/storage/recovery/rights" },
+  { path: "test/volume/contract", only: /on a new ext4/ },
+  { path: "test/write/pipeline/lane", only: /for an immutable file/ },
+
+  // These need Chromium, Go, a C compiler, Prometheus, shells, Python or the kernel's headers.
+  { path: "test/console/browser" },
+  { path: "test/linear/" },
+  { path: "test/locks/leases/chaos" },
+  { path: "test/monitoring/telemetry/metrics", only: /^Prometheus has data/ },
+  { path: "test/clients/completion" },
+  { path: "test/regress/017-foreign-xattrs" },
+  { path: "test/volume/kind", only: /the kernel's header/ },
+];
+
+/**
+ * These files install packages and compile, and their temporary directory is in memory where there is room. On the disk,
+ * each replica of another test would wait for their gigabytes, because it flushes the whole file system.
+ */
+export const IN_MEMORY: readonly string[] = ["test/install/clients", "test/install/npm", "test/install/packages"];
+
+/** What a tier runs of a file. */
+export interface Part {
+  /** Runs only the tests with such a name. */
+  readonly only?: RegExp;
+  /** Leaves out the tests with such a name. */
+  readonly except?: RegExp;
+  readonly env?: Readonly<Record<string, string>>;
+}
+
+export const fits = (path: string, source: string): boolean =>
+  path.endsWith("/") ? source.startsWith(path) : source === `${path}.test.ts`;
+
+/** Returns undefined when the tier has nothing of the file. */
+export function partOf(source: string, tier: Tier): Part | undefined {
+  const slow = SLOW.find(({ path }) => fits(path, source));
+  if (slow === undefined) return tier === "fast" ? {} : undefined;
+  const { only, except, shares } = slow;
+  if (shares) return { env: shares[tier], ...(tier === "fast" && only && { except: only }) };
+  if (only) return tier === "slow" ? { only } : { except: only };
+  if (except) return tier === "slow" ? { except } : { only: except };
+  return tier === "slow" ? {} : undefined;
+}
