@@ -1,8 +1,8 @@
 import type { OperationId } from "./operation.js";
 import type { OperationRecord } from "./record.js";
 
-/** The stages of the pipeline. Folders, spans, metrics and errors use the same names. */
-export const STAGES = ["validate", "lock", "backup", "execute", "verify", "commit", "recover"] as const;
+/** The stages of the pipeline. Files, spans, metrics and errors use the same names. */
+export const STAGES = ["validate", "lock", "prepare", "backup", "execute", "verify", "commit", "recover"] as const;
 export type StageName = (typeof STAGES)[number];
 
 export interface StageTiming {

@@ -1,8 +1,5 @@
 import type { Config } from "../config/config.js";
-import { Archive } from "../history/archive.js";
 import { History } from "../history/history.js";
-import { Manifests } from "../history/manifests.js";
-import { Packs } from "../history/packs/packs.js";
 import { Announcer } from "../index/feed/announcer.js";
 import { Rebuild, type Rebuilt } from "../index/feed/rebuild.js";
 import { Repair } from "../index/feed/repair.js";
@@ -10,33 +7,25 @@ import { Tails } from "../index/feed/tails.js";
 import type { Index } from "../index/redis/index.js";
 import { Breaking } from "../locks/client-locks/breaking.js";
 import { ClientLocks } from "../locks/client-locks/client-locks.js";
-import { Fence } from "../locks/client-locks/fence.js";
 import { LockRecords } from "../locks/client-locks/records.js";
 import type { Leases } from "../locks/leases/leases.js";
 import type { IncarnationId } from "../model/operation.js";
 import { DIRECTORY_MODE, type Intent, isCreateOnly, type Operation } from "../model/operation-request.js";
-import type { FilePath } from "../model/path.js";
 import { Files } from "../read/query/files.js";
 import { Lineage } from "../read/query/lineage.js";
 import { Listing } from "../read/query/listing.js";
 import { Outcomes } from "../read/query/outcomes.js";
 import { Revisions } from "../read/query/revisions.js";
-import { Checkpointer } from "../storage/checkpoint/checkpointer.js";
-import { Checkpoints } from "../storage/checkpoint/checkpoints.js";
-import { Journals } from "../storage/journal/journals.js";
-import { OpenOperations } from "../storage/journal/open-operations.js";
-import { JournalWriter } from "../storage/journal/writer.js";
-import { Store } from "../storage/objects/store.js";
 import { Attempt } from "../storage/protocol/attempt.js";
-import { Batons } from "../storage/protocol/batons.js";
 import { Clock, type ClockReport } from "../storage/protocol/clock.js";
+import { Fence } from "../storage/protocol/fence.js";
 import { layoutOf } from "../storage/protocol/format.js";
-import { Heads } from "../storage/protocol/heads.js";
 import { Incarnation } from "../storage/protocol/incarnation.js";
 import { incarnationName } from "../storage/protocol/names.js";
 import type { Part } from "../storage/protocol/part.js";
 import { Resolver } from "../storage/protocol/resolver.js";
 import { stagedNameIn } from "../storage/protocol/staging.js";
+import { Takeover } from "../storage/protocol/takeover.js";
 import { Replay } from "../storage/recovery/replay.js";
 import { Survivor } from "../storage/recovery/survivor.js";
 import type { Host } from "../volume/process.js";
@@ -49,14 +38,16 @@ import { Drafts } from "../write/pipeline/drafts.js";
 import { Execute } from "../write/pipeline/execute.js";
 import { Lock } from "../write/pipeline/lock.js";
 import { type Observer, Pipeline } from "../write/pipeline/pipeline.js";
+import { Prepare } from "../write/pipeline/prepare.js";
 import { Recover } from "../write/pipeline/recover.js";
 import { submitTo } from "../write/pipeline/submit.js";
 import { Validate } from "../write/pipeline/validate.js";
 import { Verify } from "../write/pipeline/verify.js";
 import { Uploads } from "../write/uploads/uploads.js";
+import { openStorage, type StorageOptions } from "./storage.js";
 
 /** What the engine works on. A replica passes real volumes and servers, a simulation passes models of them. */
-export interface Outside {
+export interface EngineDependencies {
   readonly volume: Volume;
   readonly host: Host;
   readonly index: Index;
@@ -65,12 +56,11 @@ export interface Outside {
   readonly lockRecords?: LockRecords;
   readonly observer: Observer;
   readonly contentRules?: ContentRules | undefined;
-  /** The keys of packs, and where they are compressed. */
-  readonly packs?: ConstructorParameters<typeof Packs>[1];
+  readonly packs?: StorageOptions["packs"];
 }
 
 /** Receives what the engine has to report outside of any call. */
-export interface Told {
+export interface EngineListener {
   /** Must end the process at once. After a failed flush nothing more may be acknowledged (I10). */
   leave(reason: string): void;
   /** Something failed, and is tried again. */
@@ -90,36 +80,20 @@ export interface Told {
 export type Engine = Awaited<ReturnType<typeof buildEngine>>;
 
 /** Builds all that lies between the API and the volume: stages, journal, index, reads. It recovers nothing yet. */
-export async function buildEngine(outside: Outside, config: Config, told: Told) {
-  const { volume, host, index, leases, observer, contentRules, lockRecords = new LockRecords(volume) } = outside;
+export async function buildEngine(dependencies: EngineDependencies, config: Config, listener: EngineListener) {
+  const { volume, host, index, leases, observer, contentRules, lockRecords = new LockRecords(volume) } = dependencies;
   const incarnation = await Incarnation.begin(volume, host, await layoutOf(volume));
   leases.incarnation = incarnation.id;
-  const writer = await JournalWriter.open(
-    volume,
-    incarnation.id,
-    {
-      segmentBytesMax: config.segmentBytesMax,
-      growBytes: config.journalGrowBytes,
-      reserveBytes: config.journalReserveBytes,
-      recordBytesMax: config.recordBytesMax,
-    },
-    (error) => told.leave(`the journal cannot be made durable: ${String((error as Error).cause ?? error)}`),
-  );
-  const manifests = new Manifests(volume, () => incarnation.nextOperation());
-  const archive = new Archive(manifests, new Packs(volume, outside.packs ?? {}));
-  await archive.refresh();
-  const journals = new Journals(volume, incarnation.id, writer, config, archive);
-  const batons = new Batons(volume, config.headsCachedMax, config.batonKeepMs);
+  const storage = await openStorage(volume, incarnation, config, {
+    packs: dependencies.packs ?? {},
+    onJournalFailed: (error) =>
+      listener.leave(`the journal cannot be made durable: ${String((error as Error).cause ?? error)}`),
+    onCheckpointFailed: (error) => listener.warn("a checkpoint failed; it is tried again", error),
+  });
+  const { writer, archive, journals, openOperations, checkpoints, checkpointer, batons, heads, store } = storage;
   const resolver = new Resolver(volume, journals);
-  const heads = new Heads(volume, journals, config.headsCachedMax);
-  const store = new Store(volume, archive);
-  const openOperations = new OpenOperations(writer);
-  const checkpoints = new Checkpoints(volume, incarnation.id, config.recordBytesMax, archive);
-  const checkpointer = new Checkpointer(journals, openOperations, checkpoints, writer, config, (error) =>
-    told.warn("a checkpoint failed; it is tried again", error),
-  );
   const announcer = new Announcer(index, openOperations, incarnation.id, config, (error) =>
-    told.warn("committed changes could not be indexed; they are sent again", error),
+    listener.warn("committed changes could not be indexed; they are sent again", error),
   );
 
   const files = new Files(volume, batons, heads, new Lineage(volume, journals, batons, heads));
@@ -130,40 +104,39 @@ export async function buildEngine(outside: Outside, config: Config, told: Told) 
 
   const validate = new Validate(volume, batons, contents);
   const recover = new Recover(volume, store, (error) => {
-    told.unfinished?.();
-    told.warn("a change has ended, but what it left on the volume is not finished yet", error);
+    listener.unfinished?.();
+    listener.warn("a change has ended, but what it left on the volume is not finished yet", error);
   });
-  const repairPath = (path: FilePath): Promise<unknown> => replay.repair(path);
+  const takeover: Takeover = new Takeover(batons, resolver, (path) => replay.repair(path));
+  const protocol = { volume, journals, batons, resolver, takeover };
   const begin = (operation: Operation): Attempt =>
     new Attempt(
-      volume,
-      journals,
-      batons,
-      resolver,
+      protocol,
       operation.id,
       operation.intents.map(partOf),
       operation.checks.map(({ path }) => path),
-      repairPath,
       stagedNameIn(incarnation.layout, operation.id),
     );
-  const fence = new Fence(volume, batons, resolver, () => incarnation.nextOperation(), repairPath);
+  const fence = new Fence(volume, takeover, resolver, () => incarnation.nextOperation());
   const clientLocks = new ClientLocks(leases, lockRecords, fence, config);
   const drafts = new Drafts(volume, batons, heads, config.inlineBytesMax);
-  const lock = new Lock(leases, index, announcer, begin, recover.run.bind(recover), clientLocks, drafts);
+  const lock = new Lock(leases, index, announcer, begin, clientLocks);
+  const prepare = new Prepare(drafts, clientLocks);
   const backup = new Backup(volume, journals, heads, store, config);
   const execute = new Execute(volume, store, config, contents);
   const verify = new Verify(contents);
   const clock = new Clock(
     volume,
     volume.control(incarnationName(incarnation.id)),
-    told.clock ?? { differs: () => undefined, agrees: () => undefined, ahead: () => undefined },
+    listener.clock ?? { differs: () => undefined, agrees: () => undefined, ahead: () => undefined },
   );
   await clock.look();
-  const commit = new Commit(journals, heads, announcer, clock, volume.kind);
+  const commit = new Commit(heads, announcer, clock, volume.kind);
   const pipeline = new Pipeline(
     {
       validate: validate.run.bind(validate),
       lock: lock.run.bind(lock),
+      prepare: prepare.run.bind(prepare),
       backup: backup.run.bind(backup),
       execute: execute.run.bind(execute),
       verify: verify.run.bind(verify),
@@ -180,8 +153,8 @@ export async function buildEngine(outside: Outside, config: Config, told: Told) 
   index.onMissing = () => {
     rebuild
       .runIfMissing()
-      .then((rebuilt) => rebuilt && told.rebuilt?.(rebuilt))
-      .catch((error: unknown) => told.warn("the index could not be rebuilt; it is tried again", error));
+      .then((rebuilt) => rebuilt && listener.rebuilt?.(rebuilt))
+      .catch((error: unknown) => listener.warn("the index could not be rebuilt; it is tried again", error));
   };
   const tails = new Tails(index, journals, checkpoints, batons, heads, config.recoverParallel);
   const survivor = new Survivor(
@@ -194,8 +167,8 @@ export async function buildEngine(outside: Outside, config: Config, told: Told) 
     resolver,
     incarnation,
     config.incarnationDeadMs,
-    told.stuck,
-    async (dead) => await told.died?.(dead),
+    listener.stuck,
+    async (dead) => await listener.died?.(dead),
   );
   const repair = new Repair(index, journals, incarnation.id, announcer, tails);
   const replay = new Replay(
@@ -222,7 +195,7 @@ export async function buildEngine(outside: Outside, config: Config, told: Told) 
     limits: config,
     checkpoint: () => checkpointer.run(),
     forget: (path, removed) => index.forget(path, removed),
-    warn: told.warn,
+    warn: listener.warn,
   });
   return {
     volume,

@@ -1,17 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Config } from "../config/config.js";
-import { Archive } from "../history/archive.js";
-import { Manifests } from "../history/manifests.js";
-import { Packs } from "../history/packs/packs.js";
-import { Checkpointer } from "../storage/checkpoint/checkpointer.js";
-import { Checkpoints } from "../storage/checkpoint/checkpoints.js";
-import { Journals } from "../storage/journal/journals.js";
-import { OpenOperations } from "../storage/journal/open-operations.js";
-import { JournalWriter } from "../storage/journal/writer.js";
-import { Store } from "../storage/objects/store.js";
-import { Batons } from "../storage/protocol/batons.js";
 import { openFormat } from "../storage/protocol/format.js";
-import { Heads } from "../storage/protocol/heads.js";
 import { Incarnation } from "../storage/protocol/incarnation.js";
 import { Closing } from "../storage/recovery/closing.js";
 import { type BootState, Generations } from "../storage/recovery/generations.js";
@@ -22,6 +11,7 @@ import { PosixVolume } from "../volume/posix.js";
 import { thisHost } from "../volume/process.js";
 import type { Volume } from "../volume/volume.js";
 import { readPackKeys } from "./pack-keys.js";
+import { openStorage } from "./storage.js";
 
 /** The state in which the volume was found, or what was done to recover it. */
 export type Recovered = Exclude<BootState, "BEHIND"> | "NO_VOLUME" | Replayed;
@@ -51,27 +41,14 @@ async function replay(volume: Volume, config: Config, fail: (reason: unknown) =>
   const incarnation = await Incarnation.begin(volume, thisHost(volume.bootId));
   const ended = new AbortController();
   const beats = beat(incarnation, config.heartbeatMs, ended.signal).catch(fail);
-  const writer = await JournalWriter.open(
-    volume,
-    incarnation.id,
-    {
-      segmentBytesMax: config.segmentBytesMax,
-      growBytes: config.journalGrowBytes,
-      reserveBytes: config.journalReserveBytes,
-      recordBytesMax: config.recordBytesMax,
-    },
-    fail,
-  );
-  const manifests = new Manifests(volume, () => incarnation.nextOperation());
-  const archive = new Archive(manifests, new Packs(volume, { keys: await readPackKeys(config) }));
-  await archive.refresh();
-  const journals = new Journals(volume, incarnation.id, writer, config, archive);
-  const batons = new Batons(volume, config.headsCachedMax);
-  const heads = new Heads(volume, journals, config.headsCachedMax);
-  const checkpoints = new Checkpoints(volume, incarnation.id, config.recordBytesMax, archive);
-  const checkpointer = new Checkpointer(journals, new OpenOperations(writer), checkpoints, writer, config, fail);
+  const packs = { keys: await readPackKeys(config) };
+  const storage = await openStorage(volume, incarnation, config, {
+    packs,
+    onJournalFailed: fail,
+    onCheckpointFailed: fail,
+  });
+  const { writer, journals, checkpoints, checkpointer, batons, heads, store } = storage;
   const closing = new Closing(volume, batons);
-  const store = new Store(volume, archive);
   const parallel = config.recoverParallel;
   const replay = new Replay(volume, journals, checkpoints, batons, heads, store, incarnation, closing, parallel);
   const replayed = await replay.runIfNeeded();

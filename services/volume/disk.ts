@@ -1,7 +1,7 @@
 import type { DirectoryRights } from "../model/acl.js";
 import type { FilePath } from "../model/path.js";
 import type { VolumeKind } from "./kind.js";
-import type { Attributes, Inspected, Name, Stat } from "./volume.js";
+import type { Attributes, Handle, Inspected, Name, Stat } from "./volume.js";
 
 type Soon<T> = T | PromiseLike<T>;
 
@@ -28,7 +28,10 @@ export interface Disk<File extends DiskFile = DiskFile, Live extends DiskLive = 
   dryRun(path: FilePath): Soon<void>;
   rights(directory: FilePath | ""): Soon<DirectoryRights | undefined>;
   create(name: Name, mode: number): Soon<File>;
-  createWith(name: Name, content: string, sync: false): Soon<void>;
+  createWith(name: Name, content: string, sync: boolean): Soon<void>;
+  readSmall(name: Name): Soon<string | undefined>;
+  /** Missing on the volume's thread. Only the repetition of a call needs it, and a job makes none. */
+  openWrite?(name: Name): Promise<Handle>;
   rename(source: Name, target: Name): Soon<void>;
   link(source: Name, target: Name): Soon<void>;
   unlink(name: Name): Soon<void>;

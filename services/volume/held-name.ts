@@ -24,5 +24,6 @@ export class HeldName implements LiveName {
   /** Does not wait for the close: the directory was opened for its path only, so no data can be lost. */
   async [Symbol.asyncDispose](): Promise<void> {
     if (this.isOpen) void release(this.calls, this.directory);
+    this.isOpen = false;
   }
 }

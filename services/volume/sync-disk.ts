@@ -147,13 +147,18 @@ export class SyncDisk implements Disk<SyncFile, SyncLive>, Disposable {
     return new SyncFile(fs.openSync(at, CREATE, mode));
   }
 
-  createWith(name: Name, content: string): void {
+  createWith(name: Name, content: string, sync: boolean): void {
     const file = this.create(name, 0o600);
     try {
       writeContentSync(file.fd, Buffer.from(content));
+      if (sync) durably(fs.fdatasyncSync, file.fd);
     } finally {
       file.close();
     }
+  }
+
+  readSmall({ at }: Name): string | undefined {
+    return unlessCode(["ENOENT"], () => fs.readFileSync(at, "utf8"));
   }
 
   rename(source: Name, target: Name): void {

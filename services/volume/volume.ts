@@ -264,10 +264,13 @@ export async function unless<T>(codes: readonly string[], call: Promise<T>): Pro
   }
 }
 
-/** As `unless`, for calls whose value does not matter: true when the call succeeded, false when it failed with one of `codes`. */
-export async function succeeded(call: Promise<unknown>, codes: readonly string[]): Promise<boolean> {
+/**
+ * As `unless`, for calls whose value does not matter: true when the call succeeded, false when it failed with one of
+ * `codes`. A call that may throw at once is given as a function.
+ */
+export async function succeeded(call: Promise<unknown> | (() => unknown), codes: readonly string[]): Promise<boolean> {
   try {
-    await call;
+    await (typeof call === "function" ? call() : call);
     return true;
   } catch (error) {
     if (codes.includes(codeOf(error) ?? "")) return false;

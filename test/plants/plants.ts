@@ -66,7 +66,7 @@ export interface Plant extends Edit {
 }
 
 /** Writes new contents over the live file in place, instead of renaming the staged file onto it. */
-const PUBLISH = "return this.publishOnLane({ by, live });";
+const PUBLISH = "return this.publishOnLane({ by, live }, keepsBaton);";
 const IN_PLACE = `return this.volume.openWrite(live).then(async (into) => {
           const bytes = Buffer.alloc((await this.files[0].stat()).sizeBytes);
           await this.files[0].read(bytes, 0);
@@ -74,7 +74,7 @@ const IN_PLACE = `return this.volume.openWrite(live).then(async (into) => {
           await into.write(bytes, 0);
           await into[Symbol.asyncDispose]();
           await this.volume.unlink(this.name);
-        }, () => this.publishOnLane({ by, live }));`;
+        }, () => this.publishOnLane({ by, live }, keepsBaton));`;
 const LOST =
   /acknowledged \S+ is not there|is not its newest revision|a revision of \S+ is missing|There is no file at|no journal holds the record/;
 
@@ -103,9 +103,9 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "a file is published before its bytes have been written back",
-    file: "services/storage/protocol/lane/publish.js",
-    text: "await file.writeBack();",
-    planted: ";",
+    file: "services/storage/protocol/commit-point.js",
+    text: "await file.writeBack()",
+    planted: "undefined",
     suite: "simulation",
     says: /I2: after a power cut \S+ holds a part of a file/,
   },
@@ -135,25 +135,25 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "the live file is looked up before its baton is taken",
     file: "services/storage/protocol/lane/enter.js",
-    text: "for (const known of entry.batons) {",
-    planted: "await lookAndFill(disk, entry, entered); for (const known of entry.batons) {",
+    text: "for (const known of job.batons) {",
+    planted: "await lookAndFill(disk, job, entered); for (const known of job.batons) {",
     suite: "stale guess",
     says: /strictly deep-equal/,
   },
   {
     name: "a baton is passed on before its file is published",
     file: "services/storage/protocol/lane/publish.js",
-    text: "await commit(disk, staged, target);",
+    text: "await passCommitPoint(",
     planted: `for (const [taken, finished] of batons.splice(0)) await disk.rename(disk.control(taken), disk.control(finished));
-        await commit(disk, staged, target);`,
+        await passCommitPoint(`,
     suite: "interleavings",
     says: /seed \d+/,
   },
   {
     name: "the lane takes a baton whose owner is at work",
     file: "services/storage/protocol/lane/enter.js",
-    text: "seen && isFinished(seen) ?",
-    planted: "seen ?",
+    text: "isFinished(seen) ? { owner, last: seen.last }",
+    planted: "seen ? { owner, last: seen.owner }",
     suite: "interleavings",
     says: /seed \d+/,
   },
@@ -216,7 +216,7 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "a stopped change is reported as not committed, but has no abort record",
     file: "services/storage/protocol/attempt.js",
-    text: "await this.journals.abort(this.operation, reason);",
+    text: "await this.shared.journals.abort(this.operation, reason);",
     planted: ";",
     suite: "interleavings",
     says: /seed \d+/,
@@ -317,7 +317,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "a fencing token is handed out before it is durable",
-    file: "services/locks/client-locks/fence.js",
+    file: "services/storage/protocol/fence.js",
     text: "await this.volume.syncDirectory(this.volume.control(name));",
     planted: "void this.volume.syncDirectory(this.volume.control(name));",
     suite: "tokens",
@@ -333,9 +333,9 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "a fencing token does not rise",
-    file: "services/locks/client-locks/fence.js",
-    text: "epoch: seen.epoch + 1, owner: last, last",
-    planted: "epoch: seen.epoch, owner: last, last",
+    file: "services/storage/protocol/baton-files.js",
+    text: "Math.max(epoch, aboveEpoch) + 1",
+    planted: "Math.max(epoch, aboveEpoch) + (owner === last ? 0 : 1)",
     suite: "tokens",
     says: /raised and not flushed|evaluated to a falsy value/,
   },
@@ -349,9 +349,9 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "a change does not check that the file of its lock still exists",
-    file: "services/write/pipeline/lock.js",
-    text: "await this.clientLocks.assertInForce(underLock, path);",
-    planted: ";",
+    file: "services/write/pipeline/prepare.js",
+    text: "await this.clientLocks.assertInForce(",
+    planted: "void (",
     suite: "survival",
     says: /LOCK_FENCED/,
   },

@@ -10,7 +10,7 @@ import { startReplica } from "../support/replica.js";
 import { tempVolume } from "../support/volume.js";
 import { connect, type World } from "../support/world.js";
 
-const STAGES = ["validate", "lock", "backup", "execute", "verify", "commit"];
+const STAGES = ["validate", "lock", "prepare", "backup", "execute", "verify", "commit"];
 
 const cleanup = new Cleanup();
 let sink: OtlpSink;
@@ -126,6 +126,7 @@ test("the trace of a failed change shows the stage, the reason and the recovery"
     [
       ["validate", undefined],
       ["lock", undefined],
+      ["prepare", undefined],
       ["backup", "PRECONDITION_FAILED"],
       ["recover", "PRECONDITION_FAILED"],
     ],

@@ -10,7 +10,7 @@ import * as v1 from "#gen/common_pb.js";
 import type { FileInfo, RevisionInfo } from "../../model/file-info.js";
 import type { OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
-import type { StageName } from "../../model/receipt.js";
+import type { StageName, StageTiming } from "../../model/receipt.js";
 import { changeOf, leavesNothing, type OperationRecord, type PathChange } from "../../model/record.js";
 import { etagOf } from "../../storage/protocol/heads.js";
 import type { Finished } from "../../write/pipeline/pipeline.js";
@@ -21,7 +21,7 @@ const TYPES: Record<FileInfo["type"], v1.FileType> = {
   symlink: v1.FileType.SYMLINK,
   other: v1.FileType.OTHER,
 };
-const STAGES: Record<StageName, v1.Stage> = {
+const STAGES: Record<Exclude<StageName, "prepare">, v1.Stage> = {
   validate: v1.Stage.VALIDATE,
   lock: v1.Stage.LOCK,
   backup: v1.Stage.BACKUP,
@@ -132,8 +132,18 @@ export function toResult(
     operationId: record ? receipt.operation : "",
     requestId: receipt.requestId,
     traceId,
-    stages: timings.map(({ stage, durationMs }) => ({ stage: STAGES[stage], duration: toDuration(durationMs) })),
+    stages: toStageTimings(timings),
     replayed: receipt.replayed,
     validatedOnly: record === undefined,
   });
+}
+
+/** The API names six stages. `prepare` begins the work of `execute`, so its time counts there. */
+function toStageTimings(timings: readonly StageTiming[]) {
+  const prepareMs = timings.find(({ stage }) => stage === "prepare")?.durationMs ?? 0;
+  return timings.flatMap(({ stage, durationMs }) =>
+    stage === "prepare"
+      ? []
+      : { stage: STAGES[stage], duration: toDuration(stage === "execute" ? prepareMs + durationMs : durationMs) },
+  );
 }

@@ -1,13 +1,13 @@
 import { LockEndedError } from "../../errors/index.js";
 import { isOperationId, type LeaseId, type OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
+import type { Fence } from "../../storage/protocol/fence.js";
 import type { Resolution } from "../../storage/protocol/resolver.js";
 import type { LockEntry } from "../leases/entry.js";
 import type { Leases } from "../leases/leases.js";
 import { tuplesOf } from "../leases/server.js";
 import { type Broken, fromBrokenText, toBrokenText } from "./broken.js";
 import { pathOf } from "./client-locks.js";
-import type { Fence } from "./fence.js";
 import type { LockRecords } from "./records.js";
 import { askAll, everyone } from "./seen.js";
 

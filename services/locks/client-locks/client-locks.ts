@@ -9,10 +9,10 @@ import {
 import type { LeaseId } from "../../model/operation.js";
 import { isSameRequest } from "../../model/owned-id.js";
 import { shareOf, Tally } from "../../model/tally.js";
+import type { Fence } from "../../storage/protocol/fence.js";
 import type { HeldLease, Leases } from "../leases/leases.js";
 import { type LockRow, textOf, tuplesOf } from "../leases/server.js";
 import type { Target } from "../leases/target.js";
-import type { Fence } from "./fence.js";
 import { isLockId, type LockRecord } from "./record.js";
 import type { LockRecords } from "./records.js";
 import { askAll, everyone, look } from "./seen.js";

@@ -1,4 +1,4 @@
-/** Spans of calls and stages: enough for 5 changes a second, and for 150 after a quiet time. */
+/** Spans of calls and stages: enough for 4 changes a second, and for 130 after a quiet time. */
 const SPANS_PER_SECOND = 35;
 const BURST_SPANS = 1_050;
 

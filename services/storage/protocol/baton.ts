@@ -26,14 +26,6 @@ const BATON = new RegExp(`^([0-9a-f]{40})\\.([0-9]+)\\.${OPERATION}\\.${OPERATIO
 
 export const isFinished = (baton: Baton): boolean => baton.owner === baton.last;
 
-/** The baton that `operation` makes of one whose owner has committed on this path. */
-export const takenAfter = ({ hash, epoch, owner }: Baton, operation: OperationId): Baton => ({
-  hash,
-  epoch: epoch + 1,
-  owner: operation,
-  last: owner,
-});
-
 export const batonName = (baton: Baton): string =>
   `${batonDirectory(baton.hash)}/${baton.hash}.${baton.epoch}.${baton.owner}.${baton.last}`;
 

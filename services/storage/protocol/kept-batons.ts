@@ -1,7 +1,6 @@
 import { eachOf } from "../../model/each.js";
 import type { PathHash } from "../../model/path.js";
 import type { VolumeKind } from "../../volume/kind.js";
-import { codeOf } from "../../volume/volume.js";
 import type { Baton } from "./batons.js";
 
 /** A replica that drains has to pass all of them on. */
@@ -48,14 +47,10 @@ export class KeptBatons {
     return this.kept.get(hash)?.baton;
   }
 
-  /** Follows a rename of `seen`. A kept baton has moved when that succeeds, or finds that another replica was first. */
-  follow(seen: Baton, renaming: Promise<void>): void {
+  /** A kept baton has moved when a rename of it has succeeded, or has found that another replica was first. */
+  moved(seen: Baton): void {
     const kept = this.kept.get(seen.hash);
-    if (kept?.baton !== seen) return;
-    renaming.then(
-      () => this.forget(kept),
-      (error: unknown) => codeOf(error) === "ENOENT" && this.forget(kept),
-    );
+    if (kept?.baton === seen) this.forget(kept);
   }
 
   /** A kept baton has moved when a later one is seen. */

@@ -7,6 +7,7 @@ import { appendWithHoles } from "../../volume/holes.js";
 import { codeOf, type LiveName, type Name, type Stat, succeeded, unless, type Volume } from "../../volume/volume.js";
 import { ContentCorruptError, type Store } from "../objects/store.js";
 import { type Baton, type Batons, isFinished } from "../protocol/batons.js";
+import { passCommitPoint } from "../protocol/commit-point.js";
 import type { Head, Heads } from "../protocol/heads.js";
 import type { Incarnation } from "../protocol/incarnation.js";
 import { bornName, DELETED, directoryLeaf, removeTree, stagedName } from "../protocol/names.js";
@@ -25,8 +26,6 @@ interface Repair {
   /** What the head left at the path. */
   readonly left: Left;
   readonly seen: Baton;
-  /** The baton as it is at the end of the repair. */
-  readonly finished: Baton;
 }
 
 /** Repairs single paths after a power cut: each under its baton, so that several replicas may do it at once (I7). */
@@ -54,7 +53,7 @@ export class Repairs {
       const seen = await this.batons.see(pathHash(path));
       if (!seen || (isRepair(seen.owner) && !isFinished(seen)) || (await this.isFromAfterCut(seen))) return;
       const owner = this.incarnation.nextRepair();
-      if (await this.batons.move(seen, { ...seen, epoch: Math.max(seen.epoch, epoch) + 1, owner })) return;
+      if (await this.batons.takeSeen(seen, { owner, last: seen.last, aboveEpoch: epoch })) return;
     }
   }
 
@@ -82,10 +81,9 @@ export class Repairs {
       if (this.obstacle) throw this.obstacle;
       // Another replica that repairs this path must be fenced before the baton is moved, or it could publish later.
       if (!isFinished(seen)) await fenceStaged(this.volume, seen.owner);
-      const finished = { ...seen, epoch: Math.max(seen.epoch, known.epoch) + 1, owner: operation, last: operation };
       const isDone = isLive
-        ? this.batons.move(seen, finished)
-        : this.repairUnder({ path, known, left, seen, finished });
+        ? this.batons.takeSeen(seen, { owner: operation, last: operation, aboveEpoch: known.epoch })
+        : this.repairUnder({ path, known, left, seen });
       if (await isDone) return !isLive;
     }
     throw new Error(`the baton of ${hash} moved away ${REPAIR_ATTEMPTS_MAX} times during its repair`);
@@ -110,44 +108,31 @@ export class Repairs {
   }
 
   private async repairBy(operation: OperationId, repair: Repair): Promise<boolean> {
-    const { left, seen, finished } = repair;
-    const taken = { ...finished, owner: operation, last: seen.last };
-    if (left.content) return await this.publish(repair, operation, taken);
-    await this.stage(operation, left);
-    if (!(await this.batons.move(seen, taken))) {
+    const { path, known, left, seen } = repair;
+    if (left.content) {
+      await this.fill(this.volume.control(stagedName(operation)), path, known.head);
+      await this.synced.sync();
+    } else await this.stage(operation, left);
+    const taken = await this.batons.takeSeen(seen, { owner: operation, last: seen.last, aboveEpoch: known.epoch });
+    if (!taken) {
       await removeTree(this.volume, stagedName(operation));
       return false;
     }
-    const isMade = left.kind === "MAKE_DIRECTORY";
-    const done = isMade ? await this.make(repair, operation) : await this.remove(repair, operation);
-    return done && (await this.batons.move(taken, finished));
+    const step = left.content ? this.publish : left.kind === "MAKE_DIRECTORY" ? this.make : this.remove;
+    if (!(await step.call(this, repair, operation))) return false;
+    return await this.batons.move(taken, { ...taken, owner: known.head, last: known.head });
   }
 
-  /** Publishes a copy of the head's content, under the baton. */
-  private async publish({ path, known, seen, finished }: Repair, operation: OperationId, taken: Baton) {
-    const staged = this.volume.control(stagedName(operation));
-    await this.fill(staged, path, known.head);
-    await this.synced.sync();
-    const [moved, found] = await this.volume.inOrder([
-      () => this.batons.rename(seen, taken),
-      () => this.volume.find(path),
-    ]);
-    if (!this.batons.moved(taken, moved)) {
-      await removeTree(this.volume, stagedName(operation));
-      return false;
-    }
-    const { live, stat } = found.status === "fulfilled" ? found.value : await this.findWithParents(path);
+  /** Publishes the staged copy of the head's content, which is durable. False if a rival has fenced this repair. */
+  private async publish({ path, known }: Repair, operation: OperationId): Promise<boolean> {
+    const { live, stat } = await this.findWithParents(path);
     await using target = live;
     await this.live.keepUnknown(path, known, target, stat);
     // A directory that was removed before the cut may have come back, empty, in the place of the file.
     if (stat?.type === "directory")
       await succeeded(this.volume.removeDirectory(target), ["ENOENT", "ENOTDIR", "ENOTEMPTY", "EEXIST"]);
-    const [published, passedOn] = await this.volume.inOrder([
-      () => this.volume.rename(staged, target),
-      () => this.batons.rename(taken, finished),
-    ]);
-    if (published.status === "rejected") return await succeeded(Promise.reject(published.reason), ["ENOENT"]);
-    return this.batons.moved(finished, passedOn);
+    const staged = this.volume.control(stagedName(operation));
+    return await succeeded(passCommitPoint(this.volume, [], staged, "rename", target), ["ENOENT"]);
   }
 
   /** Stages a copy of the head's content. Throws ContentCorruptError if that does not match its digest. */

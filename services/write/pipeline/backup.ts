@@ -24,6 +24,7 @@ import { type Captured, capture } from "./capture.js";
 import type { LockedOperation } from "./locked-operation.js";
 import type { Plan } from "./plan.js";
 import { checkCondition, checkPreconditions, type FoundFile } from "./preconditions.js";
+import type { Prepared } from "./prepare.js";
 import { checkType } from "./validate.js";
 
 export interface BackupLimits {
@@ -73,7 +74,7 @@ interface Found {
   readonly isHead: boolean;
 }
 
-/** Third stage: checks preconditions, and makes sure that the store has what each path holds (I4). */
+/** Checks preconditions, and makes sure that the store has what each path holds (I4). */
 export class Backup {
   constructor(
     private readonly volume: Volume,
@@ -83,7 +84,7 @@ export class Backup {
     private readonly limits: BackupLimits,
   ) {}
 
-  async run(plan: Plan, locked: LockedOperation): Promise<Base> {
+  async run(plan: Plan, locked: LockedOperation, prepared: Prepared): Promise<Base> {
     const known = await locked.known;
     if (known.earlier) {
       const earlier = await this.journals.find(known.earlier);
@@ -105,7 +106,7 @@ export class Backup {
     await eachOf(checks, PARALLEL, (check) => this.check(check, heads.get(check.path), locked));
     const paths: PathBase[] = [];
     await eachOf(intents, PARALLEL, async (intent, part) => {
-      paths[part] = await this.base(intent, part, heads.get(intent.path), locked);
+      paths[part] = await this.base(intent, part, heads.get(intent.path), locked, prepared);
     });
     return { paths, notIndexed: [...notIndexed.values()].sort((left, right) => left.timeMs - right.timeMs) };
   }
@@ -145,18 +146,24 @@ export class Backup {
     checkCondition(check, foundAs(stats, head));
   }
 
-  private async base(intent: Intent, part: number, head: Head | undefined, locked: LockedOperation): Promise<PathBase> {
+  private async base(
+    intent: Intent,
+    part: number,
+    head: Head | undefined,
+    locked: LockedOperation,
+    prepared: Prepared,
+  ): Promise<PathBase> {
     const { path } = intent;
-    const look = locked.attempt.takeFound(part);
-    const proven = look && locked.attempt.wasStagedAtLooks && this.provenBy(look.stat, head);
-    if (proven) return await this.baseAt(intent, part, undefined, proven, head, locked);
+    const look = prepared.paths[part]?.look;
+    const proven = look && prepared.areLooksProven && this.provenBy(look.stat, head);
+    if (proven) return await this.baseAt(intent, part, undefined, proven, head, locked, prepared);
     const found = await this.find(path, head, look?.live && { live: look.live, stat: look.stat });
     const live = found?.live;
     const isOnly = locked.plan.operation.intents.length === 1;
-    if (live && isOnly) locked.held.use(live);
+    if (live && isOnly && live !== look?.live) locked.held.use(live);
     try {
       const stats = await this.lookUntilStable(live, found?.stat, head, locked);
-      const base = await this.baseAt(intent, part, live, stats, head, locked);
+      const base = await this.baseAt(intent, part, live, stats, head, locked, prepared);
       return isOnly ? base : { ...base, live: undefined };
     } finally {
       // A transaction may have too many files to keep them open. Publishing locates them again.
@@ -194,6 +201,7 @@ export class Backup {
     stats: Found,
     head: Head | undefined,
     locked: LockedOperation,
+    prepared: Prepared,
   ): Promise<PathBase> {
     const { path } = intent;
     const revision = (head?.change.revision ?? 0) + (stats.isHead ? 0 : 1);
@@ -204,7 +212,7 @@ export class Backup {
     // A single file commits when it gets its live name. All other operations commit first and change live names later,
     // which must not fail then, so it is tried here.
     const commitsFirst = !intent.source || locked.plan.operation.intents.length > 1;
-    if (commitsFirst && !locked.attempt.looks[part]?.isChangeable) await this.volume.dryRun(path);
+    if (commitsFirst && !prepared.paths[part]?.look?.isChangeable) await this.volume.dryRun(path);
     let external: ExternalChange | undefined;
     let content: Content | undefined = head?.change.content;
     if (!stats.isHead) {

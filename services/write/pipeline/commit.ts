@@ -5,11 +5,10 @@ import type { OperationId } from "../../model/operation.js";
 import { isCreateOnly } from "../../model/operation-request.js";
 import type { Receipt } from "../../model/receipt.js";
 import type { OperationRecord, PathChange } from "../../model/record.js";
-import type { Journals } from "../../storage/journal/journals.js";
 import { type Clock, timeAfter } from "../../storage/protocol/clock.js";
 import type { Heads } from "../../storage/protocol/heads.js";
 import type { VolumeKind } from "../../volume/kind.js";
-import { codeOf, DurabilityError, type Stat } from "../../volume/volume.js";
+import { codeOf, type Stat } from "../../volume/volume.js";
 import type { Base, PathBase } from "./base.js";
 import { HiddenFileError } from "./hidden-file.js";
 import type { LockedOperation } from "./locked-operation.js";
@@ -18,7 +17,7 @@ import type { StagedFile } from "./staged.js";
 import type { Verified } from "./verify.js";
 
 /**
- * Sixth stage: journals the record, passes the commit point, then publishes what is left and passes the batons on. The
+ * Journals the record, passes the commit point, then publishes what is left and passes the batons on. The
  * record is durable before the change can be seen (I1).
  */
 export class Commit {
@@ -26,7 +25,6 @@ export class Commit {
   private journaling = 0;
 
   constructor(
-    private readonly journals: Journals,
     private readonly heads: Heads,
     private readonly announcer: Announcer,
     private readonly clock: Pick<Clock, "nowMs" | "meet"> = { nowMs: async () => Date.now(), meet: () => undefined },
@@ -44,26 +42,23 @@ export class Commit {
 
     const announcement = this.announcer.begin([...base.notIndexed, record]);
     locked.announcement = announcement;
-    attempt.record = record;
     // BreakLock would report the owner of a kept baton.
-    if (operation.underLock === undefined) this.planToKeep(locked, base, record);
+    const keepsBaton = operation.underLock === undefined && this.keepsBaton(locked, base, record);
     this.journaling += 1;
     try {
-      announcement.journaled(await this.journals.append(record));
+      announcement.journaled(await attempt.journal(record));
     } catch (error) {
-      // Only a failed flush may leave the record on the disk. After any other failure, such as a full volume, nothing
-      // of it is there, so the operation needs no abort record.
-      if (!(error instanceof DurabilityError)) attempt.record = undefined;
       if (error instanceof RangeError) throw new LimitExceededError({ field: "operations", limit: error.message });
       throw error;
     } finally {
       this.journaling -= 1;
     }
-    await this.passCommitPoint(locked, base, verified);
+    await this.commit(locked, base, verified, keepsBaton);
     // The operation has committed, whatever fails from here on.
-    const isKept = attempt.keepBaton(() => announcement.finished());
+    const isKept = keepsBaton && attempt.keepBaton(() => announcement.finished());
+    let published: readonly (Stat | undefined)[];
     try {
-      await attempt.finish();
+      published = await attempt.finish();
     } catch (error) {
       announcement.committed();
       throw error;
@@ -71,8 +66,7 @@ export class Commit {
     if (isKept) announcement.committed();
     else announcement.finished();
     locked.committed();
-    for (const [part, file] of verified.files.entries())
-      if (file) this.remember(file, operation.id, attempt.published[part]);
+    for (const [part, file] of verified.files.entries()) if (file) this.remember(file, operation.id, published[part]);
     return { operation: operation.id, requestId: operation.requestId, record, replayed: false };
   }
 
@@ -80,9 +74,9 @@ export class Commit {
    * On a local volume the lane passes a baton on in the trip that publishes, and a kept one may need a trip of its own. So
    * it is kept only while changes queue, and only for a path that changes often.
    */
-  private planToKeep({ attempt }: LockedOperation, { paths }: Base, { timeMs }: OperationRecord): void {
-    if (this.kind === "network") attempt.planToKeep();
-    else if (this.journaling > 0) attempt.planToKeep(timeMs - (paths[0]?.head?.record.timeMs ?? 0));
+  private keepsBaton({ attempt }: LockedOperation, { paths }: Base, { timeMs }: OperationRecord): boolean {
+    if (this.kind === "network") return attempt.mayKeepBaton();
+    return this.journaling > 0 && attempt.mayKeepBaton(timeMs - (paths[0]?.head?.record.timeMs ?? 0));
   }
 
   /** Remembers how the published file looks, unless another program has changed it, which must be noticed. */
@@ -91,12 +85,12 @@ export class Commit {
       this.heads.remember(base.intent.path, operation, published);
   }
 
-  private async passCommitPoint(locked: LockedOperation, base: Base, verified: Verified): Promise<void> {
+  private async commit(locked: LockedOperation, base: Base, verified: Verified, keepsBaton: boolean): Promise<void> {
     const [first] = base.paths as [PathBase, ...PathBase[]];
     const { path } = first.intent;
     const isNew = this.kind === "network" && !first.content;
     try {
-      await locked.attempt.commit(verified.files[0]?.live, isNew);
+      await locked.attempt.commit(verified.files[0]?.live, { isNew, keepsBaton });
     } catch (error) {
       if (codeOf(error) === "EEXIST" && isNew && !isCreateOnly(first.intent))
         throw new HiddenFileError({ path, operationId: locked.attempt.operation });

@@ -13,7 +13,7 @@ const isRight = (draft: Draft, bytes: Uint8Array, wanted: Attributes): boolean =
   isPlain(wanted) &&
   (draft.bytes === bytes || sameBytes(draft.bytes, bytes));
 
-/** A staged file into which the lane may have written a draft, or a part of one. */
+/** A staged file into which the stage `prepare` may have written a draft, or a part of one. */
 export class Drafted {
   constructor(
     readonly handle: Handle,

@@ -17,7 +17,7 @@ const bytesOf = (content: Content | undefined): Uint8Array | undefined =>
   content ? ("inline" in content.body ? content.body.inline : undefined) : NOTHING;
 
 /**
- * Guesses the new files of an operation from what this replica last saw of their paths, so that the lane can write them
+ * Guesses the new files of an operation from what this replica last saw of their paths, so that `prepare` can write them
  * in the trip that takes the batons. Nothing relies on a guess: the stage `execute` replaces a wrong draft.
  */
 export class Drafts {

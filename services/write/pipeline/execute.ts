@@ -4,17 +4,17 @@ import { type Content, sameBytes } from "../../model/content.js";
 import { allOf, eachOf } from "../../model/each.js";
 import type { Intent, Source } from "../../model/operation-request.js";
 import { ContentCorruptError, type Store } from "../../storage/objects/store.js";
-import { takesDraft } from "../../storage/protocol/lane/jobs.js";
 import { directoryLeaf, writeLeaf } from "../../storage/protocol/names.js";
 import { appendWithHoles } from "../../volume/holes.js";
 import type { Handle, Volume } from "../../volume/volume.js";
 import { inlineBytesOf } from "./backup.js";
 import type { Base, PathBase } from "./base.js";
 import type { Contents } from "./contents.js";
-import { Drafted } from "./drafted.js";
+import type { Drafted } from "./drafted.js";
 import { type Given, give } from "./given.js";
 import type { LockedOperation } from "./locked-operation.js";
 import type { Plan } from "./plan.js";
+import type { Prepared, PreparedPath } from "./prepare.js";
 import { FilePermissions, type NewDirectory } from "./rights.js";
 import type { Staged, StagedFile } from "./staged.js";
 
@@ -32,7 +32,7 @@ interface Written {
   readonly held: Uint8Array | undefined;
 }
 
-/** Fourth stage: fills the staged files. Never touches a live one. */
+/** Fills the staged files, unless their drafts are right already. Never touches a live one. */
 export class Execute {
   private readonly rights: FilePermissions;
 
@@ -49,7 +49,7 @@ export class Execute {
     this.rights = new FilePermissions(volume);
   }
 
-  async run(plan: Plan, base: Base, locked: LockedOperation): Promise<Staged> {
+  async run(plan: Plan, locked: LockedOperation, prepared: Prepared, base: Base): Promise<Staged> {
     const timeMs = Math.max(locked.timeMs, ...base.paths.map(({ head }) => (head?.record.timeMs ?? 0) + 1));
     const directories: (NewDirectory | undefined)[] = [];
     const files: (StagedFile | undefined)[] = [];
@@ -57,7 +57,8 @@ export class Execute {
       const { source, kind } = path.intent;
       if (kind === "MAKE_DIRECTORY") directories[part] = await this.makeDirectory(locked, path.intent, part);
       if (kind === "REMOVE_DIRECTORY") directories[part] = await this.removed(path.intent);
-      files[part] = source && (await this.fill(plan, locked, path, base.paths, part, source, timeMs));
+      const own = prepared.paths[part] as PreparedPath;
+      files[part] = source && (await this.fill(plan, locked, own, path, base.paths, part, source, timeMs));
       locked.assertHeld();
     });
     return { files, directories };
@@ -82,6 +83,7 @@ export class Execute {
   private async fill(
     plan: Plan,
     locked: LockedOperation,
+    { file, look }: PreparedPath,
     base: PathBase,
     bases: readonly PathBase[],
     part: number,
@@ -89,12 +91,11 @@ export class Execute {
     timeMs: number,
   ): Promise<StagedFile> {
     const { intent } = base;
-    const handle = locked.attempt.files[part] as Handle;
+    const draft = file as Drafted;
+    const { handle } = draft;
     const live = bases.length > 1 ? undefined : (base.live ?? (await this.makeParents(base, locked)));
     const inlineBytesMax =
       source.from === "bytes" ? this.limits.inlineBytesMax : inlineBytesOf(this.limits, bases.length);
-    const look = locked.attempt.looks[part];
-    const draft = new Drafted(handle, look && takesDraft(look) ? locked.drafts[part] : undefined, look?.filled);
     let written = await this.write(draft, source, base, bases, inlineBytesMax);
     if (written.body && "object" in written.body) {
       const object = await this.store.share(plan.operation.id, String(part), written.body);
@@ -119,7 +120,7 @@ export class Execute {
     else if (written.body && !held) await handle.writeBack();
     const { body, inspected } = written.body
       ? { body: written.body, inspected: filled }
-      : await this.keep(plan, locked, part, bases.length, sizeBytes);
+      : await this.keep(plan, locked, handle, part, bases.length, sizeBytes);
     const stats = inspected?.stat ?? (await handle.stat());
     const content: Content = { sha256, sizeBytes, mode, owner: stats.owner, acl, xattrs, body };
     return { base, live, handle, content, inode: stats.inode, mtimeNs: stats.mtimeNs, inspected };
@@ -211,11 +212,17 @@ export class Execute {
    * On a network volume the flush comes first. There the file may get its space only when it is flushed. If the copy
    * took the last of it, the flush would fail and end the replica; a copy that finds none is a clean error (I11).
    */
-  private async keep(plan: Plan, locked: LockedOperation, part: number, paths: number, sizeBytes: number) {
+  private async keep(
+    plan: Plan,
+    locked: LockedOperation,
+    handle: Handle,
+    part: number,
+    paths: number,
+    sizeBytes: number,
+  ) {
     const { id } = plan.operation;
     const staged = locked.attempt.stagedAt;
     const name = this.volume.control(paths === 1 ? staged : `${staged}/${writeLeaf(part)}`);
-    const handle = locked.attempt.files[part] as Handle;
     const isSynced = this.volume.kind === "network";
     if (isSynced) await handle.sync();
     const put = this.store.put(id, String(part), name).then((object) => {

@@ -8,21 +8,17 @@ import type { LeaseId } from "../../model/operation.js";
 import { isShortLived, type Lease, type Operation } from "../../model/operation-request.js";
 import { ownedId } from "../../model/owned-id.js";
 import type { Attempt } from "../../storage/protocol/attempt.js";
-import type { Drafts } from "./drafts.js";
 import { LockedOperation, type OperationLease } from "./locked-operation.js";
 import type { Plan } from "./plan.js";
 
-/** Second stage: waits for the lease, then creates the staged name and takes the batons of all paths. */
+/** Waits for the lease, and asks the index about the request id and the paths. Changes nothing on the volume. */
 export class Lock {
   constructor(
     private readonly leases: Leases,
     private readonly index: Index,
     private readonly announcer: Announcer,
     private readonly begin: (operation: Operation) => Attempt,
-    /** Stops an operation that failed after it was staged, and throws the client error. */
-    private readonly recover: (plan: Plan, locked: LockedOperation, failure: unknown) => Promise<unknown>,
     private readonly clientLocks: ClientLocks,
-    private readonly drafts: Drafts,
   ) {}
 
   async run(plan: Plan): Promise<LockedOperation> {
@@ -32,7 +28,6 @@ export class Lock {
       early = this.ask(operation);
     };
     const lease = operation.standing ? borrowed(operation.standing) : await this.acquire(operation, onAsking);
-    const attempt = this.begin(operation);
     try {
       // The early answer lacks operations that committed before the lease was granted. The stage `backup` finds those
       // by the batons, with their request ids. After a wait there may be too many of them, so the index is asked again.
@@ -40,11 +35,9 @@ export class Lock {
       // A missing index refuses the change before it touches the volume. Only with a kept lease, which takes no round
       // trip, the change goes on while Redis answers, unless the last look-up failed.
       const known = lease.isKept && !this.index.isInDoubt ? undefined : await looking;
-      const locked = new LockedOperation(plan, lease, attempt, looking);
-      return await this.enter(locked, known?.earlier !== undefined);
+      return new LockedOperation(plan, lease, this.begin(operation), looking, known?.earlier !== undefined);
     } catch (error) {
       lease.release();
-      await attempt[Symbol.asyncDispose]();
       throw error;
     }
   }
@@ -100,25 +93,6 @@ export class Lock {
       () => recent.learn(undefined),
     );
     return looking;
-  }
-
-  private async enter(locked: LockedOperation, isRepeated: boolean): Promise<LockedOperation> {
-    try {
-      if (!isRepeated) {
-        locked.drafts = await this.drafts.of(locked.plan.operation, locked.timeMs);
-        await locked.attempt.enter(locked, locked.drafts);
-        // The lease lasted until the batons were taken. From here on a rival must take them, and so resolve this
-        // operation, before it can publish (I3).
-        locked.assertHeld();
-        const { underLock, intents, checks } = locked.plan.operation;
-        const path = intents[0]?.path ?? checks[0]?.path ?? "";
-        if (underLock !== undefined) await this.clientLocks.assertInForce(underLock, path);
-      }
-      return locked;
-    } catch (failure) {
-      await this.recover(locked.plan, locked, failure);
-      throw failure;
-    }
   }
 }
 

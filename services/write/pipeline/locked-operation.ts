@@ -4,22 +4,19 @@ import type { HeldLease } from "../../locks/leases/leases.js";
 import type { LeaseWait } from "../../model/lease-wait.js";
 import type { Lease } from "../../model/operation-request.js";
 import type { Attempt } from "../../storage/protocol/attempt.js";
-import type { Draft } from "../../storage/protocol/lane/jobs.js";
 import type { Plan } from "./plan.js";
 
 /** The lease of one operation: acquired for it, or lent by its caller. */
 export type OperationLease = Lease & Omit<HeldLease, "id" | "entry" | "leave">;
 
-/** Result of `lock`: the operation holds the lease and the batons of all its paths, and its staged name exists. */
+/** Result of `lock`: the operation holds the lease of all its paths. Its attempt has not begun. */
 export class LockedOperation implements AsyncDisposable {
-  /** Live names that later stages have opened. They are closed when the operation ends. */
+  /** Live names that the stages have opened. They are closed when the operation ends. */
   readonly held = new AsyncDisposableStack();
   /** What the index must learn of the operation; undefined until the stage `commit` hands its record to the journal. */
   announcement: Announcement | undefined;
   /** When the operation got its lease: the modification time of its files. */
   readonly timeMs = Date.now();
-  /** What the lane may have written into the staged files, by index of the path. */
-  drafts: readonly (Draft | undefined)[] = [];
 
   /** Set by telemetry, and called when the lease is released. */
   onReleased: ((heldMs: number) => void) | undefined;
@@ -31,6 +28,8 @@ export class LockedOperation implements AsyncDisposable {
     readonly attempt: Attempt,
     /** The index's answer: an earlier operation with this request id, and the last indexed operation of each path. */
     readonly known: Promise<Known>,
+    /** Whether that answer has come, and names an earlier operation. */
+    readonly isRepeated: boolean,
   ) {}
 
   /** Throws LOCK_LOST when the lease has run out, or the signal's reason when the caller is gone or out of time. */

@@ -7,6 +7,7 @@ import { EarlierOutcome } from "../../storage/protocol/earlier-outcome.js";
 import type { Base } from "./base.js";
 import type { LockedOperation } from "./locked-operation.js";
 import type { Plan } from "./plan.js";
+import type { Prepared } from "./prepare.js";
 import type { Staged } from "./staged.js";
 import type { Verified } from "./verify.js";
 
@@ -14,22 +15,27 @@ import type { Verified } from "./verify.js";
 export interface Stages {
   validate(operation: Operation): Promise<Plan>;
   lock(plan: Plan): Promise<LockedOperation>;
-  backup(plan: Plan, locked: LockedOperation): Promise<Base>;
-  execute(plan: Plan, base: Base, locked: LockedOperation): Promise<Staged>;
+  prepare(plan: Plan, locked: LockedOperation): Promise<Prepared>;
+  backup(plan: Plan, locked: LockedOperation, prepared: Prepared): Promise<Base>;
+  execute(plan: Plan, locked: LockedOperation, prepared: Prepared, base: Base): Promise<Staged>;
   verify(locked: LockedOperation, staged: Staged): Promise<Verified>;
   commit(plan: Plan, locked: LockedOperation, base: Base, verified: Verified): Promise<Receipt>;
   recover(plan: Plan, locked: LockedOperation, failure: unknown): Promise<Receipt>;
 }
 
-/** The life of one operation. The order of the stages stands here alone: no stage knows the next one. */
+/**
+ * The life of one operation. The order of the stages stands here alone: no stage knows the next one. A small write goes
+ * to the volume in `prepare` and in `commit`; docs/internals/architecture.md follows it step by step.
+ */
 async function run(operation: Operation, on: Stages): Promise<Receipt> {
   const plan = await on.validate(operation);
   if (operation.validateOnly)
     return { operation: operation.id, requestId: operation.requestId, record: undefined, replayed: false };
   await using locked = await on.lock(plan);
   try {
-    const base = await on.backup(plan, locked);
-    const staged = await on.execute(plan, base, locked);
+    const prepared = await on.prepare(plan, locked);
+    const base = await on.backup(plan, locked, prepared);
+    const staged = await on.execute(plan, locked, prepared, base);
     const verified = await on.verify(locked, staged);
     return await on.commit(plan, locked, base, verified);
   } catch (failure) {
@@ -99,12 +105,16 @@ class Observed implements Stages {
     return this.at("lock", () => this.stages.lock(plan).catch(untouched));
   }
 
-  backup(plan: Plan, locked: LockedOperation): Promise<Base> {
-    return this.at("backup", () => this.stages.backup(plan, locked));
+  prepare(plan: Plan, locked: LockedOperation): Promise<Prepared> {
+    return this.at("prepare", () => this.stages.prepare(plan, locked));
   }
 
-  execute(plan: Plan, base: Base, locked: LockedOperation): Promise<Staged> {
-    return this.at("execute", () => this.stages.execute(plan, base, locked));
+  backup(plan: Plan, locked: LockedOperation, prepared: Prepared): Promise<Base> {
+    return this.at("backup", () => this.stages.backup(plan, locked, prepared));
+  }
+
+  execute(plan: Plan, locked: LockedOperation, prepared: Prepared, base: Base): Promise<Staged> {
+    return this.at("execute", () => this.stages.execute(plan, locked, prepared, base));
   }
 
   verify(locked: LockedOperation, staged: Staged): Promise<Verified> {

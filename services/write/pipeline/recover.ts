@@ -12,7 +12,7 @@ const FINISH_RETRY_MS = 100;
 const FINISH_RETRY_MS_MAX = 5_000;
 
 /**
- * Last stage, for an operation that failed: finds out from the volume whether it committed, and stops it if it did not.
+ * For an operation that failed: finds out from the volume whether it committed, and stops it if it did not.
  * A committed change is never undone.
  */
 export class Recover {
@@ -28,7 +28,7 @@ export class Recover {
     const { attempt } = locked;
     const path = operation.intents[0]?.path as FilePath;
     const names = { path, operationId: operation.id, requestId: operation.requestId };
-    let outcome: "NOT_COMMITTED" | "COMMITTED" | "UNKNOWN";
+    let outcome: "NOT_COMMITTED" | "FENCED" | "COMMITTED" | "UNKNOWN";
     try {
       const reason = failure instanceof SafeOperationError ? failure.reason : "INTERNAL";
       outcome = attempt.hasCommitted ? "COMMITTED" : await attempt.stop(reason);
@@ -48,7 +48,7 @@ export class Recover {
     await this.cleanUp(locked).catch(this.onError);
     if (failure instanceof EarlierOutcome) throw failure;
     // Often the lease ran out first. That a rival stopped the operation tells the caller more.
-    throw attempt.fencedByRival ? attempt.fencedError() : toClientError(failure);
+    throw outcome === "FENCED" ? attempt.fencedError() : toClientError(failure);
   }
 
   /**

@@ -10,7 +10,7 @@ import { needsFile } from "./preconditions.js";
 
 const PARALLEL = 16;
 
-/** First stage: refuses what can be refused without a lease, cheapest first. Changes nothing. */
+/** Refuses what can be refused without a lease, cheapest first. Changes nothing. */
 export class Validate {
   constructor(
     private readonly volume: Volume,

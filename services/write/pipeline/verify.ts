@@ -14,7 +14,7 @@ export interface Verified extends Staged {
   readonly [verified]: true;
 }
 
-/** Fifth stage: compares what reads back from the staged files with what was received, and with the content rules. */
+/** Compares what reads back from the staged files with what was received, and with the content rules. */
 export class Verify {
   constructor(private readonly contents: Contents | undefined) {}
 

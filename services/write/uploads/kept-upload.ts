@@ -201,7 +201,8 @@ export class KeptUpload implements AsyncDisposable {
    * change fails on a missing file. The caller then gets LOCK_FENCED instead.
    */
   async explain(failure: unknown): Promise<unknown> {
-    const cause = failure instanceof SafeOperationError && failure.stage === "lock" ? failure.facts.cause : undefined;
+    const cause =
+      failure instanceof SafeOperationError && failure.stage === "prepare" ? failure.facts.cause : undefined;
     if (!this.file || codeOf(cause) !== "ENOENT" || (await this.files.exists(this.file.name))) return failure;
     return this.takenOver();
   }

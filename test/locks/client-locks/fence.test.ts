@@ -3,7 +3,6 @@ import { mkdir } from "node:fs/promises";
 import path from "node:path";
 import { after, test } from "node:test";
 import { ClientLocks } from "../../../services/locks/client-locks/client-locks.js";
-import { Fence } from "../../../services/locks/client-locks/fence.js";
 import { LockRecords } from "../../../services/locks/client-locks/records.js";
 import { Leases } from "../../../services/locks/leases/leases.js";
 import { pathTarget } from "../../../services/locks/leases/target.js";
@@ -11,8 +10,10 @@ import type { OperationId } from "../../../services/model/operation.js";
 import { type FilePath, pathHash } from "../../../services/model/path.js";
 import type { Journals } from "../../../services/storage/journal/journals.js";
 import { Batons } from "../../../services/storage/protocol/batons.js";
+import { Fence } from "../../../services/storage/protocol/fence.js";
 import { batonDirectory } from "../../../services/storage/protocol/names.js";
 import { Resolver } from "../../../services/storage/protocol/resolver.js";
+import { Takeover } from "../../../services/storage/protocol/takeover.js";
 import { PosixVolume } from "../../../services/volume/posix.js";
 import type { Name, Volume } from "../../../services/volume/volume.js";
 import { Cleanup } from "../../support/cleanup.js";
@@ -50,13 +51,9 @@ async function parts() {
   const journals = { find: async () => undefined } as unknown as Journals;
   let operations = 0;
   const next = () => `01JZZZZZZZZZZZZZZZZZZZZZZZ.${++operations}` as OperationId;
-  const fence = new Fence(
-    recorded,
-    new Batons(recorded, 10),
-    new Resolver(recorded, journals),
-    next,
-    async () => undefined,
-  );
+  const resolver = new Resolver(recorded, journals);
+  const takeover = new Takeover(new Batons(recorded, 10), resolver, async () => undefined);
+  const fence = new Fence(recorded, takeover, resolver, next);
   const records = new LockRecords(recorded);
   const leases = new Leases(
     [redis.url],
@@ -102,7 +99,9 @@ test("a fencing token is durable before any caller gets it", async () => {
     calls.length = 0;
     const directory = batonDirectory(pathHash(name as FilePath));
     const { tokens } = await fence.raise([name as FilePath]);
-    const raised = calls.findLastIndex((call) => call.startsWith("rename batons/") && call.includes(`.${tokens[0]}.`));
+    const raised = calls.findLastIndex(
+      (call) => /^rename \S+ batons\//.test(call) && call.includes(`.${tokens[0]}.-.`),
+    );
     const synced = calls.lastIndexOf(`syncDirectory ${directory}`);
     assert.ok(raised >= 0 && synced > raised, `raised and not flushed:\n${calls.join("\n")}`);
   }

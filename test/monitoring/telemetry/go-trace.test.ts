@@ -52,7 +52,7 @@ test("the trace of a Go client leads through the replica to Redis, also while th
   const stages = below(call.spanId).filter(({ attributes }) => "safefile.operation.id" in attributes);
   assert.deepEqual(
     stages.map(({ name }) => name),
-    ["validate", "lock", "backup", "execute", "verify", "commit"],
+    ["validate", "lock", "prepare", "backup", "execute", "verify", "commit"],
   );
   for (const { attributes, status } of stages) {
     assert(JSON.stringify(value).includes(`"${attributes["safefile.operation.id"]}"`), "the client got this operation");

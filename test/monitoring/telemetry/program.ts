@@ -111,6 +111,9 @@ function stages(scenario: string): Stages {
       await redis.eval("return redis.call('get', KEYS[1])", 1, `lease:${path}`);
       return { async [Symbol.asyncDispose]() {} } as never;
     },
+    async prepare() {
+      return {} as never;
+    },
     async backup() {
       return {} as never;
     },

@@ -54,7 +54,7 @@ test("an operation is one trace: the caller, the call, its stages in order, and 
   assert.deepEqual(commands("validate"), ["get"]);
   assert.deepEqual(commands("lock"), ["set", "eval"]);
   assert.deepEqual(commands("commit"), ["multi", "set", "get", "exec"]);
-  assert.equal(spans.length, 1 + 6 + 7, "nothing else, and no span for the command outside the call");
+  assert.equal(spans.length, 1 + 7 + 7, "nothing else, and no span for the command outside the call");
 
   assert.deepEqual(named(stages, "commit").attributes, {
     "safefile.operation.id": "01JZZZZZZZZZZZZZZZZZZZZZZZ.1",
@@ -191,6 +191,7 @@ test("the durations of stages are measured by stage and reason", async (t) => {
   assert.deepEqual(Object.fromEntries(counts), {
     "validate OK": 3,
     "lock OK": 3,
+    "prepare OK": 3,
     "backup OK": 3,
     "execute OK": 3,
     "verify OK": 3,

@@ -15,6 +15,7 @@ import { openFormat } from "../../../services/storage/protocol/format.js";
 import { laneCounts } from "../../../services/storage/protocol/lane/counts.js";
 import { stagingOf } from "../../../services/storage/protocol/names.js";
 import { Resolver } from "../../../services/storage/protocol/resolver.js";
+import { Takeover } from "../../../services/storage/protocol/takeover.js";
 import { historyOf } from "../../../services/storage/recovery/history.js";
 import { PosixVolume } from "../../../services/volume/posix.js";
 import { codeOf, unless, type Volume } from "../../../services/volume/volume.js";
@@ -80,12 +81,11 @@ async function write(
   const plain = { makes: deletes ? ("nothing" as const) : ("file" as const), mode: undefined, uploadId: undefined };
   const parts = targets.map((each) => ({ ...plain, path: each, createOnly: kind === "create" }));
   const checks = kind === "look" ? PATHS.filter((each) => each !== target) : [];
-  const attempt = new Attempt(volume, journals, batons, resolver, operation, parts, checks, async () =>
-    assert.fail("no repairs"),
-  );
+  const takeover = new Takeover(batons, resolver, async () => assert.fail("no repairs"));
+  const attempt = new Attempt({ volume, journals, batons, resolver, takeover }, operation, parts, checks);
   try {
-    await attempt.enter(NEVER);
-    const held = attempt.takeFound();
+    const { files, looks } = await attempt.enter(NEVER);
+    const [held] = looks;
     if (held?.live) {
       await using live = held.live;
       const now = await volume.stat(live);
@@ -107,7 +107,7 @@ async function write(
       }
       if (deletes && found === NO_OPERATION) throw new Refused();
       if (kind === "create" && found !== NO_OPERATION) throw new Refused();
-      await attempt.files[at]?.write(Buffer.from(operation), 0);
+      await files[at]?.write(Buffer.from(operation), 0);
       const content = deletes
         ? undefined
         : {
@@ -145,8 +145,7 @@ async function write(
       labels: {},
       traceId: "",
     };
-    attempt.record = record;
-    await shared.append(record);
+    await attempt.journal(record);
     await using live = await volume.locate(target);
     await attempt.commit(live);
     shared.told.set(operation, "COMMITTED");
@@ -160,7 +159,7 @@ async function write(
     if (!expected) throw error;
     if (shared.told.has(operation)) return;
     const outcome = await attempt.stop("test");
-    if (outcome !== "UNKNOWN") shared.told.set(operation, outcome);
+    if (outcome !== "UNKNOWN") shared.told.set(operation, outcome === "FENCED" ? "NOT_COMMITTED" : outcome);
   } finally {
     await attempt[Symbol.asyncDispose]();
   }

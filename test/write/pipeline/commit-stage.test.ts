@@ -8,7 +8,7 @@ import type { OperationId } from "../../../services/model/operation.js";
 import type { Intent } from "../../../services/model/operation-request.js";
 import type { FilePath } from "../../../services/model/path.js";
 import type { OperationRecord } from "../../../services/model/record.js";
-import type { Journals } from "../../../services/storage/journal/journals.js";
+import { Attempt, type AttemptDependencies } from "../../../services/storage/protocol/attempt.js";
 import type { Heads } from "../../../services/storage/protocol/heads.js";
 import { DurabilityError } from "../../../services/volume/volume.js";
 import type { Base, PathBase } from "../../../services/write/pipeline/base.js";
@@ -68,17 +68,16 @@ function start(path: PathBase, ...looked: [Looked?, NewDirectory?]) {
   };
   const journals = { append: async () => step("append") };
   const heads = { remember: (of: string, operation: string) => step(`remembered ${of} ${operation}`) };
-  const attempt = {
-    record: undefined as OperationRecord | undefined,
+  // Only `journal` is the attempt's own.
+  const dependencies = { journals, volume: { control: () => undefined } } as unknown as AttemptDependencies;
+  const attempt = Object.assign(new Attempt(dependencies, ID, [], []), {
     batonOf: () => ({ epoch: 4, last: LAST }),
     commit: async (live: unknown) => step(live ? "commit at the live name" : "commit"),
-    published: [] as Looked[],
-    keepBaton: () => false,
     finish: async () => {
       step("finish");
-      attempt.published[0] = stats;
+      return [stats];
     },
-  };
+  });
   const lease = {
     announcement: undefined as LockedOperation["announcement"],
     assertHeld: () => step("held"),
@@ -94,11 +93,7 @@ function start(path: PathBase, ...looked: [Looked?, NewDirectory?]) {
     mtimeNs: MTIME_NS,
   };
   const earlier = { operation: LAST } as OperationRecord;
-  const commit = new Commit(
-    journals as unknown as Journals,
-    heads as unknown as Heads,
-    announcer as unknown as Announcer,
-  );
+  const commit = new Commit(heads as unknown as Heads, announcer as unknown as Announcer);
   const run = () =>
     commit.run(
       {

@@ -17,7 +17,7 @@ export interface Draft extends DiskAttributes {
 }
 
 /** All that an operation does to the volume before its record is journaled. Names are below `.safefile/`. */
-export interface Entry<Content = Draft> {
+export interface EnterJob<Content = Draft> {
   readonly operation: OperationId;
   /** The staged name, if that is a directory with the names of the parts in it. */
   readonly directory: string | undefined;
@@ -43,7 +43,7 @@ export interface Look<Live = LiveName> {
 export const takesDraft = ({ stat, inheritsNothing }: Omit<Look, "live">): boolean =>
   stat !== undefined || inheritsNothing;
 
-/** How far an entry came. The lists follow those of the entry, and may end early. */
+/** How far the job `enter` came. The lists follow those of the job, and may end early. */
 export interface Entered<File = Handle, Live = LiveName> {
   readonly files: (File | undefined)[];
   readonly batons: Baton[];
@@ -83,7 +83,7 @@ export interface Published {
 
 /** Carries out the usual course of a change by two jobs. Neither rejects: each reports how far it came. */
 export interface Lane {
-  enter(entry: Entry): Promise<Entered>;
+  enter(job: EnterJob): Promise<Entered>;
   /** May close the files and the live name of a publication that it has finished. */
   publish(publication: Publication): Promise<Published>;
 }

@@ -14,7 +14,7 @@ export function laneOf(volume: Volume): Lane {
   const onThread = threadVolumes.get(volume);
   lane = onThread
     ? new ThreadLane(onThread)
-    : { enter: (entry) => enter(volume, entry), publish: (publication) => publish(volume, publication) };
+    : { enter: (job) => enter(volume, job), publish: (publication) => publish(volume, publication) };
   lanes.set(volume, lane);
   return lane;
 }

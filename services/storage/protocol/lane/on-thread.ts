@@ -5,7 +5,7 @@ import { releaseSync } from "../../../volume/sync-calls.js";
 import { SyncDisk, SyncFile, SyncLive } from "../../../volume/sync-disk.js";
 import { DurabilityError } from "../../../volume/volume.js";
 import { enter } from "./enter.js";
-import type { Draft, Entry, Publication } from "./jobs.js";
+import type { Draft, EnterJob, Publication } from "./jobs.js";
 import { publish } from "./publish.js";
 import type { SentDraft, SentEntered, SentError, SentLive, SentPublished } from "./wire.js";
 
@@ -24,12 +24,12 @@ function sentError(error: unknown): SentError | undefined {
 }
 
 export const JOBS = {
-  async enter(root: number, control: number, entry: Entry<SentDraft>): Promise<SentEntered> {
-    const parts = entry.parts.map(
+  async enter(root: number, control: number, job: EnterJob<SentDraft>): Promise<SentEntered> {
+    const parts = job.parts.map(
       ([name, path, isFile, draft]) => [name, path, isFile, draft && draftOf(draft)] as const,
     );
     using disk = new SyncDisk(root, control);
-    const { files, batons, looks, isStillStaged = false, error } = await enter(disk, { ...entry, parts });
+    const { files, batons, looks, isStillStaged = false, error } = await enter(disk, { ...job, parts });
     return [
       files.map((file) => file?.fd),
       batons.map(({ epoch, last }) => [epoch, last]),

@@ -1,5 +1,6 @@
 import type { Disk, DiskFile, DiskLive } from "../../../volume/disk.js";
 import { type Name, NotPlainError } from "../../../volume/volume.js";
+import { passCommitPoint } from "../commit-point.js";
 import type { Publication, Published, Target } from "./jobs.js";
 
 /**
@@ -11,9 +12,8 @@ export async function publish(disk: Disk, publication: Publication<DiskFile, Dis
   const staged = disk.control(publication.staged);
   const published: Published = { reached: "staged", stats: [] };
   try {
-    // After a power cut a published name must not lead to a torn or empty file (I2).
-    for (const file of files) await file.writeBack();
-    await commit(disk, staged, target);
+    const name = target.by === "directory" ? disk.control(target.committed) : target.live;
+    await passCommitPoint(disk, files, staged, target.by === "link" ? "link" : "rename", name);
     published.reached = "committed";
     if (target.by === "link") await disk.unlink(staged);
     if (target.by === "directory") await empty(disk, target);
@@ -25,11 +25,6 @@ export async function publish(disk: Disk, publication: Publication<DiskFile, Dis
     published.error = error;
   }
   return published;
-}
-
-function commit(disk: Disk, staged: Name, target: Target<DiskLive>): unknown {
-  if (target.by === "directory") return disk.rename(staged, disk.control(target.committed));
-  return target.by === "link" ? disk.link(staged, target.live) : disk.rename(staged, target.live);
 }
 
 /** `Resolver.publishAll` where nothing is in the way. Deletions come last, so that a moved file is always at a path. */

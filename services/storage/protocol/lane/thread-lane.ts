@@ -4,7 +4,7 @@ import { HeldName } from "../../../volume/held-name.js";
 import { unpackInspected, unpackStat } from "../../../volume/stat.js";
 import { loadJobs, sendJob, slots, type ThreadVolume, thread } from "../../../volume/thread.js";
 import { laneCounts } from "./counts.js";
-import type { Draft, Entered, Entry, Lane, Publication, Published } from "./jobs.js";
+import type { Draft, Entered, EnterJob, Lane, Publication, Published } from "./jobs.js";
 import type { SentDraft, SentEntered, SentError, SentLive, SentPublished } from "./wire.js";
 
 const sentDraft = ({ bytes, mode, mtimeNs, owner }: Draft): SentDraft => [
@@ -23,16 +23,16 @@ export class ThreadLane implements Lane {
     void loadJobs(new URL("./on-thread.js", import.meta.url));
   }
 
-  async enter(entry: Entry): Promise<Entered> {
-    const parts = entry.parts.map(
+  async enter(job: EnterJob): Promise<Entered> {
+    const parts = job.parts.map(
       ([name, path, isFile, draft]) => [name, path, isFile, draft && sentDraft(draft)] as const,
     );
-    const sent: Entry<SentDraft> = { ...entry, parts };
+    const sent: EnterJob<SentDraft> = { ...job, parts };
     const [files, batons, looks, isStillStaged, error] = await sendJob<SentEntered>(
       "enter",
       this.volume,
       sent,
-      entry.batons.length,
+      job.batons.length,
     );
     for (const [, , , draft] of parts) if (draft) slots.release(draft[0]);
     return {
@@ -40,11 +40,11 @@ export class ThreadLane implements Lane {
         fd === undefined ? undefined : new PosixHandle(thread, fd, this.volume.onDurabilityError, false),
       ),
       batons: batons.map(([epoch, last], at) => {
-        const known = entry.batons[at];
+        const known = job.batons[at];
         return {
           hash: typeof known === "object" ? known.hash : (known as PathHash),
           epoch,
-          owner: entry.operation,
+          owner: job.operation,
           last,
         };
       }),

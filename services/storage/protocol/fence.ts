@@ -1,13 +1,12 @@
 import type { OperationId } from "../../model/operation.js";
-import { isRepair } from "../../model/operation.js";
 import { type FilePath, type PathHash, pathHash } from "../../model/path.js";
-import { type Batons, isFinished } from "../../storage/protocol/batons.js";
-import { batonDirectory } from "../../storage/protocol/names.js";
-import type { Resolution, Resolver } from "../../storage/protocol/resolver.js";
-import { isStaged } from "../../storage/protocol/staging.js";
 import type { Volume } from "../../volume/volume.js";
+import { isFinished } from "./baton.js";
+import { batonDirectory } from "./names.js";
+import type { Resolution, Resolver } from "./resolver.js";
+import { isStaged } from "./staging.js";
+import type { Takeover } from "./takeover.js";
 
-const ATTEMPTS_MAX = 1000;
 /** With more directories to sync than this, one sync of the whole file system replaces theirs. */
 const DIRECTORIES_MAX = 16;
 
@@ -23,10 +22,9 @@ export interface Raised {
 export class Fence {
   constructor(
     private readonly volume: Volume,
-    private readonly batons: Batons,
+    private readonly takeover: Takeover,
     private readonly resolver: Resolver,
     private readonly nextOperation: () => OperationId,
-    private readonly repair: (path: FilePath) => Promise<unknown>,
   ) {}
 
   /** Raises the epoch of each path. All are durable when it returns, so no token is given twice, whatever fails. */
@@ -48,27 +46,21 @@ export class Fence {
 
   private async raiseOne(path: FilePath, stopped: Map<OperationId, Resolution>, directories: Set<string>) {
     const hash = pathHash(path);
-    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
-      const seen = await this.batons.look(hash);
-      if (!seen) {
-        await this.batons.createFirst(this.nextOperation(), hash);
+    const { epoch } = await this.takeover.take(path, {
+      maker: () => {
         for (const name of above(hash)) directories.add(name);
-        continue;
-      }
-      if (isRepair(seen.owner) && !isFinished(seen)) {
-        await this.repair(path);
-        continue;
-      }
-      if (!isFinished(seen)) stopped.set(seen.owner, await this.resolver.resolve(seen.owner, path));
-      const last = await this.resolver.lastAfter(seen, path);
+        return this.nextOperation();
+      },
       // The baton stays finished, so the path is free. An earlier operation expects the old epoch, and its
       // compare-and-swap fails.
-      const next = { hash, epoch: seen.epoch + 1, owner: last, last };
-      if (!(await this.batons.move(seen, next))) continue;
-      directories.add(batonDirectory(hash));
-      return next.epoch;
-    }
-    throw new Error(`the baton of ${hash} moved away ${ATTEMPTS_MAX} times`);
+      ownerAfter: (last) => last,
+      meet: async (seen) => {
+        if (!isFinished(seen)) stopped.set(seen.owner, await this.resolver.resolve(seen.owner, path));
+        return false;
+      },
+    });
+    directories.add(batonDirectory(hash));
+    return epoch;
   }
 }
 

@@ -1,0 +1,50 @@
+import type { Config } from "../config/config.js";
+import { Archive } from "../history/archive.js";
+import { Manifests } from "../history/manifests.js";
+import { Packs } from "../history/packs/packs.js";
+import { Checkpointer } from "../storage/checkpoint/checkpointer.js";
+import { Checkpoints } from "../storage/checkpoint/checkpoints.js";
+import { Journals } from "../storage/journal/journals.js";
+import { OpenOperations } from "../storage/journal/open-operations.js";
+import { JournalWriter } from "../storage/journal/writer.js";
+import { Store } from "../storage/objects/store.js";
+import { Batons } from "../storage/protocol/batons.js";
+import { Heads } from "../storage/protocol/heads.js";
+import type { Incarnation } from "../storage/protocol/incarnation.js";
+import type { Volume } from "../volume/volume.js";
+
+export interface StorageOptions {
+  /** The keys of packs, and where they are compressed. */
+  readonly packs: ConstructorParameters<typeof Packs>[1];
+  /** The journal cannot be made durable. Nothing more may be acknowledged (I10). */
+  onJournalFailed(error: unknown): void;
+  onCheckpointFailed(error: unknown): void;
+}
+
+/** Opens what an incarnation needs of the volume, without Redis: for a replica, and for the command `recover`. */
+export async function openStorage(volume: Volume, incarnation: Incarnation, config: Config, options: StorageOptions) {
+  const limits = {
+    segmentBytesMax: config.segmentBytesMax,
+    growBytes: config.journalGrowBytes,
+    reserveBytes: config.journalReserveBytes,
+    recordBytesMax: config.recordBytesMax,
+  };
+  const writer = await JournalWriter.open(volume, incarnation.id, limits, options.onJournalFailed);
+  const manifests = new Manifests(volume, () => incarnation.nextOperation());
+  const archive = new Archive(manifests, new Packs(volume, options.packs));
+  await archive.refresh();
+  const journals = new Journals(volume, incarnation.id, writer, config, archive);
+  const openOperations = new OpenOperations(writer);
+  const checkpoints = new Checkpoints(volume, incarnation.id, config.recordBytesMax, archive);
+  return {
+    writer,
+    archive,
+    journals,
+    openOperations,
+    checkpoints,
+    checkpointer: new Checkpointer(journals, openOperations, checkpoints, writer, config, options.onCheckpointFailed),
+    batons: new Batons(volume, config.headsCachedMax, config.batonKeepMs),
+    heads: new Heads(volume, journals, config.headsCachedMax),
+    store: new Store(volume, archive),
+  };
+}

@@ -1,0 +1,46 @@
+import { isRepair, type OperationId } from "../../model/operation.js";
+import { type FilePath, pathHash } from "../../model/path.js";
+import { type Baton, isFinished } from "./baton.js";
+import type { Batons } from "./batons.js";
+import type { Resolver } from "./resolver.js";
+
+const ATTEMPTS_MAX = 1000;
+
+/** A change or a client lock that wants the baton of a path. */
+export interface Taker {
+  /** Names the file from which a first baton is made. */
+  maker(): OperationId;
+  /** The new owner, given the path's last committed operation. */
+  ownerAfter(last: OperationId): OperationId;
+  /** Called with each baton that is seen, before its owner is resolved. True if the taker has it already. */
+  meet(seen: Baton): boolean | Promise<boolean>;
+}
+
+/** Takes a baton whose owner may still be at work: that operation is stopped or finished first (I3). */
+export class Takeover {
+  constructor(
+    private readonly batons: Batons,
+    private readonly resolver: Resolver,
+    /** Repeats the repair of a path after a power cut, which the replica that owned it may have left unfinished. */
+    private readonly repair: (path: FilePath) => Promise<unknown>,
+  ) {}
+
+  async take(path: FilePath, taker: Taker): Promise<Baton> {
+    const hash = pathHash(path);
+    let own: Baton | undefined;
+    const claim = async (seen: Baton) => {
+      if (isRepair(seen.owner) && !isFinished(seen)) await this.repair(path);
+      else if (await taker.meet(seen)) own = seen;
+      else {
+        const last = await this.resolver.lastAfter(seen, path);
+        return { owner: taker.ownerAfter(last), last };
+      }
+      return undefined;
+    };
+    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+      const taken = (await this.batons.take(hash, taker.maker, claim)) ?? own;
+      if (taken) return taken;
+    }
+    throw new Error(`the baton of ${hash} moved away ${ATTEMPTS_MAX} times`);
+  }
+}

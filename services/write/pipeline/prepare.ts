@@ -1,0 +1,54 @@
+import type { ClientLocks } from "../../locks/client-locks/client-locks.js";
+import { type Look, takesDraft } from "../../storage/protocol/lane/jobs.js";
+import { Drafted } from "./drafted.js";
+import type { Drafts } from "./drafts.js";
+import type { LockedOperation } from "./locked-operation.js";
+import type { Plan } from "./plan.js";
+
+/** What `prepare` left for one intent. */
+export interface PreparedPath {
+  /** The staged file, which may hold a draft; undefined where no file is made. */
+  readonly file: Drafted | undefined;
+  /** The live path as it was once all batons were taken; undefined where the lane did not get that far. */
+  readonly look: Omit<Look, "filled"> | undefined;
+}
+
+/** Result of `prepare`: the staged name exists, and the operation owns the batons of all its paths. */
+export interface Prepared {
+  /** By index of the intent. */
+  readonly paths: readonly PreparedPath[];
+  /** True if the operation was still staged after the looks. Then no rival had published at their paths. */
+  readonly areLooksProven: boolean;
+}
+
+/**
+ * The step between `lock` and `backup`: creates the staged name and takes the batons. For a small change the same trip
+ * to the volume also looks at the live file, writes a draft of the new one and reads it back. The later stages decide
+ * from those results, and go to the volume again only where a result is missing or the draft was wrong.
+ */
+export class Prepare {
+  constructor(
+    private readonly drafts: Drafts,
+    private readonly clientLocks: ClientLocks,
+  ) {}
+
+  async run({ operation }: Plan, locked: LockedOperation): Promise<Prepared> {
+    // The stage `backup` answers a repeated request with its first outcome, which needs nothing on the volume.
+    if (locked.isRepeated) return { paths: [], areLooksProven: false };
+    const { underLock, intents, checks } = operation;
+    const drafts = await this.drafts.of(operation, locked.timeMs);
+    const { files, looks, isStillStaged } = await locked.attempt.enter(locked, drafts);
+    for (const { live } of looks) locked.held.use(live);
+    // The lease lasted until the batons were taken. From here on a rival must take them, and so resolve this
+    // operation, before it can publish (I3).
+    locked.assertHeld();
+    if (underLock !== undefined)
+      await this.clientLocks.assertInForce(underLock, intents[0]?.path ?? checks[0]?.path ?? "");
+    const paths = intents.map((_, part): PreparedPath => {
+      const [handle, look] = [files[part], looks[part]];
+      const draft = look && takesDraft(look) ? drafts[part] : undefined;
+      return { file: handle && new Drafted(handle, draft, look?.filled), look };
+    });
+    return { paths, areLooksProven: isStillStaged };
+  }
+}
