@@ -9,6 +9,7 @@ import { VolumeUnavailableError } from "./errors/index.js";
 import { EXIT_CONFIG, EXIT_CUT_OFF, EXIT_FAILED, EXIT_LEFT } from "./model/exit-codes.js";
 import { shutdownTelemetry } from "./monitoring/telemetry/register.js";
 import { RedisSettingError } from "./redis/examination.js";
+import { OldReplicaError } from "./replica/old-replicas.js";
 import { runRecover } from "./replica/recover-command.js";
 import { Replica } from "./replica/replica.js";
 import { segmentName } from "./storage/journal/position.js";
@@ -29,6 +30,7 @@ const REFUSALS = [
   [FormatError, "volumeRoot cannot be used"],
   [ListenError, "listen cannot be used"],
   [NamedFileError, "a file of the settings cannot be used"],
+  [OldReplicaError, "a replica of version 0.1.0 serves the volume"],
   [RedisSettingError, "Redis cannot be used as it is set"],
 ] as const;
 
@@ -104,7 +106,10 @@ async function serve(config: Config): Promise<void> {
     return exit(EXIT_CONFIG);
   };
 
-  const replica = await Replica.start(config, log, leave, () => end("DrainReplica")).catch((error) => refuse(error));
+  const onRefused = (error: Error): void => void refuse(error, replica);
+  const replica: Replica = await Replica.start(config, log, leave, () => end("DrainReplica"), onRefused).catch(
+    (error) => refuse(error),
+  );
   const addresses = await replica.serve().catch((error) => refuse(error, replica));
   let signals = 0;
   for (const signal of ["SIGTERM", "SIGINT"] as const) {

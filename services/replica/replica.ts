@@ -9,6 +9,7 @@ import {
   type SafeOperationError,
   VolumeUnavailableError,
 } from "../errors/index.js";
+import { isFromFormat1 } from "../history/upgrade.js";
 import { Deadlocks } from "../locks/deadlocks/deadlocks.js";
 import { toClientError } from "../storage/protocol/client-error.js";
 import { UnfinishedReplayError } from "../storage/recovery/unfinished.js";
@@ -16,6 +17,7 @@ import { pulse } from "../volume/pulse.js";
 import { assemble, type Components, type ReplicaState } from "./assembly.js";
 import { tendAudit } from "./audit-upkeep.js";
 import { Loops } from "./loops.js";
+import { OldReplicaError, OldReplicas } from "./old-replicas.js";
 import { Upkeep } from "./upkeep.js";
 import { within } from "./within.js";
 
@@ -65,6 +67,8 @@ export class Replica implements ReplicaState {
   /** What the volume takes too little for, so that the replica serves reads alone. Undefined once it is recovered. */
   private unfinished: UnfinishedReplayError | undefined;
   private takesChanges = false;
+  /** Whether it stops because a replica of version 0.1.0 has started. */
+  private isGivingWay = false;
   private drained: Promise<Drained> | undefined;
   /** When the time for draining is over, by the monotonic clock. */
   private drainedByMs = 0;
@@ -76,16 +80,21 @@ export class Replica implements ReplicaState {
     private readonly log: Logger,
     readonly leave: (reason: string) => void,
     private readonly onDrained: () => void,
+    private readonly onRefused: (error: Error) => void,
   ) {}
 
-  /** Builds a replica, which `serve` then starts. `onDrained` is called when an administrator drains it. */
+  /**
+   * Builds a replica, which `serve` then starts. `onDrained` is called when an administrator drains it, and `onRefused`
+   * when it finds while it serves that it must stop until an operator has acted.
+   */
   static async start(
     config: Config,
     log: Logger,
     leave: (reason: string) => void,
     onDrained: () => void,
+    onRefused: (error: Error) => void = (error) => leave(error.message),
   ): Promise<Replica> {
-    const replica = new Replica(config, log, leave, onDrained);
+    const replica = new Replica(config, log, leave, onDrained, onRefused);
     replica.components = await assemble(config, log, replica);
     replica.loops = new Loops(log, replica.components.notices, config.heartbeatMs);
     return replica;
@@ -123,6 +132,11 @@ export class Replica implements ReplicaState {
       FILES_MS,
     );
     this.components.monitoring.start();
+    // A volume that was made with a later format has never admitted version 0.1.0.
+    const old = (await isFromFormat1(engine.volume))
+      ? new OldReplicas(engine.volume, engine.incarnation.host, this.config.incarnationDeadMs)
+      : undefined;
+    await old?.assertNone();
     // Recovery does not wait for Redis: it needs only the volume, and other programs read these files already.
     await this.replay();
     await this.components.redis.usable();
@@ -137,12 +151,20 @@ export class Replica implements ReplicaState {
     this.loops.repeat("the search for deadlocks", this.closing.signal, look, this.config.deadlockLookMs);
     if (this.unfinished) this.loops.add(this.takePartLater());
     else await this.takePart();
+    if (old) this.loops.repeat("the search for old replicas", this.draining.signal, () => this.giveWayTo(old));
     this.recovered = true;
     setInterval(() => this.lookAtVolume(), this.config.volumeSilentMs / LOOKS).unref();
     this.serving = true;
     server.setServing(!this.silent);
     this.components.monitoring.announce();
     return addresses;
+  }
+
+  private async giveWayTo(old: OldReplicas): Promise<void> {
+    const found = await old.look();
+    if (!(found instanceof OldReplicaError) || this.draining.signal.aborted) return;
+    this.isGivingWay = true;
+    this.onRefused(found);
   }
 
   /** Replays after a restart of the host. What a full or read-only volume keeps from that stays in `unfinished`. */
@@ -341,6 +363,8 @@ export class Replica implements ReplicaState {
     const { server, volume } = this.components;
     const { leases, index } = this.components.engine;
     await this.drain(this.config.drainMs);
+    // Version 0.1.0 finds the request ids of this replica only after a rebuild of its own.
+    if (this.isGivingWay) await index.invalidate().catch(() => undefined);
     // New reads are answered until here. Those under way may finish while there is time.
     await server.close(Math.max(0, this.drainedByMs - performance.now()));
     const { trail } = this.components.audit;

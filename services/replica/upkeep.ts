@@ -23,8 +23,7 @@ export class Upkeep {
   }
 
   async recoverOthers(): Promise<void> {
-    const { index, rebuild, survivor } = this.components.engine;
-    await index.noteOlder(await survivor.others());
+    const { rebuild, survivor } = this.components.engine;
     const rebuilt = await rebuild.runIfMissing();
     if (rebuilt) this.components.notices.rebuilt(rebuilt);
     const ended = await survivor.look();

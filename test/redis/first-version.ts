@@ -6,23 +6,26 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import type { Cleanup } from "../support/cleanup.js";
 
-/** The last commit whose replicas keep request ids and leases in Redis keys that expire. */
-const COMMIT = "acdffccb71624204cb78c252dec7afe6e8ef3d6a";
+/** The commits of the released versions. */
+const COMMITS = {
+  "0.1.0": "acdffccb71624204cb78c252dec7afe6e8ef3d6a",
+  "0.2.0": "a3f2ff7a0b3eb484ba26b39f459695fb18013559",
+};
 
 const dist = fileURLToPath(new URL("../../", import.meta.url));
 const root = path.dirname(path.resolve(dist));
 const run = promisify(execFile);
 
 /**
- * Compiles the server of that commit. Returns its main module, relative to dist/, or undefined without the git history.
+ * Compiles the server of a version. Returns its main module, relative to dist/, or undefined without the git history.
  */
-export async function firstVersion(cleanup: Cleanup): Promise<string | undefined> {
+export async function releasedVersion(cleanup: Cleanup, version: keyof typeof COMMITS): Promise<string | undefined> {
   const dir = await mkdtemp(path.join(tmpdir(), "safefile-first-version-"));
   cleanup.defer(() => rm(dir, { recursive: true, force: true }));
   const archive = path.join(dir, "sources.tar");
   const files = ["services", "package.json", "tsconfig.base.json"];
   try {
-    await run("git", ["-C", root, "archive", "--output", archive, COMMIT, ...files]);
+    await run("git", ["-C", root, "archive", "--output", archive, COMMITS[version], ...files]);
   } catch {
     return undefined;
   }
@@ -36,3 +39,5 @@ export async function firstVersion(cleanup: Cleanup): Promise<string | undefined
   await run(path.join(root, "node_modules/.bin/tsc"), ["-p", dir, "--noCheck"]);
   return path.relative(dist, path.join(dir, "dist/services/main.js"));
 }
+
+export const firstVersion = (cleanup: Cleanup): Promise<string | undefined> => releasedVersion(cleanup, "0.1.0");

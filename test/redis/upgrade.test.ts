@@ -1,63 +1,63 @@
 import assert from "node:assert/strict";
-import { readFile } from "node:fs/promises";
+import { readdir, readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { isReason, type SafefileClient } from "@safefile/client";
 import { Redis as RedisClient } from "ioredis";
+import { EXIT_CONFIG } from "../../services/model/exit-codes.js";
 import { Cleanup } from "../support/cleanup.js";
 import { startRedis } from "../support/redis.js";
 import type { Replica } from "../support/replica.js";
 import { tempVolume } from "../support/volume.js";
 import { connect } from "../support/world.js";
-import { firstVersion } from "./first-version.js";
+import { releasedVersion } from "./first-version.js";
 import { begin, withRetries } from "./site.js";
 
-const config = { volumeLeaseMs: 0, leaseKeepMs: 0, heartbeatMs: 200 };
-const HOUR_MS = 3_600_000;
+const config = { volumeLeaseMs: 0, leaseKeepMs: 0, heartbeatMs: 200, leaseMs: 2_000, incarnationDeadMs: 3_000 };
+const ADVICE = /runs version 0\.1\.0, which cannot serve .* Stop all replicas of 0\.1\.0/;
 
-/** Redis is updated only after the callers have their answers. */
-const TOLD_MS = 500;
-
-test("I3, I5: replicas of version 0.1 can be replaced one by one", { timeout: 600_000 }, async (t) => {
-  const cleanup = Cleanup.of(t);
-  const main = await firstVersion(cleanup);
-  if (!main) {
-    t.skip("the history of the repository is not there");
-    return;
-  }
+/** One volume and one Redis, and a file to which each request id must add exactly one line. */
+async function siteOf(cleanup: Cleanup) {
   const redis = await startRedis({ cleanup });
   const volume = await tempVolume(cleanup);
   const admin = new RedisClient(redis.url);
   cleanup.defer(() => admin.disconnect());
-
-  const start = (options: { main?: string }): Promise<Replica> =>
-    begin({ cleanup, volume, redis: [redis.url], config, ...options });
-  const clientOf = (replica: Replica): SafefileClient => connect(cleanup, replica).client;
-  let appended = 0;
   const made = new Map<string, string | undefined>();
   const append = async (client: SafefileClient, requestId: string): Promise<void> => {
     const { result } = await withRetries(() => client.append("log", Buffer.from("line\n"), { requestId }));
-    if (!made.has(requestId)) appended += 1;
-    else assert.equal(result?.operationId, made.get(requestId), `${requestId} was done twice`);
+    if (made.has(requestId)) assert.equal(result?.operationId, made.get(requestId), `${requestId} was done twice`);
     made.set(requestId, result?.operationId);
   };
-  const lines = async (): Promise<number> => (await readFile(path.join(volume, "log"), "utf8")).split("\n").length - 1;
+  return {
+    volume,
+    admin,
+    append,
+    start: (options: { main?: string } = {}) => begin({ cleanup, volume, redis: [redis.url], config, ...options }),
+    clientOf: (replica: Replica): SafefileClient => connect(cleanup, replica).client,
+    /** Repeats every request so far, and checks the file. */
+    async repeatAll(client: SafefileClient): Promise<void> {
+      for (const requestId of [...made.keys()]) await append(client, requestId);
+      assert.equal(await readFile(path.join(volume, "log"), "utf8"), "line\n".repeat(made.size));
+    },
+  };
+}
 
+test("I3, I5: replicas of version 0.2.0 serve beside this version", { timeout: 600_000 }, async (t) => {
+  const cleanup = Cleanup.of(t);
+  const main = await releasedVersion(cleanup, "0.2.0");
+  if (!main) return t.skip("this needs the git history");
+  const { admin, append, start, clientOf, repeatAll } = await siteOf(cleanup);
   const first = await start({ main });
   const old = clientOf(first);
   await append(old, "old-alone");
-  await sleep(TOLD_MS);
+  const [key = ""] = await admin.keys("safefile:*}:ready");
+  const builtByOld = await admin.get(key);
 
-  // While both versions run, each finds the requests of the other, and neither grants a lock that the other granted.
-  const next = clientOf(await start({}));
-  await append(next, "old-alone");
+  const next = clientOf(await start());
   for (let round = 0; round < 5; round++) {
     await append(old, `old-${round}`);
     await append(next, `new-${round}`);
-    await sleep(TOLD_MS);
-    await append(next, `old-${round}`);
-    await append(old, `new-${round}`);
   }
   for (const [holder, other] of [
     [old, next],
@@ -67,37 +67,77 @@ test("I3, I5: replicas of version 0.1 can be replaced one by one", { timeout: 60
     await assert.rejects(other.locks.acquire({ path: "locked/below" }, { lockWaitMs: 0 }), (error) =>
       isReason(error, "LOCK_TIMEOUT"),
     );
-    await holder.locks.release(lockId);
+    await other.locks.release(lockId);
   }
   await Promise.all(
     [old, next].flatMap((client, who) => Array.from({ length: 20 }, (_, at) => append(client, `race-${who}-${at}`))),
   );
-  assert.equal(await lines(), appended);
+  for (const client of [old, next]) await repeatAll(client);
+  assert.equal(await admin.get(key), builtByOld, "the index of 0.2.0 was rebuilt");
 
-  // An old replica that comes back knows the requests that were executed while it was away.
+  // Version 0.2.0 comes back to an index that this version has built.
   await first.kill();
+  await admin.del(key);
   await append(next, "while-away");
-  const again = await start({ main });
-  await append(clientOf(again), "while-away");
-  await append(clientOf(again), "old-last");
-  await again.stop();
+  const builtByNext = await admin.get(key);
+  await repeatAll(clientOf(await start({ main })));
+  assert.equal(await admin.get(key), builtByNext, "the index of this version was rebuilt");
+  assert.deepEqual(await admin.keys("safefile:*}:r:*"), [], "0.2.0 took this version for 0.1.0");
+});
 
-  // The last old replica has been gone long enough, so the copies of request ids for old replicas may be evicted.
-  const [key = ""] = await admin.keys("safefile:*}:counts");
-  const isComplete = async (): Promise<boolean> => {
-    const { older, complete } = await admin.hgetall(key);
-    return older !== undefined && older === complete;
-  };
-  while ((await admin.keys("safefile:*}:alive:*")).length > 1) await sleep(100);
-  await admin.hset(key, "older", Date.now() - 2 * HOUR_MS);
-  while (!(await isComplete())) await sleep(50);
-  const evicted = await admin.keys("safefile:*}:r:*");
-  assert.ok(evicted.length >= 10, "it had copies for them");
-  await admin.del(...evicted);
-  const fresh = clientOf(await start({}));
-  for (const requestId of [...made.keys()]) await append(fresh, requestId);
-  assert.equal(await lines(), appended);
-  await append(fresh, "new-last");
-  await sleep(TOLD_MS);
-  assert.deepEqual(await admin.keys("safefile:*}:r:*"), []);
+test("I5: this version does not serve beside version 0.1.0", { timeout: 600_000 }, async (t) => {
+  const cleanup = Cleanup.of(t);
+  const main = await releasedVersion(cleanup, "0.1.0");
+  if (!main) return t.skip("this needs the git history");
+  const { volume, admin, append, start, clientOf, repeatAll } = await siteOf(cleanup);
+  const incarnations = path.join(volume, ".safefile/incarnations");
+  const isRefused = ({ message }: Error) => message.includes(`code ${EXIT_CONFIG} `) && ADVICE.test(message);
+  const old = await start({ main });
+  await append(clientOf(old), "old");
+  const [key = ""] = await admin.keys("safefile:*}:ready");
+
+  await t.test("it does not start, and leaves the index and the volume to the old replica", async () => {
+    const built = await admin.get(key);
+    await assert.rejects(start(), isRefused);
+    assert.equal(await admin.get(key), built);
+    assert.deepEqual(await readdir(incarnations), [old.incarnation]);
+    await repeatAll(clientOf(old));
+  });
+
+  await t.test("it knows an old replica in another container by its heartbeat", async () => {
+    const file = path.join(incarnations, old.incarnation);
+    await writeFile(file, JSON.stringify({ ...JSON.parse(await readFile(file, "utf8")), pidNamespace: "pid:[1]" }));
+    await assert.rejects(start(), isRefused);
+  });
+
+  await t.test("it takes over the volume and the Redis of an old replica that crashed", async () => {
+    await append(clientOf(old), "old-last");
+    await old.kill();
+    const next = await start();
+    await repeatAll(clientOf(next));
+    await append(clientOf(next), "new");
+    while ((await readdir(incarnations)).includes(old.incarnation)) await sleep(50);
+
+    // An old replica that starts later cannot be kept out, so this version ends.
+    const again = await start({ main });
+    assert.equal((await next.exited).code, EXIT_CONFIG);
+    assert.match(next.logs(), ADVICE);
+    await repeatAll(clientOf(again));
+  });
+});
+
+test("an index that version 0.2.0 shared with 0.1.0 is rebuilt unless 0.2.0 has completed it", async (t) => {
+  const { admin, append, start, clientOf, repeatAll } = await siteOf(Cleanup.of(t));
+  const client = clientOf(await start());
+  await append(client, "first");
+  const [key = ""] = await admin.keys("safefile:*}:ready");
+  const counts = key.replace(/ready$/, "counts");
+  const built = await admin.get(key);
+  await admin.hset(counts, "older", 5, "complete", 5);
+  await append(client, "second");
+  assert.equal(await admin.get(key), built);
+  await admin.hset(counts, "older", 6);
+  await repeatAll(client);
+  assert.notEqual(await admin.get(key), built);
+  assert.equal(await admin.hget(counts, "older"), null);
 });

@@ -80,7 +80,7 @@ test("I8: a replica that lost its claim on a rebuild does not clear what the nex
   };
   const died = assert.rejects(slow.rebuild.run(), /dies here/);
   await reached.promise;
-  await redis.del(`safefile:{${slow.volumeId}}:rebuilding`, `safefile:{${slow.volumeId}}:rebuilder`);
+  await redis.del(`safefile:{${slow.volumeId}}:rebuilder`);
   const reapply = next.index.reapply.bind(next.index);
   let indexed = 0;
   next.index.reapply = async (records) => {

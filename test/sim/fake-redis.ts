@@ -20,7 +20,7 @@ type Script = (redis: FakeRedis, prefix: string, args: (string | Buffer)[]) => u
 const text = (value: unknown): string => (Buffer.isBuffer(value) ? value.toString("latin1") : String(value));
 
 const holds = (redis: FakeRedis, prefix: string, claim: unknown): boolean =>
-  redis.get(`${prefix}rebuilding`) === text(claim);
+  redis.get(`${prefix}rebuilder`) === text(claim);
 
 /**
  * The scripts that the service sends, by the SHA-1 of their text. A changed script must be taught to this fake. It
@@ -28,21 +28,18 @@ const holds = (redis: FakeRedis, prefix: string, claim: unknown): boolean =>
  */
 const SCRIPTS: Readonly<Record<string, Script>> = {
   // services/index/redis: LOOK_UP
-  "4770d6480ff4faa2f9dd3ba92e4a33e55b70d887": (redis, prefix, keys) => [
+  db1fd15b06168db44a9852da21240f4da2b28148: (redis, prefix, keys) => [
     redis.get(`${prefix}ready`),
     ...keys.map(text).map((key) => (key.startsWith("r") ? redis.get(prefix + key) : redis.hget(prefix + key, "h"))),
     redis.hget(`${prefix}counts`, "stamp") ?? "0",
   ],
-  // services/index/redis: STATE
-  "621af7edd19a5db6acd5adc599de0995b5bd9c18": (redis, prefix) =>
-    redis.get(`${prefix}ready`) === null ? null : "whole",
-  // services/index/redis: NOTE_OLDER
-  e80e5d5d4318128356bd6046d6b12b98d367a671: () => 1,
+  // services/index/redis: READY
+  c4813fe6abdbe25cb0d44e3d9f69de7c482b46eb: (redis, prefix) => redis.get(`${prefix}ready`),
   // services/index/redis: PATHS
-  d74e13066d0204957474d0a15aa2a2b700b50b3c: (redis, prefix, [from, to, count]) =>
+  c4883879434c7cd2ce7c451eccf00f06000a66da: (redis, prefix, [from, to, count]) =>
     redis.get(`${prefix}ready`) === null ? null : redis.range(`${prefix}paths`, text(from), text(to), Number(count)),
   // Simulations watch no files, so the log of changes is left out.
-  "42ea8457c66591edc763fd031ec55e9a43db0a4c": (redis, prefix, [_changesKeptMax, incarnation, ...rest]) => {
+  "7a0417667cd72ae253f083f897ff8b0c8b6d03d0": (redis, prefix, [_changesKeptMax, incarnation, ...rest]) => {
     const [expected = 0, batch = 0, sequence = 0, requests = 0] = rest.splice(0, 4).map(Number);
     for (let each = 0; each < requests; each++) {
       const [request, operation, expiresAtMs] = rest.splice(0, 3).map(text);
@@ -72,25 +69,25 @@ const SCRIPTS: Readonly<Record<string, Script>> = {
     return -1;
   },
   // services/index/redis: CLAIM_REBUILD
-  "9389e5f6e2e2aca5276e040353970b469332d036": (redis, prefix, [claim, ms]) => {
-    if (redis.get(`${prefix}rebuilding`) !== null) return 0;
-    redis.set(`${prefix}rebuilding`, text(claim), Number(ms));
+  "4b3e3df2aa87b3e76d39361d9efb25f26371585d": (redis, prefix, [claim, ms]) => {
+    if (redis.get(`${prefix}rebuilder`) !== null) return 0;
+    redis.set(`${prefix}rebuilder`, text(claim), Number(ms));
     return 1;
   },
   // services/index/redis: FORGET
-  "697724835d99c9d4456d8d609466bdf18e2c59a0": (redis, prefix, [claim, ...keys]) => {
+  d5ba27178df5a22a81fca169bed5ab10e02b134e: (redis, prefix, [claim, ...keys]) => {
     if (!holds(redis, prefix, claim)) return 0;
     for (const key of keys) redis.del(text(key));
     return 1;
   },
   // services/index/redis: RENEW_REBUILD
-  "0931d35063f9c16fed51dc824213a1b4a8a30175": (redis, prefix, [claim, ms]) =>
-    holds(redis, prefix, claim) && redis.expire(`${prefix}rebuilding`, Number(ms)) ? 1 : 0,
+  afb18c3c095e85786af9d7d9294b546246478bd4: (redis, prefix, [claim, ms]) =>
+    holds(redis, prefix, claim) && redis.expire(`${prefix}rebuilder`, Number(ms)) ? 1 : 0,
   // services/index/redis: END_REBUILD
-  "451c6e13697be337cfb9bd8f97646821003de823": (redis, prefix, [claim, built]) => {
+  "46dc0c87ea41a11717b33f75249c5925655181b2": (redis, prefix, [claim, built]) => {
     if (!holds(redis, prefix, claim)) return 0;
     redis.set(`${prefix}ready`, text(built));
-    redis.del(`${prefix}rebuilding`);
+    redis.del(`${prefix}rebuilder`);
     return 1;
   },
 };

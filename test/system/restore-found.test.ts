@@ -171,10 +171,14 @@ test("a restore that failed for lack of an index starts again with the same requ
   const redis = new Redis(world.redis.url);
   cleanup.defer(() => redis.disconnect());
   // With this key, the replica leaves the rebuild to another one.
-  const rebuilding = String((await redis.keys("*}:ready"))[0]).replace(/ready$/, "rebuilding");
-  await redis.multi().flushall().set(rebuilding, "another").exec();
+  const rebuilder = String((await redis.keys("*}:ready"))[0]).replace(/ready$/, "rebuilder");
+  await redis
+    .multi()
+    .flushall()
+    .set(rebuilder, `another ${Date.now() + 600_000}`)
+    .exec();
   assert.deepEqual(await restore("again", options), ["FAILED"]);
-  await redis.del(rebuilding);
+  await redis.del(rebuilder);
   let items = ["FAILED"];
   for (let attempt = 0; attempt < 200 && items[0] === "FAILED"; attempt++) {
     await new Promise((resolve) => setTimeout(resolve, 50));

@@ -67,11 +67,10 @@ export class Rebuild {
     if (this.underWay) return undefined;
     return await this.join(async () => {
       for (;;) {
-        const state = await this.index.state();
-        if (state === "whole" || state === "mixed") return undefined;
+        if (await this.index.isReady()) return undefined;
         const claim = randomUUID();
         if (!(await this.index.claimRebuild(claim, CLAIM_MS))) return undefined;
-        const rebuilt = await this.rebuildUnder(claim, state === "older");
+        const rebuilt = await this.rebuildUnder(claim);
         if (rebuilt) return rebuilt;
       }
     });
@@ -97,28 +96,25 @@ export class Rebuild {
    * Rebuilds under a claim, and renews it meanwhile. Returns undefined when the claim was lost: Redis lost its memory,
    * or this process stood still and another replica took over.
    */
-  private async rebuildUnder(claim: string, isCompleted = false): Promise<Rebuilt | undefined> {
+  private async rebuildUnder(claim: string): Promise<Rebuilt | undefined> {
     const renewal = setInterval(() => this.index.renewRebuild(claim, CLAIM_MS).catch(() => undefined), CLAIM_MS / 3);
     try {
-      const rebuilt = await this.rebuild(claim, isCompleted);
+      const rebuilt = await this.rebuild(claim);
       return rebuilt && (await this.index.endRebuild(claim)) ? rebuilt : undefined;
     } finally {
       clearInterval(renewal);
     }
   }
 
-  /**
-   * Returns undefined when the claim was lost before the old index was removed completely. `isCompleted` keeps the old
-   * index, which stays in use, and adds what replicas of version 0.1 did not write.
-   */
-  private async rebuild(claim: string, isCompleted: boolean): Promise<Rebuilt | undefined> {
+  /** Returns undefined when the claim was lost before the old index was removed completely. */
+  private async rebuild(claim: string): Promise<Rebuilt | undefined> {
     const found: Found = { paths: new Map(), read: new Map(), records: 0 };
     // Reads all journals and packs first: if one is damaged, this fails while the old index still stands.
     await this.readOn(found);
     if (await this.index.isReady()) for await (const _ of this.journals.packed.records());
     // The old index must go before the journals are read on. Replicas announce what they commit after this, and
     // everything that was committed before is in the journals.
-    if (!isCompleted && !(await this.index.clear(claim))) return undefined;
+    if (!(await this.index.clear(claim))) return undefined;
     const { connection } = this.index;
     const ended = await this.checkpoints.ends(await this.journals.incarnations());
     await this.readOn(found);

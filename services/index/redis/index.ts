@@ -15,11 +15,10 @@ import {
   END_REBUILD,
   FORGET,
   LOOK_UP,
-  NOTE_OLDER,
   PATHS,
+  READY,
   RENEW_REBUILD,
   type Script,
-  STATE,
 } from "./scripts.js";
 
 export type { Known } from "./look-ups.js";
@@ -36,8 +35,8 @@ const isMissingScript = (error: unknown): boolean => error instanceof Error && e
 /** Changes indexed by one script call: Redis serves no other client meanwhile. */
 const ANNOUNCED_MAX = 256;
 const DELETE_BATCH = 1000;
-/** Ends each heartbeat. Heartbeats of version 0.1 do not have it. */
-const BEAT_MARK = "/2";
+/** Ends each heartbeat, and `ready`. Version 0.2.0 takes a value without it for one of version 0.1.0. */
+const LAYOUT_MARK = "/2";
 
 /** How far the journal of `incarnation` is indexed. */
 export interface Watermark {
@@ -52,7 +51,7 @@ export interface Watermark {
 const NO_WATERMARK = { incarnation: "", expected: 0, batch: 0, sequence: 0 };
 
 /**
- * The index in Redis, and the only way to it. It holds hints, which `indexing/rebuild.ts` makes anew (I8):
+ * The index in Redis, and the only way to it. It holds hints, which `index/feed/rebuild.ts` makes anew (I8):
  *
  * - for each path a hash: `h` head, `p` path, and for each revision the operation that made it;
  * - all paths in a sorted set, request ids in a hash for each half day, and how many there are of both;
@@ -156,15 +155,12 @@ export class Index {
 
   /** Whether the index is complete. The loss of a single key, by eviction or deletion, makes it incomplete. */
   async isReady(): Promise<boolean> {
-    return (await this.state()) !== "missing";
+    return (await this.carryOut(READY)) !== null;
   }
 
-  /**
-   * The state of the index. `older`: replicas of version 0.1 have written part of it, and Redis may evict their request
-   * ids. `mixed`: such a replica still runs.
-   */
-  async state(): Promise<"whole" | "older" | "mixed" | "missing"> {
-    return ((await this.carryOut(STATE)) as "whole" | "older" | "mixed" | null) ?? "missing";
+  /** Marks the index as incomplete, so that the next replica that looks rebuilds it. */
+  async invalidate(): Promise<void> {
+    await this.ask(() => this.redis.del(this.key("ready")));
   }
 
   /**
@@ -311,7 +307,7 @@ export class Index {
    * then the rebuild has to start over.
    */
   async endRebuild(claim: string): Promise<boolean> {
-    return (await this.carryOut(END_REBUILD, claim, `${claim}/${await this.run()}/2`)) === 1;
+    return (await this.carryOut(END_REBUILD, claim, `${claim}/${await this.run()}${LAYOUT_MARK}`)) === 1;
   }
 
   /**
@@ -321,6 +317,7 @@ export class Index {
   async clear(claim: string): Promise<boolean> {
     const forget = async (...keys: string[]): Promise<boolean> => (await this.carryOut(FORGET, claim, ...keys)) === 1;
     if (!(await forget(...["ready", "paths", "watermarks", "counts"].map((name) => this.key(name))))) return false;
+    // The keys `r:` are request ids that version 0.1.0 has left.
     let cursor = "0";
     do {
       const [next, keys] = await this.ask(() =>
@@ -334,17 +331,12 @@ export class Index {
 
   /** Writes the heartbeat of `incarnation`, which lasts for `ms`. */
   async beat(incarnation: IncarnationId, count: number, ms: number): Promise<void> {
-    await this.ask(() => this.redis.set(this.key(`alive:${incarnation}`), `${count}${BEAT_MARK}`, "PX", ms));
+    await this.ask(() => this.redis.set(this.key(`alive:${incarnation}`), `${count}${LAYOUT_MARK}`, "PX", ms));
   }
 
   async lastBeat(incarnation: IncarnationId): Promise<string | undefined> {
     const beat = await this.ask(() => this.redis.get(this.key(`alive:${incarnation}`)));
-    return beat?.split(BEAT_MARK)[0];
-  }
-
-  /** Notes whether one of these is a replica of version 0.1, which keeps request ids in keys of their own. */
-  async noteOlder(incarnations: readonly IncarnationId[]): Promise<void> {
-    if (incarnations.length > 0) await this.carryOut(NOTE_OLDER, ...incarnations);
+    return beat?.split(LAYOUT_MARK)[0];
   }
 
   close(): void {

@@ -9,10 +9,8 @@ export interface Script {
 const script = (text: string): Script => ({ text, sha1: createHash("sha1").update(text).digest("hex") });
 
 /**
- * Begins each script that reads the index. `look` finds out whether the index is complete, and returns
- *
- * - the state: `whole`, `mixed` (a replica of version 0.1 runs), `older` (one has written part of it) or false;
- * - the value of `ready`, the keys that hold request ids, whether keys `r:<id>` count as well, and `counts`.
+ * Begins each script that reads the index. `look` returns the value of `ready`, or false when the index is incomplete;
+ * then the keys that hold request ids, and `counts`.
  *
  * `counts` has the least number of entries in `paths` and in each hash `requests:<n>`, so the loss of one key shows,
  * whatever its cause. `look` then deletes `ready`, because new entries would soon make up the numbers.
@@ -20,20 +18,11 @@ const script = (text: string): Script => ({ text, sha1: createHash("sha1").updat
  * Request ids are in hashes without an expiry, one for each half day in which they expire: Redis may evict keys that
  * expire.
  *
- * Version 0.1 has no counts, its `ready` does not end in `/2`, and it keeps each request id in a key of its own,
- * `r:<id>`. In `counts`, `older` is when one of its replicas was last seen, and `complete` is the value of `older`
- * after which the index was last completed. While such a replica may run or come back, it gets copies of request ids,
- * and those that it writes are read.
+ * An index that version 0.1.0 has written counts as incomplete, because its request ids are in other keys. Its `ready`
+ * does not end in `/2`, or version 0.2.0 has noted it in `counts.older` and has not made up for it in `counts.complete`.
  */
 const LOOK = `
 local P = KEYS[1]
-local HALF_DAY_MS, GONE_MS, BACK_MS = 43200000, 30000, 3600000
-local time = redis.call('TIME')
-local nowMs = tonumber(time[1]) * 1000 + math.floor(tonumber(time[2]) / 1000)
-
--- Returns the state of the index, the value of 'ready', the keys that hold request ids, whether keys 'r:<id>' count as
--- well, and the counts. The state is 'whole', 'mixed' (a replica of version 0.1 runs), 'older' (one has written part of
--- the index) or false.
 local function look()
   local ready, found = redis.call('GET', P .. 'ready'), redis.call('HGETALL', P .. 'counts')
   local counts, requests, isLost = {}, {}, false
@@ -45,59 +34,39 @@ local function look()
     if isRequests and redis.call('HLEN', P .. name) < count then isLost = true end
     if name == 'paths' and redis.call('ZCARD', P .. name) < count then isLost = true end
   end
-  local isOurs = ready and string.sub(ready, -2) == '/2'
-  if ready and (isLost or isOurs and not counts.paths) then
+  if ready and (isLost or not counts.paths or string.sub(ready, -2) ~= '/2' or counts.older ~= counts.complete) then
     redis.call('DEL', P .. 'ready')
     ready = false
   end
-  local sinceMs = counts.older and nowMs - counts.older
-  local state = ready and 'whole'
-  if ready and (not isOurs or counts.older ~= counts.complete) then
-    state = sinceMs and sinceMs < GONE_MS and 'mixed' or 'older'
-  end
-  return state, ready, requests, ready and not isOurs or sinceMs and sinceMs < BACK_MS, counts
+  return ready, requests, counts
 end
 `;
 
 /**
  * KEYS[1] is the prefix of all keys. ARGV has the keys of requests, `r:<id>`, and of paths, `f:<hash>`, in any order.
  * Returns `ready`, or nothing when the index is incomplete; then the operation or head for each key; then the highest
- * stamp of a request id (see `RecentRequests`), unless a replica of version 0.1 may have added ids.
+ * stamp of a request id (see `RecentRequests`).
  */
 export const LOOK_UP = script(`${LOOK}
-local state, ready, requests, isShared, counts = look()
+local ready, requests, counts = look()
 local found = { ready }
 for at, key in ipairs(ARGV) do
   if string.sub(key, 1, 1) == 'r' then
     local id, operation = string.sub(key, 3), false
     for _, kept in ipairs(requests) do operation = operation or redis.call('HGET', kept, id) end
-    if not operation and isShared then operation = redis.call('GET', P .. key) end
     found[at + 1] = operation
   else found[at + 1] = redis.call('HGET', P .. key, 'h') end
 end
-found[#ARGV + 2] = state == 'whole' and not isShared and string.format('%.0f', counts.stamp or 0)
+found[#ARGV + 2] = ready and string.format('%.0f', counts.stamp or 0)
 return found`);
 
-/** Returns the state that `look` finds, or nothing while the index is missing or incomplete. */
-export const STATE = script(`${LOOK}
+/** Returns `ready`, or nothing while the index is missing or incomplete. */
+export const READY = script(`${LOOK}
 return (look())`);
 
 /** ARGV is a range of paths in byte order, and how many to return at most. Returns nothing when some may be missing. */
 export const PATHS = script(`${LOOK}
 return look() and redis.call('ZRANGEBYLEX', P .. 'paths', ARGV[1], ARGV[2], 'LIMIT', 0, ARGV[3])`);
-
-/**
- * ARGV has incarnations that may be alive. Notes whether one of them runs version 0.1: its heartbeats lack the mark.
- */
-export const NOTE_OLDER = script(`${LOOK}
-for _, incarnation in ipairs(ARGV) do
-  local beat = redis.call('GET', P .. 'alive:' .. incarnation)
-  if beat and string.sub(beat, -2) ~= '/2' then
-    redis.call('HSET', P .. 'counts', 'older', string.format('%.0f', nowMs))
-    return 1
-  end
-end
-return 0`);
 
 /**
  * Indexes committed operations. ARGV begins with how many changes the log keeps, 0 to add none; the incarnation whose
@@ -116,7 +85,9 @@ return 0`);
  */
 export const ANNOUNCE = script(`${LOOK}
 local keptMax, incarnation = tonumber(ARGV[1]), ARGV[2]
-local _, ready, _, isShared, counts = look()
+local HALF_DAY_MS, time = 43200000, redis.call('TIME')
+local nowMs = tonumber(time[1]) * 1000 + math.floor(tonumber(time[2]) / 1000)
+local ready, _, counts = look()
 local function count(name, added, sizeOf)
   if not counts[name] then
     counts[name] = redis.call(sizeOf, P .. name)
@@ -144,7 +115,6 @@ for _ = 1, tonumber(ARGV[6]) do
     local added = redis.call('HSET', P .. name, id, operation)
     count(name, added, 'HLEN')
     if added > 0 and redis.call('HLEN', P .. name) == 1 then sweep() end
-    if isShared then redis.call('SET', P .. 'r:' .. id, operation, 'PXAT', ARGV[at - 1]) end
   end
 end
 if stamp > (counts.stamp or 0) then redis.call('HSET', P .. 'counts', 'stamp', string.format('%.0f', stamp)) end
@@ -184,18 +154,16 @@ return -1`);
 
 /**
  * Begins each script of a rebuild. `rebuilder` has the claim and the time when it ends; an expiry instead would let
- * Redis evict the key. `rebuilding` is for replicas of version 0.1, which look only there.
+ * Redis evict the key.
  */
 const CLAIM = `
 local P, claim = KEYS[1], ARGV[1]
 local time = redis.call('TIME')
 local nowMs = tonumber(time[1]) * 1000 + math.floor(tonumber(time[2]) / 1000)
 local theirs, untilMs = string.match(redis.call('GET', P .. 'rebuilder') or '', '^(%S+) (%d+)$')
-local older = redis.call('GET', P .. 'rebuilding')
-local isOurs = theirs == claim and (not older or older == claim)
+local isOurs = theirs == claim
 local function keep(ms)
   redis.call('SET', P .. 'rebuilder', claim .. ' ' .. string.format('%.0f', nowMs + tonumber(ms)))
-  redis.call('SET', P .. 'rebuilding', claim, 'PX', ms)
   return 1
 end
 `;
@@ -203,48 +171,38 @@ end
 /** ARGV is a claim, and for how many milliseconds. Returns 0 when another replica rebuilds. */
 export const CLAIM_REBUILD = script(`${CLAIM}
 if theirs and tonumber(untilMs) > nowMs then return 0 end
-if older and older ~= theirs then return 0 end
 return keep(ARGV[2])`);
 
 /**
- * ARGV is the claim, and the keys to remove. With `counts`, the request ids that it counts go as well, but it still
- * says when a replica of version 0.1 was last seen. Returns 0 when the claim was lost.
+ * ARGV is the claim, and the keys to remove. With `counts`, the request ids that it counts go as well.
+ * Returns 0 when the claim was lost.
  */
 export const FORGET = script(`${CLAIM}
 if not isOurs then return 0 end
 for at = 2, #ARGV do
-  local older = ARGV[at] == P .. 'counts' and redis.call('HGET', ARGV[at], 'older')
   if ARGV[at] == P .. 'counts' then
     for _, name in ipairs(redis.call('HKEYS', ARGV[at])) do
       if string.sub(name, 1, 9) == 'requests:' then redis.call('UNLINK', P .. name) end
     end
   end
   redis.call('UNLINK', ARGV[at])
-  if older then redis.call('HSET', ARGV[at], 'older', older) end
 end
 return 1`);
 
 export const RENEW_REBUILD = script(`${CLAIM}
 return isOurs and keep(ARGV[2]) or 0`);
 
-/**
- * ARGV[2] is the new value of `ready`. Returns 0 when the claim was lost, or part of the index. When a replica of
- * version 0.1 was seen in the last 30 seconds, it may have written what the rebuild did not read, so the index does not
- * count as completed.
- */
+/** ARGV[2] is the new value of `ready`. Returns 0 when the claim was lost, or part of the index. */
 export const END_REBUILD = script(`${CLAIM}
 if not isOurs then return 0 end
-local counts, found = {}, redis.call('HGETALL', P .. 'counts')
+local found = redis.call('HGETALL', P .. 'counts')
 for at = 1, #found, 2 do
   local name, count = found[at], tonumber(found[at + 1])
-  counts[name] = count
   if name == 'paths' and redis.call('ZCARD', P .. name) < count then return 0 end
   if string.sub(name, 1, 9) == 'requests:' and redis.call('HLEN', P .. name) < count then return 0 end
 end
-redis.call('DEL', P .. 'rebuilder', P .. 'rebuilding', P .. 'changes')
+redis.call('DEL', P .. 'rebuilder', P .. 'changes')
 redis.call('HSET', P .. 'counts', 'paths', redis.call('ZCARD', P .. 'paths'))
--- A replica of version 0.1 that was seen meanwhile may have written what the rebuild did not read.
-if counts.older and nowMs - counts.older >= 30000 then redis.call('HSET', P .. 'counts', 'complete', counts.older) end
 redis.call('XADD', P .. 'changes', string.format('%.0f-0', tonumber(time[1]) * 1000000 + tonumber(time[2])), 'b', ARGV[2])
 redis.call('SET', P .. 'ready', ARGV[2])
 return 1`);

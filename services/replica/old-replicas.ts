@@ -1,0 +1,61 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { type IncarnationId, isIncarnationId } from "../model/operation.js";
+import { identityOf } from "../storage/protocol/incarnation.js";
+import { incarnationName, namesIn } from "../storage/protocol/names.js";
+import type { Host } from "../volume/process.js";
+import type { Volume } from "../volume/volume.js";
+
+/** The pause between two looks while a start waits to learn whether a replica is dead. */
+const LOOK_MS = 200;
+
+export class OldReplicaError extends Error {
+  constructor(incarnation: IncarnationId, host: string, pid: number) {
+    super(
+      `Replica ${incarnation} (process ${pid} on ${host}) runs version 0.1.0, which cannot serve a volume together with this version. Stop all replicas of 0.1.0, or replace them by 0.2.0, then start this one again.`,
+    );
+  }
+}
+
+/**
+ * Finds running replicas of version 0.1.0. Neither version finds the other's request ids in Redis, so together they
+ * could make a repeated change twice (I5). Version 0.1.0 knows nothing of that, so this version has to give way.
+ */
+export class OldReplicas {
+  /** The heartbeat that each had at the first look. */
+  private readonly firstBeats = new Map<IncarnationId, bigint>();
+
+  constructor(
+    private readonly volume: Volume,
+    private readonly host: Host,
+    private readonly deadMs: number,
+  ) {}
+
+  /** Throws OldReplicaError if one runs. Of one that may just have died, it waits until its silence shows that. */
+  async assertNone(): Promise<void> {
+    const untilMs = performance.now() + this.deadMs;
+    for (;;) {
+      const found = await this.look();
+      if (found instanceof OldReplicaError) throw found;
+      if (found === "none" || performance.now() >= untilMs) return;
+      await sleep(LOOK_MS);
+    }
+  }
+
+  /** `unsure`: one has a recent heartbeat, and has shown no other sign of life. */
+  async look(): Promise<OldReplicaError | "unsure" | "none"> {
+    let found: "unsure" | "none" = "none";
+    for (const incarnation of (await namesIn(this.volume, "incarnations")).filter(isIncarnationId)) {
+      const identity = await identityOf(this.volume, incarnation);
+      // Only version 0.1.0 names no format.
+      if (!identity || identity.format !== undefined || this.host.isProvenDead(identity)) continue;
+      const beatNs = (await this.volume.stat(this.volume.control(incarnationName(incarnation))))?.mtimeNs;
+      if (beatNs === undefined) continue;
+      if (!this.firstBeats.has(incarnation)) this.firstBeats.set(incarnation, beatNs);
+      if (this.host.isProvenAlive(identity) || this.firstBeats.get(incarnation) !== beatNs)
+        return new OldReplicaError(incarnation, identity.host, identity.pid);
+      // If the clocks of the hosts differ, a later look sees its next heartbeat.
+      if (Math.abs(Date.now() - Number(beatNs / 1_000_000n)) < this.deadMs) found = "unsure";
+    }
+    return found;
+  }
+}
