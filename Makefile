@@ -33,12 +33,19 @@ node_modules/.package-lock.json: package-lock.json
 build: setup ## compile everything into dist/
 	@# The command has its own copy of what it shares with the replica. As a reference, tsc would leave it out of dist/.
 	@tsc -b clients/cli/services && tsc -b
-	@$(MAKE) -s dist/console/licenses.txt
-	@if [ -f clients/cli/dist/main.js ]; then chmod +x clients/cli/dist/main.js && ln -sfn ../../clients/cli/dist/main.js "$(bin)/safefile"; fi
+	@$(MAKE) -s dist/console/licenses.txt dist/bundle/licenses.txt clients/cli/bundle/licenses.txt
+	@ln -sfn ../../clients/cli/bundle/safefile.cjs "$(bin)/safefile"
 
-# The bundler writes this file last.
+# The bundlers write these files last.
 dist/console/licenses.txt: package-lock.json $(shell find console scripts/console clients/typescript/src/gen)
 	@node dist/scripts/console/main.js
+
+bundled = package-lock.json $(shell find scripts/bundle clients/typescript/src services)
+dist/bundle/licenses.txt: $(bundled)
+	@node dist/scripts/bundle/main.js replica
+
+clients/cli/bundle/licenses.txt: $(bundled) clients/cli/package.json $(shell find clients/cli/src)
+	@node dist/scripts/bundle/main.js command
 
 console-pictures: build ## make the pictures of docs/console.md, by the console's test in Chromium
 	@$(redis) && SAFEFILE_TEST_PICTURES=docs/console node scripts/test.mjs test/console/browser
@@ -178,4 +185,4 @@ soak: build ## an hour of mixed load with a kill every minute; judges every answ
 	@$(redis) && exec node --enable-source-maps dist/bench/soak/main.js
 
 clean: ## remove what was built; packages, ./data and ./.tools stay
-	@rm -rf dist lib clients/cli/lib clients/typescript/dist clients/cli/dist clients/cli/services/dist
+	@rm -rf dist lib clients/cli/lib clients/cli/bundle clients/typescript/dist clients/cli/dist clients/cli/services/dist

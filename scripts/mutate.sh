@@ -18,6 +18,9 @@ trap 'rm -rf "$work"' EXIT
 cp -r dist package.json "$work/"
 ln -s "$root/node_modules" "$work/node_modules"
 ln -s "$root/scripts" "$work/scripts"
+ln -s "$root/clients" "$work/clients"
+# Replicas must run the changed modules, not their bundle.
+echo 'import "../services/main.js";' >"$work/dist/bundle/main.js"
 
 if [ "$#" -gt 0 ]; then files=("${@/#/dist/services/}"); else files=(dist/services/storage/journal/*.js dist/services/index/feed/announcer.js dist/services/write/pipeline/commit.js); fi
 cd "$work"

@@ -31,6 +31,7 @@ if [[ $1 == client ]]; then
 else
   tsc -b clients/cli/services
   tsc -b
+  node dist/scripts/bundle/main.js
   [[ $1 != server ]] || node dist/scripts/console/main.js
   node dist/scripts/packages/prepare.js "$1"
 fi

@@ -26,5 +26,5 @@ export const NODE_ARGUMENTS: readonly string[] = [
   here("./monitoring/telemetry/register.js").href,
 ];
 
-/** The module of a replica's process. */
-export const REPLICA_MAIN = fileURLToPath(here("./main.js"));
+/** The module of a replica's process: the bundle of `main.ts`, which starts in half the time. */
+export const REPLICA_MAIN = fileURLToPath(here("../bundle/main.js"));

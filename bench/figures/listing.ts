@@ -7,7 +7,7 @@ import { startSafefile } from "../contenders/safefile.js";
 import type { Measure } from "./figure.js";
 
 const ENTRIES = 100_000;
-const COMMAND = fileURLToPath(new URL("../../../clients/cli/dist/main.js", import.meta.url));
+const COMMAND = fileURLToPath(new URL("../../../clients/cli/bundle/safefile.cjs", import.meta.url));
 
 async function secondsOf(program: string, ...words: string[]): Promise<number> {
   const startMs = performance.now();

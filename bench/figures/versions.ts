@@ -65,7 +65,15 @@ export const versions: Measure = async (cleanup, directory) => {
   const [client, replica] = [clients[0]!, replicas[0]!];
   const startSeconds = (await usageOf(replica.pid))!.processorSeconds;
   const put: Job = {
-    command: [process.execPath, inRepository("clients/cli/dist/main.js"), "put", "-r", "--if-changed", ".", "tree"],
+    command: [
+      process.execPath,
+      inRepository("clients/cli/bundle/safefile.cjs"),
+      "put",
+      "-r",
+      "--if-changed",
+      ".",
+      "tree",
+    ],
     env: { SAFEFILE_ADDRESS: replica.address },
   };
   const control = path.join(volume, ".safefile");

@@ -36,6 +36,8 @@ try {
     cleanup,
     volume,
     redis: [redis.url],
+    // The profile groups functions by their files, which the bundle has joined.
+    main: "services/main.js",
     env: {
       SAFEFILE_LOG_LEVEL: "info",
       RECORD_PROFILE: file,

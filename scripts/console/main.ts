@@ -2,8 +2,8 @@
 import { rmSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { build } from "esbuild";
+import { licensesOf } from "../bundle/licenses.js";
 import { ROOT } from "../packages/contents.js";
-import { licensesOf } from "./licenses.js";
 
 const outdir = path.join(ROOT, "dist/console");
 rmSync(outdir, { recursive: true, force: true });
@@ -25,4 +25,4 @@ const { metafile } = await build({
   metafile: true,
 });
 const inputs = Object.values(metafile.outputs).flatMap((output) => Object.keys(output.inputs));
-writeFileSync(path.join(outdir, "licenses.txt"), licensesOf(ROOT, inputs));
+writeFileSync(path.join(outdir, "licenses.txt"), licensesOf("console", inputs));

@@ -1,5 +1,5 @@
 /** The compiled code of each npm package. */
-import { chmodSync, cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
 
@@ -30,7 +30,7 @@ export function writeContents(name: NpmPackage, into: string): void {
   const copy = (modules: readonly string[], from: string, to: string, extension = ".js"): void => {
     for (const file of modules.map((source) => source.replace(/\.ts$/, extension))) {
       const target = path.join(into, to, file);
-      // The command carries its own client, so that npm never asks a registry for a package of that name.
+      // The server carries its own client, so that npm never asks a registry for a package of that name.
       const client = path.relative(path.dirname(target), path.join(lib, "client"));
       const code = readSource(path.join(from, file)).replace(/^\/\/# sourceMappingURL=.*$/m, "");
       mkdirSync(path.dirname(target), { recursive: true });
@@ -43,17 +43,15 @@ export function writeContents(name: NpmPackage, into: string): void {
     return;
   }
   rmSync(lib, { recursive: true, force: true });
-  copy(client, "clients/typescript/dist", "lib/client");
-  copy(modulesIn("clients/cli/src"), "clients/cli/dist", "lib/cli/dist");
-  const { files } = JSON.parse(readSource("clients/cli/services/tsconfig.json")) as { files: string[] };
-  const shared = files.map((file) => path.relative("../../../services", file));
-  copy(shared, "clients/cli/services/dist", "lib/cli/services/dist");
-  const { version, type, imports } = JSON.parse(readSource("clients/cli/package.json"));
-  writeFileSync(path.join(lib, "cli/package.json"), `${JSON.stringify({ version, type, imports })}\n`);
-  chmodSync(path.join(lib, "cli/dist/main.js"), 0o755);
+  const copyFolder = (from: string, to: string) =>
+    cpSync(path.join(ROOT, from), path.join(lib, to), { recursive: true });
+  copyFolder("clients/cli/bundle", "cli/bundle");
+  const { version, type } = JSON.parse(readSource("clients/cli/package.json"));
+  writeFileSync(path.join(lib, "cli/package.json"), `${JSON.stringify({ version, type })}\n`);
   if (name === "cli") return;
   copy(modulesIn("services"), "dist/services", "lib/services");
-  cpSync(path.join(ROOT, "dist/console"), path.join(lib, "console"), { recursive: true });
+  copyFolder("dist/bundle", "bundle");
+  copyFolder("dist/console", "console");
   // From a git URL, npm installs only the package at the root. So that one exports the client, too.
-  copy(client, "clients/typescript/dist", "lib/client", ".d.ts");
+  for (const extension of [".js", ".d.ts"]) copy(client, "clients/typescript/dist", "lib/client", extension);
 }

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import path from "node:path";
 import { parse } from "smol-toml";
-import { librariesIn } from "../console/licenses.js";
-import { readSource } from "./contents.js";
+import { librariesIn } from "../bundle/licenses.js";
+import { type NpmPackage, readSource } from "./contents.js";
 
 export interface Dependency {
   readonly name: string;
@@ -57,12 +57,21 @@ export function npmDependencies(directory: string, has = (_place: string) => tru
   return [...found.values()];
 }
 
-/** The libraries that are bundled into the console. */
-export const consoleDependencies = (): Dependency[] =>
-  librariesIn(readSource("dist/console/licenses.txt")).map(({ name, version, license }) => ({
-    ...pinned("npm", name, version),
-    licenses: [{ expression: license }],
-  }));
+/** The folder of each bundle in a package. */
+const BUNDLES = {
+  cli: ["clients/cli/bundle"],
+  server: ["clients/cli/bundle", "dist/bundle", "dist/console"],
+  client: [],
+};
+
+/** The libraries that are bundled into an npm package. */
+export const bundledDependencies = (name: NpmPackage): Dependency[] =>
+  BUNDLES[name]
+    .flatMap((folder) => librariesIn(readSource(`${folder}/licenses.txt`)))
+    .map(({ name, version, license }) => ({
+      ...pinned("npm", name, version),
+      licenses: [{ expression: license }],
+    }));
 
 type Crates = Record<string, string | { version?: string; workspace?: boolean }>;
 

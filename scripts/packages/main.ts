@@ -5,7 +5,7 @@ import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, 
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { NPM_PACKAGES, type NpmPackage, ROOT } from "./contents.js";
-import { consoleDependencies, DECLARED, type Dependency, npmDependencies } from "./dependencies.js";
+import { bundledDependencies, DECLARED, type Dependency, npmDependencies } from "./dependencies.js";
 import { type Build, buildArchive, buildNpmPackage } from "./npm-package.js";
 import { type PackageFile, sbomOf } from "./sbom.js";
 
@@ -14,12 +14,12 @@ const BUILDERS = new Map<string, (build: Build) => Promise<Dependency[]>>();
 for (const [name, directory] of Object.entries(NPM_PACKAGES))
   BUILDERS.set(name, async (build) => {
     await buildNpmPackage(name as NpmPackage, build);
-    return [...npmDependencies(directory), ...(name === "server" ? consoleDependencies() : [])];
+    return [...npmDependencies(directory), ...bundledDependencies(name as NpmPackage)];
   });
 BUILDERS.set("archive", async (build) => {
   await buildArchive(build);
   const installed = npmDependencies(".", (place) => existsSync(path.join(build.scratch, "safefile", place)));
-  return [...installed, ...consoleDependencies()];
+  return [...installed, ...bundledDependencies("server")];
 });
 for (const [language, dependencies] of Object.entries(DECLARED))
   BUILDERS.set(language, async ({ out, repository }) => {

@@ -4,7 +4,7 @@ import path from "node:path";
 import test from "node:test";
 import { Client, type VersionNegotiationMode } from "@modelcontextprotocol/client";
 import { StdioClientTransport } from "@modelcontextprotocol/client/stdio";
-import { MAIN, NODE, safefile } from "../support/cli.js";
+import { MAIN, NODE } from "../support/cli.js";
 import { served } from "./served.js";
 
 type Service = Awaited<ReturnType<typeof served>>;
@@ -169,14 +169,9 @@ test("two agents on one volume, one for each generation of the protocol", { time
     assert.equal((await two.host.listTools()).tools.length, 8);
   });
 
-  await t.test("the server needs a name, ends with stdin, and is the only command that loads the SDK", async () => {
+  await t.test("the server needs a name, and ends with stdin", async () => {
     assert.equal((await service.run("mcp")).code, 2);
     assert.deepEqual(await service.run("mcp", "--agent", "one"), { code: 0, stdout: "", stderr: "" });
-    const loader = encodeURIComponent(`export const resolve = (name, context, next) =>
-      /^(@modelcontextprotocol|zod|diff)/.test(name) ? Promise.reject(new Error("kept out")) : next(name, context)`);
-    const options = { address: replica.address, env: { NODE_OPTIONS: `--loader=data:text/javascript,${loader}` } };
-    assert.match((await safefile(["mcp", "--agent", "one"], options)).stderr, /^safefile: kept out/m);
-    assert.equal((await safefile(["health"], options)).code, 0);
   });
 
   await t.test("without a replica a tool fails, and the server goes on", async () => {

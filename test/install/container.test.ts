@@ -120,7 +120,7 @@ async function together(cleanup: Cleanup, images: Images, specs: readonly Contai
     await main.waitFor(/"ready"|Ready to accept/, 120_000);
     await eventually(checkHealth);
   }
-  const command = [...hosts.in(hosts.server), process.execPath, `${ROOT}/clients/cli/dist/main.js`];
+  const command = [...hosts.in(hosts.server), process.execPath, `${ROOT}/clients/cli/bundle/safefile.cjs`];
   const stranger = (at: number, ...words: string[]) =>
     run([...command, ...words, `--address=${net(at)}.2:7420`, "--server-name=safefile", "--ca=secrets/ca.pem"], {
       cwd: dir,

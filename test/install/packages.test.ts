@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { globSync, readdirSync, readFileSync } from "node:fs";
 import path from "node:path";
 import test from "node:test";
-import { librariesIn } from "../../scripts/console/licenses.js";
+import { librariesIn } from "../../scripts/bundle/licenses.js";
 import { DECLARED } from "../../scripts/packages/dependencies.js";
 import { VERSION } from "../../services/model/version.js";
 import { ALL_REQUIRED, languages } from "../conformance/languages.js";

@@ -1,9 +1,11 @@
 import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
 import { cp, mkdtemp, readFile, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
+import { promisify } from "node:util";
 import type { Cleanup } from "../support/cleanup.js";
 
 /** A planted bug: one replacement in a compiled file. */
@@ -52,7 +54,13 @@ export class Copy {
       2,
       `${file} holds ${JSON.stringify(text)} ${parts.length - 1} times: adapt the planted bug to the code`,
     );
-    await writeFile(this.of(file), parts.join(planted));
-    return () => writeFile(this.of(file), source);
+    await this.replace(file, parts.join(planted));
+    return () => this.replace(file, source);
+  }
+
+  /** Replicas run the bundle, so that is made again. */
+  private async replace(file: string, code: string): Promise<void> {
+    await writeFile(this.of(file), code);
+    await promisify(execFile)(process.execPath, [this.of("scripts/bundle/main.js"), "replica"]);
   }
 }

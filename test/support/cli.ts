@@ -7,7 +7,7 @@ import { type Cleanup, endWithParent } from "./cleanup.js";
 
 /** The Node that runs the command. scripts/lowest-node.sh sets an older one than runs the tests. */
 export const NODE = process.env.SAFEFILE_TEST_COMMAND_NODE ?? process.execPath;
-export const MAIN = fileURLToPath(new URL("./dist/main.js", import.meta.resolve("@safefile/cli/package.json")));
+export const MAIN = fileURLToPath(new URL("./bundle/safefile.cjs", import.meta.resolve("@safefile/cli/package.json")));
 
 export interface CliRun {
   readonly code: number | null;

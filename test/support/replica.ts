@@ -78,7 +78,9 @@ export async function startReplica(options: ReplicaOptions): Promise<Replica> {
   // JSON is YAML.
   if (options.config !== undefined) await writeFile(path.join(cwd, "safefile.yaml"), JSON.stringify(options.config));
 
-  const main = options.main ? path.join(dist, options.main) : REPLICA_MAIN;
+  // Coverage is counted by file, so it needs the modules and not their bundle.
+  const unbundled = options.main ?? (process.env.NODE_V8_COVERAGE ? "services/main.js" : undefined);
+  const main = unbundled ? path.join(dist, unbundled) : REPLICA_MAIN;
   const [program, ...values] = [...(options.under ?? []), process.execPath, ...ARGUMENTS, main] as [string];
   const child = spawn(program, values, {
     cwd,

@@ -22,7 +22,7 @@ after(() => cluster.cleanup.end());
 
 const bytes = Buffer.from("text");
 const cli = (...args: string[]) => safefile(args, { address: cluster.replicas[1]!.address, cwd: dir });
-const MAIN = fileURLToPath(new URL("./dist/main.js", import.meta.resolve("@safefile/cli/package.json")));
+const MAIN = fileURLToPath(new URL("./bundle/safefile.cjs", import.meta.resolve("@safefile/cli/package.json")));
 
 test("withLock keeps a lock for longer than its ttl and then releases it", async () => {
   const result = await one.locks.withLock(

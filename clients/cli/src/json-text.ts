@@ -1,5 +1,6 @@
-import jsonc from "jsonc-parser";
+import type { ParseError } from "jsonc-parser";
 import { CliError, EXIT } from "./failure.js";
+import { jsonc } from "./late-packages.js";
 import { placeIn } from "./text.js";
 
 /** Texts for the errors of jsonc-parser, indexed by its ParseErrorCode. */
@@ -33,8 +34,8 @@ export function parseJson(text: string, name: string): unknown {
     return document;
   } catch (error) {
     if (error instanceof CliError) throw error;
-    const mistakes: jsonc.ParseError[] = [];
-    jsonc.parse(text, mistakes, { disallowComments: true });
+    const mistakes: ParseError[] = [];
+    jsonc().parse(text, mistakes, { disallowComments: true });
     const [first] = mistakes;
     if (first === undefined) throw new CliError(`${name} is not JSON: ${(error as Error).message}`, EXIT.usage);
     const { line, column } = placeIn(text, first.offset);
@@ -48,7 +49,7 @@ export function parseJson(text: string, name: string): unknown {
  */
 function refuseRepeated(text: string, name: string): void {
   const open: Set<string>[] = [];
-  jsonc.visit(text, {
+  jsonc().visit(text, {
     onObjectBegin: () => void open.push(new Set()),
     onObjectEnd: () => void open.pop(),
     onObjectProperty: (member, offset) => {

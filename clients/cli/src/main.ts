@@ -1,5 +1,6 @@
-#!/usr/bin/env node
+/** The program of the command. `make build` bundles it, and `safefile.cts` starts the bundle. */
 import { setMaxListeners } from "node:events";
+import { EXIT } from "./failure.js";
 import { runCommand } from "./program.js";
 
 const INTERRUPTED = 130;
@@ -18,10 +19,14 @@ process.stdout.on("error", (error: NodeJS.ErrnoException) => {
   throw error;
 });
 
-process.exitCode = await runCommand(process.argv.slice(2), {
+// A command that never comes to its end must not look like a success.
+process.exitCode = EXIT.failed;
+void runCommand(process.argv.slice(2), {
   stdout: process.stdout,
   stderr: process.stderr,
   env: process.env,
   signal: interrupt.signal,
   now: () => new Date(),
+}).then((code) => {
+  process.exitCode = code;
 });

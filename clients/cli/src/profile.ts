@@ -1,8 +1,8 @@
 import { readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import path from "node:path";
-import { parse, YAMLError } from "yaml";
 import { CliError, EXIT } from "./failure.js";
+import { yaml } from "./late-packages.js";
 import { shownName } from "./names.js";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
@@ -55,11 +55,12 @@ export class Profiles {
   #read(): { readonly profile: string | undefined; readonly profiles: Readonly<Record<string, unknown>> } | undefined {
     let document: unknown;
     try {
-      document = parse(readFileSync(this.#file, "utf8"));
+      const text = readFileSync(this.#file, "utf8");
+      document = yaml().parse(text);
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
       const [line] = (error as Error).message.split("\n");
-      return this.#refuse(error instanceof YAMLError ? `is no YAML: ${line}` : `cannot be read: ${line}`);
+      return this.#refuse(error instanceof yaml().YAMLError ? `is no YAML: ${line}` : `cannot be read: ${line}`);
     }
     const { profile, profiles = {}, ...others } = isMap(document) ? document : this.#refuse("must hold `profiles`");
     const [other] = Object.keys(others);

@@ -1,4 +1,5 @@
-import cliProgress from "cli-progress";
+import type { SingleBar } from "cli-progress";
+import { cliProgress } from "./late-packages.js";
 import type { Output } from "./output.js";
 import { sizeText } from "./shown.js";
 
@@ -34,7 +35,7 @@ const UPDATES_PER_SECOND_MAX = 4;
 
 /** Shows the progress of long work: as a bar on stderr, as JSON lines on stdout, or not at all. */
 export class Progress {
-  readonly #bar: cliProgress.SingleBar | undefined;
+  readonly #bar: SingleBar | undefined;
   #shownMs = Number.NEGATIVE_INFINITY;
   #counts: Counts = { filesTotal: 0, filesDone: 0, bytesTotal: 0, bytesDone: 0 };
 
@@ -45,7 +46,7 @@ export class Progress {
   ) {
     const { stderr } = output.streams;
     if (output.json || !(wish ?? stderr.isTTY === true)) return;
-    this.#bar = new cliProgress.SingleBar({
+    this.#bar = new (cliProgress().SingleBar)({
       format: BAR,
       stream: stderr,
       fps: UPDATES_PER_SECOND_MAX,

@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import test from "node:test";
 import { crc32c as reference } from "@node-rs/crc32";
-import { crc32c, portableCrc32c } from "./crc32c.js";
+import { crc32c, fastestCrc32c, portableCrc32c } from "./crc32c.js";
 
 test("crc32c uses the instruction of the processor where there is one", () => {
-  assert.notEqual(crc32c, portableCrc32c);
+  assert.notEqual(fastestCrc32c(), portableCrc32c);
 });
 
 for (const sum of [crc32c, portableCrc32c])

@@ -3,17 +3,24 @@ import { createRequire } from "node:module";
 /** The Castagnoli polynomial, reflected. `zlib.crc32` uses another polynomial and gives other values. */
 const POLYNOMIAL = 0x82f63b78;
 const LANES = 8;
-const TABLES = tables();
 
-/** Uses the CRC32C instruction of the processor, five times as fast. Undefined where the package has no build. */
-const native = optional("@node-rs/crc32");
+// Both are made at their first use, so that a program that moves no content starts sooner.
+let lanes: Int32Array[] | undefined;
+let fastest: typeof crc32c | undefined;
 
 /** Computes the CRC32C of `bytes`, as ContentChunk.crc32c has it. */
-export const crc32c: (bytes: Uint8Array) => number = native?.crc32c ?? portableCrc32c;
+export const crc32c = (bytes: Uint8Array): number => fastestCrc32c()(bytes);
+
+/** The package uses the instruction of the processor, five times as fast. It has no build for some platforms. */
+export function fastestCrc32c(): (bytes: Uint8Array) => number {
+  fastest ??= optional("@node-rs/crc32")?.crc32c ?? portableCrc32c;
+  return fastest;
+}
 
 /** The same in plain JavaScript, for every platform. */
 export function portableCrc32c(bytes: Uint8Array): number {
-  const [t0, t1, t2, t3, t4, t5, t6, t7] = TABLES as unknown as Int32Array[];
+  lanes ??= tables();
+  const [t0, t1, t2, t3, t4, t5, t6, t7] = lanes;
   let crc = -1;
   let at = 0;
   // Takes eight bytes per step, which is six times as fast as one.

@@ -1,0 +1,86 @@
+#!/usr/bin/env node
+/**
+ * Starts the bundled command. It keeps the code that V8 compiled for a call in the user's cache directory, which saves
+ * the next calls a quarter of their time. Node's own compile cache is missing in Node 20, and lacks the functions that
+ * V8 compiles at their first call. A cache that cannot be read or written costs only that time.
+ *
+ * This file is CommonJS, because Node takes longer to start a module.
+ */
+import crypto = require("node:crypto");
+import channels = require("node:diagnostics_channel");
+import fs = require("node:fs");
+import path = require("node:path");
+import url = require("node:url");
+import vm = require("node:vm");
+
+/** Each version of the command and of Node has a file. Older ones are removed. */
+const FILES_MAX = 8;
+const DIGEST_BYTES = 20;
+
+/** V8 does not check cached code, and crashes on a file that a power cut has torn. */
+const digestOf = (code: Uint8Array): Buffer => crypto.createHash("sha1").update(code).digest();
+
+/** Cached code runs with the user's rights, so nobody else may have written it. `sudo` may keep another user's HOME. */
+const isPrivate = ({ uid, mode }: fs.Stats): boolean => uid === process.geteuid?.() && (mode & 0o022) === 0;
+
+function cacheDirectory(): string | undefined {
+  const { XDG_CACHE_HOME = "", HOME = "" } = process.env;
+  if (path.isAbsolute(XDG_CACHE_HOME)) return path.join(XDG_CACHE_HOME, "safefile");
+  return path.isAbsolute(HOME) ? path.join(HOME, ".cache", "safefile") : undefined;
+}
+
+function readCache(file: string): Buffer | undefined {
+  try {
+    if (!isPrivate(fs.lstatSync(path.dirname(file)))) return undefined;
+    const descriptor = fs.openSync(file, "r");
+    const bytes = isPrivate(fs.fstatSync(descriptor)) ? fs.readFileSync(descriptor) : Buffer.alloc(0);
+    fs.closeSync(descriptor);
+    const code = bytes.subarray(DIGEST_BYTES);
+    return digestOf(code).equals(bytes.subarray(0, DIGEST_BYTES)) ? code : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+function writeCache(file: string, script: vm.Script): void {
+  const directory = path.dirname(file);
+  try {
+    for (const each of [path.dirname(directory), directory]) {
+      const isOwn = fs.statSync(path.dirname(each)).uid === process.geteuid?.();
+      if (isOwn && !fs.existsSync(each)) fs.mkdirSync(each, { mode: 0o700 });
+    }
+    if (!isPrivate(fs.lstatSync(directory))) return;
+    const newestFirst = fs
+      .readdirSync(directory)
+      .filter((name) => name.startsWith("code-"))
+      .map((name) => path.join(directory, name))
+      .sort((left, right) => fs.statSync(right).mtimeMs - fs.statSync(left).mtimeMs);
+    for (const old of newestFirst.slice(FILES_MAX - 1)) fs.rmSync(old, { force: true });
+    const code = script.createCachedData();
+    const staged = `${file}.${process.pid}`;
+    fs.writeFileSync(staged, Buffer.concat([digestOf(code), code]), { mode: 0o600 });
+    fs.renameSync(staged, file);
+  } catch {
+    // The next call tries again.
+  }
+}
+
+const filename = path.join(__dirname, "main.js");
+const source = fs.readFileSync(filename, "utf8");
+// The first line of the bundle is a comment with its digest.
+const name = `code-${source.slice(3, 19)}-${process.version}-${process.arch}`;
+const directory = cacheDirectory();
+const file = directory && path.join(directory, name);
+const cachedData = file ? readCache(file) : undefined;
+const script = new vm.Script(source, { filename, cachedData });
+if (file && (cachedData === undefined || script.cachedDataRejected)) {
+  // Only a run that talked to a replica has compiled the functions that a call needs.
+  let hasConnected = false;
+  channels.subscribe("net.client.socket", () => {
+    hasConnected = true;
+  });
+  process.once("exit", (code) => {
+    if (code === 0 && hasConnected) writeCache(file, script);
+  });
+}
+script.runInThisContext()(require, url.pathToFileURL(filename));

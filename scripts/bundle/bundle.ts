@@ -1,0 +1,96 @@
+/**
+ * Joins compiled modules into few files, because Node takes about a millisecond to find and load each one.
+ *
+ * A bundle mirrors the folder that it is made from, and lies beside it. Each module keeps its own `import.meta.url`
+ * within that mirror, so a relative URL leads to the same data file, or to the bundle of the same worker.
+ */
+import assert from "node:assert/strict";
+import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import path from "node:path";
+import { type BuildOptions, build, type Plugin } from "esbuild";
+import { ROOT } from "../packages/contents.js";
+
+export interface Folders {
+  /** The compiled modules, relative to the repository. */
+  readonly from: string;
+  readonly to: string;
+}
+
+export interface Bundled {
+  /** The text of each file, by its name in `to`. */
+  readonly files: Map<string, string>;
+  /** The files that went into it, relative to the repository. */
+  readonly inputs: readonly string[];
+}
+
+/** The URL of a module that a thread or a process runs. */
+const STARTED = /new URL\("(\.[^"]+\.js)", import\.meta\.url\)/g;
+const ERROR_CLASS = /^(?:export )?class (\w+Error)\b/gm;
+
+/** The modules that `inputs` start by their URL. */
+export const startedBy = (inputs: readonly string[], { from }: Folders): string[] =>
+  inputs
+    .filter((file) => file.startsWith(`${from}/`))
+    .flatMap((file) =>
+      [...readFileSync(path.join(ROOT, file), "utf8").matchAll(STARTED)].map(([, name]) =>
+        path.relative(from, path.join(file, "..", name!)),
+      ),
+    );
+
+/** Bundles `entries`, which are relative to `from`. `base` is code that gives the URL of a file directly in `to`. */
+export async function bundle(
+  entries: readonly string[],
+  { from, to }: Folders,
+  base: string,
+  options: BuildOptions,
+): Promise<Bundled> {
+  const ownModules: Plugin = {
+    name: "own modules",
+    setup: (on) =>
+      on.onLoad({ filter: /\.js$/ }, ({ path: file }) => {
+        if (file.includes("/node_modules/")) return undefined;
+        const mirrored = path.relative(path.join(ROOT, from), file);
+        const url = `new URL(${JSON.stringify(mirrored.startsWith("..") ? "main.js" : mirrored)}, ${base}).href`;
+        const code = readFileSync(file, "utf8");
+        assert(!/import\.meta\.(?!url)/.test(code), `${file}: a bundle has only import.meta.url`);
+        // The bundler renames classes, and errors show the name of theirs. Its option `keepNames` slows every closure.
+        const names = [...code.matchAll(ERROR_CLASS)].map(
+          ([, name]) => `\nObject.defineProperty(${name}, "name", { value: "${name}" });`,
+        );
+        return { contents: code.replaceAll("import.meta.url", url) + names.join("") };
+      }),
+  };
+  const { outputFiles, metafile } = await build({
+    absWorkingDir: ROOT,
+    entryPoints: entries.map((entry) => path.join(from, entry)),
+    outbase: from,
+    outdir: to,
+    bundle: true,
+    platform: "node",
+    legalComments: "none",
+    logLevel: "error",
+    ...options,
+    plugins: [...(options.plugins ?? []), ownModules],
+    metafile: true,
+    write: false,
+  });
+  return {
+    files: new Map(outputFiles.map((file) => [path.relative(path.join(ROOT, to), file.path), file.text])),
+    inputs: Object.keys(metafile.inputs),
+  };
+}
+
+/** Makes `files` the content of the folder `to`. A program that starts meanwhile never reads half a file. */
+export function replaceFiles(to: string, files: ReadonlyMap<string, string>): void {
+  const folder = path.join(ROOT, to);
+  for (const [name, text] of files) {
+    const file = path.join(folder, name);
+    mkdirSync(path.dirname(file), { recursive: true });
+    writeFileSync(`${file}.new`, text, { mode: text.startsWith("#!") ? 0o755 : 0o644 });
+    renameSync(`${file}.new`, file);
+  }
+  for (const entry of readdirSync(folder, { recursive: true, withFileTypes: true })) {
+    const file = path.join(entry.parentPath, entry.name);
+    if (entry.isFile() && !files.has(path.relative(folder, file))) rmSync(file);
+  }
+}
