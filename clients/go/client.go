@@ -246,6 +246,7 @@ func (c *Client) Write(
 	}
 	request := &safefilev1.WriteFileRequest{
 		Volume: s.volume, Path: path, Options: s.mutation(), Data: data, Mode: s.mode, Sha256: sum[:],
+		UpdateTime: timestampOf(s.updateTime),
 	}
 	answer, err := c.files.WriteFile(ctx, request)
 	return resultOf(answer, err, s)

@@ -36,6 +36,9 @@ func (c *Client) Append(ctx context.Context, path string, data []byte, options .
 	request := &safefilev1.AppendFileRequest{
 		Volume: s.volume, Path: path, Options: s.mutation(), Data: data, Mode: s.mode, Sha256: sum[:],
 	}
+	if s.updateTime != nil {
+		return nil, refusal("update_time", "cannot be given to an append", s.requestID)
+	}
 	if err := checkSize(len(data), "data", s); err != nil {
 		return nil, err
 	}

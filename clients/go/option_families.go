@@ -20,7 +20,7 @@ type ListOption interface {
 	isList()
 }
 
-// RevisionsOption is taken by [Client.Revisions]: [InVolume], [PageSize].
+// RevisionsOption is taken by [Client.Revisions]: [InVolume], [Recursive], [PageSize].
 type RevisionsOption interface {
 	apply(*settings)
 	isRevisions()
@@ -57,7 +57,7 @@ type ChangeOption interface {
 	isChange()
 }
 
-// WriteOption is taken by writes and appends: those of every change, and [Mode].
+// WriteOption is taken by writes and appends: those of every change, [Mode] and, for writes, [ModifiedTime].
 type WriteOption interface {
 	apply(*settings)
 	isWrite()

@@ -180,6 +180,20 @@ func Mode(bits uint32) ModeOption {
 	return ModeOption{option: func(s *settings) { s.mode = &bits }}
 }
 
+// TimeOption is taken by calls that give a file its modification time.
+type TimeOption struct {
+	option
+	inWrite
+	inUpload
+	inAttributes
+}
+
+// ModifiedTime gives the file this modification time, as cp -p does. Default: the time of the change. An append refuses
+// it.
+func ModifiedTime(at time.Time) TimeOption {
+	return TimeOption{option: UpdateTime(at).option}
+}
+
 // DigestOption is taken by uploads and patches.
 type DigestOption struct {
 	option
@@ -198,7 +212,7 @@ type AttributeOption struct {
 	inAttributes
 }
 
-// UpdateTime sets the modification time, from 1970 to 9999.
+// UpdateTime sets the modification time, from 1970 to 9999. Writes and uploads take [ModifiedTime].
 func UpdateTime(at time.Time) AttributeOption {
 	return AttributeOption{option: func(s *settings) { s.updateTime = &at }}
 }

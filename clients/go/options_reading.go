@@ -10,6 +10,7 @@ import (
 type DepthOption struct {
 	option
 	inList
+	inRevisions
 	inWatch
 	inRemove
 }

@@ -31,14 +31,15 @@ func AsOfOperation(id string) Point {
 	}}
 }
 
-// Revisions yields the revisions of a path, newest first, over all pages.
+// Revisions yields the revisions of a path, newest first, over all pages. With [Recursive] it yields the newest
+// revision of each path at and below it instead, deleted ones included.
 func (c *Client) Revisions(
 	ctx context.Context, path string, options ...RevisionsOption,
 ) iter.Seq2[*safefilev1.Revision, error] {
 	s := settingsOf(c, options)
 	return pages(func(token string) ([]*safefilev1.Revision, string, error) {
 		answer, err := c.recovery.ListRevisions(ctx, &safefilev1.ListRevisionsRequest{
-			Volume: s.volume, Path: path, PageSize: s.pageSize, PageToken: token,
+			Volume: s.volume, Path: path, Tree: s.recursive, PageSize: s.pageSize, PageToken: token,
 		})
 		return answer.GetRevisions(), answer.GetNextPageToken(), err
 	})

@@ -36,7 +36,7 @@ type Transacted struct {
 func (t *Transaction) Write(path string, data []byte, options ...WriteOption) *Transaction {
 	s := stepSettings(t, path, options)
 	sum := sha256.Sum256(data)
-	write := &safefilev1.TransactionWrite{Data: data, Mode: s.mode, Sha256: sum[:]}
+	write := &safefilev1.TransactionWrite{Data: data, Mode: s.mode, Sha256: sum[:], UpdateTime: timestampOf(s.updateTime)}
 	t.add(path, s).Action = &safefilev1.TransactionOperation_Write{Write: write}
 	t.size += len(data)
 	return t

@@ -49,7 +49,9 @@ func (c *Client) upload(
 	u := &upload{
 		conn: c.conn, files: c.files, path: path, source: from, told: s.upload, size: sizeUnknown,
 		answerMax: s.upload.answerWithin,
-		header:    &safefilev1.UploadHeader{Volume: s.volume, Path: path, Options: s.mutation(), Mode: s.mode},
+		header: &safefilev1.UploadHeader{
+			Volume: s.volume, Path: path, Options: s.mutation(), Mode: s.mode, UpdateTime: timestampOf(s.updateTime),
+		},
 	}
 	u.requestID = s.requestID
 	if u.answerMax <= 0 {

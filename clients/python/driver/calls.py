@@ -49,7 +49,8 @@ def read_revision(args: Arguments) -> Call:
 
 def write(args: Arguments) -> Call:
     path, content, mode, options = args.needed("path"), args.content(), args.take("mode"), args.change()
-    return Call(lambda client: client.write(path, content.data(), mode=mode, **options), _result)
+    time = args.timestamp("updateTime")
+    return Call(lambda client: client.write(path, content.data(), mode=mode, update_time=time, **options), _result)
 
 
 def append(args: Arguments) -> Call:
@@ -114,7 +115,7 @@ def upload(args: Arguments) -> Call:
     path, content, mode, options = args.needed("path"), args.content(), args.take("mode"), args.change()
     source = _source(content, args.take("source", "bytes"), args.take("failAfterBytes"))
     declare, sha256, size_bytes = args.take("declare", True), args.take("sha256"), args.take("sizeBytes")
-    upload_id = args.take("uploadId")
+    upload_id, time = args.take("uploadId"), args.timestamp("updateTime")
     declared: dict[str, Any] = {}
     if declare:
         declared = {"size_bytes": content.size_bytes, "sha256": content.sha256()}
@@ -129,6 +130,7 @@ def upload(args: Arguments) -> Call:
             path,
             source,
             mode=mode,
+            update_time=time,
             upload_id=upload_id,
             on_progress=lambda sent_bytes: sent.__setitem__(0, sent_bytes),
             on_resumed=resumed_at.append,
@@ -217,7 +219,7 @@ def lists(args: Arguments) -> Call:
 
 def revisions(args: Arguments) -> Call:
     path, options = args.needed("path"), args.call()
-    given = args.given(page_size="pageSize")
+    given = args.given(recursive="recursive", page_size="pageSize")
     return Call(lambda client: client.revisions(path, **given, **options), lambda all_: {"revisions": messages(all_)})
 
 
@@ -304,11 +306,17 @@ def _step(steps: Transaction, args: Arguments) -> None:
     condition = args.given(etag="etag", if_revision="ifRevision")
     match action:
         case "write":
-            steps.write(path, args.content().data(), mode=args.take("mode"), **condition)
+            steps.write(
+                path,
+                args.content().data(),
+                mode=args.take("mode"),
+                update_time=args.timestamp("updateTime"),
+                **condition,
+            )
         case "append":
             steps.append(path, args.content().data(), **condition)
         case "patch":
-            steps.patch(path, _edits(args), **condition)
+            steps.patch(path, _edits(args), sha256=bytes.fromhex(args.take("sha256", "")), **condition)
         case "remove":
             steps.remove(path, **condition)
         case "move":

@@ -56,7 +56,14 @@ from safefile.v1.recovery_service_pb2 import (
 DATA_BYTES_MAX = 1024 * 1024
 
 
-def write(volume: str, path: str, data: Data, mode: int | None, options: ChangeOptions) -> WriteFileRequest:
+def write(
+    volume: str,
+    path: str,
+    data: Data,
+    mode: int | None,
+    update_time: datetime.datetime | Timestamp | None,
+    options: ChangeOptions,
+) -> WriteFileRequest:
     content = bytes(data)
     return WriteFileRequest(
         volume=volume,
@@ -64,6 +71,7 @@ def write(volume: str, path: str, data: Data, mode: int | None, options: ChangeO
         options=mutation_options(options),
         data=content,
         mode=mode,
+        update_time=None if update_time is None else timestamp_of(update_time),
         sha256=hashlib.sha256(content).digest(),
     )
 
@@ -72,6 +80,7 @@ def upload_header(
     volume: str,
     path: str,
     mode: int | None,
+    update_time: datetime.datetime | Timestamp | None,
     size_bytes: int | None,
     sha256: bytes | None,
     options: ChangeOptions,
@@ -81,6 +90,7 @@ def upload_header(
         path=path,
         options=mutation_options(options),
         mode=mode,
+        update_time=None if update_time is None else timestamp_of(update_time),
         size_bytes=size_bytes,
         sha256=sha256 or b"",
     )

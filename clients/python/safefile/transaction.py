@@ -54,12 +54,18 @@ class Transaction:
         data: Data,
         *,
         mode: int | None = None,
+        update_time: datetime.datetime | Timestamp | None = None,
         etag: str | None = None,
         if_revision: int | None = None,
     ) -> Self:
         """Creates or replaces a file."""
         content = bytes(data)
-        write = TransactionWrite(data=content, mode=mode, sha256=hashlib.sha256(content).digest())
+        write = TransactionWrite(
+            data=content,
+            mode=mode,
+            update_time=None if update_time is None else timestamp_of(update_time),
+            sha256=hashlib.sha256(content).digest(),
+        )
         return self._add(TransactionOperation(path=path, write=write), etag, if_revision)
 
     def append(self, path: str, data: Data, *, etag: str | None = None, if_revision: int | None = None) -> Self:

@@ -19,7 +19,7 @@ use crate::follow::{Followed, follow};
 use crate::options::{
     AppendOptions, AsOf, Attributes, CallOptions, ChangeOptions, ClientOptions, CopyOptions, Edit, ListOptions,
     MakeDirectoryOptions, MoveOptions, Overwrite, PatchOptions, ReadOptions, RemoveOptions, RestoreOptions,
-    UploadOptions, WatchOptions, WatchRestoreOptions, WriteOptions,
+    UploadOptions, WatchOptions, WatchRestoreOptions, WriteExtras, WriteOptions,
 };
 use crate::pages::pages;
 use crate::part::{Parts, parts};
@@ -182,17 +182,28 @@ impl Client {
 
     /// Creates or replaces a file. More than 1 MiB is sent as an upload.
     pub async fn write(&self, path: &str, data: impl Into<Bytes>, options: WriteOptions) -> Result<v1::MutationResult> {
+        self.write_with(path, data, options, WriteExtras::default()).await
+    }
+
+    /// Like [`write`](Self::write), with more options.
+    pub async fn write_with(
+        &self,
+        path: &str,
+        data: impl Into<Bytes>,
+        options: WriteOptions,
+        extras: WriteExtras,
+    ) -> Result<v1::MutationResult> {
         let data = data.into();
         let WriteOptions { change, mode } = options;
         if data.len() > DATA_BYTES_MAX {
             let options = UploadOptions { change, mode, ..Default::default() };
-            return self.upload(path, data, options).await;
+            return self.upload_with(path, data, options, extras).await;
         }
         let carried = Carried::new(self, &change);
         let sha256 = sha256(&data);
         let Carried { volume, options, id } = carried;
-        let path = path.into();
-        let request = v1::WriteFileRequest { volume, path, options, data, mode, sha256, ..Default::default() };
+        let (path, update_time) = (path.into(), extras.modified_time.map(timestamp));
+        let request = v1::WriteFileRequest { volume, path, options, data, mode, sha256, update_time };
         let stub = |channel, request| async move { files(channel).write_file(request).await };
         result(self.change(&change, &id, request, stub).await?.result, &id)
     }
@@ -205,6 +216,17 @@ impl Client {
         source: impl Into<Source>,
         options: UploadOptions,
     ) -> Result<v1::MutationResult> {
+        self.upload_with(path, source, options, WriteExtras::default()).await
+    }
+
+    /// Like [`upload`](Self::upload), with more options.
+    pub async fn upload_with(
+        &self,
+        path: &str,
+        source: impl Into<Source>,
+        options: UploadOptions,
+        extras: WriteExtras,
+    ) -> Result<v1::MutationResult> {
         let source = source.into();
         let size_bytes = options.size_bytes.or(source.bytes().map(|bytes| bytes.len() as u64));
         let digest = options.sha256.clone().or_else(|| source.bytes().map(|bytes| sha256(bytes)));
@@ -213,6 +235,7 @@ impl Client {
             path: path.into(),
             options: Some(mutation_options(&options.change)),
             mode: options.mode,
+            update_time: extras.modified_time.map(timestamp),
             size_bytes: size_bytes.map(number),
             sha256: digest.unwrap_or_default(),
             ..Default::default()
@@ -364,7 +387,7 @@ impl Client {
                     path,
                     page_size: options.page_size.unwrap_or(PAGE_SIZE),
                     page_token,
-                    ..Default::default()
+                    tree: options.recursive,
                 };
                 let stub = |channel, request| async move { recovery(channel).list_revisions(request).await };
                 let page = client.call(request, &options.call, stub).await?;

@@ -43,7 +43,7 @@ pub use locks::{LockOptions, LockTarget, Locks, LocksOptions};
 pub use options::{
     AppendOptions, AsOf, Attributes, CallOptions, ChangeOptions, ClientOptions, Condition, CopyOptions, Edit,
     ListOptions, MakeDirectoryOptions, MoveOptions, Overwrite, PatchOptions, ReadOptions, RemoveOptions,
-    RestoreOptions, TargetOptions, UploadOptions, WatchOptions, WatchRestoreOptions, WriteOptions,
+    RestoreOptions, TargetOptions, UploadOptions, WatchOptions, WatchRestoreOptions, WriteExtras, WriteOptions,
 };
 pub use retry::RetryPolicy;
 pub use source::Source;

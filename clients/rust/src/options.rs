@@ -107,7 +107,7 @@ change_options!(
 pub struct ListOptions {
     /// Options of every call. The deadline is for one page.
     pub call: CallOptions,
-    /// List everything below the path, too. Not for revisions.
+    /// List everything below the path, too. For revisions: the newest one of each path, deleted ones included.
     pub recursive: bool,
     /// Entries per page. Default 1,000.
     pub page_size: Option<i32>,
@@ -134,6 +134,22 @@ pub struct WriteOptions {
     pub change: ChangeOptions,
     /// The permission bits. Default: those of the file, or 0644 for a new one.
     pub mode: Option<u32>,
+}
+
+/// More options of a write, for [`Client::write_with`](crate::Client::write_with),
+/// [`Client::upload_with`](crate::Client::upload_with) and [`Transaction::write_with`](crate::Transaction::write_with).
+/// Programs may name all fields of the other options, so only this type can grow.
+#[derive(Clone, Debug, Default)]
+pub struct WriteExtras {
+    pub(crate) modified_time: Option<SystemTime>,
+}
+
+impl WriteExtras {
+    /// The modification time to give the file, as `cp -p` does. Default: the time of the change.
+    pub fn modified_time(mut self, time: SystemTime) -> Self {
+        self.modified_time = Some(time);
+        self
+    }
 }
 
 /// Options of [`Client::append`](crate::Client::append).

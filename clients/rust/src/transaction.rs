@@ -1,8 +1,8 @@
 use bytes::Bytes;
 
-use crate::change::{attributes, condition, edits};
+use crate::change::{attributes, condition, edits, timestamp};
 use crate::digest::sha256;
-use crate::options::{Attributes, Condition, Edit, TargetOptions};
+use crate::options::{Attributes, Condition, Edit, TargetOptions, WriteExtras};
 use crate::v1;
 use crate::v1::transaction_operation::Action;
 
@@ -27,9 +27,21 @@ impl Transaction {
 
     /// Creates or replaces a file. `mode` are its permission bits.
     pub fn write(self, path: impl Into<String>, data: impl Into<Bytes>, mode: Option<u32>) -> Self {
+        self.write_with(path, data, mode, WriteExtras::default())
+    }
+
+    /// Like [`write`](Self::write), with more options.
+    pub fn write_with(
+        self,
+        path: impl Into<String>,
+        data: impl Into<Bytes>,
+        mode: Option<u32>,
+        extras: WriteExtras,
+    ) -> Self {
+        let update_time = extras.modified_time.map(timestamp);
         let data = data.into();
         let sha256 = sha256(&data);
-        self.step(path, Action::Write(v1::TransactionWrite { data, mode, sha256, ..Default::default() }))
+        self.step(path, Action::Write(v1::TransactionWrite { data, mode, sha256, update_time }))
     }
 
     /// Adds bytes at the end of a file, and creates the file when it is missing.
@@ -39,8 +51,12 @@ impl Transaction {
 
     /// Replaces parts of a file, as [`Client::patch`](crate::Client::patch) does.
     pub fn patch(self, path: impl Into<String>, parts: &[Edit]) -> Self {
-        let edits = edits(parts);
-        self.step(path, Action::Patch(v1::TransactionPatch { edits, ..Default::default() }))
+        self.patch_with_digest(path, parts, Bytes::new())
+    }
+
+    /// Like [`patch`](Self::patch). The transaction commits only if the whole file then has this SHA-256.
+    pub fn patch_with_digest(self, path: impl Into<String>, parts: &[Edit], sha256: impl Into<Bytes>) -> Self {
+        self.step(path, Action::Patch(v1::TransactionPatch { edits: edits(parts), sha256: sha256.into() }))
     }
 
     /// Deletes a file.

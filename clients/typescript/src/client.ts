@@ -261,9 +261,10 @@ export class SafefileClient extends HistoryCalls {
     return watchFiles(this.#channel, this.#volume(options), path, options);
   }
 
-  /** The revisions of a path, newest first, over all pages. */
-  async *revisions(path: string, options: Omit<ListOptions, "recursive" | "onLeftOut"> = {}): AsyncGenerator<Revision> {
-    const request = { volume: this.#volume(options), path, pageSize: options.pageSize ?? PAGE_SIZE };
+  /** The revisions of a path, newest first, over all pages. With `recursive`, the newest one of each path below it. */
+  async *revisions(path: string, options: Omit<ListOptions, "onLeftOut"> = {}): AsyncGenerator<Revision> {
+    const { recursive: tree = false, pageSize = PAGE_SIZE } = options;
+    const request = { volume: this.#volume(options), path, tree, pageSize };
     const ask = (pageToken: string) =>
       this.call(RecoveryService.method.listRevisions, { ...request, pageToken }, options);
     for await (const page of pages(ask)) yield* page.revisions;

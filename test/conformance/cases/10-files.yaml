@@ -198,6 +198,52 @@
   plants:
     - { on: PatchFile, set: { result.revision.kind: REVISION_KIND_WRITE } }
 
+- name: write-time
+  shows: a write, an upload and a step of a transaction give the file a modification time
+  steps:
+    - do: write
+      with: { path: a, content: { text: a }, updateTime: "2001-02-03T04:05:06Z" }
+      expect: { result: { file: { updateTime: "2001-02-03T04:05:06Z" } } }
+    - do: write
+      with: { path: large, content: { fill: { size: 1048577, seed: 1 } }, updateTime: "2002-02-03T04:05:06Z" }
+      expect: { result: { file: { updateTime: "2002-02-03T04:05:06Z" } } }
+    - do: upload
+      with: { path: b, content: { text: b }, source: stream, updateTime: "2003-02-03T04:05:06Z" }
+      expect: { result: { file: { updateTime: "2003-02-03T04:05:06Z" } } }
+    - do: transaction
+      with: { steps: [{ action: write, path: c, content: { text: c }, updateTime: "2004-02-03T04:05:06Z" }] }
+      expect: { items: [{ file: { updateTime: "2004-02-03T04:05:06Z" } }] }
+  plants:
+    - { on: UploadFile, set: { result.file.updateTime: "2020-01-01T00:00:00Z" } }
+
+- name: step-digest
+  shows: a patch in a transaction is refused when its result has another digest
+  steps:
+    - { do: write, with: { path: a, content: { text: one } } }
+    - do: transaction
+      with:
+        steps:
+          - action: patch
+            path: a
+            edits: [{ offset: 0, length: 1, content: { text: x } }]
+            sha256: e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855
+      error: { reason: CHECKSUM_MISMATCH, outcome: NOT_COMMITTED }
+    - { file: { path: a, text: one } }
+  plants:
+    - { on: ExecuteTransaction, restate: { reason: ARGUMENT_INVALID } }
+
+- name: revisions-of-tree
+  shows: the newest revision of each path of a tree is listed, also of a deleted one
+  steps:
+    - { do: write, with: { path: t/a, content: { text: a } } }
+    - { do: write, with: { path: t/d/b, content: { text: b } } }
+    - { do: remove, with: { path: t/d/b } }
+    - do: revisions
+      with: { path: t, recursive: true }
+      expect: { revisions: { $has: [{ path: t/a, revision: 1 }, { path: t/d/b, kind: REVISION_KIND_DELETE }] } }
+  plants:
+    - { on: ListRevisions, set: { revisions: [] } }
+
 - name: attributes
   shows: mode, time and extended attributes change as one revision
   steps:

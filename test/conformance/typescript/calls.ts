@@ -33,6 +33,7 @@ export type Call = (party: Party, args: Args, options: CallOptions) => Promise<o
 function change(args: Args, options: CallOptions): ChangeOptions {
   const names = ["requestId", "validateOnly", "etag", "ifRevision", "lockWaitMs", "priority", "labels", "lockId"];
   const given = [...names, "mode"].filter((name) => name in args).map((name) => [name, args[name]]);
+  if ("updateTime" in args) given.push(["modifiedTime", new Date(args.updateTime)]);
   return { ...options, ...Object.fromEntries(given) };
 }
 
@@ -133,6 +134,7 @@ function stepOf({ action, path: name, etag, ifRevision, content, edits, ...rest 
     action,
     path: name,
     ...(content === undefined ? {} : { data: bytesOf(content) }),
+    ...("sha256" in rest ? { sha256: Buffer.from(rest.sha256, "hex") } : {}),
     ...(edits === undefined ? {} : { edits: editsOf(edits) }),
     ...("setXattrs" in rest ? { setXattrs: attributes(rest).setXattrs } : {}),
   };

@@ -77,6 +77,12 @@ func (o *options[O]) mode(mode *uint32) {
 	}
 }
 
+func (o *options[O]) modifiedTime(at *time.Time) {
+	if at != nil {
+		o.add(safefile.ModifiedTime(*at))
+	}
+}
+
 // targetArgs are the arguments of moves and copies.
 type targetArgs struct {
 	Target           string   `json:"target"`
@@ -149,9 +155,10 @@ func result(found *safefilev1.MutationResult, err error) (any, error) {
 func write(c *call) (any, error) {
 	var args struct {
 		changeArgs
-		Path    string   `json:"path"`
-		Content *content `json:"content"`
-		Mode    *uint32  `json:"mode"`
+		Path       string     `json:"path"`
+		Content    *content   `json:"content"`
+		Mode       *uint32    `json:"mode"`
+		UpdateTime *time.Time `json:"updateTime"`
 	}
 	if err := c.decode(&args); err != nil {
 		return nil, err
@@ -163,6 +170,7 @@ func write(c *call) (any, error) {
 	var with options[safefile.WriteOption]
 	with.change(args.changeArgs)
 	with.mode(args.Mode)
+	with.modifiedTime(args.UpdateTime)
 	ctx, cancel := args.context()
 	defer cancel()
 	return result(c.client.Write(ctx, args.Path, data, with.list...))

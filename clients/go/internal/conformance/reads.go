@@ -60,13 +60,17 @@ func list(c *call) (any, error) {
 func revisions(c *call) (any, error) {
 	var args struct {
 		callArgs
-		Path     string `json:"path"`
-		PageSize *int32 `json:"pageSize"`
+		Path      string `json:"path"`
+		Recursive bool   `json:"recursive"`
+		PageSize  *int32 `json:"pageSize"`
 	}
 	if err := c.decode(&args); err != nil {
 		return nil, err
 	}
 	var with options[safefile.RevisionsOption]
+	if args.Recursive {
+		with.add(safefile.Recursive())
+	}
 	if args.PageSize != nil {
 		with.add(safefile.PageSize(*args.PageSize))
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/hex"
 	"fmt"
 
 	safefile "github.com/safefile/safefile/clients/go"
@@ -16,6 +17,7 @@ type stepArgs struct {
 	Content  *content   `json:"content"`
 	Mode     *uint32    `json:"mode"`
 	Edits    []editArgs `json:"edits"`
+	SHA256   string     `json:"sha256"`
 	Revision integer    `json:"revision"`
 }
 
@@ -57,6 +59,7 @@ func (s *stepArgs) addTo(tx *safefile.Transaction) error {
 		var with options[safefile.WriteOption]
 		with.condition(s.conditionArgs)
 		with.mode(s.Mode)
+		with.modifiedTime(s.UpdateTime)
 		tx.Write(s.Path, data, with.list...)
 	case "append":
 		data, err := s.Content.bytes()
@@ -71,6 +74,11 @@ func (s *stepArgs) addTo(tx *safefile.Transaction) error {
 		}
 		var with options[safefile.PatchOption]
 		with.condition(s.conditionArgs)
+		sum, err := hex.DecodeString(s.SHA256)
+		if err != nil {
+			return err
+		}
+		with.add(safefile.SHA256(sum))
 		tx.Patch(s.Path, edits, with.list...)
 	case "remove":
 		tx.Remove(s.Path, s.conditions()...)

@@ -8,21 +8,23 @@ import (
 	"io"
 	"os"
 	"sync"
+	"time"
 
 	safefile "github.com/safefile/safefile/clients/go"
 )
 
 type uploadArgs struct {
 	changeArgs
-	Path           string   `json:"path"`
-	Content        *content `json:"content"`
-	Source         string   `json:"source"`
-	Declare        *bool    `json:"declare"`
-	Mode           *uint32  `json:"mode"`
-	SHA256         *string  `json:"sha256"`
-	SizeBytes      *integer `json:"sizeBytes"`
-	UploadID       *string  `json:"uploadId"`
-	FailAfterBytes *integer `json:"failAfterBytes"`
+	Path           string     `json:"path"`
+	Content        *content   `json:"content"`
+	Source         string     `json:"source"`
+	Declare        *bool      `json:"declare"`
+	Mode           *uint32    `json:"mode"`
+	UpdateTime     *time.Time `json:"updateTime"`
+	SHA256         *string    `json:"sha256"`
+	SizeBytes      *integer   `json:"sizeBytes"`
+	UploadID       *string    `json:"uploadId"`
+	FailAfterBytes *integer   `json:"failAfterBytes"`
 }
 
 func upload(c *call) (any, error) {
@@ -67,6 +69,7 @@ func (a *uploadArgs) options() (*options[safefile.UploadOption], error) {
 	with := &options[safefile.UploadOption]{}
 	with.change(a.changeArgs)
 	with.mode(a.Mode)
+	with.modifiedTime(a.UpdateTime)
 	reader, err := a.Content.reader()
 	if err != nil {
 		return nil, err

@@ -174,12 +174,18 @@ class Client(History):
         return await self._open(path, lambda: self._files.ReadFile(request, metadata=metadata()), options)
 
     async def write(
-        self, path: str, data: Data, *, mode: int | None = None, **options: Unpack[ChangeOptions]
+        self,
+        path: str,
+        data: Data,
+        *,
+        mode: int | None = None,
+        update_time: datetime.datetime | Timestamp | None = None,
+        **options: Unpack[ChangeOptions],
     ) -> MutationResult:
-        """Creates or replaces a file. More than 1 MiB is sent as an upload."""
+        """Creates or replaces a file. More than 1 MiB is sent as an upload. `update_time` is its modification time."""
         if len(data) > requests.DATA_BYTES_MAX:
-            return await self.upload(path, data, mode=mode, **options)
-        request = requests.write(self._volume(options), path, data, mode, options)
+            return await self.upload(path, data, mode=mode, update_time=update_time, **options)
+        request = requests.write(self._volume(options), path, data, mode, update_time, options)
         return (await self._connection.change(self._files.WriteFile, request, options)).result
 
     async def upload(
@@ -188,6 +194,7 @@ class Client(History):
         source: UploadSource,
         *,
         mode: int | None = None,
+        update_time: datetime.datetime | Timestamp | None = None,
         size_bytes: int | None = None,
         sha256: bytes | None = None,
         upload_id: str | None = None,
@@ -209,7 +216,7 @@ class Client(History):
             size_bytes = memoryview(source).nbytes if size_bytes is None else size_bytes
             sha256 = hashlib.sha256(source).digest() if sha256 is None else sha256
         opened = AsyncSource(source)
-        header = requests.upload_header(self._volume(options), path, mode, size_bytes, sha256, options)
+        header = requests.upload_header(self._volume(options), path, mode, update_time, size_bytes, sha256, options)
         state = UploadState(
             header,
             can_repeat=opened.can_repeat,
@@ -352,10 +359,13 @@ class Client(History):
         return Watch(self._connection, start, lambda event: event.resume_token, resume_token, cancel)
 
     async def revisions(
-        self, path: str, *, page_size: int = PAGE_SIZE, **options: Unpack[CallOptions]
+        self, path: str, *, recursive: bool = False, page_size: int = PAGE_SIZE, **options: Unpack[CallOptions]
     ) -> AsyncIterator[Revision]:
-        """Yields the revisions of a path, newest first, over all pages."""
-        request = ListRevisionsRequest(volume=self._volume(options), path=path, page_size=page_size)
+        """Yields the revisions of a path, newest first, over all pages.
+
+        With `recursive` it yields the newest revision of each path at and below it instead, deleted ones included.
+        """
+        request = ListRevisionsRequest(volume=self._volume(options), path=path, tree=recursive, page_size=page_size)
         async for page in self._connection.pages(self._recovery.ListRevisions, request, options):
             for revision in page.revisions:
                 yield revision

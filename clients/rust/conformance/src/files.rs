@@ -7,10 +7,10 @@ use serde_json::{Value, json};
 use tokio::time::sleep;
 
 use crate::args::Args;
-use crate::content::{Content, Seen, seen};
+use crate::content::{Content, Seen, from_hex, seen};
 use crate::failure::Failure;
 use crate::message::{message, messages, optional, result};
-use crate::options::{attributes, call_options, change_options, edits, target_options};
+use crate::options::{attributes, call_options, change_options, edits, target_options, write_extras};
 
 type Done = Result<Value, Failure>;
 
@@ -81,8 +81,9 @@ pub async fn write(client: &Client, mut args: Args) -> Done {
     let path = args.text_or_empty("path")?;
     let content = Content::take_or_empty(&mut args, "content")?;
     let options = WriteOptions { change: change_options(&mut args)?, mode: args.number("mode")? };
+    let extras = write_extras(&mut args)?;
     args.end()?;
-    let written = client.write(&path, content.bytes().await?, options).await?;
+    let written = client.write_with(&path, content.bytes().await?, options, extras).await?;
     Ok(json!({"result": result(&written)?}))
 }
 
@@ -165,10 +166,10 @@ async fn add(tx: Transaction, mut step: Args) -> Result<Transaction, Failure> {
     let mut tx = match action.as_str() {
         "write" => {
             let content = Content::take_or_empty(&mut step, "content")?.bytes().await?;
-            tx.write(path, content, step.number("mode")?)
+            tx.write_with(path, content, step.number("mode")?, write_extras(&mut step)?)
         }
         "append" => tx.append(path, Content::take_or_empty(&mut step, "content")?.bytes().await?),
-        "patch" => tx.patch(path, &edits(&mut step).await?),
+        "patch" => tx.patch_with_digest(path, &edits(&mut step).await?, from_hex(&step.text_or_empty("sha256")?)?),
         "remove" => tx.remove(path),
         "move" => tx.move_file(path, step.text_or_empty("target")?, target_options(&mut step)?),
         "copy" => {

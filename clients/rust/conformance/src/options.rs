@@ -1,4 +1,6 @@
-use safefile::{Attributes, CallOptions, CancellationToken, ChangeOptions, Condition, Edit, TargetOptions};
+use safefile::{
+    Attributes, CallOptions, CancellationToken, ChangeOptions, Condition, Edit, TargetOptions, WriteExtras,
+};
 use tokio::time::sleep;
 
 use crate::args::Args;
@@ -42,6 +44,10 @@ pub fn change_options(args: &mut Args) -> Result<ChangeOptions, Failure> {
 pub fn target_options(args: &mut Args) -> Result<TargetOptions, Failure> {
     let condition = Condition { etag: args.text("targetEtag")?, if_revision: args.int("targetIfRevision")? };
     Ok(TargetOptions { overwrite: args.flag("overwrite")?, condition })
+}
+
+pub fn write_extras(args: &mut Args) -> Result<WriteExtras, Failure> {
+    Ok(args.time("updateTime")?.into_iter().fold(WriteExtras::default(), WriteExtras::modified_time))
 }
 
 pub fn attributes(args: &mut Args) -> Result<Attributes, Failure> {

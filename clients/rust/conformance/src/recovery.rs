@@ -13,8 +13,11 @@ type Done = Result<Value, Failure>;
 
 pub async fn revisions(client: &Client, mut args: Args) -> Done {
     let path = args.text_or_empty("path")?;
-    let options =
-        ListOptions { call: call_options(&mut args)?, page_size: args.number("pageSize")?, ..Default::default() };
+    let options = ListOptions {
+        call: call_options(&mut args)?,
+        recursive: args.flag("recursive")?,
+        page_size: args.number("pageSize")?,
+    };
     args.end()?;
     let revisions: Vec<_> = client.revisions(&path, options).try_collect().await?;
     Ok(json!({"revisions": messages("Revision", &revisions)?}))

@@ -12,7 +12,7 @@ use crate::content::{Content, from_hex};
 use crate::driver::lock;
 use crate::failure::Failure;
 use crate::message::result;
-use crate::options::change_options;
+use crate::options::{change_options, write_extras};
 
 pub async fn upload(client: &Client, mut args: Args) -> Result<Value, Failure> {
     let path = args.text_or_empty("path")?;
@@ -28,6 +28,7 @@ pub async fn upload(client: &Client, mut args: Args) -> Result<Value, Failure> {
         upload_id: args.text("uploadId")?,
         ..Default::default()
     };
+    let extras = write_extras(&mut args)?;
     args.end()?;
     if is_declared {
         options.size_bytes = options.size_bytes.or(Some(content.size_bytes()));
@@ -56,7 +57,7 @@ pub async fn upload(client: &Client, mut args: Args) -> Result<Value, Failure> {
         }
         _ => return Err(Failure::other(format!("unknown source {kind:?}"))),
     };
-    let uploaded = client.upload(&path, source, options).await?;
+    let uploaded = client.upload_with(&path, source, options, extras).await?;
     drop(file);
     Ok(json!({
         "result": result(&uploaded)?,

@@ -47,6 +47,7 @@ abstract class Changes extends Reads {
                 .setData(Protos.view(bytes))
                 .setSha256(Protos.sha256(bytes));
         if (given.mode != null) request.setMode(given.mode);
+        if (given.updateTime != null) request.setUpdateTime(Protos.timestamp(given.updateTime));
         return change(FileOpsServiceGrpc.getWriteFileMethod(), request.build(), given)
                 .getResult();
     }
@@ -54,6 +55,7 @@ abstract class Changes extends Reads {
     private MutationResult writeLarge(String path, byte[] bytes, WriteOptions given) {
         UploadOptions upload = new UploadOptions();
         upload.mode = given.mode;
+        upload.updateTime = given.updateTime;
         upload.deadline = deadline(given, given.lockWait);
         try {
             return contents.upload(path, volume(given), UploadSource.of(bytes), given.message(), upload);
@@ -90,6 +92,9 @@ abstract class Changes extends Reads {
                 .setVolume(volume(given))
                 .setPath(path)
                 .setOptions(given.message());
+        if (given.updateTime != null) {
+            throw Failures.refused("update_time", "cannot be given to an append", given.requestId);
+        }
         checkSize(bytes.length, "data", given.requestId);
         request.setData(Protos.view(bytes)).setSha256(Protos.sha256(bytes));
         if (given.mode != null) request.setMode(given.mode);

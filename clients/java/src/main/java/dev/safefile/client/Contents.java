@@ -89,6 +89,7 @@ final class Contents {
                 .setOptions(change)
                 .setUploadId(uploadId);
         if (given.mode != null) header.setMode(given.mode);
+        if (given.updateTime != null) header.setUpdateTime(Protos.timestamp(given.updateTime));
         // For bytes in memory, size and digest are always known, so the server can check them.
         byte[] whole = source instanceof UploadSource.Bytes known ? known.bytes : null;
         if (given.sizeBytes != null) header.setSizeBytes(given.sizeBytes);

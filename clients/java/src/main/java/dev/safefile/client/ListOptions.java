@@ -13,7 +13,7 @@ public final class ListOptions extends AbstractCallOptions<ListOptions> {
 
     ListOptions() {}
 
-    /** For directories: list everything below, too. */
+    /** List everything below, too. For revisions: the newest one of each path, deleted ones included. */
     public ListOptions recursive(boolean value) {
         recursive = value;
         return this;

@@ -115,6 +115,7 @@ abstract class Reads extends Calls {
         ListRevisionsRequest request = ListRevisionsRequest.newBuilder()
                 .setVolume(volume(given))
                 .setPath(path)
+                .setTree(given.recursive)
                 .setPageSize(given.pageSize)
                 .build();
         return new Pages<>(

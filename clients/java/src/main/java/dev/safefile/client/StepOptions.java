@@ -1,5 +1,6 @@
 package dev.safefile.client;
 
+import java.time.Instant;
 import java.util.function.Consumer;
 
 /** Options of a step of a transaction. */
@@ -7,6 +8,8 @@ public final class StepOptions {
     Condition condition = Condition.NONE;
     Condition target = Condition.NONE;
     Integer mode;
+    Instant updateTime;
+    byte[] sha256 = new byte[0];
     boolean overwrite;
     long revision;
 
@@ -37,6 +40,18 @@ public final class StepOptions {
     /** For a write: the permission bits, 0 to 0777. */
     public StepOptions mode(int bits) {
         mode = bits;
+        return this;
+    }
+
+    /** For a write: the modification time to give the file. */
+    public StepOptions updateTime(Instant time) {
+        updateTime = time;
+        return this;
+    }
+
+    /** For a patch: SHA-256 of the whole file after the edits. Any other result is refused. */
+    public StepOptions sha256(byte[] digest) {
+        sha256 = digest;
         return this;
     }
 

@@ -32,6 +32,7 @@ public final class Transaction {
         TransactionWrite.Builder write =
                 TransactionWrite.newBuilder().setData(Protos.view(data)).setSha256(Protos.sha256(data));
         if (given.mode != null) write.setMode(given.mode);
+        if (given.updateTime != null) write.setUpdateTime(Protos.timestamp(given.updateTime));
         dataBytes += data.length;
         return add(given, TransactionOperation.newBuilder().setPath(path).setWrite(write));
     }
@@ -58,12 +59,11 @@ public final class Transaction {
 
     /** Replaces parts of a file, as the client's `patch` does. */
     public Transaction patch(String path, List<FileEdit> edits, Consumer<StepOptions> options) {
-        TransactionPatch patch =
-                TransactionPatch.newBuilder().addAllEdits(edits).build();
+        StepOptions given = StepOptions.of(options);
+        TransactionPatch.Builder patch =
+                TransactionPatch.newBuilder().addAllEdits(edits).setSha256(Protos.view(given.sha256));
         dataBytes += sizeBytes(edits);
-        return add(
-                StepOptions.of(options),
-                TransactionOperation.newBuilder().setPath(path).setPatch(patch));
+        return add(given, TransactionOperation.newBuilder().setPath(path).setPatch(patch));
     }
 
     /** Deletes a file. */

@@ -1,10 +1,12 @@
 package dev.safefile.client;
 
+import java.time.Instant;
 import java.util.function.LongConsumer;
 
 /** Options of an upload. */
 public final class UploadOptions extends AbstractChangeOptions<UploadOptions> {
     Integer mode;
+    Instant updateTime;
     Long sizeBytes;
     byte[] sha256;
     boolean crc32c = true;
@@ -17,6 +19,12 @@ public final class UploadOptions extends AbstractChangeOptions<UploadOptions> {
     /** The permission bits, 0 to 0777. Default: those of the file, or 0644 for a new one. */
     public UploadOptions mode(int bits) {
         mode = bits;
+        return this;
+    }
+
+    /** The modification time to give the file, as `cp -p` does. Default: the time of the change. */
+    public UploadOptions updateTime(Instant time) {
+        updateTime = time;
         return this;
     }
 

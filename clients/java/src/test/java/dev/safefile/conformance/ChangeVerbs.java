@@ -40,12 +40,13 @@ final class ChangeVerbs {
     }
 
     void add() {
-        change("write", this::write, "content", "mode");
+        change("write", this::write, "content", "mode", "updateTime");
         change(
                 "upload",
                 this::upload,
                 "content",
                 "mode",
+                "updateTime",
                 "source",
                 "declare",
                 "sha256",
@@ -92,6 +93,7 @@ final class ChangeVerbs {
         return result(verbs.client(args).write(args.text("path"), bytes, options -> {
             fill(args, options);
             args.ifNumber("mode", mode -> options.mode((int) mode));
+            args.ifText("updateTime", time -> options.updateTime(Instant.parse(time)));
         }));
     }
 
@@ -133,6 +135,7 @@ final class ChangeVerbs {
 
     /** Sets what the command declares of the content, right or wrong. */
     private static void given(Args args, UploadOptions options) {
+        args.ifText("updateTime", time -> options.updateTime(Instant.parse(time)));
         args.ifText("uploadId", options::uploadId);
         args.ifNumber("sizeBytes", options::sizeBytes);
         args.ifText("sha256", hex -> options.sha256(HexFormat.of().parseHex(hex)));
@@ -294,6 +297,8 @@ final class ChangeVerbs {
     private static void fill(Args args, StepOptions options) {
         options.condition(condition(args)).target(target(args)).overwrite(args.flag("overwrite"));
         if (args.text("action").equals("write")) args.ifNumber("mode", mode -> options.mode((int) mode));
+        args.ifText("updateTime", time -> options.updateTime(Instant.parse(time)));
+        args.ifText("sha256", hex -> options.sha256(HexFormat.of().parseHex(hex)));
         if (args.text("action").equals("copy")) args.ifNumber("revision", options::revision);
     }
 }

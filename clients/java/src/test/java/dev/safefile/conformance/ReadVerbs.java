@@ -32,7 +32,7 @@ final class ReadVerbs {
         verbs.add("list", this::list, "path", "recursive", "pageSize");
         verbs.add("read", this::read, "path", "offset", "limit", "bytesMax");
         verbs.add("download", this::download, "path", "offset", "limit", "bytesMax", "pauseMs", "stopAfterBytes");
-        verbs.add("revisions", this::revisions, "path", "pageSize");
+        verbs.add("revisions", this::revisions, "path", "recursive", "pageSize");
         verbs.add("readRevision", this::readRevision, "path", "revision", "offset", "limit");
         verbs.add(
                 "startRestore",
@@ -117,6 +117,7 @@ final class ReadVerbs {
     private JsonObject revisions(Args args) {
         return Values.with("revisions", verbs.client(args).revisions(args.text("path"), options -> {
             fill(args, options);
+            options.recursive(args.flag("recursive"));
             args.ifNumber("pageSize", size -> options.pageSize((int) size));
         }));
     }

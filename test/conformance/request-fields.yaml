@@ -1,0 +1,88 @@
+# Read by request-fields.test.ts.
+
+# Fields that a client's code does not set, each with the reason. `Message` stands for all of its fields.
+exceptions:
+  - why: The caller fills in the generated message, so it can set every field.
+    fields: [RetentionPolicy]
+  - why: The caller fills in the generated message.
+    clients: [go, python, java, rust]
+    fields: [UndoSelector]
+  - why: The caller fills in the generated message.
+    clients: [go, java, rust]
+    fields:
+      - DiffRevisionsRequest
+      - ListRestoresRequest
+      - VerifyStoreRequest
+      - ApplyRetentionRequest
+      - SetRetentionRequest
+      - ExportTreeRequest
+      - ImportHeader
+  - why: The caller fills in the generated message.
+    clients: [python, java]
+    fields: [FileEdit]
+  - why: "`start_job` takes the generated message."
+    clients: [rust]
+    fields: [StartRestoreRequest.keep_times, StartRestoreRequest.allow_writers]
+  - why: These RPCs are not in the surface of CONTRACT.md. Programs call them through the generated stubs.
+    clients: [go, python, java, rust]
+    fields: [WriteFilesRequest, AdoptFileRequest, RebuildIndexRequest, ListIncidentsRequest]
+  - why: These RPCs are not in the surface of CONTRACT.md. Programs call them through the generated stubs.
+    clients: [go, java, rust]
+    fields: [GetWaitGraphRequest, WatchLocksRequest]
+  - why: The client reads a revision by ReadRevision.
+    clients: [typescript, go, python, java]
+    fields: [ReadFileRequest.revision]
+  - why: The id only names the call in the audit trail, and the service makes one.
+    clients: [python]
+    fields: [ApplyRetentionRequest.request_id]
+  - why: "`Connection.pages` sets it for every listing."
+    clients: [python]
+    fields:
+      - ListFilesRequest.page_token
+      - ListRevisionsRequest.page_token
+      - ListRestoresRequest.page_token
+      - ListLocksRequest.page_token
+  - why: "`SafefileClient.#change` sets it for every change."
+    clients: [typescript]
+    fields:
+      - AppendFileRequest.volume
+      - PatchFileRequest.volume
+      - DeleteFileRequest.volume
+      - MoveFileRequest.volume
+      - CopyFileRequest.volume
+      - MakeDirectoryRequest.volume
+      - AdoptFileRequest.volume
+      - SetAttributesRequest.volume
+      - ExecuteTransactionRequest.volume
+      - RollbackFileRequest.volume
+      - UndeleteFileRequest.volume
+      - PinRevisionRequest.volume
+
+# Where a client fills in a message without naming it: a piece of text from each such paragraph.
+builders:
+  typescript:
+    ReadFileRequest: [function rangeOf]
+    ReadRevisionRequest: [function rangeOf]
+    UploadFileRequest: ["case: \"chunk\""]
+    UploadHeader: ["return upload(source", "function upload("]
+    ContentChunk: [interface UploadChunk]
+    CopyFileRequest: [function copyOf, function moveOf]
+    StartRestoreRequest: [const pointOf, "case: \"undo\"", "case: \"planId\""]
+    ExportTreeRequest: [const pointOf]
+    UndoSelector: [type UndoChanges, "case: \"undo\""]
+    ImportTreeRequest: ["case: \"header\"", "case: \"trailer\""]
+    ImportHeader: ["stripComponents"]
+    LockTarget: [LockScope.]
+    TransactionWrite: ["case: \"write\""]
+    TransactionAppend: ["case: \"append\""]
+    TransactionPatch: [function patchOf]
+    TransactionMove: [function moveOf]
+    TransactionCopy: [function copyOf, function moveOf]
+    TransactionRollback: ["case: \"rollback\""]
+    TransactionAttributes: [function attributesOf]
+  python:
+    StartRestoreRequest: [requests.start_restore(]
+  java:
+    StartRestoreRequest: [public RestoreOptions, given.request.]
+  rust:
+    UploadFileRequest: [Part::Header(self.header]
