@@ -70,6 +70,11 @@ export class Rebuild {
         if (await this.index.isReady()) return undefined;
         const claim = randomUUID();
         if (!(await this.index.claimRebuild(claim, CLAIM_MS))) return undefined;
+        // Another replica may have ended its rebuild since the first look. A second one would refuse changes again.
+        if (await this.index.isReady()) {
+          await this.index.renewRebuild(claim, 0);
+          return undefined;
+        }
         const rebuilt = await this.rebuildUnder(claim);
         if (rebuilt) return rebuilt;
       }

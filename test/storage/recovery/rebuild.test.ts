@@ -8,6 +8,7 @@ import { type FilePath, pathHash } from "../../../services/model/path.js";
 import { MissingRecordError } from "../../../services/storage/protocol/heads.js";
 import { World } from "../../support/core.js";
 import { startRedis } from "../../support/redis.js";
+import { flush } from "../../support/world.js";
 
 const F = "f" as FilePath;
 
@@ -21,6 +22,22 @@ test("I8: a path with more revisions than fit into one batch is rebuilt complete
   assert.equal(await core.index.indexedRevision(F), 260);
   const { revisions } = await core.revisions.page(F, 0, 300);
   assert.equal(revisions.length, 260);
+});
+
+test("I8: a replica that found the index missing leaves it alone when another has rebuilt it meanwhile", async (t) => {
+  const world = await World.start(t);
+  const [late, other] = [await world.core(), await world.core()];
+  await other.write("f", "one");
+  await other.announced();
+  await flush(world.redis);
+  const claimRebuild = late.index.claimRebuild.bind(late.index);
+  t.mock.method(late.index, "claimRebuild", async (claim: string, ms: number) => {
+    await other.rebuild.run();
+    return await claimRebuild(claim, ms);
+  });
+  assert.equal(await late.rebuild.runIfMissing(), undefined);
+  assert.equal(await other.index.isReady(), true);
+  assert.equal((await other.rebuild.run()).revisions, 1);
 });
 
 test("I8: a rebuilt index contains a published change whose replica died before it passed the baton on", async (t) => {
