@@ -24,8 +24,9 @@ install_plugins() {
   if [[ -e "$marker" ]]; then return; fi
   local plugin
   for plugin in protoc-gen-prost protoc-gen-tonic; do
-    CARGO_TARGET_DIR="$tools/plugins-target" \
-      cargo install --locked --jobs "$jobs" --version "$plugins_version" --root "$tools" "$plugin" >&2
+    # Without optimisation: they run for a second, and an optimised build takes minutes.
+    CARGO_TARGET_DIR="$tools/plugins-target" CARGO_PROFILE_DEV_DEBUG=false \
+      cargo install --debug --locked --jobs "$jobs" --version "$plugins_version" --root "$tools" "$plugin" >&2
   done
   rm -rf "$tools/plugins-target"
   touch "$marker"

@@ -152,15 +152,16 @@ function newUser(home: string, project: string): NodeJS.ProcessEnv {
     PATH: [`${project}/.venv/bin`, ...tools, "/usr/local/go/bin", `${homedir()}/.cargo/bin`].join(":"),
     // Java takes the home directory from the user database.
     MAVEN_OPTS: `-Duser.home=${home} -XX:TieredStopAtLevel=1`,
-    // Debug information would only make the builds longer.
+    // Debug information and optimisation would only make the builds longer.
     CARGO_PROFILE_DEV_DEBUG: "false",
-    GOFLAGS: "-gcflags=all=-dwarf=false",
+    CARGO_INCREMENTAL: "0",
+    GOFLAGS: "'-gcflags=all=-dwarf=false -N -l'",
   };
 }
 
-/** Runs lines of bash and returns their output. */
+/** Runs lines of bash and returns their output. Compilers yield to the replicas of other tests, whose leases run out. */
 async function shell(lines: string, cwd: string, env = process.env): Promise<string> {
-  const running = promisify(execFile)("bash", ["-euc", lines], { cwd, env: { ...env, ROOT } });
+  const running = promisify(execFile)("nice", ["-n", "5", "bash", "-euc", lines], { cwd, env: { ...env, ROOT } });
   endWithParent(running.child);
   // Maven reports its errors on stdout.
   return (await running.catch((error) => assert.fail(`${error.message}\n${error.stdout}`))).stdout;
