@@ -29,11 +29,9 @@ const run = (command: string, ...options: string[]): string =>
 async function cutPower(live: string): Promise<void> {
   const image = path.join(live, "../image");
   run("cp", image, `${image}-cut`);
-  const device = run("findmnt", "-no", "SOURCE", live);
   run("umount", live);
-  run("cp", `${image}-cut`, image);
-  run("blockdev", "--flushbufs", device);
-  run("mount", ...LAZY, device, live);
+  // On a device of its own: a mount namespace of another test may still hold the old one, with all that it has cached.
+  run("mount", "-o", "loop", ...LAZY, `${image}-cut`, live);
   await pretendReboot(live);
 }
 

@@ -6,9 +6,11 @@ import { isDeepStrictEqual } from "node:util";
 import { OverwritePolicy, RestoreAction, type SafefileClient } from "@safefile/client";
 import fc from "fast-check";
 import { served } from "../clients/served.js";
+import { ownerToGive } from "../support/rights.js";
 import { snapshotTree } from "../support/volume.js";
 import { assertTree, now, planOf, type Request, run, treeOf, undoOf } from "./jobs.js";
 
+const OWNER = ownerToGive(12, 34);
 const RUNS = Number(process.env.SAFEFILE_TEST_RESTORE_TREES ?? 25);
 const { ALWAYS, NEVER, IF_CHANGED, IF_NEWER } = OverwritePolicy;
 
@@ -69,7 +71,7 @@ async function make(
     edit: () => writeFile(file, `edited ${text}`),
     rm: () => rm(file, { recursive: true }),
     "plain mkdir": () => mkdir(file, { recursive: true, mode }),
-    chown: () => chmod(file, mode).then(() => chown(file, 12, 34)),
+    chown: () => chmod(file, mode).then(() => chown(file, OWNER.uid, OWNER.gid)),
     symlink: () => symlink("no/where", file),
   };
   // Many random changes do not fit the tree.

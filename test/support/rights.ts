@@ -39,3 +39,7 @@ export async function hand(path: string, gid: number, mode: number): Promise<voi
   await chown(path, -1, gid);
   await chmod(path, mode);
 }
+
+/** An owner that this process may give a file. Only root may choose, and any other user gets its own ids. */
+export const ownerToGive = (uid: number, gid: number): { uid: number; gid: number } =>
+  process.geteuid!() === 0 ? { uid, gid } : { uid: process.geteuid!(), gid: process.getegid!() };

@@ -8,6 +8,7 @@ import { FileOpsService, type TransactionOperationSchema } from "#gen/file_ops_s
 import { RecoveryService } from "#gen/recovery_service_pb.js";
 import { Cleanup } from "../support/cleanup.js";
 import { ask } from "../support/raw.js";
+import { ownerToGive } from "../support/rights.js";
 import { startWorld, type World } from "../support/world.js";
 import { Asking } from "./asking.js";
 
@@ -104,10 +105,13 @@ test("a change of attributes makes a revision, and later changes keep the owner 
   const { file } = await call(files.statFile, { path: "attr" });
   assert.deepEqual(Object.keys(file?.xattrs ?? {}), ["tag"]);
   assert.equal(file?.updateTime?.seconds, 1_600_000_000n, "only what was asked for changes");
-  await chown(at("attr"), 1234, 2345);
+  const owner = ownerToGive(1234, 2345);
+  await chown(at("attr"), owner.uid, owner.gid);
+  // Without root the owner stays, and a mode is the change from outside.
+  if (owner.uid === process.geteuid!()) await chmod(at("attr"), 0o604);
   await write("attr", "content again");
   const { uid, gid } = await lstat(at("attr"));
-  assert.deepEqual([uid, gid], [1234, 2345], "given away from outside: kept");
+  assert.deepEqual({ uid, gid }, owner, "given away from outside: kept");
   assert.deepEqual((await call(files.statFile, { path: "attr" })).file?.xattrs.tag, bytes("one"));
   const kinds = (await history("attr")).map((line) => line.split(" ")[1]);
   assert.deepEqual(kinds, ["WRITE", "EXTERNAL", "ATTRIBUTES", "ATTRIBUTES", "WRITE"]);

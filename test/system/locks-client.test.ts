@@ -4,6 +4,7 @@ import path from "node:path";
 import { after, before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
+import { timestampMs } from "@bufbuild/protobuf/wkt";
 import { isReason, type SafefileClient } from "@safefile/client";
 import { jsonLines, safefile, tempDir } from "../support/cli.js";
 import { Cluster, reasonOf } from "./locking.js";
@@ -25,15 +26,16 @@ const cli = (...args: string[]) => safefile(args, { address: cluster.replicas[1]
 const MAIN = fileURLToPath(new URL("./bundle/safefile.cjs", import.meta.resolve("@safefile/cli/package.json")));
 
 test("withLock keeps a lock for longer than its ttl and then releases it", async () => {
+  const ttlMs = 2_000;
   const result = await one.locks.withLock(
     { path: "w", subtree: true },
     async (held) => {
-      const acquired = await first(two.locks.list({ path: "w" }));
+      const firstEndMs = timestampMs((await first(two.locks.list({ path: "w" }))).lock!.expireTime!);
       for (let look = 0; ; look++) {
         const { lock } = await first(two.locks.list({ path: "w" }));
         assert.equal(lock?.lockId, held.lockId);
-        // Long enough for several renewals.
-        if (Date.now() > Number(acquired.lock!.acquireTime!.seconds) * 1_000 + 6_000) break;
+        // Only a renewal after the end of the first term reaches so far, and it needs an earlier one.
+        if (timestampMs(lock.expireTime!) > firstEndMs + ttlMs) break;
         assert.ok(look < 1_000);
         await sleep(50);
       }
@@ -43,7 +45,7 @@ test("withLock keeps a lock for longer than its ttl and then releases it", async
       assert.equal(held.signal.aborted, false);
       return "done";
     },
-    { ttlMs: 2_000, owner: "long work" },
+    { ttlMs, owner: "long work" },
   );
   assert.equal(result, "done");
   await two.write("w/a", bytes, { lockWaitMs: 0 });

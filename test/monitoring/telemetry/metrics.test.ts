@@ -126,6 +126,8 @@ test("Prometheus has data for every panel and rule, and raises alerts for real f
   skip: !hasPrometheus && "prometheus and promtool are not installed",
 }, async () => {
   execFileSync("promtool", ["check", "rules", fileOf(ALERTS)]);
+  // This death raises the first alert.
+  await (await startReplica({ cleanup, volume: world.volume, redis: [world.redis.url] })).kill();
   const [cwd, address] = [await tempDir(cleanup), `127.0.0.1:${await freePort()}`];
   const config = {
     global: { scrape_interval: "1s", evaluation_interval: "250ms", external_labels: { safefile_docs: "/manual" } },
@@ -163,7 +165,6 @@ test("Prometheus has data for every panel and rule, and raises alerts for real f
   };
   await eventually(async () => {
     const alerts = await raised();
-    // The test before has killed a replica.
     assert.equal(alerts.get("SafefileReplicaDied"), "/manual/troubleshooting.md#a-replica-died");
     for (const name of ["ReplicaDown", "NotServing", "CallsFailing", "RedisDown", "Corruption", "FlushFailed"])
       assert(!alerts.has(`Safefile${name}`), name);
