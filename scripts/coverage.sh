@@ -4,8 +4,8 @@
 #   scripts/coverage.sh [words]      runs only the test files whose path contains one of the words
 #
 # Fails if a branch is not covered. A process that is killed with SIGKILL writes no coverage. So code that runs only in
-# killed processes must also run in the test's own process, as in test/support/core.ts, test/storage/recovery/site.ts and
-# test/sim. Coverage is measured on the compiled files and mapped to the sources. The HTML report is in .tools/coverage.
+# killed processes must also run in the test's own process, as in test/support/core.ts and test/sim.
+# Coverage is measured on the compiled files and mapped to the sources. The HTML report is in .tools/coverage.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 

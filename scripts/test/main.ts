@@ -9,20 +9,22 @@
 import { randomInt } from "node:crypto";
 import { setMaxListeners } from "node:events";
 import { existsSync } from "node:fs";
-import { tmpdir } from "node:os";
 import path from "node:path";
 import { parseArgs } from "node:util";
 import { redisServer } from "../../test/support/redis.js";
 import { fits, IN_MEMORY, type Part, partOf, SLOW, type Tier } from "../../test/tiers.js";
+import { fillCompileCache, shareCompileCache } from "./compile-cache.js";
 import { type Counts, runFile } from "./file-run.js";
 import { ROOT, type TestFile, testFiles } from "./files.js";
-import { scratchIn, scratchInMemory } from "./scratch.js";
+import { scratchInMemory } from "./scratch.js";
 import { inSlots } from "./slots.js";
 import { recordedTimes, reportTimes, type Time } from "./times.js";
 
 /** The limit for the whole run, in case a test file does not exit. */
 const RUN_MS_MAX = Number(process.env.SAFEFILE_TEST_MINUTES ?? 75) * 60_000;
-const SAMPLES = 10_000;
+/** So few files do not repay the start of one more replica. */
+const FEW_FILES = 10;
+const SEED_MAX = 2 ** 30;
 
 interface Planned extends TestFile {
   readonly part: Part;
@@ -47,9 +49,9 @@ function plan(tier: Tier | undefined, words: readonly string[]): Planned[] {
 
 async function runAll(files: readonly Planned[], tier: Tier | undefined): Promise<Counts> {
   process.env.REDIS_SERVER_BIN = redisServer();
-  // The tests start thousands of processes, which would each compile the same modules.
-  process.env.NODE_COMPILE_CACHE ??= scratchIn(tmpdir());
-  process.env.SAFEFILE_TEST_SAMPLE ??= String(randomInt(SAMPLES));
+  shareCompileCache();
+  if (files.length > FEW_FILES) await fillCompileCache();
+  process.env.SAFEFILE_TEST_SAMPLE ??= String(randomInt(SEED_MAX));
   const wantsMemory = ({ source }: TestFile) => IN_MEMORY.some((each) => fits(each, source));
   const memory = files.some(wantsMemory) ? scratchInMemory() : undefined;
   const signal = AbortSignal.timeout(RUN_MS_MAX);
@@ -60,6 +62,7 @@ async function runAll(files: readonly Planned[], tier: Tier | undefined): Promis
   const times: Time[] = [];
   const failures = new Map<string, string>();
   await inSlots(files, async (file) => {
+    if (signal.aborted) return;
     const env = { ...file.part.env, ...(memory && wantsMemory(file) && { TMPDIR: memory }) };
     // Reports of several files would mix, so each is printed when its file has ended.
     let report = "";
@@ -67,7 +70,10 @@ async function runAll(files: readonly Planned[], tier: Tier | undefined): Promis
       if (files.length === 1) process.stdout.write(text);
       else report += text;
     });
-    if (files.length > 1) process.stdout.write(`\n== ${file.source}, ${time.seconds} s\n${report}`);
+    if (files.length > 1)
+      process.stdout.write(
+        `\n== ${file.source}, ${time.seconds} s, ${time.processorSeconds} s of a processor\n${report}`,
+      );
     totals.passed += passed;
     totals.failed += failed;
     totals.skipped += skipped;
@@ -81,6 +87,10 @@ async function runAll(files: readonly Planned[], tier: Tier | undefined): Promis
     const variables = Object.entries({ ...(tier && partOf(source, tier)?.env) }).map((pair) => pair.join("="));
     variables.push(`SAFEFILE_TEST_SAMPLE=${process.env.SAFEFILE_TEST_SAMPLE}`);
     console.log(`To repeat it: ${variables.join(" ")} make test TESTS=${source}`);
+  }
+  if (signal.aborted) {
+    console.log(`SAFEFILE_TEST_MINUTES ended the run, and ${files.length - times.length} files have not begun.`);
+    totals.failed += files.length - times.length;
   }
   return totals;
 }

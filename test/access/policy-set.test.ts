@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { preparsePolicySet, statefulIsAuthorized } from "@cedar-policy/cedar-wasm/nodejs";
-import fc from "fast-check";
 import type { Caller } from "../../services/access/caller.js";
 import { PolicyError, readRules } from "../../services/access/policy-rules.js";
 import type { Action } from "../../services/access/policy-schema.js";
 import { Policies } from "../../services/access/policy-set.js";
+import { fc } from "../support/properties.js";
 
 const RULES = `
 @id("web-conf") permit (principal in Safefile::Group::"corp/web", action == Safefile::Action::"read", resource in Safefile::Path::"team/conf");

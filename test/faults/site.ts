@@ -43,12 +43,7 @@ export class Victim {
 
   private readonly gone: Promise<never>;
 
-  static async start(
-    volume: string,
-    redis: Redis,
-    compiled: string,
-    config: Readonly<Record<string, unknown>>,
-  ): Promise<Victim> {
+  static async start(volume: string, redis: Redis, config: Readonly<Record<string, unknown>>): Promise<Victim> {
     const cleanup = new Cleanup();
     try {
       const directory = await temporary(cleanup, "victim");
@@ -61,8 +56,6 @@ export class Victim {
         env: {
           NODE_OPTIONS: `--import ${new URL("./injector.js", import.meta.url).href}`,
           SAFEFILE_TEST_INJECTOR: at,
-          // A victim lives only briefly, so the time to compile its code matters.
-          NODE_COMPILE_CACHE: compiled,
           SAFEFILE_LOG_LEVEL: "info",
         },
       });
@@ -108,8 +101,6 @@ export class Site {
     readonly redis: Redis,
     readonly survivor: SafefileClient,
     private readonly leases: Client,
-    /** The directory in which victims share compiled code. */
-    private readonly compiled: string,
   ) {}
 
   static async start(cleanup: Cleanup): Promise<Site> {
@@ -120,7 +111,7 @@ export class Site {
     cleanup.defer(() => client.close());
     const leases = new Client(redis.url);
     cleanup.defer(() => leases.disconnect());
-    return new Site(volume, redis, client, leases, await temporary(cleanup, "compiled"));
+    return new Site(volume, redis, client, leases);
   }
 
   /** Ends every lease at once, as time would. Only the order among waiting operations may depend on leases. */
@@ -129,7 +120,7 @@ export class Site {
   }
 
   victim(config: Readonly<Record<string, unknown>> = {}): Promise<Victim> {
-    return Victim.start(this.volume, this.redis, this.compiled, config);
+    return Victim.start(this.volume, this.redis, config);
   }
 
   /** The path of a name in `.safefile/`. */

@@ -4,7 +4,7 @@ import type { Intent, Source } from "../../services/model/operation-request.js";
 import type { FilePath } from "../../services/model/path.js";
 import type { Engine } from "../../services/replica/engine.js";
 import { codeOf } from "../../services/volume/volume.js";
-import { Violation, type World } from "./cluster.js";
+import { type Simulation, Violation } from "./cluster.js";
 import type { Asked, Attempt, Request } from "./ledger.js";
 import { PATHS } from "./paths.js";
 import type { Replica } from "./replica.js";
@@ -25,7 +25,7 @@ const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout
  */
 export class Client {
   constructor(
-    private readonly world: World,
+    private readonly world: Simulation,
     private readonly name: string,
   ) {}
 

@@ -43,7 +43,7 @@ const CONFIG: Config = {
 export class Violation extends Error {}
 
 /** Replicas over one disk and one Redis, with everything that goes wrong around them. */
-export class World {
+export class Simulation {
   readonly random: () => number;
   readonly scheduler: Scheduler;
   readonly ledger = new Ledger();

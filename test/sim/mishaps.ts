@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { World } from "./cluster.js";
+import type { Simulation } from "./cluster.js";
 import { FileInode } from "./inode.js";
 import { PATHS } from "./paths.js";
 
@@ -49,7 +49,7 @@ interface Chances {
 export class Mishaps {
   private readonly chances: Chances;
 
-  constructor(private readonly world: World) {
+  constructor(private readonly world: Simulation) {
     const some = (most: number): number => (world.chance(0.45) ? world.random() * most : 0);
     this.chances = {
       kill: some(0.006),

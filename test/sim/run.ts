@@ -5,7 +5,7 @@ import type { Engine } from "../../services/replica/engine.js";
 import { openFormat } from "../../services/storage/protocol/format.js";
 import { isInnerDirectory } from "../../services/storage/protocol/staging.js";
 import { Client } from "./client.js";
-import { World } from "./cluster.js";
+import { Simulation } from "./cluster.js";
 import type { Flavour } from "./fake-disk.js";
 import { FakeVolume } from "./fake-volume.js";
 import type { Told } from "./ledger.js";
@@ -23,7 +23,7 @@ export interface Result {
 
 /** Runs one seed: replicas, callers and mishaps, and at the end a check of everything. */
 export async function runSeed(seed: number, flavour?: Flavour, compacts = false): Promise<Result> {
-  const world = new World(seed, flavour, compacts);
+  const world = new Simulation(seed, flavour, compacts);
   const restore = world.scheduler.install();
   let violation: string | undefined;
   try {
@@ -48,7 +48,7 @@ const cause = (error: Error): string =>
   error.cause instanceof Error ? `caused by ${error.cause.stack}\n${cause(error.cause)}` : "";
 
 /** Lets callers work while mishaps happen. */
-async function live(world: World): Promise<void> {
+async function live(world: Simulation): Promise<void> {
   const replicas = 2 + Math.floor(world.random() * 3);
   for (let slot = 0; slot < replicas; slot++) world.start(slot);
   const callers = 2 + Math.floor(world.random() * 3);
@@ -69,7 +69,7 @@ async function live(world: World): Promise<void> {
 }
 
 /** A last replica recovers everything that the others left. Then its answers are checked. */
-async function judge(world: World): Promise<void> {
+async function judge(world: Simulation): Promise<void> {
   if (world.chance(0.4)) world.mishaps.cut();
   for (const replica of world.slots) if (replica && world.chance(0.8)) world.kill(replica);
   for (const replica of world.slots) if (replica && !replica.isServing) world.kill(replica);
@@ -89,7 +89,7 @@ async function judge(world: World): Promise<void> {
   );
 }
 
-async function look(world: World, engine: Engine, last: Replica): Promise<void> {
+async function look(world: Simulation, engine: Engine, last: Replica): Promise<void> {
   world.isQuick = true;
   const { ledger } = world;
   await engine.rebuild.run();
@@ -133,7 +133,7 @@ async function historyOf(engine: Engine, path: string): Promise<Told[]> {
 }
 
 /** Checks that a path has exactly one baton, which is finished and names the head. */
-function checkNames(world: World, path: string, history: readonly Told[]): void {
+function checkNames(world: Simulation, path: string, history: readonly Told[]): void {
   const hash = pathHash(path as FilePath);
   let names: string[];
   try {
@@ -157,7 +157,7 @@ function checkNames(world: World, path: string, history: readonly Told[]): void 
 }
 
 /** Checks that the rebuilt index agrees with the journals (I8). */
-function checkIndex(world: World, path: string, history: readonly Told[]): void {
+function checkIndex(world: Simulation, path: string, history: readonly Told[]): void {
   const key = world.redis.keys.find((each) => each.endsWith(`:f:${pathHash(path as FilePath)}`));
   const fields = key === undefined ? undefined : world.redis.hash(key);
   const newest = history.at(-1);
@@ -171,7 +171,7 @@ function checkIndex(world: World, path: string, history: readonly Told[]): void 
 }
 
 /** Checks that dead replicas have left no control file that could still decide an operation. */
-function checkLeftovers(world: World, last: Replica): void {
+function checkLeftovers(world: Simulation, last: Replica): void {
   const names = (directory: string): string[] => [
     ...world.disk.walk(world.disk.control, directory.split("/")).entries.keys(),
   ];

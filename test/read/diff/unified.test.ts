@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { readFile, writeFile } from "node:fs/promises";
 import { test } from "node:test";
-import fc from "fast-check";
 import { unified } from "../../../services/read/diff/unified.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { tempDir } from "../../support/cli.js";
+import { fc } from "../../support/properties.js";
 
 const NO_LIMIT_MS = 60_000;
 const PATH = "my notes.txt";

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
 import { NO_OPERATION, type OperationId } from "../../../services/model/operation.js";
 import { type FilePath, pathHash } from "../../../services/model/path.js";
 import { isFinished } from "../../../services/storage/protocol/batons.js";
 import { historyOf } from "../../../services/storage/recovery/history.js";
-import { type Fate, History, INCARNATIONS, PATHS, type Remains } from "./site.js";
+import { fc } from "../../support/properties.js";
+import { type Fate, History, INCARNATIONS, PATHS, type Remains } from "./journal-model.js";
 
 const RUNS = Number(process.env.SAFEFILE_TEST_HISTORIES ?? 4000);
 

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
 import { NO_OPERATION, type OperationId } from "../../../services/model/operation.js";
 import type { FilePath } from "../../../services/model/path.js";
 import { HistoryError, historyOf, type Recorded } from "../../../services/storage/recovery/history.js";
+import { fc } from "../../support/properties.js";
 
 const PATHS = ["p", "q"] as FilePath[];
 

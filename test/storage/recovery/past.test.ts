@@ -5,7 +5,7 @@ import { type FilePath, pathHash } from "../../../services/model/path.js";
 import { MissingRecordError } from "../../../services/storage/protocol/heads.js";
 import { HistoryError, historyOf } from "../../../services/storage/recovery/history.js";
 import { beforeCut } from "./after-cut.js";
-import { History, INCARNATIONS, PATHS } from "./site.js";
+import { History, INCARNATIONS, PATHS } from "./journal-model.js";
 
 const P = pathHash(PATHS[0] as FilePath);
 

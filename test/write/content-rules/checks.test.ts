@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { isUtf8 } from "node:buffer";
 import { after, test } from "node:test";
 import { gzipSync } from "node:zlib";
-import fc from "fast-check";
 import { parseJson } from "../../../services/write/content-rules/parser/json.js";
 import { TextCheck } from "../../../services/write/content-rules/text-check.js";
 import { Cleanup } from "../../support/cleanup.js";
+import { fc } from "../../support/properties.js";
 import { openRules, PNG } from "./ruled.js";
 
 const cleanup = new Cleanup();

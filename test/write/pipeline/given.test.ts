@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
 import type { Content } from "../../../services/model/content.js";
 import type { Edit } from "../../../services/model/operation-request.js";
 import type { Store } from "../../../services/storage/objects/store.js";
 import type { PathBase } from "../../../services/write/pipeline/base.js";
 import { give } from "../../../services/write/pipeline/given.js";
+import { fc } from "../../support/properties.js";
 
 const SIZE_MAX = 64;
 
