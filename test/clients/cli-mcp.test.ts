@@ -132,7 +132,7 @@ test("two agents on one volume, one for each generation of the protocol", { time
   });
 
   await t.test("a long file comes in parts of one content, with no character cut in two", async () => {
-    const whole = `x${"😀".repeat(30_000)}`;
+    const whole = `x${"😀".repeat(3_000)}`;
     await save("long", whole);
     const first = await one.call("read", { path: "long" });
     const next = { path: "long", offset: first.nextOffset, etag: first.etag };
@@ -141,6 +141,110 @@ test("two agents on one volume, one for each generation of the protocol", { time
     assert.equal(first.text + second.text, whole);
     await two.call("patch", replace("long", "x", "y"));
     assert.match(await one.refusal("read", next), /has changed/);
+  });
+
+  await t.test("write refuses a file until every part of it was read, also after a patch or a restart", async () => {
+    const whole = Array.from({ length: 1_500 }, (_, at) => `${at} 日本語\n`).join("");
+    await save("parts", whole);
+    const file = { path: "parts" };
+    const first = await one.call("read", file);
+    assert.ok(Buffer.byteLength(JSON.stringify(first)) < 10 * 1024 && first.text.endsWith("\n"));
+    const cut = { ...file, text: first.text, etag: first.etag };
+    assert.match(await one.refusal("write", cut), new RegExp(`not read all .* offset ${first.nextOffset} `));
+    // The other server has never seen this etag, like one that was started again.
+    assert.match(await two.refusal("write", cut), /not read all/);
+    const last = await one.call("read", { ...file, offset: first.length - 5, etag: first.etag });
+    assert.match(await one.refusal("write", { ...cut, etag: last.etag }), /not read all/);
+    const patched = await one.call("patch", { ...replace("parts", "1499 ", "last "), etag: first.etag });
+    assert.match(await one.refusal("write", { ...cut, etag: patched.etag }), /not read all/);
+    assert.equal(await text("parts"), whole.replace("1499 ", "last "));
+
+    let part = await one.call("read", file);
+    const { etag } = part;
+    let read = part.text;
+    while (part.nextOffset) {
+      part = await one.call("read", { ...file, offset: part.nextOffset, etag });
+      read += part.text;
+    }
+    assert.doesNotMatch(part.etag, /^part:/);
+    await one.call("write", { ...file, text: `title\n${read}`, etag });
+    assert.equal(await text("parts"), `title\n${whole.replace("1499 ", "last ")}`);
+    assert.equal((await two.call("read", { ...file, limit: 50_000 })).partial, undefined);
+    assert.ok((await one.call("diff", { ...file, from: 0, limit: 100 })).text.length <= 100);
+  });
+
+  await t.test("the etag of one file replaces no other file of the same transaction", async () => {
+    await service.client.transaction((tx) => tx.write("tx/a", Buffer.from("a")).write("tx/b", Buffer.from("b")));
+    const { etag } = await one.call("read", { path: "tx/a" });
+    assert.match(await one.refusal("write", { path: "tx/b", text: "lost", etag }), /not read all/);
+    assert.equal(await text("tx/b"), "b");
+  });
+
+  await t.test("every optional argument takes null, and no empty argument drops a guard", async () => {
+    const file = { path: "null" };
+    const calls: Record<string, object> = {
+      write: { ...file, text: "a\nb\n" },
+      patch: replace("null", "a", "A"),
+      read: file,
+      list: {},
+      search: { pattern: "null" },
+      history: file,
+      diff: { ...file, from: 1 },
+      undo: file,
+    };
+    const { tools } = await one.host.listTools();
+    assert.deepEqual(tools.map(({ name }) => name).sort(), Object.keys(calls).sort());
+    for (const [name, input] of Object.entries(calls)) {
+      const { properties = {}, required = [] } = tools.find((each) => each.name === name)!.inputSchema;
+      const optional = Object.keys(properties).filter((key) => !required.includes(key));
+      assert.deepEqual(required.toSorted(), Object.keys(input).sort(), name);
+      for (const key of optional) assert.match(JSON.stringify(properties[key]), /"null"/, `${name}: ${key}`);
+      await one.call(name, { ...Object.fromEntries(optional.map((key) => [key, null])), ...input });
+    }
+    assert.match(await one.refusal("write", { ...file, text: "lost", etag: null }), /exists already/);
+    for (const etag of ["", " ", '""', "part:"]) {
+      await one.refusal("write", { ...file, text: "lost", etag });
+      await one.refusal("patch", { ...replace("null", "a", "lost"), etag });
+      await one.refusal("read", { ...file, offset: 1, etag });
+    }
+    const { etag } = await one.call("read", file);
+    await one.refusal("write", { ...file, text: null, etag });
+    await one.refusal("patch", { ...file, edits: [{ oldText: "a", newText: null }] });
+    await one.refusal("patch", replace("null", "", "lost"));
+    for (const path of ["", "/", ".", null]) await one.refusal("undo", { path });
+    assert.equal(await text("null"), "a\nb\n");
+  });
+
+  await t.test("write keeps line ends and the byte-order mark, unless it is told to be exact", async () => {
+    await save("ends", "\ufeffa\r\nb\nc\r\n");
+    const { etag } = await one.call("read", { path: "ends" });
+    const kept = await one.call("write", { path: "ends", text: "a\nnew\nb\nC\n", etag });
+    assert.equal(await text("ends"), "\ufeffa\r\nnew\r\nb\nC\r\n");
+    await one.call("write", { path: "ends", text: "x\n", etag: kept.etag, exact: true });
+    assert.equal(await text("ends"), "x\n");
+  });
+
+  await t.test("a path of the host makes no directories, and each tool says how paths are meant", async () => {
+    await mkdir(path.join(volume, "team"));
+    const before = await readdir(volume);
+    const hosts = path.join(volume, "team/notes.md");
+    for (const path of [hosts, `file://${hosts}`, "~/notes.md", "C:/data/notes.md", "C:\\data\\notes.md"])
+      assert.match(await one.refusal("write", { path, text: "x" }), /relative to the root/, path);
+    assert.match(await one.refusal("write", { path: "new/", text: "x" }), /names a directory/);
+    assert.deepEqual(await readdir(volume), before);
+    const inputs = {
+      read: {},
+      history: {},
+      list: {},
+      search: { pattern: "n" },
+      diff: { from: 0 },
+      patch: replace("", "a", "b"),
+      undo: {},
+    };
+    for (const [name, input] of Object.entries(inputs))
+      assert.match(await one.refusal(name, { ...input, path: hosts }), /relative to the root/, name);
+    for (const path of ["/team/notes.txt", "/top.txt"]) await one.call("write", { path, text: "x" });
+    assert.equal(await text("team/notes.txt"), "x");
   });
 
   await t.test("list and search go over pages, and name what they leave out", async () => {

@@ -4,7 +4,7 @@ import { z } from "zod";
 import { type CommandContext, volumePath } from "../command-context.js";
 import { type LeftOut, leftOutOf } from "../left-out.js";
 import { entryDocument } from "../shown.js";
-import { type Answer, TEXT, tool } from "./tool.js";
+import { type Answer, defaulted, TEXT, tool } from "./tool.js";
 
 /** An answer ends with the page on which it reaches this many entries. */
 const PAGE_SIZE = 200;
@@ -12,13 +12,15 @@ const PAGE_SIZE = 200;
 const PAGES_MAX = 100;
 
 const PLACE = {
-  path: TEXT.default("").describe("A directory. Default: the root of the volume"),
-  cursor: z.string().default("").describe("The nextCursor of the answer before, with the other arguments as they were"),
+  path: defaulted(TEXT, "").describe("A directory. Default: the root of the volume"),
+  cursor: defaulted(z.string(), "").describe(
+    "The nextCursor of the answer before, with the other arguments as they were",
+  ),
 };
 
 export const list = tool({
   description: "List a directory. If the answer has nextCursor, there is more.",
-  input: z.strictObject({ ...PLACE, recursive: z.boolean().default(false).describe("Everything below it, too") }),
+  input: z.strictObject({ ...PLACE, recursive: defaulted(z.boolean(), false).describe("Everything below it, too") }),
   run: (context, listing) => entriesOf(context, listing, () => true),
 });
 

@@ -1,5 +1,6 @@
 import type { Edit } from "@safefile/client";
 import { CliError } from "../failure.js";
+import { LineEnds } from "./line-ends.js";
 
 export interface Replacement {
   readonly oldText: string;
@@ -8,17 +9,16 @@ export interface Replacement {
 
 /** Turns replacements of text into edits of bytes. Throws unless each matches exactly one place of its own. */
 export function editsOf(text: string, replacements: readonly Replacement[]): Edit[] {
-  const bytes = Buffer.from(text);
-  // Models write "\n". A file whose lines all end in CRLF keeps them.
-  const isCrlf = text.includes("\r\n") && !/(?<!\r)\n/.test(text);
-  const encoded = (piece: string) => Buffer.from(isCrlf ? piece.replace(/\r?\n/g, "\r\n") : piece);
+  const ends = new LineEnds(text);
   const edits = replacements.map(({ oldText, newText }, index) => {
-    const old = encoded(oldText);
-    const offset = bytes.indexOf(old);
-    if (offset < 0) throw refusal(index, "is not in the file", "read it again, and copy the text exactly");
-    if (bytes.includes(old, offset + 1))
-      throw refusal(index, "is in the file more than once", "add the lines around it");
-    return { index, offset, length: old.length, data: encoded(newText) };
+    const [range, another] = rangesOf(oldText, text, ends);
+    if (!range) throw refusal(index, "is not in the file", "read it again, and copy the text exactly");
+    if (another) throw refusal(index, "is in the file more than once", "add the lines around it");
+    const old = text.slice(...range);
+    const fitted = ends.fitted(newText, ...range);
+    // An edit that spells out the line ends and differs in nothing else is meant as a conversion.
+    const data = Buffer.from(old === oldText && fitted === old ? newText : fitted);
+    return { index, offset: Buffer.byteLength(text.slice(0, range[0])), length: Buffer.byteLength(old), data };
   });
   edits.sort((left, right) => left.offset - right.offset);
   let end = 0;
@@ -27,6 +27,20 @@ export function editsOf(text: string, replacements: readonly Replacement[]): Edi
     end = offset + length;
   }
   return edits;
+}
+
+type Range = readonly [start: number, end: number];
+
+/** The first two places of a piece in the text, whatever their line ends. A piece with a CR may pick one by them. */
+function rangesOf(piece: string, text: string, ends: LineEnds): Range[] {
+  const plain = firstTwo(ends.plainOf(piece), ends.plain);
+  const exact = plain.length !== 1 && piece.includes("\r") ? firstTwo(piece, text) : [];
+  return exact.length > 0 ? exact : plain.map(([start, end]) => [ends.indexOf(start), ends.indexOf(end)]);
+}
+
+function firstTwo(piece: string, text: string): Range[] {
+  const first = text.indexOf(piece);
+  return [first, text.indexOf(piece, first + 1)].filter((at) => at >= 0).map((at) => [at, at + piece.length]);
 }
 
 const refusal = (index: number, problem: string, advice: string): CliError =>

@@ -6,8 +6,10 @@ import { failureOf, linesOf } from "../failure.js";
 import { shownName } from "../names.js";
 import { VERSION } from "../version.js";
 import { patch, undo, write } from "./change-tools.js";
+import { adviceFor } from "./host-path.js";
 import { list, search } from "./name-tools.js";
 import { diff, history, read } from "./read-tools.js";
+import { Seen } from "./seen.js";
 import { TEXT_BYTES_MAX } from "./text-file.js";
 import type { AgentContext, Tool } from "./tool.js";
 
@@ -40,7 +42,7 @@ class Connection extends StdioServerTransport {
 /** `mcp`: serves until the host closes stdin, or until Ctrl-C. */
 export function serve(context: CommandContext, { agent, readOnly = false }: McpFlags): Promise<void> {
   return new Promise((resolve) => {
-    const served = serveStdio(() => serverOf({ ...context, labels: { agent } }, readOnly), {
+    const served = serveStdio(() => serverOf({ ...context, labels: { agent }, seen: new Seen() }, readOnly), {
       transport: new Connection(resolve),
       onerror: ({ message }) => context.output.note(`safefile: ${shownName(message)}`),
     });
@@ -67,7 +69,9 @@ async function resultOf(tool: Tool, context: AgentContext, input: Record<string,
     const blocks = [JSON.stringify(facts), ...(text ? [text] : [])];
     return { content: blocks.map((block) => ({ type: "text", text: block })) };
   } catch (error) {
-    return { isError: true, content: [{ type: "text", text: messageOf(error, context.address) }] };
+    const advice = isReason(error, "PATH_NOT_FOUND") ? adviceFor(input.path) : undefined;
+    const text = [messageOf(error, context.address), ...(advice ? [advice] : [])].join("\n");
+    return { isError: true, content: [{ type: "text", text }] };
   }
 }
 

@@ -5,8 +5,9 @@ import { sizeText } from "../shown.js";
 
 /** The largest file that tools read or write. They hold it in memory. */
 export const TEXT_BYTES_MAX = 4 * 1024 * 1024;
-/** The most text in one answer, since it has to fit into the context of a model. */
-export const PART_LENGTH_MAX = 50_000;
+/** The text in one answer, unless the agent asks for more. Some hosts cut the middle out of an answer above 10 KiB. */
+export const PART_BYTES = 9_000;
+export const PART_BYTES_MAX = 50_000;
 
 export interface TextFile {
   /** With its byte-order mark and line ends as they are. */
@@ -42,12 +43,23 @@ function decoded(path: string, content: Uint8Array): string {
   throw new CliError(`${path} ${what}. These tools handle only UTF-8 text; nothing was changed.`);
 }
 
-/** The part of a text that begins at `offset` and fits into one answer. It says so when it is not the whole. */
-export function partOf(whole: string, offset: number) {
+/** The range of a text that begins at `offset` and fits into `limitBytes` as JSON. It ends with a line where it can. */
+export function rangeOf(whole: string, offset: number, limitBytes: number): { start: number; end: number } {
   if (offset > whole.length) throw new CliError(`The offset lies behind the end, which is at ${whole.length}.`);
-  const boundary = (at: number) => (/[\udc00-\udfff]/.test(whole.charAt(at)) ? at - 1 : at);
-  const end = boundary(offset + PART_LENGTH_MAX);
-  const text = whole.slice(boundary(offset), end);
+  const start = /[\udc00-\udfff]/.test(whole.charAt(offset)) ? offset - 1 : offset;
+  let [end, lineEnd, sizeBytes] = [start, start, 0];
+  for (const character of whole.slice(start)) {
+    sizeBytes += Buffer.byteLength(JSON.stringify(character)) - '""'.length;
+    if (sizeBytes > limitBytes) return { start, end: lineEnd > start ? lineEnd : end };
+    end += character.length;
+    if (character === "\n" || (character === "\r" && whole[end] !== "\n")) lineEnd = end;
+  }
+  return { start, end };
+}
+
+/** A range of a text as an answer. It says so when it is not the whole. */
+export function partOf(whole: string, { start, end }: { start: number; end: number }) {
+  const text = whole.slice(start, end);
   if (text.length === whole.length) return { text };
   return { text, partial: true, length: whole.length, nextOffset: end < whole.length ? end : undefined };
 }

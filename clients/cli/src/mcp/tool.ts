@@ -1,10 +1,12 @@
 import { z } from "zod";
 import type { CommandContext } from "../command-context.js";
+import type { Seen } from "./seen.js";
 
 /** What a tool works with. Its signal is that of the one call. */
 export interface AgentContext extends CommandContext {
   /** Each change carries them. */
   readonly labels: Readonly<Record<string, string>>;
+  readonly seen: Seen;
 }
 
 /** Facts, which are sent as JSON, and perhaps content. */
@@ -25,6 +27,11 @@ export const TEXT = z.string().refine((text) => !/\p{Cs}/u.test(text), "has half
 export const PATH = TEXT.describe("Relative to the root of the volume, such as team/notes.md");
 export const REVISION = z.int().min(1);
 
-/** Models tend to drop the quotation marks of an etag, so tools use etags without them. */
-export const bareEtag = (etag: string): string => etag.replaceAll('"', "");
-export const quotedEtag = (etag: string): string => `"${bareEtag(etag)}"`;
+/** An argument that may be left out. Many hosts send null for what the model has left out. */
+export const optional = <T extends z.ZodType>(schema: T) => schema.nullish().transform((value) => value ?? undefined);
+
+/** The same with a default. */
+export const defaulted = <T extends string | number | boolean>(schema: z.ZodType<T, T>, fallback: T) =>
+  optional(schema)
+    .transform((value) => value ?? fallback)
+    .meta({ default: fallback });

@@ -1,0 +1,28 @@
+/** An agent often knows where the volume is mounted, and then sends the path that a file has on its host. */
+import { FileType, isReason } from "@safefile/client";
+import type { CommandContext } from "../command-context.js";
+import { CliError } from "../failure.js";
+
+/** An absolute path, a home directory, a drive of Windows, or a URL. */
+const OF_A_HOST = /^(\/|~\/|[a-z]:[\\/]|[a-z]+:\/\/)/i;
+
+/** What to add to an answer that has found nothing at this path. */
+export const adviceFor = (typed: unknown): string | undefined =>
+  typeof typed === "string" && OF_A_HOST.test(typed)
+    ? "Paths are relative to the root of the volume, such as team/notes.md. Leave out what leads to the volume on your host."
+    : undefined;
+
+/** Throws if a new file would get a copy of a host's directories. `/team/notes.md` passes where the volume has `team`. */
+export async function checkNewPath({ client, signal }: CommandContext, typed: string, path: string): Promise<void> {
+  if (typed.endsWith("/")) throw new CliError(`${typed} names a directory. Nothing was changed; add the file's name.`);
+  const advice = adviceFor(typed);
+  if (!advice) return;
+  const parent = path.slice(0, Math.max(0, path.lastIndexOf("/")));
+  try {
+    if (parent === "" ? typed.startsWith("/") : (await client.stat(parent, { signal })).type === FileType.DIRECTORY)
+      return;
+  } catch (error) {
+    if (!isReason(error, "PATH_NOT_FOUND") && !isReason(error, "PERMISSION_DENIED")) throw error;
+  }
+  throw new CliError(`${typed} lies in no directory of the volume. Nothing was changed. ${advice}`);
+}

@@ -1,0 +1,77 @@
+/** Models write "\n" whatever a file has. These functions let each line keep its ending all the same. */
+import { diffArrays } from "diff";
+
+/** After this time the lines of the old and the new text are paired by their numbers. */
+const DIFF_MS_MAX = 1_000;
+const BOM = "\ufeff";
+
+/** A lone CR ends a line only in a file without any LF. Elsewhere it is content, as in the log of a progress bar. */
+const endingIn = (file: string): RegExp => (file.includes("\n") ? /(\r?\n)/g : /(\r\n?|\n)/g);
+
+function linesOf(text: string, ending: RegExp): { lines: string[]; ends: string[] } {
+  const parts = text.split(ending);
+  return { lines: parts.filter((_, at) => at % 2 === 0), ends: parts.filter((_, at) => at % 2 === 1) };
+}
+
+/** A file as a model sees it, with "\n" at the end of every line. */
+export class LineEnds {
+  readonly plain: string;
+  private readonly ending: RegExp;
+
+  constructor(private readonly file: string) {
+    this.ending = endingIn(file);
+    this.plain = this.plainOf(file);
+  }
+
+  plainOf(text: string): string {
+    return text.replace(this.ending, "\n");
+  }
+
+  /** The index in the file for an index in `plain`. */
+  indexOf(plainIndex: number): number {
+    let index = plainIndex;
+    for (let at = this.file.indexOf("\r\n"); at >= 0 && at < index; at = this.file.indexOf("\r\n", at + 2)) index++;
+    return index;
+  }
+
+  /**
+   * Fits a text that replaces a range of the file. A line that stays or is changed keeps its ending, and a new line
+   * gets that of its neighbour. An ending with a CR stays as it was given.
+   */
+  fitted(text: string, start: number, end: number): string {
+    if (!this.file.includes("\r")) return text;
+    const old = linesOf(this.file.slice(start, end), this.ending);
+    // The range ends inside a line, whose ending lies behind it. The last line of a file may have none.
+    old.ends.push(this.file.slice(end).match(this.ending)?.[0] ?? this.file.match(this.ending)?.at(-1) ?? "\n");
+    const { lines, ends } = linesOf(text, this.ending);
+    const sources = new Set(old.ends).size > 1 ? sourcesOf(old.lines, lines) : [];
+    const endOf = (at: number) => (ends[at] === "\n" ? old.ends[sources[at] ?? 0] : (ends[at] ?? ""));
+    return lines.map((line, at) => line + endOf(at)).join("");
+  }
+}
+
+/** For each new line, the number of the old line that it repeats, replaces or follows. */
+function sourcesOf(old: string[], lines: string[]): number[] {
+  const changes = diffArrays(old, lines, { timeout: DIFF_MS_MAX });
+  if (!changes) return lines.map((_, at) => Math.min(at, old.length - 1));
+  const sources: number[] = [];
+  // The old lines from `replaced` up to `next` were removed just before.
+  let [replaced, next] = [0, 0];
+  for (const { added, removed, count } of changes) {
+    if (removed) next += count;
+    else if (added) for (let at = 0; at < count; at++) sources.push(Math.max(0, Math.min(replaced + at, next - 1)));
+    else {
+      for (let at = 0; at < count; at++) sources.push(next++);
+      replaced = next;
+    }
+  }
+  return sources;
+}
+
+/** Fits a text that replaces a whole file to its line ends and its byte-order mark. */
+export function fittedTo(file: string, text: string): string {
+  const marked = file.startsWith(BOM) && !text.startsWith(BOM) && text !== "" ? BOM + text : text;
+  const fitted = new LineEnds(file).fitted(marked, 0, file.length);
+  // A text that differs in nothing else is meant as a conversion.
+  return fitted === file ? text : fitted;
+}
