@@ -11,6 +11,7 @@ import type { Contents } from "../write/pipeline/contents.js";
 import { checkEdits } from "../write/pipeline/given.js";
 import type { Finished } from "../write/pipeline/pipeline.js";
 import { checkCondition, checkPreconditions } from "../write/pipeline/preconditions.js";
+import { assertPublished } from "../write/pipeline/published.js";
 import type { Submit } from "../write/pipeline/submit.js";
 import type { Uploads } from "../write/uploads/uploads.js";
 import type { CallContext } from "./grpc/call.js";
@@ -126,7 +127,7 @@ export class Mutations {
         await this.locks.assertLasts(options.underLock, context.facts.get("path") ?? "", context.caller.identity);
       await this.checkUnlocked(change, context.signal);
     }
-    return finished;
+    return assertPublished(finished);
   }
 
   private attempt(

@@ -52,6 +52,24 @@ export class VolumeRefusalError extends RecoveryError {
   }
 }
 
+/** The only error with the outcome COMMITTED. */
+export class NotPublishedError extends RecoveryError {
+  constructor(
+    details: { paths: readonly string[]; operationId: string; obstacle: string; errno?: string },
+    cause: unknown,
+  ) {
+    const { paths, operationId, obstacle, errno } = details;
+    const [path = ""] = paths;
+    const more = paths.length > 1 ? ` and ${paths.length - 1} more` : "";
+    super(
+      "NOT_PUBLISHED",
+      "FAILED_PRECONDITION",
+      `The change is committed and in the history, but not visible at ${JSON.stringify(path)}${more}. ${obstacle} The service publishes it as soon as an administrator has corrected that. Do not make the change again: repeat the call with the same request_id to see whether it is done.`,
+      { outcome: "COMMITTED", metadata: { path, operation_id: operationId, ...(errno && { errno }) }, cause },
+    );
+  }
+}
+
 interface Explanation {
   /** What the errno says of the file or the volume. */
   readonly what: string;
@@ -85,7 +103,7 @@ const EXPLANATIONS: { readonly [M in Exclude<Meaning, "readOnly">]: Explanation 
   },
   exhausted: { what: "The replica's host has no file descriptors or no memory left", advice: "try again" },
   elsewhere: {
-    what: "The path lies on another mount, subvolume, quota project or overlay layer than .safefile, so it cannot be changed in one step",
+    what: "The path lies on another mount, subvolume, quota, encryption or overlay layer than .safefile, so it cannot be changed in one step",
     advice: "choose another path",
     refusal: ["PATH_INVALID", "INVALID_ARGUMENT"],
   },
@@ -115,6 +133,13 @@ const EXPLANATIONS: { readonly [M in Exclude<Meaning, "readOnly">]: Explanation 
     advice: "`safefile doctor` tests what the file system can do",
   },
 };
+
+/** One sentence on what an errno says of the file or the volume; undefined for a code that is no errno. */
+export function errnoProblem(code: string): string | undefined {
+  const meaning = meaningOf(code);
+  const what = meaning === "readOnly" ? "The volume is read-only" : meaning && EXPLANATIONS[meaning].what;
+  return what && `${what} (${errnoName(code)}).`;
+}
 
 /** Maps an errno to the client error for a file that was not changed; undefined for a code that is no errno. */
 export function errnoError(code: string, cause: unknown): SafeOperationError | undefined {

@@ -18,4 +18,6 @@ export interface Receipt {
   readonly record: OperationRecord | undefined;
   /** True when an earlier call with the same request_id made the change. */
   readonly replayed: boolean;
+  /** The error for the caller, if the operation is committed and a live path does not show it yet. */
+  readonly unpublished?: Error;
 }

@@ -42,11 +42,13 @@ import { Exports } from "../restore/tar/exports.js";
 import { Imports } from "../restore/tar/imports.js";
 import { openFormat } from "../storage/protocol/format.js";
 import { isAlone } from "../storage/protocol/incarnation.js";
+import { UnpublishedError } from "../storage/protocol/unpublished.js";
 import type { OnDurabilityError } from "../volume/handle.js";
 import { PosixVolume } from "../volume/posix.js";
 import { thisHost } from "../volume/process.js";
 import { codeOf, type DurabilityError } from "../volume/volume.js";
 import { ContentRules } from "../write/content-rules/content-rules.js";
+import { notPublished } from "../write/pipeline/published.js";
 import { clockNotices } from "./clock-notices.js";
 import { buildEngine, type Engine } from "./engine.js";
 import { Monitoring } from "./monitoring.js";
@@ -174,11 +176,16 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
         log.warn({ error: String(error) }, what);
       },
       stuck: (incarnation, error) => {
-        notices.failed(error, "", incarnation);
+        if (error instanceof UnpublishedError) notices.unpublished(incarnation, notPublished(error));
+        else notices.failed(error, "", incarnation);
         log.error({ incarnation, error: String(error) }, "a dead incarnation cannot be ended yet");
       },
       clock: clockNotices(notices.incidents),
-      died: (incarnation) => notices.incidents.died(incarnation),
+      died: (incarnation) => {
+        notices.published(incarnation);
+        return notices.incidents.died(incarnation);
+      },
+      published: (operation) => notices.published(operation),
       rebuilt: (rebuilt) => notices.rebuilt(rebuilt),
       unfinished: () => {
         notices.allResolved = false;

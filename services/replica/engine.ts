@@ -9,7 +9,7 @@ import { Breaking } from "../locks/client-locks/breaking.js";
 import { ClientLocks } from "../locks/client-locks/client-locks.js";
 import { LockRecords } from "../locks/client-locks/records.js";
 import type { Leases } from "../locks/leases/leases.js";
-import type { IncarnationId } from "../model/operation.js";
+import type { IncarnationId, OperationId } from "../model/operation.js";
 import { DIRECTORY_MODE, type Intent, isCreateOnly, type Operation } from "../model/operation-request.js";
 import { Files } from "../read/query/files.js";
 import { Lineage } from "../read/query/lineage.js";
@@ -73,6 +73,8 @@ export interface EngineListener {
   rebuilt?(rebuilt: Rebuilt): void;
   /** An operation has ended, but left something on the volume that has to be published or removed. */
   unfinished?(): void;
+  /** An operation that had failed after its commit point is finished. */
+  published?(operation: OperationId): void;
   /** Receives what is found out about wrong clocks. */
   clock?: ClockReport;
 }
@@ -103,10 +105,15 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     contentRules && new Contents(contentRules, volume, store, files, new Outcomes(index, journals, heads, revisions));
 
   const validate = new Validate(volume, batons, contents);
-  const recover = new Recover(volume, store, (error) => {
-    listener.unfinished?.();
-    listener.warn("a change has ended, but what it left on the volume is not finished yet", error);
-  });
+  const recover = new Recover(
+    volume,
+    store,
+    (error) => {
+      listener.unfinished?.();
+      listener.warn("a change has ended, but what it left on the volume is not finished yet", error);
+    },
+    (operation) => listener.published?.(operation),
+  );
   const takeover: Takeover = new Takeover(batons, resolver, (path) => replay.repair(path));
   const protocol = { volume, journals, batons, resolver, takeover };
   const begin = (operation: Operation): Attempt =>
@@ -208,11 +215,12 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     writer,
     journals,
     batons,
+    resolver,
     heads,
     store,
     announcer,
     pipeline,
-    submit: submitTo(pipeline, incarnation),
+    submit: submitTo(pipeline, incarnation, resolver),
     files,
     listing,
     revisions,

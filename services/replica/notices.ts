@@ -2,8 +2,7 @@ import { SafeOperationError } from "../errors/index.js";
 import type { Rebuilt } from "../index/feed/rebuild.js";
 import type { Broken } from "../locks/client-locks/broken.js";
 import type { Operation } from "../model/operation-request.js";
-import type { StageName } from "../model/receipt.js";
-import type { OperationRecord } from "../model/record.js";
+import type { Receipt, StageName } from "../model/receipt.js";
 import { type IncidentLimits, Incidents } from "../monitoring/incidents/incidents.js";
 import type { Ledger } from "../monitoring/incidents/ledger.js";
 import { volumeError } from "../storage/protocol/client-error.js";
@@ -42,7 +41,7 @@ export class Notices {
         try {
           const result = await inner.stage(stage, operation, call);
           if (stage === "lock") this.incidents.close("lock");
-          if (stage === "commit" || stage === "recover") this.committed(operation, recordIn(result));
+          if (stage === "commit" || stage === "recover") this.committed(operation, result as Receipt);
           return result;
         } catch (error) {
           this.stageFailed(stage, operation, error);
@@ -67,6 +66,16 @@ export class Notices {
     this.damages.add(key);
     const about = { path, revision: Number(revision) || 0, traceId, subject, resolveTimeMs: undefined };
     this.incidents.report({ kind: "CORRUPTION", message: failure.message, ...about }, key);
+  }
+
+  /** Records that a committed change is not visible. `owner` is its operation, or the dead incarnation that made it. */
+  unpublished(owner: string, { message, metadata }: SafeOperationError, traceId = ""): void {
+    const about = { path: metadata.path ?? "", operation: metadata.operation_id ?? "", traceId };
+    this.incidents.open(`unpublished ${owner}`, { kind: "VOLUME", message, outcome: "COMMITTED", ...about });
+  }
+
+  published(owner: string): void {
+    this.incidents.close(`unpublished ${owner}`);
   }
 
   /** Records a failed flush before the process ends. If that fails, too, survivors still record its death. */
@@ -158,7 +167,8 @@ export class Notices {
     this.incidents.report({ kind: "OPERATION_FENCED", message: error.message, ...about }, operation.id);
   }
 
-  private committed(operation: Operation, record: OperationRecord | undefined): void {
+  private committed(operation: Operation, { record, unpublished }: Receipt): void {
+    if (unpublished instanceof SafeOperationError) this.unpublished(operation.id, unpublished, operation.traceId);
     for (const reason of Object.keys(VOLUME_REASONS)) this.incidents.close(reason);
     if (record?.operation !== operation.id) return;
     for (const { path, external, revision } of record.changes) {
@@ -171,10 +181,4 @@ export class Notices {
       });
     }
   }
-}
-
-/** The record in a receipt; undefined for the results of other stages. */
-function recordIn(result: unknown): OperationRecord | undefined {
-  if (typeof result !== "object" || result === null || !("record" in result)) return undefined;
-  return result.record as OperationRecord | undefined;
 }

@@ -11,6 +11,7 @@ import type { Archives } from "../restore/archives.js";
 import { JobStore } from "../restore/job-store.js";
 import { ManagedPaths } from "../restore/managed-paths.js";
 import { Restores } from "../restore/restores.js";
+import { assertPublished } from "../write/pipeline/published.js";
 import type { Engine } from "./engine.js";
 
 interface RestoreOptions {
@@ -26,6 +27,7 @@ export function buildRestores(engine: Engine, config: Config, options: RestoreOp
   const { trail, policies, aborting, log, archives } = options;
   const { volume, journals, heads, index, leases, revisions } = engine;
   const ofRestore = () => ({ method: "RecoveryService/StartRestore", paths: [] });
+  const submit = trail ? recording(trail, engine.submit, ofRestore) : engine.submit;
   return new Restores({
     ...engine,
     jobs: new JobStore(volume),
@@ -35,7 +37,7 @@ export function buildRestores(engine: Engine, config: Config, options: RestoreOp
     limits: config,
     aborting,
     archives,
-    submit: trail ? recording(trail, engine.submit, ofRestore) : engine.submit,
+    submit: (wanted, onBegin) => submit(wanted, onBegin).then(assertPublished),
     claim: ({ request: { priority }, traceId }, tree, signal) =>
       leaseTrees(leases, [tree], { waitMs: config.lockWaitMs, priority, traceId, signal }),
     demand: ({ request: { identity, labels }, groups }, action, path) => {

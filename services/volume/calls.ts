@@ -1,6 +1,6 @@
 import type { DirectoryRights } from "../model/acl.js";
 import type { FilePath } from "../model/path.js";
-import type { FileOwner, Glance, Inspected, Stat, Surveyed } from "./volume.js";
+import type { Direction, FileOwner, Glance, Inspected, Stat, Surveyed } from "./volume.js";
 
 /** What `FileCalls.fill` gives to an empty file. */
 export interface Filling {
@@ -68,7 +68,7 @@ export interface FileCalls {
   /** `readRights` of a directory. Undefined when a call failed, or where this is no faster than the single calls. */
   rightsBeneath(root: number, path: string): Promise<DirectoryRights | undefined>;
   /** True if `dryRun` finds nothing. False also where this is no faster than the single calls. */
-  isChangeable(root: number, path: string, control: number): Promise<boolean>;
+  isChangeable(root: number, path: string, control: number, direction: Direction): Promise<boolean>;
   /** True if a file has neither extended attributes nor an ACL. False also where this is no faster than reading them. */
   isBare(path: string): Promise<boolean>;
   /** Opens a plain file, reads and closes it. Undefined where the caller has to make these calls one by one. */

@@ -1,7 +1,7 @@
 import type { DirectoryRights } from "../model/acl.js";
 import type { FilePath } from "../model/path.js";
 import type { VolumeKind } from "./kind.js";
-import type { Attributes, Handle, Inspected, Name, Stat } from "./volume.js";
+import type { Attributes, Direction, Handle, Inspected, Name, Stat } from "./volume.js";
 
 type Soon<T> = T | PromiseLike<T>;
 
@@ -25,7 +25,7 @@ export interface Disk<File extends DiskFile = DiskFile, Live extends DiskLive = 
   locate(path: FilePath): Soon<Live>;
   find(path: FilePath): Soon<{ live: Live; stat: Stat | undefined }>;
   peek(path: FilePath): Soon<Stat | undefined>;
-  dryRun(path: FilePath): Soon<void>;
+  dryRun(path: FilePath, direction: Direction): Soon<void>;
   rights(directory: FilePath | ""): Soon<DirectoryRights | undefined>;
   create(name: Name, mode: number): Soon<File>;
   createWith(name: Name, content: string, sync: boolean): Soon<void>;

@@ -1,43 +1,70 @@
-import { readFileSync } from "node:fs";
-import type { FilePath } from "../model/path.js";
+import { baseNameOf, type FilePath } from "../model/path.js";
+import { hasCapability } from "./capabilities.js";
 import { assertWritable, type ExtendedStat, isWritableSync, statusOf, statusSync } from "./native.js";
-import { NotPlainError } from "./volume.js";
-
-/** CAP_FOWNER: the right to do with any file what otherwise only its owner may do. */
-const FOWNER = 1n << 3n;
-const capabilities = /^CapEff:\s*(\w+)$/m.exec(readFileSync("/proc/self/status", "utf8"))?.[1] ?? "0";
-const isOwnerOfAll = (BigInt(`0x${capabilities}`) & FOWNER) !== 0n;
+import { crossesCephQuota, crossesProjects, projectOf, projectSync } from "./rename-boundary.js";
+import { type Direction, NotPlainError } from "./volume.js";
 
 const refused = (code: string, why: string): Error => Object.assign(new Error(`${code}: ${why}`), { code });
 
+/** A rename between `path`, in the open directory `directory`, and `.safefile`, which is open as `control`. */
+export interface PlannedRename {
+  readonly path: FilePath;
+  readonly direction: Direction;
+  readonly directory: number;
+  readonly control: number;
+}
+
 /**
- * `Volume.dryRun` for `name` in the open directory `directory`; `control` is `.safefile`, open as well. It looks, and
- * applies the rules of rename(2) by itself: to try a rename could do harm if another program changes a name.
+ * `Volume.dryRun`, on a file system that may have these `boundaries`. It looks, and applies the rules of rename(2) by
+ * itself: to try a rename could do harm if another program changes a name.
  */
-export async function dryRun(path: FilePath, directory: number, name: string, control: number): Promise<void> {
+export async function dryRun(planned: PlannedRename, boundaries?: "projects" | "CephFS quotas"): Promise<void> {
+  const { path, direction, directory, control } = planned;
   const [own, parent, found] = await Promise.all([
     statusOf(control, ""),
     statusOf(directory, ""),
-    statusOf(directory, name),
+    statusOf(directory, baseNameOf(path)),
   ]);
   // If their attributes cannot be read, the change is not refused beforehand.
   if (!own || !parent) return;
   assertSameMount(path, own, parent, found);
+  assertSameEncryption(direction, own, parent);
   await assertWritable(`/proc/self/fd/${directory}`);
   if (found) assertMovable(found, parent);
+  if (boundaries === "CephFS quotas" && (await crossesCephQuota(control, directory, path.split("/").length - 1)))
+    throw refused("EXDEV", "another quota");
+  const live = boundaries === "projects" && projectHolder(planned, found);
+  if (live && crossesProjects(direction, await projectOf(`/proc/self/fd/${control}/.`), await projectOf(live)))
+    throw refused("EXDEV", "another quota project");
 }
 
-/** Whether `dryRun` would throw nothing, found out on this thread. */
-export function isChangeableSync(path: FilePath, directory: number, name: string, control: number): boolean {
-  const [own, parent, found] = [statusSync(control, ""), statusSync(directory, ""), statusSync(directory, name)];
+/** Whether `dryRun` would throw nothing on a local volume, found out on this thread. */
+export function isChangeableSync(planned: PlannedRename): boolean {
+  const { path, direction, directory, control } = planned;
+  const [own, parent] = [statusSync(control, ""), statusSync(directory, "")];
+  const found = statusSync(directory, baseNameOf(path));
   if (!own || !parent) return true;
   try {
     assertSameMount(path, own, parent, found);
+    assertSameEncryption(direction, own, parent);
     if (found) assertMovable(found, parent);
   } catch {
     return false;
   }
+  const live = projectHolder(planned, found);
+  if (live && crossesProjects(direction, projectSync(`/proc/self/fd/${control}/.`), projectSync(live))) return false;
   return isWritableSync(directory);
+}
+
+/** The live entry whose project decides. A directory that cannot be renamed is removed in place, and needs none. */
+function projectHolder({ path, direction, directory }: PlannedRename, found?: ExtendedStat): string | undefined {
+  if (direction === "in") return `/proc/self/fd/${directory}/.`;
+  return found?.isFile ? `/proc/self/fd/${directory}/${baseNameOf(path)}` : undefined;
+}
+
+/** An encrypted directory (fscrypt) takes no file that is not encrypted. */
+function assertSameEncryption(direction: Direction, own: ExtendedStat, parent: ExtendedStat): void {
+  if (direction === "in" && parent.isEncrypted && !own.isEncrypted) throw refused("EXDEV", "an encrypted directory");
 }
 
 function assertSameMount(
@@ -53,6 +80,6 @@ function assertSameMount(
 
 function assertMovable(found: ExtendedStat, parent: ExtendedStat): void {
   if (found.isFrozen || parent.isFrozen) throw refused("EPERM", "immutable, or append-only");
-  const isOwner = isOwnerOfAll || [found.uid, parent.uid].includes(process.geteuid?.() ?? 0);
+  const isOwner = hasCapability("FOWNER") || [found.uid, parent.uid].includes(process.geteuid?.() ?? 0);
   if (parent.isSticky && !isOwner) throw refused("EPERM", "another user's file, in a directory with the sticky bit");
 }

@@ -6,7 +6,7 @@ import { hash } from "node:crypto";
 import fs from "node:fs";
 import { createRequire } from "node:module";
 import { parentPort, type TransferListItem } from "node:worker_threads";
-import { baseNameOf, type FilePath, parentOf } from "../model/path.js";
+import { type FilePath, parentOf } from "../model/path.js";
 import type { ExaminedEntry, FileCalls } from "./calls.js";
 import { isChangeableSync } from "./dry-run.js";
 import { hasXattrsSync, isBareSync, openBeneathSync, openFileSync, readXattrsSync, writeBackSync } from "./native.js";
@@ -22,7 +22,7 @@ import {
   rightsSync,
   statOfSync,
 } from "./sync-calls.js";
-import { USER, XATTR_BYTES_MAX } from "./volume.js";
+import { type Direction, USER, XATTR_BYTES_MAX } from "./volume.js";
 
 export type CallName = keyof FileCalls;
 
@@ -30,9 +30,7 @@ export type CallName = keyof FileCalls;
 Error.stackTraceLimit = 0;
 
 /** A call as it is sent. A read has the number of bytes in the place of the buffer. */
-export type Sent =
-  | readonly [name: CallName | "loadJobs" | "job", ...values: unknown[]]
-  | readonly [name: "inOrder", calls: readonly Sent[]];
+export type Sent = readonly [name: CallName | "loadJobs" | "job", ...values: unknown[]];
 
 /** What the kernel answered: a value, or the code and the message of an error. */
 export type KernelResult = readonly [value: unknown] | readonly [code: string, message: string];
@@ -113,11 +111,11 @@ const KERNEL: Implementations = {
   },
   rightsBeneath: rightsSync,
   isBare: isBareSync,
-  isChangeable(root: number, path: FilePath, control: number) {
+  isChangeable(root: number, path: FilePath, control: number, direction: Direction) {
     const directory = openBeneathSync(root, parentOf(path) || ".");
     if (directory === undefined) return false;
     try {
-      return isChangeableSync(path, directory, baseNameOf(path), control);
+      return isChangeableSync({ path, direction, directory, control });
     } finally {
       releaseSync(directory);
     }
@@ -154,24 +152,12 @@ function loadJobs(file: string): void {
 }
 
 function make([name, ...values]: Sent): KernelResult {
-  if (name === "inOrder") return [inOrder(values[0] as readonly Sent[])];
   try {
     return [name === "loadJobs" ? loadJobs(values[0] as string) : KERNEL[name as CallName](...(values as never[]))];
   } catch (error) {
     const { code = "EIO", message } = error as NodeJS.ErrnoException;
     return [code, message];
   }
-}
-
-/** Ends with the first call that fails. */
-function inOrder(calls: readonly Sent[]): KernelResult[] {
-  const answers: KernelResult[] = [];
-  for (const call of calls) {
-    const answer = make(call);
-    answers.push(answer);
-    if (answer.length > 1) break;
-  }
-  return answers;
 }
 
 // A job awaits only values that are there already, so each message is answered before the next one is received.

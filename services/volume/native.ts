@@ -7,6 +7,7 @@ import fs, { constants } from "node:fs";
 import { constants as osConstants } from "node:os";
 import { promisify } from "node:util";
 import koffi from "koffi";
+import { hasCapability } from "./capabilities.js";
 import { pulse } from "./pulse.js";
 import { codeOf } from "./volume.js";
 
@@ -140,8 +141,15 @@ export function callInPool(call: ReturnType<typeof libc.func>, ...values: unknow
 const AT_FDCWD = -100;
 /** Checks the rights with which changes are made: a service that is not root may have been given capabilities. */
 const AT_EACCESS = 0x200;
+const FACCESSAT2 = 439;
+const accessCall = libc.func("long syscall(long number, int at, const char *path, int mode, int flags)");
+/** Before Linux 5.8, and in some sandboxes, glibc imitates AT_EACCESS, and then counts the capabilities of root alone. */
+const missesCapability =
+  process.geteuid?.() !== 0 &&
+  hasCapability("DAC_OVERRIDE") &&
+  Number(accessCall(FACCESSAT2, AT_FDCWD, "/proc/self", constants.F_OK, AT_EACCESS)) !== 0;
 /** Tried on what every process may see, because some sandboxes lack the call. There no change is refused beforehand. */
-const hasAccess = faccessat(AT_FDCWD, "/proc/self", constants.F_OK, AT_EACCESS) === 0;
+const hasAccess = !missesCapability && faccessat(AT_FDCWD, "/proc/self", constants.F_OK, AT_EACCESS) === 0;
 
 /** Throws what keeps this process from making names in `directory`: EACCES, EROFS, or EPERM if it is immutable. */
 export async function assertWritable(directory: string): Promise<void> {
@@ -160,6 +168,7 @@ export const STATX_BYTES = 256;
 const S_ISVTX = 0o1000;
 /** STATX_ATTR_IMMUTABLE and STATX_ATTR_APPEND. */
 const FROZEN = 0x10 | 0x20;
+const STATX_ATTR_ENCRYPTED = 0x800;
 
 /** AT_STATX_FORCE_SYNC. */
 const ASK_SERVER = 0x2000;
@@ -205,6 +214,8 @@ export interface ExtendedStat {
   readonly mount: bigint;
   /** Immutable, or append-only. */
   readonly isFrozen: boolean;
+  readonly isEncrypted: boolean;
+  readonly isFile: boolean;
   readonly isSticky: boolean;
   readonly uid: number;
 }
@@ -237,6 +248,8 @@ const toStatus = (found: Buffer): ExtendedStat => ({
   device: `${found.readUInt32LE(136)}:${found.readUInt32LE(140)}`,
   mount: found.readBigUInt64LE(144),
   isFrozen: (found.readUInt32LE(8) & FROZEN) !== 0,
+  isEncrypted: (found.readUInt32LE(8) & STATX_ATTR_ENCRYPTED) !== 0,
+  isFile: (found.readUInt16LE(28) & constants.S_IFMT) === constants.S_IFREG,
   isSticky: (found.readUInt16LE(28) & S_ISVTX) !== 0,
   uid: found.readUInt32LE(20),
 });
@@ -270,6 +283,9 @@ export async function readXattrs(path: string, prefix: string, bytesMax: number)
   }
   return found;
 }
+
+/** The value of one small extended attribute; a symlink is not followed. Throws ENODATA when there is none. */
+export const readXattr = (path: string, name: string): Promise<Buffer> => xattr(lgetxattr, [path, name], XATTR_BYTES);
 
 /** As `readXattrs`, for an open file and on this thread. Undefined when it failed, for any reason. */
 export function readXattrsSync(fd: number, prefix: string, bytesMax: number): [string, Uint8Array][] | undefined {

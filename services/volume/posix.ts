@@ -21,16 +21,15 @@ import { CONTROL, openRoot } from "./root.js";
 import { NFS, withoutSillyRenames } from "./silly-renames.js";
 import { secondsOf } from "./stat.js";
 import { steady } from "./steady.js";
-import { inOrder, thread, threadVolumes } from "./thread.js";
+import { thread, threadVolumes } from "./thread.js";
 import {
-  type Ended,
+  type Direction,
   type Examined,
   type Glance,
   type Handle,
   type LiveName,
   type Name,
   NotPlainError,
-  oneByOne,
   type Stat,
   type Surveyed,
   unless,
@@ -164,13 +163,14 @@ export class PosixVolume implements Volume {
     return this.directories.locateWithParents(path);
   }
 
-  async dryRun(path: FilePath): Promise<void> {
-    if (await this.calls.isChangeable(this.root, path, this.controlDirectory)) return;
+  async dryRun(path: FilePath, direction: Direction): Promise<void> {
+    if (await this.calls.isChangeable(this.root, path, this.controlDirectory, direction)) return;
     const live = await unless(["ENOENT"], this.locate(path));
     // Missing parents would be made in the nearest directory that exists, so that is the one to check.
-    if (!live) return this.dryRun(parentOf(path) as FilePath);
+    if (!live) return this.dryRun(parentOf(path) as FilePath, direction);
     await using held = live;
-    await dryRun(path, held.directory, baseNameOf(path), this.controlDirectory);
+    const boundaries = this.calls === cephCalls ? "CephFS quotas" : this.kind === "local" ? "projects" : undefined;
+    await dryRun({ path, direction, directory: held.directory, control: this.controlDirectory }, boundaries);
   }
 
   removeEmpty(directories: readonly FilePath[]): Promise<void> {
@@ -299,10 +299,6 @@ export class PosixVolume implements Volume {
     await using copy = await this.openRead(target);
     await copy.sync();
     await this.syncDirectory({ at: nodePath.dirname(target.at) });
-  }
-
-  inOrder<const Each extends readonly (() => Promise<unknown>)[]>(calls: Each): Promise<Ended<Each>> {
-    return this.calls === thread ? (inOrder(calls) as Promise<Ended<Each>>) : oneByOne(calls);
   }
 
   async xattrs(name: Name): Promise<Xattrs> {

@@ -22,7 +22,7 @@ export function withoutSillyRenames<Real extends Volume>(real: Real): Real {
     refresh: (path) => gates.use(path, () => real.refresh(path)),
     peek: (path) => gates.use(path, () => real.peek(path)),
     examine: (path, sizeBytes) => gates.use(path, () => real.examine(path, sizeBytes)),
-    dryRun: (path) => gates.use(path, () => real.dryRun(path)),
+    dryRun: (path, direction) => gates.use(path, () => real.dryRun(path, direction)),
     stat: (name) => use(name, () => real.stat(name)),
     xattrs: (name) => use(name, () => real.xattrs(name)),
     acl: (name) => use(name, () => real.acl(name)),

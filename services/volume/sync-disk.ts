@@ -14,7 +14,7 @@ import {
   unlessCode,
   writeContentSync,
 } from "./sync-calls.js";
-import { DurabilityError, type Inspected, type Name, type Stat } from "./volume.js";
+import { type Direction, DurabilityError, type Inspected, type Name, type Stat } from "./volume.js";
 
 /** Runs a call whose failure may mean that written bytes are lost. */
 function durably(call: (fd: number) => void, fd: number): void {
@@ -66,7 +66,8 @@ interface Parent {
   readonly path: string;
   readonly directory: number;
   rights?: DirectoryRights | undefined;
-  isChangeable?: boolean;
+  /** The direction for which `dryRun` has last found nothing. */
+  changeable?: Direction;
   /** The name that `peek` found missing last. */
   missing?: FilePath | undefined;
 }
@@ -129,12 +130,13 @@ export class SyncDisk implements Disk<SyncFile, SyncLive>, Disposable {
     return stat;
   }
 
-  dryRun(path: FilePath): void {
+  dryRun(path: FilePath, direction: Direction): void {
     const parent = this.enter(parentOf(path));
     // Only the directory can stand in the way of a missing name.
-    if (parent.isChangeable && parent.missing === path) return;
-    parent.isChangeable = isChangeableSync(path, parent.directory, baseNameOf(path), this.controlDirectory);
-    if (!parent.isChangeable) throw new Error("the path cannot be changed");
+    if (parent.changeable === direction && parent.missing === path) return;
+    if (!isChangeableSync({ path, direction, directory: parent.directory, control: this.controlDirectory }))
+      throw new Error("the path cannot be changed");
+    parent.changeable = direction;
   }
 
   rights(directory: FilePath | "") {

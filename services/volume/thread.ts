@@ -1,4 +1,3 @@
-import assert from "node:assert/strict";
 import { fileURLToPath } from "node:url";
 import { Worker } from "node:worker_threads";
 import type { FileCalls, Filling } from "./calls.js";
@@ -9,7 +8,7 @@ import { pulse } from "./pulse.js";
 import { Slots } from "./slots.js";
 import { type PackedFound, unpackFound, unpackInspected, unpackStat } from "./stat.js";
 import { namesIn, unpackSurvey } from "./survey.js";
-import { type Inspected, NotMadeError, type Volume } from "./volume.js";
+import type { Inspected, Volume } from "./volume.js";
 
 /** Larger pieces go through the pool: other calls should not wait for them, and the thread needs a copy of them. */
 const PIECE_BYTES_MAX = 64 * 1024;
@@ -35,7 +34,6 @@ const SEVERAL: ReadonlySet<Sent[0]> = new Set([
   "listAll",
   "glance",
   "inspect",
-  "inOrder",
   "isChangeable",
   "isBare",
   "loadJobs",
@@ -64,31 +62,6 @@ function deliver(caller: Waiting | undefined, answer: KernelResult): void {
   else if (caller) caller.resolve(UNPACKED[caller.name]?.(answer[0] as never) ?? answer[0]);
 }
 
-/** Calls that travel as one, with the callers that wait for them. */
-class Order implements Waiting {
-  readonly name = "inOrder";
-  readonly calls: Sent[] = [];
-  private readonly callers: Waiting[] = [];
-
-  push(sent: Sent, caller: Waiting): void {
-    this.calls.push(sent);
-    this.callers.push(caller);
-  }
-
-  readonly resolve = (answers: unknown): void => {
-    const made = answers as readonly KernelResult[];
-    for (const [at, caller] of this.callers.entries()) {
-      const answer = made[at];
-      if (answer) deliver(caller, answer);
-      else caller.reject(new NotMadeError());
-    }
-  };
-
-  readonly reject = (error: Error): void => {
-    for (const caller of this.callers) caller.reject(error);
-  };
-}
-
 /** Calls that wait to be sent together. */
 class Message {
   readonly calls: Sent[] = [];
@@ -110,8 +83,6 @@ class CallThread {
   private readonly waiting: Message[] = [];
   /** The buffers of the next call. */
   private readonly bytes: ArrayBuffer[] = [];
-  /** Where calls go while `inOrder` gathers them. */
-  private order: Order | undefined;
   /** The callers of each message under way, the oldest first. */
   private readonly sent: Waiting[][] = [];
 
@@ -122,7 +93,7 @@ class CallThread {
   /** As `call`, for a job that takes as long as `weight` calls. */
   weighed<T>(weight: number, sent: Sent): Promise<T> {
     return new Promise<T>((resolve, reject) =>
-      (this.order ?? this).push(sent, { name: sent[0], resolve: resolve as Waiting["resolve"], reject }, weight),
+      this.push(sent, { name: sent[0], resolve: resolve as Waiting["resolve"], reject }, weight),
     );
   }
 
@@ -135,21 +106,6 @@ class CallThread {
     if (this.bytes.length > 0) message.bytes.push(...this.bytes.splice(0));
     message.weight += weight;
     if (message.weight >= CALLS_MAX) this.send();
-  }
-
-  /** `Volume.inOrder`: the calls travel as one, which ends with the first that fails. */
-  inOrder<T>(calls: readonly (() => Promise<T>)[]): Promise<PromiseSettledResult<T>[]> {
-    const order = new Order();
-    this.order = order;
-    let begun: Promise<T>[];
-    try {
-      begun = calls.map((call) => call());
-    } finally {
-      this.order = undefined;
-    }
-    assert.equal(order.calls.length, calls.length, "each function makes exactly one call, at once");
-    this.push(["inOrder", order.calls], order);
-    return Promise.allSettled(begun);
   }
 
   write(fd: number, bytes: Uint8Array, position: number): Promise<number> {
@@ -240,8 +196,6 @@ export const loadJobs = (module: URL): Promise<void> => calls.call("loadJobs", f
 /** Each of the job's paths counts as a call of its message. */
 export const sendJob = <T>(name: string, { root, control }: ThreadVolume, job: object, paths: number): Promise<T> =>
   calls.weighed(paths, ["job", name, root, control, job]);
-
-export const inOrder = calls.inOrder.bind(calls);
 
 const on =
   (name: CallName) =>

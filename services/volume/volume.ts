@@ -16,6 +16,9 @@ export interface LiveName extends Name, AsyncDisposable {
   readonly path: FilePath;
 }
 
+/** Which way a change renames a file: from `.safefile` to its live path, or from there into `.safefile` to delete it. */
+export type Direction = "in" | "out";
+
 export type EntryType = "file" | "directory" | "symlink" | "other";
 
 /** The user and the group that own a file. */
@@ -157,9 +160,9 @@ export interface Volume {
   locateWithParents(path: FilePath): Promise<{ live: LiveName; made: FilePath[] }>;
   /**
    * Throws the error that would keep a name at `path` from being made, replaced or removed until a person changes
-   * something: a missing right, an immutable file or directory, a mount. Changes nothing, and makes no name.
+   * something: a missing right, an immutable file or directory, a mount, a quota, encryption. Changes nothing, and makes no name.
    */
-  dryRun(path: FilePath): Promise<void>;
+  dryRun(path: FilePath, direction: Direction): Promise<void>;
   /** Removes directories that `locateWithParents` made, as far as they are empty. */
   removeEmpty(directories: readonly FilePath[]): Promise<void>;
   /** The entries of a live directory ("" is the root), unsorted, without `.safefile` and `lost+found`. */
@@ -200,12 +203,6 @@ export interface Volume {
   syncDirectory(name: Name): Promise<void>;
   /** Copies a whole file into one that must not exist, sharing blocks where the file system can; durable on return. */
   copyDurably(source: Name, target: Name): Promise<void>;
-  /**
-   * Makes calls one after the other until one fails. Those behind it are not made, and reject with NotMadeError. On a
-   * local volume all of them are one trip, so each function has to make exactly one call of this volume or of a handle,
-   * at once; `find` may only be the last.
-   */
-  inOrder<const Each extends readonly (() => Promise<unknown>)[]>(calls: Each): Promise<Ended<Each>>;
   /** The extended attributes of a plain file whose names start with "user."; none where the file system has none. */
   xattrs(name: Name): Promise<Xattrs>;
   /** The access ACL of a file; NO_ACL where its permission bits say all of it. */
@@ -222,32 +219,6 @@ export interface Volume {
   /** Makes everything durable that was written so far, contents and names. Throws DurabilityError. */
   syncAll(): Promise<void>;
   close(): Promise<void>;
-}
-
-/** What became of each of several calls. */
-export type Ended<Each extends readonly (() => Promise<unknown>)[]> = {
-  readonly [At in keyof Each]: PromiseSettledResult<Awaited<ReturnType<Each[At]>>>;
-};
-
-/** The call was not made, because one before it in the same `inOrder` failed. */
-export class NotMadeError extends Error {
-  constructor() {
-    super("a call before this one failed");
-    this.name = "NotMadeError";
-  }
-}
-
-/** `Volume.inOrder` with a trip for each call. */
-export async function oneByOne<const Each extends readonly (() => Promise<unknown>)[]>(
-  calls: Each,
-): Promise<Ended<Each>> {
-  const ended: PromiseSettledResult<unknown>[] = [];
-  for (const call of calls) {
-    const isMade = ended.at(-1)?.status !== "rejected";
-    const [next] = await Promise.allSettled([isMade ? call() : Promise.reject(new NotMadeError())]);
-    ended.push(next);
-  }
-  return ended as Ended<Each>;
 }
 
 /** The code of a failed file-system call, such as "ENOENT"; undefined for other errors. */

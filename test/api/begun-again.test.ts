@@ -18,13 +18,13 @@ async function begun(times: number, underLock?: LeaseId, source?: Source): Promi
     run: async (operation: Operation) => {
       assert.equal(operation.requestId, "one");
       if (ids.push(operation.id) <= times) throw new LockLostError({ path: "f" });
-      return {};
+      return { receipt: {} };
     },
   } as unknown as Pipeline;
   const incarnation = { nextOperation: () => `01ARZ3NDEKTSV4RRFFQ69G5FA1.${ids.length + 1}` } as Incarnation;
   const none = {} as never;
   const gate = { refusal: () => undefined };
-  const mutations = new Mutations("v", none, submitTo(pipeline, incarnation), none, none, gate, none, none);
+  const mutations = new Mutations("v", none, submitTo(pipeline, incarnation, none), none, none, gate, none, none);
   const intent = toWrite("f", "x");
   const change = { intents: [{ ...intent, source: source ?? intent.source }] };
   const options = { requestId: "one", validateOnly: false, lockWaitMs: 0, priority: 0, labels: {}, underLock };

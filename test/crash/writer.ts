@@ -14,7 +14,7 @@ import { buildEngine } from "../../services/replica/engine.js";
 import { openFormat } from "../../services/storage/protocol/format.js";
 import { PosixVolume } from "../../services/volume/posix.js";
 import { thisHost } from "../../services/volume/process.js";
-import { oneByOne, type Volume } from "../../services/volume/volume.js";
+import type { Volume } from "../../services/volume/volume.js";
 import { freeHold } from "../locks/leases/wish.js";
 import { contentOf, nameIn } from "./content.js";
 
@@ -56,7 +56,6 @@ function stalling(real: Volume): Volume {
     get(target, key) {
       const value: unknown = Reflect.get(target, key, target);
       if (typeof value !== "function") return value;
-      if (key === "inOrder") return oneByOne;
       if (key === "control") return value.bind(target);
       return async (...given: unknown[]) => {
         await stall();

@@ -109,7 +109,7 @@ class Point {
       // The victim may be killed by another of its calls, before the client had a connection.
       const isUnsent = this.fault.do === "kill" && error.status === "UNAVAILABLE" && error.outcome === "NOT_COMMITTED";
       assert(isLost || isUnsent || error.reason, `no reason of the catalogue: ${error.message}`);
-      assert.notEqual(error.outcome, "COMMITTED", "an error for a change that is committed");
+      assert.equal(error.outcome === "COMMITTED", error.reason === "NOT_PUBLISHED", "an error for a committed change");
       assert.notEqual(error.reason, "INTERNAL", "what a file system says is no fault of ours");
       return error.outcome;
     }

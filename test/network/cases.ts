@@ -4,9 +4,10 @@ import assert from "node:assert/strict";
 import { open, readdir, readFile } from "node:fs/promises";
 import type { Intent } from "../../services/model/operation-request.js";
 import type { FilePath } from "../../services/model/path.js";
+import { setXattr } from "../../services/volume/native.js";
 import { isStale } from "../../services/volume/steady.js";
 import { Cleanup } from "../support/cleanup.js";
-import { type Core, refusal, type Tamper, toWrite, World } from "../support/core.js";
+import { type Core, refusal, type Tamper, toRemove, toWrite, World } from "../support/core.js";
 import { startRedis } from "../support/redis.js";
 import { newDirectory, type SharedVolume } from "./shared-volume.js";
 
@@ -73,6 +74,22 @@ async function fencedWhileOpen(
 }
 
 export const CASES: Readonly<Record<string, (pair: Pair) => Promise<void>>> = {
+  "I2: a move into a directory with a quota is refused or done, never half of it": async ({ one, roots }) => {
+    await one.write("free/a", "only");
+    await one.write("team/deep/other", "other");
+    {
+      await using team = await open(`${roots[0]}/team`);
+      // Only CephFS has this attribute.
+      await setXattr(team.fd, "ceph.quota.max_files", Buffer.from("1000")).catch(() => undefined);
+    }
+    const moved = one.changeAll([toRemove("free/a"), toWrite("team/deep/a", "only")]);
+    const at = await moved.then(
+      () => "team/deep/a",
+      (error) => (error.reason === "PATH_INVALID" ? "free/a" : Promise.reject(error)),
+    );
+    assert.equal(await readFile(`${roots[0]}/${at}`, "utf8"), "only");
+  },
+
   async "reads and listings find what the other host has acknowledged"({ one, other }) {
     assert.deepEqual(await listed(other), []);
     assert.equal(await other.files.peek(FILE), undefined);

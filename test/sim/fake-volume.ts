@@ -10,7 +10,6 @@ import {
   type LiveName,
   type Name,
   NotPlainError,
-  oneByOne,
   type Stat,
   succeeded,
   unless,
@@ -307,8 +306,6 @@ export class FakeVolume implements Volume {
     const parent: FakeName = { at: `${target.at}/..`, from: start, parts: [...parts.slice(0, -1)] };
     await this.syncDirectory(parent.parts.length > 0 ? parent : this.control("."));
   }
-
-  readonly inOrder = oneByOne;
 
   xattrs(name: Name): Promise<Xattrs> {
     return this.step("xattrs", name.at, () => this.disk.find(this.place(name))?.rights.xattrs ?? {}).catch(

@@ -16,7 +16,7 @@ import { openFormat } from "../../services/storage/protocol/format.js";
 import { isAlone } from "../../services/storage/protocol/incarnation.js";
 import { PosixVolume } from "../../services/volume/posix.js";
 import { thisHost } from "../../services/volume/process.js";
-import { oneByOne, type Volume } from "../../services/volume/volume.js";
+import type { Volume } from "../../services/volume/volume.js";
 import type { Observer } from "../../services/write/pipeline/pipeline.js";
 import { Cleanup } from "./cleanup.js";
 import { type Redis, startRedis } from "./redis.js";
@@ -31,8 +31,6 @@ export function tampered(real: Volume, tamper: Tamper, bootId = real.bootId): Vo
   return new Proxy(real, {
     get(target, key) {
       if (key === "bootId") return bootId;
-      // A replaced call may wait or make other calls, which the real `inOrder` cannot do. So calls run one by one.
-      if (key === "inOrder") return oneByOne;
       const own: unknown = Reflect.get(tamper, key);
       if (typeof own === "function") return (...args: unknown[]) => own(real, ...args);
       const value: unknown = Reflect.get(target, key, target);

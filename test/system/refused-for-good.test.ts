@@ -7,6 +7,7 @@ import { SafefileClient } from "@safefile/client";
 import { type FileSystem, whyNoDisk } from "../faults/disk.js";
 import { SmallDisk } from "../faults/small-disk.js";
 import { Cleanup } from "../support/cleanup.js";
+import { safefile } from "../support/cli.js";
 import { startRedis } from "../support/redis.js";
 import { startReplica } from "../support/replica.js";
 import { tempVolume } from "../support/volume.js";
@@ -136,6 +137,30 @@ test("I6: changes in a nested subvolume are refused, because no file can be move
   tree(live);
   const client = await serve(cleanup, live);
   await checkRefused(client, live, ["PATH_INVALID"]);
+});
+
+test("I6: no file is renamed across the border of a quota project, in either direction", async (t) => {
+  const cleanup = Cleanup.of(t);
+  const disk = small(t, cleanup, "xfs");
+  if (!disk) return;
+  const { live } = disk;
+  tree(live);
+  const client = await serve(cleanup, live);
+  const project = (at: string, ...commands: string[]) =>
+    run("xfs_io", ...commands.flatMap((command) => ["-c", command]), path.join(live, at));
+  project("closed", "chproj -R 42", "chattr -D +P");
+  const into = Object.keys(CHANGES).filter((name) => !/^delete|out$/.test(name));
+  await checkRefused(client, live, ["PATH_INVALID"], into);
+  await assert.rejects(client.write("closed/f", bytes("tried"), { validateOnly: true }), { reason: "PATH_INVALID" });
+  const { stdout } = await safefile(["doctor", live], { address: "127.0.0.1:1" });
+  assert.match(stdout, /WARN {2}rename-boundaries +closed \(quota project 42\)$/m);
+  await client.remove("closed/d", { recursive: true });
+  // The whole volume is one project, and a file from before has none.
+  project(".", "chproj -R 42", "chattr -D +P");
+  project("closed/f", "chproj 0");
+  await checkRefused(client, live, ["PATH_INVALID"], ["delete", "move out"]);
+  await client.write("closed/f", bytes("changed"));
+  await client.move("closed/f", "open/moved");
 });
 
 test("I6: changes of a mount within the volume are refused, whether on a file or a directory", async (t) => {

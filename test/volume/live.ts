@@ -61,7 +61,7 @@ export const LIVE: Rules = {
     const paths = ["a", "a/empty", "a/plain"].map(path);
     const look = () => Promise.all(paths.map((each) => volume.peek(each)));
     const before = await look();
-    for (const each of [...paths, path("a/new"), path("none/deep/file"), path("top")]) await volume.dryRun(each);
+    for (const each of [...paths, path("a/new"), path("none/deep/file"), path("top")]) await volume.dryRun(each, "in");
     assert.deepEqual(await look(), before);
   },
 

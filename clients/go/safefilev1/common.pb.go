@@ -35,7 +35,7 @@ type Outcome int32
 const (
 	// Not used by the server.
 	Outcome_OUTCOME_UNSPECIFIED Outcome = 0
-	// The change is durable and visible.
+	// The change is durable. It is visible, too, except with the error NOT_PUBLISHED.
 	Outcome_OUTCOME_COMMITTED Outcome = 1
 	// Nothing was changed: the file has the same bytes, mode and extended attributes as before.
 	Outcome_OUTCOME_NOT_COMMITTED Outcome = 2
@@ -99,7 +99,8 @@ const (
 	Stage_STAGE_LOCK Stage = 2
 	// Checks preconditions, and makes sure that the content to be replaced is in the store.
 	Stage_STAGE_BACKUP Stage = 3
-	// Writes the new content beside the live file.
+	// Takes ownership of the paths, and writes the new content beside the live file. Error metadata, spans and metrics
+	// show the first part of this stage by itself, as "prepare", before STAGE_BACKUP.
 	Stage_STAGE_EXECUTE Stage = 4
 	// Reads the new content back and compares it.
 	Stage_STAGE_VERIFY Stage = 5

@@ -133,6 +133,10 @@ const (
 	ErrorReason_ERROR_REASON_VOLUME_FULL ErrorReason = 82
 	// The volume is read-only. FAILED_PRECONDITION. Reads still work. An administrator has to check the mount.
 	ErrorReason_ERROR_REASON_VOLUME_READ_ONLY ErrorReason = 83
+	// The change is committed and in the history, but the file system refuses to show it at the path in the metadata. The
+	// outcome is COMMITTED. FAILED_PRECONDITION. The service publishes the change once an administrator has removed the
+	// obstacle. Until then a repeated call with the same request_id gets this error again.
+	ErrorReason_ERROR_REASON_NOT_PUBLISHED ErrorReason = 84
 	// The server has too much to do at once (RESOURCE_EXHAUSTED with RetryInfo): send fewer calls at a time. Or this one
 	// request is too large (INVALID_ARGUMENT): send it in parts.
 	ErrorReason_ERROR_REASON_LIMIT_EXCEEDED ErrorReason = 100
@@ -178,6 +182,7 @@ var (
 		81:  "ERROR_REASON_VOLUME_UNAVAILABLE",
 		82:  "ERROR_REASON_VOLUME_FULL",
 		83:  "ERROR_REASON_VOLUME_READ_ONLY",
+		84:  "ERROR_REASON_NOT_PUBLISHED",
 		100: "ERROR_REASON_LIMIT_EXCEEDED",
 		101: "ERROR_REASON_REPLICA_DRAINING",
 		102: "ERROR_REASON_OUTCOME_UNKNOWN",
@@ -212,6 +217,7 @@ var (
 		"ERROR_REASON_VOLUME_UNAVAILABLE":  81,
 		"ERROR_REASON_VOLUME_FULL":         82,
 		"ERROR_REASON_VOLUME_READ_ONLY":    83,
+		"ERROR_REASON_NOT_PUBLISHED":       84,
 		"ERROR_REASON_LIMIT_EXCEEDED":      100,
 		"ERROR_REASON_REPLICA_DRAINING":    101,
 		"ERROR_REASON_OUTCOME_UNKNOWN":     102,
@@ -251,7 +257,7 @@ var File_safefile_v1_errors_proto protoreflect.FileDescriptor
 
 const file_safefile_v1_errors_proto_rawDesc = "" +
 	"\n" +
-	"\x18safefile/v1/errors.proto\x12\vsafefile.v1*\xbf\b\n" +
+	"\x18safefile/v1/errors.proto\x12\vsafefile.v1*\xdf\b\n" +
 	"\vErrorReason\x12\x1c\n" +
 	"\x18ERROR_REASON_UNSPECIFIED\x10\x00\x12\x1d\n" +
 	"\x19ERROR_REASON_PATH_INVALID\x10\x01\x12\x1f\n" +
@@ -280,7 +286,8 @@ const file_safefile_v1_errors_proto_rawDesc = "" +
 	"\x1eERROR_REASON_INDEX_UNAVAILABLE\x10P\x12#\n" +
 	"\x1fERROR_REASON_VOLUME_UNAVAILABLE\x10Q\x12\x1c\n" +
 	"\x18ERROR_REASON_VOLUME_FULL\x10R\x12!\n" +
-	"\x1dERROR_REASON_VOLUME_READ_ONLY\x10S\x12\x1f\n" +
+	"\x1dERROR_REASON_VOLUME_READ_ONLY\x10S\x12\x1e\n" +
+	"\x1aERROR_REASON_NOT_PUBLISHED\x10T\x12\x1f\n" +
 	"\x1bERROR_REASON_LIMIT_EXCEEDED\x10d\x12!\n" +
 	"\x1dERROR_REASON_REPLICA_DRAINING\x10e\x12 \n" +
 	"\x1cERROR_REASON_OUTCOME_UNKNOWN\x10f\x12 \n" +

@@ -3,6 +3,7 @@ import { type FilePath, type PathHash, pathHash } from "../../model/path.js";
 import type { PathChange } from "../../model/record.js";
 import { type Baton, batonName, isFinished, parseBaton } from "../../storage/protocol/batons.js";
 import { isDamage } from "../../storage/protocol/heads.js";
+import { committedName } from "../../storage/protocol/names.js";
 import { codeOf, NotPlainError } from "../../volume/volume.js";
 import type { Finding } from "./finding.js";
 import { bytesOf, GONE, isUnreadable, matches, type VerifyContext } from "./scope.js";
@@ -19,7 +20,7 @@ export async function* checkBatons(
   const { volume } = scope;
   for (const inner of await shardsIn(scope, directory))
     for (const baton of ((await volume.list(volume.control(inner))) ?? []).flatMap((name) => parseBaton(name) ?? [])) {
-      if (baton.last === NO_OPERATION || (isRepair(baton.owner) && !isFinished(baton))) continue;
+      if (baton.last === NO_OPERATION) continue;
       const path = known.get(baton.hash) ?? (await pathOf(scope, baton));
       if (path) yield* checkLive(scope, path);
       else if (await volume.isThere(volume.control(batonName(baton)))) {
@@ -50,8 +51,14 @@ export async function* checkLive(scope: VerifyContext, path: FilePath): AsyncGen
     await scope.volume.refresh(path);
     const difference = await differenceOf(scope, head.change);
     // A file that the service has changed meanwhile was verified by that change.
-    if (difference && (await scope.revisions.head(path))?.record.operation === head.record.operation)
-      yield { ...difference, path, revision: head.change.revision };
+    if (!difference || (await scope.revisions.head(path))?.record.operation !== head.record.operation) return;
+    const { revision } = head.change;
+    const baton = await scope.batons.look(pathHash(path));
+    if (!baton || isFinished(baton)) yield { ...difference, path, revision };
+    else if (isRepair(baton.owner)) yield { ...NOT_REPAIRED, path, revision };
+    // `checkPublished` reports a committed change that waits to be published.
+    else if (!(await scope.volume.stat(scope.volume.control(committedName(head.record.operation)))))
+      yield { ...difference, path, revision };
   } catch (error) {
     if (!isDamage(error)) throw error;
     const message = "The record of the newest revision is damaged or missing, so the live file was not compared.";
@@ -60,6 +67,11 @@ export async function* checkLive(scope: VerifyContext, path: FilePath): AsyncGen
 }
 
 const differs = (message: string): Finding => ({ problem: "LIVE_DIFFERS", message });
+const NOT_REPAIRED: Finding = {
+  problem: "MISSING",
+  message:
+    "The recovery after a power cut could not bring this revision back to its path. Correct the permission, flag, quota or mount there, then roll the file back to this revision.",
+};
 const DAMAGED: Finding = {
   problem: "CORRUPT",
   message:

@@ -6,7 +6,9 @@ import type { Revisions } from "../../read/query/revisions.js";
 import type { Journals } from "../../storage/journal/journals.js";
 import type { JournalWriter } from "../../storage/journal/writer.js";
 import { readHandle } from "../../storage/objects/store.js";
+import type { Batons } from "../../storage/protocol/batons.js";
 import type { Incarnation } from "../../storage/protocol/incarnation.js";
+import type { Resolver } from "../../storage/protocol/resolver.js";
 import { codeOf, type Name, type Volume } from "../../volume/volume.js";
 import type { History } from "../history.js";
 import type { Manifest } from "../manifest.js";
@@ -19,6 +21,8 @@ export interface VerifyParts {
   readonly incarnation: Incarnation;
   readonly writer: JournalWriter;
   readonly journals: Journals;
+  readonly batons: Batons;
+  readonly resolver: Resolver;
   readonly revisions: Revisions;
   readonly history: History;
 }

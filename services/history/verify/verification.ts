@@ -10,6 +10,7 @@ import { checkJournal } from "./journal-check.js";
 import { journalsOf } from "./journal-scan.js";
 import { checkBatons, checkLive, shardsIn } from "./live-check.js";
 import { checkPack } from "./pack-check.js";
+import { checkPublished } from "./published-check.js";
 import type { VerifyContext, VerifyParts } from "./scope.js";
 
 /** A place remembers this many findings. A step that would exceed them is made again after a resume. */
@@ -75,6 +76,7 @@ export class Verification {
       for (const id of await journalsOf(scope.volume)) yield* this.step(journalDirectory(id), checkJournal(scope, id));
       for (const pack of (await scope.manifest()).packs)
         yield* this.step(`${PACKS_DIRECTORY}/${pack.name}`, checkPack(scope, pack));
+      yield* this.step("committed", checkPublished(scope));
       if (scope.tree === "") return yield* this.checkAllLive();
       for (const path of this.paths.values())
         for await (const finding of checkLive(scope, path)) yield this.counted(finding);

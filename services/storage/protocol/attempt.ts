@@ -351,10 +351,10 @@ export class Attempt implements AsyncDisposable {
     if (isPublished && this.owned.size === 0) return this.published;
     const { resolver, batons } = this.shared;
     const isLeft = this.asDirectory && !isPublished;
-    const failures = isLeft ? await resolver.publishAll(this.operation, true) : new Map<FilePath, unknown>();
-    const paths = this.paths.filter((path) => this.owned.has(path) && !failures.has(path));
+    const left = isLeft ? await resolver.publishAll(this.operation, true) : undefined;
+    const paths = this.paths.filter((path) => this.owned.has(path) && !left?.paths.includes(path));
     await Promise.all([this.look(), ...paths.map((path) => batons.move(this.batonOf(path), this.passedOn(path)))]);
-    for (const failure of failures.values()) throw failure;
+    if (left) throw left;
     return this.published;
   }
 

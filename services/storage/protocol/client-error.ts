@@ -1,5 +1,6 @@
 import {
   errnoError,
+  errnoProblem,
   InternalError,
   JournalDamagedError,
   LimitExceededError,
@@ -10,6 +11,7 @@ import {
 import { codeOf, DurabilityError, NotPlainError, XattrRefusedError } from "../../volume/volume.js";
 import { EarlierOutcome } from "./earlier-outcome.js";
 import { isDamage } from "./heads.js";
+import { UnpublishedError } from "./unpublished.js";
 
 /** Maps a failure of the volume or of the journal to the error for clients; undefined for any other failure. */
 export function volumeError(failure: unknown): SafeOperationError | undefined {
@@ -27,8 +29,17 @@ const isOfSocket = ({ syscall, code, message }: NodeJS.ErrnoException): boolean 
 /** Maps an internal error to the client error for an operation that changed nothing. */
 export function toClientError(failure: unknown): unknown {
   if (failure instanceof SafeOperationError || failure instanceof EarlierOutcome) return failure;
+  if (failure instanceof UnpublishedError) return toClientError(failure.cause);
   if (failure instanceof NotPlainError) return new PathNotPlainError({ path: failure.path, what: failure.what });
   if (failure instanceof XattrRefusedError)
     return new LimitExceededError({ field: "set_xattrs", limit: "what the file system keeps with one file" });
   return volumeError(failure) ?? new InternalError(failure, "NOT_COMMITTED");
+}
+
+/** One sentence on what keeps a path from being changed. */
+export function obstacleOf(failure: unknown): { obstacle: string; errno?: string } {
+  if (failure instanceof NotPlainError) return { obstacle: `An entry of the type ${failure.what} is in the way.` };
+  const errno = codeOf(failure) ?? "";
+  const problem = errnoProblem(errno);
+  return problem ? { obstacle: problem, errno } : { obstacle: "The volume does not answer as it should." };
 }

@@ -33,8 +33,18 @@ export async function openFormat(volume: Volume): Promise<Format> {
   // Complete before it gets its name, so that no replica reads half of it. The first of several creators wins.
   const draft = volume.control(`format.${format.volumeId}`);
   await volume.createWith(draft, `${JSON.stringify(format)}\n`, true);
-  await succeeded(volume.link(draft, name), ["EEXIST"]);
+  // link(2) answers EPERM on a file system without hard links.
+  const hasLinks = await succeeded(succeeded(volume.link(draft, name), ["EEXIST"]), [
+    "ENOTSUP",
+    "EOPNOTSUPP",
+    "ENOSYS",
+    "EPERM",
+  ]);
   await volume.unlink(draft);
+  if (!hasLinks)
+    throw new FormatError(
+      "The file system has no hard links, which Safefile needs. Azure Files by SMB, FAT and mounts of object stores lack them; `safefile doctor` tests a directory.",
+    );
   await volume.syncDirectory(volume.control("."));
   return check((await volume.readSmall(name)) ?? "");
 }

@@ -16,6 +16,7 @@ import {
   writeLeaf,
 } from "./names.js";
 import { fenceStaged, isStaged } from "./staging.js";
+import { UnpublishedError } from "./unpublished.js";
 
 /** Files of one operation published at once. */
 const PARALLEL = 16;
@@ -91,23 +92,21 @@ export class Resolver {
 
   /**
    * Publishes what a committed operation still has in `committed/`. Each name there exists once, so any replica may do
-   * this repeatedly and late. Throws the obstacle that keeps a path from being published; with `only`, the one at that
-   * path alone, because no path waits for the obstacle of another.
+   * this repeatedly and late. Throws UnpublishedError when a path cannot be published; with `only`, when that path cannot.
    */
   async finish(operation: OperationId, only?: FilePath): Promise<void> {
-    const failures = await this.publishAll(operation);
-    const failure = only === undefined ? [...failures.values()][0] : failures.get(only);
-    if (failure) throw failure;
+    const left = await this.publishAll(operation);
+    if (left && (only === undefined || left.paths.includes(only))) throw left;
   }
 
   /**
-   * As `finish`, but returns the paths that could not be published, with the error of each. `isFresh` says that the
+   * As `finish`, but returns the error. `isFresh` says that the
    * operation committed just now: most likely all of its names are still there, so the looks for them are left out.
    */
-  async publishAll(operation: OperationId, isFresh = false): Promise<ReadonlyMap<FilePath, unknown>> {
+  async publishAll(operation: OperationId, isFresh = false): Promise<UnpublishedError | undefined> {
     const failures = new Map<FilePath, unknown>();
     const directory = committedName(operation);
-    if (!isFresh && !(await this.volume.stat(this.volume.control(directory)))) return failures;
+    if (!isFresh && !(await this.volume.stat(this.volume.control(directory)))) return undefined;
     const record = await this.journals.find(operation);
     if (!record) throw new Error(`operation ${operation} passed its commit point, but no journal holds its record`);
     const steps = record.changes.map((change, index) => ({ ...change, index }));
@@ -124,10 +123,12 @@ export class Resolver {
       ({ index, path }) => this.publish(directory, writeLeaf(index), path, isFresh ? "file" : undefined),
     );
     // Deletions come after writes, so that a moved file is always at one of its two paths, also after a power cut (I2).
+    // For the same reason they wait for a write that has failed. No other path waits for the obstacle of another.
+    const [obstacle] = failures.values();
     await goThrough(
       files.filter(({ content }) => !content),
       PARALLEL,
-      ({ index, path }) => this.finishDelete(operation, index, path),
+      ({ index, path }) => (obstacle ? Promise.reject(obstacle) : this.finishDelete(operation, index, path)),
     );
     // Directories are removed last, the deepest first, when what was in them is gone.
     await goThrough(steps.filter(removesDirectory).reverse(), 1, async ({ index, path }) => {
@@ -136,9 +137,10 @@ export class Resolver {
     });
     // Another replica may have finished it meanwhile, and a missing name is no obstacle: look for each name this time.
     if (isFresh && failures.size > 0) return this.publishAll(operation);
-    if (failures.size === 0)
-      await succeeded(this.volume.removeDirectory(this.volume.control(directory)), ["ENOENT", "ENOTEMPTY", "EEXIST"]);
-    return failures;
+    const [first, ...others] = failures.keys();
+    if (first) return new UnpublishedError(record, [first, ...others], failures.get(first));
+    await succeeded(this.volume.removeDirectory(this.volume.control(directory)), ["ENOENT", "ENOTEMPTY", "EEXIST"]);
+    return undefined;
   }
 
   /** `type` is what most likely is still at the name; undefined to look first. */

@@ -47,13 +47,19 @@ export class Repairs {
     this.live = new Live(volume, heads);
   }
 
-  /** Leaves the baton to an unfinished repair, which the next operation on the path has to repeat before it begins. */
-  async putOff(path: FilePath, { epoch }: PathHistory): Promise<void> {
+  /**
+   * Leaves the baton to an unfinished repair, which the next operation on the path has to repeat before it begins. The
+   * baton names the head meanwhile, so that reads find that revision.
+   */
+  async putOff(path: FilePath, { epoch, head: last }: PathHistory): Promise<void> {
     for (let attempt = 0; attempt < REPAIR_ATTEMPTS_MAX; attempt++) {
       const seen = await this.batons.see(pathHash(path));
-      if (!seen || (isRepair(seen.owner) && !isFinished(seen)) || (await this.isFromAfterCut(seen))) return;
-      const owner = this.incarnation.nextRepair();
-      if (await this.batons.takeSeen(seen, { owner, last: seen.last, aboveEpoch: epoch })) return;
+      if (!seen || (await this.isFromAfterCut(seen))) return;
+      const isDone =
+        isRepair(seen.owner) && !isFinished(seen)
+          ? seen.last === last || (await this.batons.move(seen, { ...seen, last }))
+          : await this.batons.takeSeen(seen, { owner: this.incarnation.nextRepair(), last, aboveEpoch: epoch });
+      if (isDone) return;
     }
   }
 

@@ -163,6 +163,8 @@ export class Replay {
       const wave = past.waveOf(path, head) ?? waveOf(await this.leftAt(path, head));
       waves[wave].push(path);
     }
+    /** Operations with a file that cannot be brought back. */
+    const unwritten = new Set<OperationId>();
     const repairOrPutOff = async (path: FilePath): Promise<void> => {
       try {
         if (await this.repair(path)) course.republished += 1;
@@ -175,14 +177,23 @@ export class Replay {
       open.delete(path);
     };
     const repair = (path: FilePath) => repairOrPutOff(path).catch((error: unknown) => this.meet(error));
+    const known = (path: FilePath) => history.paths.get(path) as PathHistory;
+    // A moved file stays at its old path while the new one refuses it (I2).
+    const remove = async (path: FilePath): Promise<void> => {
+      if (!unwritten.has(known(path).head)) return await repair(path);
+      await this.repairs.putOff(path, known(path));
+      open.delete(path);
+    };
     const sizeOf = (path: FilePath): number =>
       past.leftAt(path, (history.paths.get(path) as PathHistory).head)?.content?.sizeBytes ?? 0;
     for (const { gone, made, files, removed } of inOrder(waves)) {
       await eachOf(made.sort(), 1, repair);
       // The smallest first, so that a file for which there is no room keeps no smaller one from its repair.
       const bySize = files.sort((left, right) => sizeOf(left) - sizeOf(right));
+      const before = refused.length;
       await eachOf(bySize, parallel, repair);
-      await eachOf(gone, parallel, repair);
+      for (const path of refused.slice(before)) unwritten.add(known(path).head);
+      await eachOf(gone, parallel, (path) => remove(path).catch((error: unknown) => this.meet(error)));
       // The deepest first.
       await eachOf(removed.sort().reverse(), 1, repair);
     }

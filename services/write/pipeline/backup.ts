@@ -25,7 +25,7 @@ import type { LockedOperation } from "./locked-operation.js";
 import type { Plan } from "./plan.js";
 import { checkCondition, checkPreconditions, type FoundFile } from "./preconditions.js";
 import type { Prepared } from "./prepare.js";
-import { checkType } from "./validate.js";
+import { checkType, directionOf } from "./validate.js";
 
 export interface BackupLimits {
   readonly inlineBytesMax: number;
@@ -212,7 +212,7 @@ export class Backup {
     // A single file commits when it gets its live name. All other operations commit first and change live names later,
     // which must not fail then, so it is tried here.
     const commitsFirst = !intent.source || locked.plan.operation.intents.length > 1;
-    if (commitsFirst && !prepared.paths[part]?.look?.isChangeable) await this.volume.dryRun(path);
+    if (commitsFirst && !prepared.paths[part]?.look?.isChangeable) await this.volume.dryRun(path, directionOf(intent));
     let external: ExternalChange | undefined;
     let content: Content | undefined = head?.change.content;
     if (!stats.isHead) {

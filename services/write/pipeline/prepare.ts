@@ -1,5 +1,8 @@
 import type { ClientLocks } from "../../locks/client-locks/client-locks.js";
+import { isSameRequest } from "../../model/owned-id.js";
+import { EarlierOutcome } from "../../storage/protocol/earlier-outcome.js";
 import { type Look, takesDraft } from "../../storage/protocol/lane/jobs.js";
+import { UnpublishedError } from "../../storage/protocol/unpublished.js";
 import { Drafted } from "./drafted.js";
 import type { Drafts } from "./drafts.js";
 import type { LockedOperation } from "./locked-operation.js";
@@ -37,7 +40,11 @@ export class Prepare {
     if (locked.isRepeated) return { paths: [], areLooksProven: false };
     const { underLock, intents, checks } = operation;
     const drafts = await this.drafts.of(operation, locked.timeMs);
-    const { files, looks, isStillStaged } = await locked.attempt.enter(locked, drafts);
+    const { files, looks, isStillStaged } = await locked.attempt.enter(locked, drafts).catch((error: unknown) => {
+      // The operation that cannot be finished may be the first run of this request (I5).
+      const isOwn = error instanceof UnpublishedError && isSameRequest(error.record, operation);
+      throw isOwn ? new EarlierOutcome(error.record) : error;
+    });
     for (const { live } of looks) locked.held.use(live);
     // The lease lasted until the batons were taken. From here on a rival must take them, and so resolve this
     // operation, before it can publish (I3).

@@ -1,12 +1,15 @@
 import { OutcomeUnknownError, SafeOperationError } from "../../errors/index.js";
+import type { OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import type { Receipt } from "../../model/receipt.js";
 import type { Store } from "../../storage/objects/store.js";
 import { toClientError } from "../../storage/protocol/client-error.js";
 import { EarlierOutcome } from "../../storage/protocol/earlier-outcome.js";
+import { UnpublishedError } from "../../storage/protocol/unpublished.js";
 import type { Volume } from "../../volume/volume.js";
 import type { LockedOperation } from "./locked-operation.js";
 import type { Plan } from "./plan.js";
+import { notPublished } from "./published.js";
 
 const FINISH_RETRY_MS = 100;
 const FINISH_RETRY_MS_MAX = 5_000;
@@ -20,6 +23,8 @@ export class Recover {
     private readonly volume: Volume,
     private readonly store: Store,
     private readonly onError: (error: unknown) => void,
+    /** Called when an operation is finished whose receipt said that it was not published. */
+    private readonly onPublished: (operation: OperationId) => void,
   ) {}
 
   /** Returns a receipt if the operation committed after all. Otherwise throws the error for the client. */
@@ -40,8 +45,14 @@ export class Recover {
       outcome = "NOT_COMMITTED";
     }
     if (outcome === "COMMITTED" && attempt.record) {
-      await this.finish(locked);
-      return { operation: operation.id, requestId: operation.requestId, record: attempt.record, replayed: false };
+      const left = await this.finish(locked);
+      const receipt = {
+        operation: operation.id,
+        requestId: operation.requestId,
+        record: attempt.record,
+        replayed: false,
+      };
+      return left instanceof UnpublishedError ? { ...receipt, unpublished: notPublished(left) } : receipt;
     }
     if (outcome === "UNKNOWN") throw new OutcomeUnknownError(names, failure);
     locked.announcement?.stopped();
@@ -53,16 +64,19 @@ export class Recover {
 
   /**
    * Publishes a committed operation, and repeats that until it succeeds. Only the first try delays the answer. Any
-   * operation that meets one of its batons may finish it, too.
+   * operation that meets one of its batons may finish it, too. Returns the error of the first try.
    */
-  private async finish(locked: LockedOperation, waitMs = FINISH_RETRY_MS): Promise<void> {
+  private async finish(locked: LockedOperation, waitMs = FINISH_RETRY_MS): Promise<unknown> {
     try {
       await locked.attempt.finish();
       locked.announcement?.finished();
+      this.onPublished(locked.attempt.operation);
+      return undefined;
     } catch (error) {
       this.onError(error);
       const again = () => this.finish(locked, Math.min(2 * waitMs, FINISH_RETRY_MS_MAX));
       setTimeout(() => again().catch(this.onError), waitMs).unref();
+      return error;
     }
   }
 

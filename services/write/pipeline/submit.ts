@@ -2,8 +2,10 @@ import { randomUUID } from "node:crypto";
 import type { LeaseId, OperationId } from "../../model/operation.js";
 import type { Check, Intent, Lease, Operation } from "../../model/operation-request.js";
 import type { Incarnation } from "../../storage/protocol/incarnation.js";
+import type { Resolver } from "../../storage/protocol/resolver.js";
 import { HiddenFileError } from "./hidden-file.js";
 import type { Finished, Pipeline } from "./pipeline.js";
+import { notPublished } from "./published.js";
 import { requestSha256 } from "./request-digest.js";
 
 /** A change as a handler or a restore requests it. */
@@ -37,13 +39,14 @@ const ATTEMPTS_MAX = 3;
 
 /** The only way into the pipeline: all handlers and restores submit their changes here. */
 export const submitTo =
-  (pipeline: Pipeline, incarnation: Incarnation): Submit =>
+  (pipeline: Pipeline, incarnation: Incarnation, resolver: Resolver): Submit =>
   async (wanted, onBegin) => {
     for (let attempt = 1; ; attempt++) {
       const operation = toOperation(wanted, incarnation.nextOperation());
       onBegin?.(operation);
       try {
-        return await pipeline.run(operation);
+        const finished = await pipeline.run(operation);
+        return finished.receipt.replayed ? await withPublication(finished, resolver) : finished;
       } catch (error) {
         // The bytes of an upload were moved into the operation that has ended.
         const isOver = attempt === ATTEMPTS_MAX || wanted.intents.some(({ source }) => source?.from === "upload");
@@ -51,6 +54,13 @@ export const submitTo =
       }
     }
   };
+
+/** Looks whether the first run of a repeated request is published by now. */
+async function withPublication({ receipt, timings }: Finished, resolver: Resolver): Promise<Finished> {
+  // Its outcome is certain, so a volume that does not answer here must not turn it into an error (I5).
+  const left = await resolver.publishAll(receipt.operation).catch(() => undefined);
+  return { receipt: left ? { ...receipt, unpublished: notPublished(left) } : receipt, timings };
+}
 
 /** Adds ids, sorts the paths, and computes the digest that tells a repeated request from a reused request id (I5). */
 function toOperation({ asked, ...wanted }: Submission, id: OperationId): Operation {

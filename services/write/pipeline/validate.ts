@@ -3,7 +3,7 @@ import { eachOf } from "../../model/each.js";
 import type { Intent, Operation } from "../../model/operation-request.js";
 import { ancestorsOf, pathHash } from "../../model/path.js";
 import type { Batons } from "../../storage/protocol/batons.js";
-import { codeOf, NotPlainError, type Stat, type Volume } from "../../volume/volume.js";
+import { codeOf, type Direction, NotPlainError, type Stat, type Volume } from "../../volume/volume.js";
 import type { Contents } from "./contents.js";
 import type { Plan } from "./plan.js";
 import { needsFile } from "./preconditions.js";
@@ -44,7 +44,7 @@ export class Validate {
       const stats = await this.volume.peek(path);
       if (!stats && needed) throw new PathNotFoundError({ path });
       if (stats) checkType(intent, stats);
-      if (isLastStage) await this.volume.dryRun(path);
+      if (isLastStage) await this.volume.dryRun(path, directionOf(intent));
     } catch (error) {
       const obstacle = error instanceof NotPlainError ? new PathNotPlainError({ path, what: error.what }) : error;
       if (obstacle instanceof PathNotPlainError) {
@@ -56,6 +56,9 @@ export class Validate {
     }
   }
 }
+
+export const directionOf = ({ kind, source }: Intent): Direction =>
+  source || kind === "MAKE_DIRECTORY" ? "in" : "out";
 
 /** Throws PATH_INVALID unless the change fits what is there: only REMOVE_DIRECTORY is for a directory. */
 export function checkType({ path, kind }: Pick<Intent, "path" | "kind">, { type }: Stat): void {

@@ -1,5 +1,3 @@
-import { oneByOne } from "../../../services/volume/volume.js";
-
 /**
  * Runs several actors one file-system call at a time, in an order that a seed determines. An actor may stop forever
  * before any of its calls, like a killed or paused process.
@@ -46,7 +44,6 @@ export class Scheduler {
     return new Proxy(target, {
       get: (object, key) => {
         const value: unknown = Reflect.get(object, key, object);
-        if (key === "inOrder") return oneByOne;
         if (typeof value !== "function" || key === "control") return value;
         return async (...call: unknown[]) => {
           if (key !== Symbol.asyncDispose) await this.turn(actor);

@@ -8,7 +8,7 @@ import { operationId } from "../../../services/model/operation.js";
 import { openFormat } from "../../../services/storage/protocol/format.js";
 import { uploadName } from "../../../services/storage/protocol/names.js";
 import { PosixVolume } from "../../../services/volume/posix.js";
-import { codeOf, oneByOne, type Volume } from "../../../services/volume/volume.js";
+import { codeOf, type Volume } from "../../../services/volume/volume.js";
 import { KeptFiles } from "../../../services/write/uploads/kept-files.js";
 import { keptKey } from "../../../services/write/uploads/kept-name.js";
 import { KeptUpload } from "../../../services/write/uploads/kept-upload.js";
@@ -28,7 +28,6 @@ function seenBy(real: Volume, before: (call: string) => Promise<void>): Volume {
   return new Proxy(real, {
     get(target, key) {
       const value: unknown = Reflect.get(target, key, target);
-      if (key === "inOrder") return oneByOne;
       if (typeof value !== "function" || key === "control") return value;
       return async (...args: unknown[]) => {
         await before(String(key));

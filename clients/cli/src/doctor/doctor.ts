@@ -2,6 +2,7 @@ import { stat } from "node:fs/promises";
 import path from "node:path";
 import { CliError, EXIT } from "../failure.js";
 import type { Output } from "../output.js";
+import { renameBoundaries } from "./boundaries.js";
 import { type Check, type Examined, examine, type Verdict } from "./check.js";
 import { clockSkew, timestamps } from "./clock.js";
 import { syncDirectory, syncFile } from "./durability.js";
@@ -34,6 +35,7 @@ export const CHECKS: readonly Check[] = [
   reflink,
   clockSkew,
   mountCheck(),
+  renameBoundaries,
   space,
   kernelCheck(),
   procFd,

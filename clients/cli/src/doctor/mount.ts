@@ -52,7 +52,7 @@ const ADVICE: readonly Advice[] = [
       },
       { option: "actimeo=1", set: /^(noac|acdirmax=[01])$/, why: "other hosts' changes show within a second" },
     ],
-    more: "If other programs on this host keep files open, give the replica a mount of its own with nosharecache: an NFS client does not replace an open file atomically. This host cannot see whether the server exports it async, which loses synced data: check that it says sync.",
+    more: "If other programs on this host keep files open, give the replica a mount of its own with nosharecache: an NFS client does not replace an open file atomically. This host cannot see whether the server exports it async, which loses synced data: check that it says sync. A change does not keep a file's NFSv4 ACL: guard such files by the ACL of their directory.",
   },
   {
     type: /^ceph$/,

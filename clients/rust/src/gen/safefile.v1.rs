@@ -295,7 +295,7 @@ pub struct Incident {
 pub enum Outcome {
     /// Not used by the server.
     Unspecified = 0,
-    /// The change is durable and visible.
+    /// The change is durable. It is visible, too, except with the error NOT_PUBLISHED.
     Committed = 1,
     /// Nothing was changed: the file has the same bytes, mode and extended attributes as before.
     NotCommitted = 2,
@@ -339,7 +339,8 @@ pub enum Stage {
     Lock = 2,
     /// Checks preconditions, and makes sure that the content to be replaced is in the store.
     Backup = 3,
-    /// Writes the new content beside the live file.
+    /// Takes ownership of the paths, and writes the new content beside the live file. Error metadata, spans and metrics
+    /// show the first part of this stage by itself, as "prepare", before STAGE_BACKUP.
     Execute = 4,
     /// Reads the new content back and compares it.
     Verify = 5,
@@ -654,6 +655,10 @@ pub enum ErrorReason {
     VolumeFull = 82,
     /// The volume is read-only. FAILED_PRECONDITION. Reads still work. An administrator has to check the mount.
     VolumeReadOnly = 83,
+    /// The change is committed and in the history, but the file system refuses to show it at the path in the metadata. The
+    /// outcome is COMMITTED. FAILED_PRECONDITION. The service publishes the change once an administrator has removed the
+    /// obstacle. Until then a repeated call with the same request_id gets this error again.
+    NotPublished = 84,
     /// The server has too much to do at once (RESOURCE_EXHAUSTED with RetryInfo): send fewer calls at a time. Or this one
     /// request is too large (INVALID_ARGUMENT): send it in parts.
     LimitExceeded = 100,
@@ -702,6 +707,7 @@ impl ErrorReason {
             Self::VolumeUnavailable => "ERROR_REASON_VOLUME_UNAVAILABLE",
             Self::VolumeFull => "ERROR_REASON_VOLUME_FULL",
             Self::VolumeReadOnly => "ERROR_REASON_VOLUME_READ_ONLY",
+            Self::NotPublished => "ERROR_REASON_NOT_PUBLISHED",
             Self::LimitExceeded => "ERROR_REASON_LIMIT_EXCEEDED",
             Self::ReplicaDraining => "ERROR_REASON_REPLICA_DRAINING",
             Self::OutcomeUnknown => "ERROR_REASON_OUTCOME_UNKNOWN",
@@ -739,6 +745,7 @@ impl ErrorReason {
             "ERROR_REASON_VOLUME_UNAVAILABLE" => Some(Self::VolumeUnavailable),
             "ERROR_REASON_VOLUME_FULL" => Some(Self::VolumeFull),
             "ERROR_REASON_VOLUME_READ_ONLY" => Some(Self::VolumeReadOnly),
+            "ERROR_REASON_NOT_PUBLISHED" => Some(Self::NotPublished),
             "ERROR_REASON_LIMIT_EXCEEDED" => Some(Self::LimitExceeded),
             "ERROR_REASON_REPLICA_DRAINING" => Some(Self::ReplicaDraining),
             "ERROR_REASON_OUTCOME_UNKNOWN" => Some(Self::OutcomeUnknown),

@@ -49,7 +49,7 @@ async function lookAndFill(
       const look: Look<DiskLive> = { live, stat, isChangeable: false, inheritsNothing: false, filled: undefined };
       looks.push(look);
       if (!holdsNames) {
-        await disk.dryRun(path);
+        await disk.dryRun(path, file ? "in" : "out");
         look.isChangeable = true;
       }
       if (!draft || !file) continue;

@@ -719,7 +719,7 @@ export enum Outcome {
   UNSPECIFIED = 0,
 
   /**
-   * The change is durable and visible.
+   * The change is durable. It is visible, too, except with the error NOT_PUBLISHED.
    *
    * @generated from enum value: OUTCOME_COMMITTED = 1;
    */
@@ -782,7 +782,8 @@ export enum Stage {
   BACKUP = 3,
 
   /**
-   * Writes the new content beside the live file.
+   * Takes ownership of the paths, and writes the new content beside the live file. Error metadata, spans and metrics
+   * show the first part of this stage by itself, as "prepare", before STAGE_BACKUP.
    *
    * @generated from enum value: STAGE_EXECUTE = 4;
    */

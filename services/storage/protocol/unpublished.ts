@@ -1,0 +1,20 @@
+import type { FilePath } from "../../model/path.js";
+import type { OperationRecord } from "../../model/record.js";
+import { codeOf } from "../../volume/volume.js";
+
+/** An operation has committed, and the file system refuses to change a live path for it. `cause` is the obstacle. */
+export class UnpublishedError extends Error {
+  /** The errno of the obstacle, as errors of the file system have it. */
+  readonly code: string | undefined;
+
+  constructor(
+    readonly record: OperationRecord,
+    /** The paths that still show what they held before, the one with the obstacle first. */
+    readonly paths: readonly [FilePath, ...FilePath[]],
+    cause: unknown,
+  ) {
+    super(`${record.operation} is committed, but not published at ${JSON.stringify(paths[0])}: ${cause}`, { cause });
+    this.name = "UnpublishedError";
+    this.code = codeOf(cause);
+  }
+}

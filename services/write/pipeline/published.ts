@@ -1,0 +1,17 @@
+import { NotPublishedError } from "../../errors/index.js";
+import { obstacleOf } from "../../storage/protocol/client-error.js";
+import type { UnpublishedError } from "../../storage/protocol/unpublished.js";
+import type { Finished } from "./pipeline.js";
+
+/** The client error for a change that is committed, while live paths do not show it. */
+export const notPublished = (error: UnpublishedError): NotPublishedError =>
+  new NotPublishedError({ paths: error.paths, operationId: error.record.operation, ...obstacleOf(error.cause) }, error);
+
+/**
+ * Success means that the files show the change. The pipeline returns a receipt for every commit, so that the audit trail
+ * and the metrics count it; the code that answers a caller passes it through here.
+ */
+export function assertPublished(finished: Finished): Finished {
+  if (finished.receipt.unpublished) throw finished.receipt.unpublished;
+  return finished;
+}
