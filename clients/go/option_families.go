@@ -117,7 +117,7 @@ type TransactionOption interface {
 
 // RestoreOption is taken by [Client.StartRestore]: [InVolume], [RequestID], [Priority], [Label], [Labels], [Tree],
 // [KeepExisting], [OverwritePolicy], [KeepTimes], [AllowWriters], [Include], [Exclude], [DeleteExtra], [ToPath],
-// [DryRun].
+// [DryRun], [JobUnderLock].
 type RestoreOption interface {
 	apply(*settings)
 	isRestore()

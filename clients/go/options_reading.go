@@ -145,6 +145,11 @@ func KeepTimes() ScopeOption {
 	return ScopeOption{option: func(s *settings) { s.restore.keepTimes = true }}
 }
 
+// JobUnderLock lets a restore, an undo or a plan act under a client lock. The job fails if the lock ends first.
+func JobUnderLock(lockID string) ScopeOption {
+	return ScopeOption{option: func(s *settings) { s.lockID = lockID }}
+}
+
 // AllowWriters lets other callers change the tree meanwhile. Files that they change are left alone and reported.
 func AllowWriters() ScopeOption {
 	return ScopeOption{option: func(s *settings) { s.restore.allowWriters = true }}

@@ -68,7 +68,7 @@ func (c *Client) StartRestore(
 		OverwritePolicy: cmp.Or(s.restore.overwrite, safefilev1.OverwritePolicy_OVERWRITE_POLICY_ALWAYS),
 		Include:         s.restore.include, Exclude: s.restore.exclude, DeleteExtra: s.restore.deleteExtra,
 		TargetPath: s.restore.targetPath, DryRun: s.restore.dryRun,
-		KeepTimes: s.restore.keepTimes, AllowWriters: s.restore.allowWriters,
+		KeepTimes: s.restore.keepTimes, AllowWriters: s.restore.allowWriters, LockId: s.lockID,
 		RequestId: s.mutation().GetRequestId(), Priority: s.priority, Labels: s.labels,
 	}
 	if point.apply != nil {
@@ -100,8 +100,8 @@ func (c *Client) Undo(
 	}}, options...)
 }
 
-// StartPlan starts a job that does exactly what the dry run with this id has listed. Of the options, only [InVolume]
-// and [RequestID] may be given.
+// StartPlan starts a job that does exactly what the dry run with this id has listed. Of the options, only [InVolume],
+// [RequestID] and [JobUnderLock] may be given.
 func (c *Client) StartPlan(
 	ctx context.Context, planID string, options ...RestoreOption,
 ) (*safefilev1.StartRestoreResponse, error) {

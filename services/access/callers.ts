@@ -38,6 +38,12 @@ export class Callers {
     private readonly identities: () => Identities | undefined,
   ) {}
 
+  /** What remains of the caller of an earlier call, for a job that outlasts it. Undefined when it has been revoked. */
+  remainsOf(caller: Caller): Caller | undefined {
+    const identities = this.identities();
+    return identities ? identities.remainsOf(caller) : caller;
+  }
+
   /** `beforeVerifying` may throw, to spare the time that the signature of an unknown token takes. */
   callerOf(
     { authorization, forwarded, connection }: Credentials,

@@ -16,14 +16,18 @@ const KEPT_MS = 300_000;
 export class Identities {
   /** By the SHA-256 of the token. */
   private readonly tokens = new Map<string, { readonly entry: TokenEntry; readonly caller: Caller }>();
+  private readonly tokensByIdentity: ReadonlyMap<string, readonly TokenEntry[]>;
+  private readonly issuerNames: ReadonlySet<string>;
   private readonly groups = new Map<string, string[]>();
   private readonly verified = new LRUCache<string, VerifiedToken>({ max: KEPT_MAX, ttl: KEPT_MS });
 
   private constructor(
-    { tokens, groups }: IdentityFile,
+    { tokens, groups, issuers: listed }: IdentityFile,
     /** By the value of `iss` in their tokens. */
     private readonly issuers: ReadonlyMap<string, Issuer>,
   ) {
+    this.tokensByIdentity = Map.groupBy(tokens, ({ name }) => `token:${name}`);
+    this.issuerNames = new Set(listed.map(({ name }) => name));
     for (const { name, identities } of groups)
       for (const identity of identities) this.groups.set(identity, [...(this.groups.get(identity) ?? []), name]);
     for (const entry of tokens) {
@@ -56,6 +60,22 @@ export class Identities {
     if (known && known.untilMs > Date.now()) return known.caller;
     beforeVerifying?.();
     return this.verify(token, sha256);
+  }
+
+  /**
+   * The caller with those of its groups that the file still gives it. Undefined when the file no longer has a valid token
+   * of its name, or its issuer. The groups of an issuer or a certificate have a slash, and cannot be asked again.
+   */
+  remainsOf(caller: Caller): Caller | undefined {
+    const { identity, groups } = caller;
+    const tokens = (this.tokensByIdentity.get(identity) ?? []).filter(
+      ({ expires }) => (expires ?? Infinity) > Date.now(),
+    );
+    const issuer = /^jwt:([^/]*)/.exec(identity)?.[1];
+    if (identity.startsWith("token:") ? tokens.length === 0 : issuer && !this.issuerNames.has(issuer)) return undefined;
+    const given = [...tokens.flatMap((each) => each.groups), ...(this.groups.get(identity) ?? [])];
+    const kept = groups.filter((group) => group.includes("/") || given.includes(group));
+    return kept.length === groups.length ? caller : { identity, groups: kept };
   }
 
   /** Adds the groups in which the file lists the caller. */

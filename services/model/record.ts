@@ -23,7 +23,7 @@ export type ExternalChange =
   | {
       readonly deleted: false;
       readonly content: Content;
-      /** When the file got this content, as far as its times tell; 0 when unknown. */
+      /** When the file got this content, as far as its change time tells; 0 when unknown. */
       readonly timeMs: number;
       /** The file's modification time; undefined in records of versions that did not store it. */
       readonly mtimeNs: bigint | undefined;

@@ -242,7 +242,7 @@ function serve(
   const { trail } = audit;
   const submit = access.callers ? withinShare(engine.submit, config.operationsMax) : engine.submit;
   const imports = new Imports(engine, config);
-  const around = { trail, policies: access.policies, aborting: state.aborting, archives: imports, log };
+  const around = { ...access, trail, aborting: state.aborting, archives: imports, log };
   const restores = buildRestores(engine, config, around);
   const mutations = new Mutations(
     volumeName,

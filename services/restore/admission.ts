@@ -5,8 +5,8 @@ import type { FilePath } from "../model/path.js";
 import type { OperationRecord } from "../model/record.js";
 import type { Point } from "../read/query/timeline.js";
 import type { RestoreDependencies } from "./dependencies.js";
+import { ignoreUnknown } from "./past.js";
 import type { RestoreRequest } from "./request.js";
-import { ignoreUnknown } from "./selection.js";
 
 export async function recordOf(
   { journals }: RestoreDependencies,
@@ -40,6 +40,15 @@ export async function checkPath(dependencies: RestoreDependencies, request: Rest
   if (!tree && (live?.type === "directory" || wasDirectory || (!live && (await hasBelow(dependencies, path)))))
     throw new ArgumentInvalidError({ field: "tree", problem: `is needed, because ${path} is a directory` });
   if (!live && !then.revision && !then.next) throw new PathNotFoundError({ path });
+}
+
+/** Whether anything is at or below `path`, or has revisions there. */
+export async function isKnown(dependencies: RestoreDependencies, path: FilePath): Promise<boolean> {
+  if (await dependencies.files.peekAnyway(path)) return true;
+  const isManaged = await dependencies.revisions
+    .head(path)
+    .then(Boolean, (error: unknown) => ignoreUnknown(error) ?? true);
+  return isManaged || (await hasBelow(dependencies, path));
 }
 
 /** Whether any path below `path` has revisions. True without an index, for which the restore itself then fails. */

@@ -2,9 +2,8 @@ import { NO_ACL } from "../model/acl.js";
 import { sameAcl, sameBytes, sameXattrs } from "../model/content.js";
 import { allOf } from "../model/each.js";
 import type { FileInfo } from "../model/file-info.js";
-import { type FilePath, parentOf } from "../model/path.js";
+import type { FilePath } from "../model/path.js";
 import { digestOf } from "../storage/objects/store.js";
-import { outsideSinceMs } from "../storage/protocol/heads.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import type { FoundDirectories } from "./found-directories.js";
 import type { Intents } from "./intents.js";
@@ -12,10 +11,6 @@ import type { Job } from "./job.js";
 import type { Selected, SourceRevision } from "./selected.js";
 import { failed, left, type Step, stateOf } from "./step.js";
 
-const UNKNOWN =
-  "It was made from outside the service and has changed since that point, so whether it existed then is not known. It was left as it is.";
-const unknownBefore = (oldest: number): string =>
-  `It was made from outside the service, and its content at that point is not known. It was left as it is; revision ${oldest} is the oldest one kept.`;
 const SINCE_START =
   "It was changed after the restore had started, and was left as it is. Restore it again to replace that change.";
 
@@ -30,17 +25,19 @@ export class Comparison {
 
   async stepsOf(batch: readonly Selected[]): Promise<Step[]> {
     // After a failure each path has a look of its own, so that it fails only that one.
-    const lives = await this.livesAt(batch.map(({ target }) => target)).catch(() => undefined);
+    const unseen = batch.flatMap(({ target, found, left }) => (found || left ? [] : target));
+    const lives = await this.directories.entriesAt(unseen).catch(() => undefined);
     return await allOf(batch.map((selected) => this.stepOf(selected, lives)));
   }
 
   private async stepOf(selected: Selected, lives: Map<FilePath, FileInfo | undefined> | undefined): Promise<Step> {
-    const { target: path, source, problem, note } = selected;
+    const { target: path, source, problem, note, found } = selected;
     const { type = "file", revision: sourceRevision = 0, sizeBytes = 0 } = source ?? {};
     const idle: Step = { path, type, action: "UNCHANGED", revision: 0, sourceRevision, sizeBytes, note };
     if (problem) return failed(idle, problem);
     try {
-      const live = (lives ?? (await this.livesAt([path]))).get(path);
+      if (selected.left) return this.leaving(idle, selected.left, found?.live);
+      const live = found ? found.live : (lives ?? (await this.directories.entriesAt([path]))).get(path);
       const step = await this.decide(selected, live, { ...idle, revision: live?.revision ?? 0, seen: stateOf(live) });
       if (step.change && (await this.isChangedSinceStart(path, live))) return left(step, SINCE_START);
       // Before anything is removed or made for a file that is then rejected. An archive is read only once, later.
@@ -52,34 +49,27 @@ export class Comparison {
     }
   }
 
-  /** One look at a lost directory answers for all files in it. */
-  private async livesAt(paths: readonly FilePath[]): Promise<Map<FilePath, FileInfo | undefined>> {
-    const byParent = [...Map.groupBy(paths, parentOf)];
-    const found = await allOf(byParent.map(([parent]) => this.directories.isThere(parent)));
-    const possible = byParent.flatMap(([, inside], at) => (found[at] ? inside : []));
-    const lives = await this.dependencies.files.peekAll(possible);
-    return new Map(possible.map((path, at) => [path, lives[at]]));
+  /** With the policy "never", a file that exists stays whatever it held. */
+  private leaving(idle: Step, why: string, live: FileInfo | undefined): Step {
+    const step = { ...idle, sizeBytes: live?.sizeBytes ?? 0 };
+    return live && this.job.request.overwrite === "never" ? { ...step, action: "KEPT" } : left(step, why);
   }
 
-  private async decide(selected: Selected, live: FileInfo | undefined, idle: Step): Promise<Step> {
-    const { target, source, isLeft, oldest, note } = selected;
-    if (source?.type !== "directory" && live && (await this.wasThereThen(live, target)))
-      return { ...idle, sizeBytes: live.sizeBytes };
+  private async decide({ source, isAsThen }: Selected, live: FileInfo | undefined, idle: Step): Promise<Step> {
+    if (isAsThen) return idle;
     if (source) return await this.toward(source, live, idle);
-    if (isLeft)
-      return left({ ...idle, sizeBytes: live?.sizeBytes ?? 0 }, note ?? (oldest ? unknownBefore(oldest) : UNKNOWN));
     return live?.type === "file" ? { ...idle, action: "DELETED", change: { kind: "DELETE" } } : idle;
   }
 
   private async toward(source: SourceRevision, live: FileInfo | undefined, idle: Step): Promise<Step> {
     const action = live ? await this.byPolicy(source, live) : "RESTORED";
     if (action !== "RESTORED") return { ...idle, action };
-    const { type, path, mode, rights, operation, at } = source;
+    const { type, path, mode, rights, operation, at, stamp } = source;
     const kind = type === "file" ? "RESTORE" : "MAKE_DIRECTORY";
     return {
       ...idle,
       action,
-      change: { kind, mode, rights, operation, at, from: path === idle.path ? undefined : path },
+      change: { kind, mode, rights, operation, at, stamp, from: path === idle.path ? undefined : path },
     };
   }
 
@@ -87,6 +77,10 @@ export class Comparison {
     const { overwrite } = this.job.request;
     if (source.type === "directory" && live.type === "directory") return "UNCHANGED";
     if (overwrite === "never") return "KEPT";
+    // A comparison would tell a caller that may only write the target whether it has guessed its content, or its time.
+    const mayRead = this.dependencies.allows(this.job, "read", live.path);
+    if (!mayRead && overwrite === "if-newer") this.dependencies.demand(this.job, "read", live.path);
+    if (!mayRead) return "RESTORED";
     if (await this.isSame(source, live)) return "UNCHANGED";
     if (overwrite === "if-changed" && (await this.hasBytes(source, live))) return "KEPT";
     const mtimeNs = source.mtimeNs ?? BigInt(source.timeMs) * 1_000_000n;
@@ -111,18 +105,15 @@ export class Comparison {
   }
 
   /** A file of another program has no recorded digest, so it is read. */
-  private async hasBytes({ sha256, sizeBytes }: SourceRevision, live: FileInfo): Promise<boolean> {
-    if (!sha256 || live.type !== "file" || live.sizeBytes !== sizeBytes) return false;
-    if (live.sha256) return sameBytes(sha256, live.sha256);
-    await using handle = (await this.dependencies.files.open(live.path as FilePath)).handle;
-    return sameBytes(sha256, await digestOf(handle, sizeBytes));
+  private async hasBytes(source: SourceRevision, live: FileInfo): Promise<boolean> {
+    if (source.type !== "file" || live.type !== "file" || live.sizeBytes !== source.sizeBytes) return false;
+    return sameBytes(await this.digestOf(source), await this.digestOf(live));
   }
 
-  /** Whether the live file was made past the service and was there at the point already. It then stays. */
-  private async wasThereThen({ revision, inode, mtimeNs, ctimeNs }: FileInfo, path: FilePath): Promise<boolean> {
-    const { target, archive, asOfMs } = this.job.request;
-    if (revision > 0 || target !== undefined || archive || !inode || !ctimeNs) return false;
-    return outsideSinceMs({ inode, mtimeNs, ctimeNs }, await this.dependencies.revisions.head(path)) <= asOfMs;
+  private async digestOf({ path, sha256, sizeBytes }: SourceRevision | FileInfo): Promise<Uint8Array> {
+    if (sha256) return sha256;
+    await using handle = (await this.dependencies.files.open(path as FilePath)).handle;
+    return await digestOf(handle, sizeBytes);
   }
 
   /** Asked after the look at the live file, so that each change meets either this or the precondition of the step. */

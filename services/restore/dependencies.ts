@@ -15,6 +15,9 @@ import type { Archives } from "./archives.js";
 import type { Job } from "./job.js";
 import type { JobStore } from "./job-store.js";
 import type { ManagedPaths } from "./managed-paths.js";
+import type { RestoreRequest } from "./request.js";
+
+export type JobAction = "read" | "write" | "delete" | "restore";
 
 /** What jobs work with. */
 export interface RestoreDependencies {
@@ -43,7 +46,11 @@ export interface RestoreDependencies {
   readonly submit: Submit;
   /** Takes a lease on a tree. */
   claim(job: Job, tree: FilePath | "", signal: AbortSignal): Promise<TreeLease>;
-  /** Throws PERMISSION_DENIED unless the present policies allow this to the caller that started the job. */
-  demand(job: Job, action: "read" | "write" | "delete" | "restore", path: FilePath): void;
+  /** Throws LOCK_LOST if the request names a lock that its caller does not hold. */
+  checkLock(request: RestoreRequest): Promise<void>;
+  /** Whether the caller that started the job may do this now; with `isTree`, to all below `path`, too. */
+  allows(job: Job, action: JobAction, path: FilePath | "", isTree?: boolean): boolean;
+  /** Unless it may, records the refusal in the audit trail and throws PERMISSION_DENIED. */
+  demand(job: Job, action: JobAction, path: FilePath | "", isTree?: boolean): void;
   warn(what: string, id: string, error: unknown): void;
 }

@@ -4,7 +4,7 @@ import type { SourceRevision } from "./selected.js";
 import { storedRights } from "./step.js";
 
 /** The kernel dates changes by a clock that lags by up to one tick: 10 ms where the kernel ticks most slowly. */
-const TICK_MS = 10;
+export const TICK_MS = 10;
 
 /**
  * Tells whether a path was a directory at the point, and with which mode; undefined when that is not known. A directory

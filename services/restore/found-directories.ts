@@ -1,3 +1,4 @@
+import { allOf } from "../model/each.js";
 import type { FileInfo } from "../model/file-info.js";
 import { type FilePath, parentOf } from "../model/path.js";
 import type { Files } from "../read/query/files.js";
@@ -6,7 +7,7 @@ import type { Files } from "../read/query/files.js";
 export class FoundDirectories {
   private readonly found = new Map<FilePath, Promise<FileInfo | undefined>>();
 
-  constructor(private readonly files: Pick<Files, "peekAnyway">) {}
+  constructor(private readonly files: Pick<Files, "peekAnyway" | "peekAll">) {}
 
   /** Undefined for nothing; otherwise an entry of any type. */
   at(path: FilePath): Promise<FileInfo | undefined> {
@@ -18,6 +19,15 @@ export class FoundDirectories {
   /** False if nothing can be in `directory`; "" is the root. */
   async isThere(directory: string): Promise<boolean> {
     return directory === "" || (await this.at(directory as FilePath)) !== undefined;
+  }
+
+  /** What is at each path. One look at a lost directory answers for all files in it. */
+  async entriesAt(paths: readonly FilePath[]): Promise<Map<FilePath, FileInfo | undefined>> {
+    const byParent = [...Map.groupBy(paths, parentOf)];
+    const found = await allOf(byParent.map(([parent]) => this.isThere(parent)));
+    const possible = byParent.flatMap(([, inside], at) => (found[at] ? inside : []));
+    const lives = await this.files.peekAll(possible);
+    return new Map(possible.map((path, at) => [path, lives[at]]));
   }
 
   private async look(path: FilePath): Promise<FileInfo | undefined> {

@@ -10,9 +10,9 @@ const GROUP_BYTES_MAX = 240 * 1024;
 /** A step with its place in the plan. */
 export type Placed = readonly [place: number, step: Step];
 
-/** An undo labels each of its changes differently, and labels belong to a whole operation. */
+/** An undo labels each of its changes differently, and labels belong to a whole operation. The lane copies no live file. */
 const mayJoin = ({ change, sizeBytes }: Step): boolean =>
-  change?.kind === "RESTORE" && change.undoTo === undefined && sizeBytes <= SMALL_BYTES_MAX;
+  change?.kind === "RESTORE" && change.undoTo === undefined && !change.stamp && sizeBytes <= SMALL_BYTES_MAX;
 
 /** Puts small files that follow each other in a plan into groups. All of them are in the same wave. */
 export function withGroups(steps: readonly Step[]): Step[] {

@@ -1,4 +1,4 @@
-import { BackupVersionError } from "../errors/index.js";
+import { BackupVersionError, PreconditionFailedError } from "../errors/index.js";
 import { allOf } from "../model/each.js";
 import type { RevisionInfo } from "../model/file-info.js";
 import type { OperationId } from "../model/operation.js";
@@ -8,6 +8,7 @@ import { revisionsOf } from "../read/query/revisions.js";
 import type { Head } from "../storage/protocol/heads.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import type { Job } from "./job.js";
+import { liveFile } from "./live-file.js";
 import { rightsOf, type Step, type StepChange } from "./step.js";
 
 const precondition = { etag: undefined, ifRevision: undefined };
@@ -24,7 +25,7 @@ export class Intents {
     const { dependencies, job } = this;
     const { target, archive, undo } = job.request;
     if (!change) return;
-    if (change.from) dependencies.demand(job, "read", change.from);
+    if (change.from || undo) dependencies.demand(job, "read", change.from ?? serves);
     const isWrite = target !== undefined || archive || (undo && change.kind === "MAKE_DIRECTORY");
     if (change.kind === "DELETE" || change.kind === "REMOVE_DIRECTORY") dependencies.demand(job, "delete", path);
     else dependencies.demand(job, isWrite ? "write" : "restore", serves);
@@ -49,6 +50,7 @@ export class Intents {
     if (archives && change.at !== undefined) return await archives.intent(request, path, change.at);
     if (kind !== "RESTORE")
       return { path, kind, mode, rights: rightsOf(change.rights), source: undefined, precondition };
+    if (change.stamp) return await this.copyOf(from, change.stamp, path);
     const { content, mtimeNs } = revisionIn(made, revision) ?? (await this.revision(from, revision, change.operation));
     if (!content) throw new BackupVersionError({ path: from, revision });
     const source = {
@@ -59,6 +61,23 @@ export class Intents {
       find: async () => content,
     };
     return { path, kind, source, mode: content.mode, mtimeNs: request.keepTimes ? mtimeNs : undefined, precondition };
+  }
+
+  /** Copies a file that has no revision, if it is still as the plan saw it. */
+  private async copyOf(from: FilePath, stamp: string, path: FilePath): Promise<Intent> {
+    const changed = () =>
+      new PreconditionFailedError({ path: from, condition: "etag", wanted: stamp, found: undefined });
+    const { read, mode, owner, xattrs, acl, mtimeNs } = await liveFile(this.dependencies.volume, from, stamp, changed);
+    const open = async () => ({ content: undefined, attributes: { mode, owner, xattrs, acl }, read });
+    const source = { from: "copy" as const, path: from, revision: 0, check: async () => undefined, open };
+    return {
+      path,
+      kind: "COPY",
+      source,
+      mode,
+      mtimeNs: this.job.request.keepTimes ? mtimeNs : undefined,
+      precondition,
+    };
   }
 
   /** Reads a revision from the record of `operation`, which spares the baton and the index. The search reports failures. */

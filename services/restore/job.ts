@@ -11,7 +11,7 @@ export interface Order {
   /** Empty when the caller gave none. */
   readonly requestId: string;
   readonly traceId: string;
-  /** The groups that the caller had at the start. The policies are asked with them before each change. */
+  /** The groups that the caller had at the start. Before each change the policies are asked with those that it still has. */
   readonly groups: readonly string[];
 }
 
@@ -62,8 +62,10 @@ export interface JobStatus {
   readonly entry: number;
   readonly runner: IncarnationId;
   readonly takeovers: number;
-  /** Takeovers since the last step was done. */
+  /** How many runners have died since the last step was done. */
   readonly fruitless: number;
+  /** The runner is draining, so its end is not the fault of the job. */
+  readonly isHandedOver?: boolean;
   readonly progress: RestoreProgress;
   /** The files of the plan; undefined until it is complete. Nothing is changed before that. */
   readonly plan?: { readonly name: string; readonly pages: number };

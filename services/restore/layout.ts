@@ -74,7 +74,7 @@ export class TreeLayout {
     if (!change || change.kind === "DELETE") return [step];
     if (change.kind === "REMOVE_DIRECTORY") {
       const inner = await this.emptying(path, path);
-      return inner ? [...inner, step] : [left(step, NOT_EMPTY)];
+      return inner ? [...inner.map((each) => ({ ...each, round: step.round })), step] : [left(step, NOT_EMPTY)];
     }
     if (seen === "")
       return this.types.get(parentOf(path) as FilePath) === "directory" ? [step] : await this.withParents(step);

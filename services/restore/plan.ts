@@ -9,6 +9,7 @@ import { withGroups } from "./groups.js";
 import { Intents } from "./intents.js";
 import type { Job } from "./job.js";
 import { type LayoutRules, TreeLayout } from "./layout.js";
+import { Past } from "./past.js";
 import type { Selected } from "./selected.js";
 import { Selection } from "./selection.js";
 import type { Step } from "./step.js";
@@ -46,13 +47,21 @@ export class Planner {
 
   async run(): Promise<RestorePlan> {
     const { dryRun, tree } = this.job.request;
+    this.demandRead();
     const { steps, after } = await this.draft();
+    this.demandRead();
     if (dryRun) return { steps, after, before: [] };
     return {
       steps: withGroups(steps),
       after,
       before: await statesBefore(this.dependencies, this.directories, steps, tree),
     };
+  }
+
+  /** A plan tells of each path of its tree, and may be made long after the call. An undo by an id asks for each path. */
+  private demandRead(): void {
+    const { path, tree, undo } = this.job.request;
+    if (!undo || undo.by === "labels") this.dependencies.demand(this.job, "read", path, tree);
   }
 
   private draft(): Promise<Draft> {
@@ -68,18 +77,18 @@ export class Planner {
   };
 
   private async ofPoint(): Promise<Draft> {
-    const { managed, files, listing, revisions, timeline } = this.dependencies;
-    const { request, createTimeMs } = this.job;
-    const point = () => pointOf(this.dependencies, request, createTimeMs);
-    const selection = new Selection(managed, files, listing, revisions, request, timeline, point);
-    const compared = withoutCovered(await this.compare(selection.run(this.onPath)));
+    const { dependencies, job } = this;
+    const { request, createTimeMs } = job;
     const { path, target } = request;
+    const point = await pointOf(dependencies, request, createTimeMs);
+    const past = new Past(dependencies, point, target === undefined, this.directories);
+    const compared = withoutCovered(await this.compare(new Selection(past, request).run(this.onPath)));
     const parentOf = async (directory: FilePath) => {
-      if (target === undefined) return await selection.directoryAt(directory);
+      if (target === undefined) return await past.parentAt(directory);
       // The directories above the target stand for none of the source.
       return directory.length < target.length
         ? undefined
-        : await selection.directoryAt(`${path}${directory.slice(target.length)}` as FilePath);
+        : await past.parentAt(`${path}${directory.slice(target.length)}` as FilePath);
     };
     return { steps: await this.arrange(compared, { mayReplace: request.deleteExtra, parentOf }), after: [] };
   }

@@ -1,3 +1,4 @@
+import type { LeaseId } from "../model/operation.js";
 import type { FilePath } from "../model/path.js";
 
 export type Overwrite = "always" | "never" | "if-changed" | "if-newer";
@@ -37,6 +38,8 @@ export interface RestoreRequest {
   readonly keepTimes?: boolean;
   /** Where to put the restored files; undefined for their own paths. */
   readonly target: FilePath | "" | undefined;
+  /** The lock of the caller under which the job acts. */
+  readonly lockId?: LeaseId | undefined;
   readonly dryRun: boolean;
   readonly priority: number;
   readonly labels: Readonly<Record<string, string>>;

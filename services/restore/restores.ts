@@ -1,4 +1,5 @@
 import { hash } from "node:crypto";
+import { setMaxListeners } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import { monotonicFactory } from "ulid";
@@ -11,10 +12,11 @@ import {
   RestoreError,
 } from "../errors/index.js";
 import { ownedId } from "../model/owned-id.js";
+import type { FilePath } from "../model/path.js";
 import type { OperationRecord } from "../model/record.js";
 import { shareOf } from "../model/tally.js";
 import { incarnationName } from "../storage/protocol/names.js";
-import { checkPath, recordOf } from "./admission.js";
+import { checkPath, isKnown, recordOf } from "./admission.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import { firstStatus, hasEnded, type Job, type JobLogEntry, type JobView, type Order } from "./job.js";
 import { ignoreDamagedJob } from "./job-store.js";
@@ -41,6 +43,8 @@ export class Restores {
 
   constructor(private readonly dependencies: RestoreDependencies) {
     this.managed = dependencies.managed;
+    // Each runner listens.
+    setMaxListeners(0, this.draining.signal);
   }
 
   /** How many jobs run in this replica. */
@@ -65,6 +69,10 @@ export class Restores {
     return recordOf(this.dependencies, operation);
   }
 
+  isKnown(path: FilePath): Promise<boolean> {
+    return isKnown(this.dependencies, path);
+  }
+
   check(request: RestoreRequest): Promise<void> {
     return checkPath(this.dependencies, request);
   }
@@ -74,6 +82,7 @@ export class Restores {
     const { jobs, incarnation } = this.dependencies;
     const { key, earlier } = await this.earlier(order);
     if (earlier) return await this.repeated(order, earlier);
+    await this.dependencies.checkLock(order.request);
     // Other replicas take over the jobs of an incarnation that is not on the volume.
     await incarnation.enter();
     this.checkRoom(order.request.identity);

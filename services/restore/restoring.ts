@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { BackupStorageError, SafeOperationError } from "../errors/index.js";
+import { BackupStorageError, LockEndedError, LockSupersededError, SafeOperationError } from "../errors/index.js";
 import { allOf } from "../model/each.js";
 import type { Intent, Lease } from "../model/operation-request.js";
 import type { FilePath } from "../model/path.js";
@@ -16,6 +16,8 @@ const AGAIN_MS_MAX = 60_000;
 const CONFLICTS = ["PRECONDITION_FAILED", "ALREADY_EXISTS", "PATH_NOT_FOUND"];
 const SINCE_PLAN =
   "It was changed after the plan was made, and was left as it is. Restore it again to replace that change.";
+
+const SOURCE_CHANGED = "Its source has no revision, and was changed after the plan was made. It was not copied.";
 
 /** Carries out steps by ordinary operations. So each file is as it was or as it should become (I16). */
 export class Restoring {
@@ -43,7 +45,9 @@ export class Restoring {
     const obstacle = this.blocked.get(step.serves ?? step.path);
     if (obstacle) return { ...step, action: obstacle.action, error: obstacle.error, note: obstacle.note };
     const result = await this.withRetries(() => this.attempt(step, place, signal), signal).catch((error: unknown) => {
-      if (signal.aborted || this.standing?.lost.aborted) throw error;
+      if (signal.aborted || this.standing?.lost.aborted || isLockOver(error)) throw error;
+      if (isConflict(error) && step.change?.stamp && error.metadata.path === step.change.from)
+        return left(step, SOURCE_CHANGED);
       if (isConflict(error)) return this.conflict(step);
       const failure = failed(step, error);
       if (failure.error?.reason === "INTERNAL")
@@ -76,7 +80,7 @@ export class Restoring {
       // Each comes before its parent. One that cannot be removed stays, empty.
       for (const directory of isInDoubt(error) ? [] : made.flat().sort().reverse())
         await this.dependencies.volume.removeEmpty([directory]).catch(() => undefined);
-      if (signal.aborted || this.standing?.lost.aborted) throw error;
+      if (signal.aborted || this.standing?.lost.aborted || isLockOver(error)) throw error;
       return isInDoubt(error) ? steps.map((step) => failed(step, error)) : undefined;
     }
   }
@@ -128,6 +132,9 @@ export class Restoring {
       return isStale ? left(step, SINCE_PLAN) : step;
     }
     this.intents.permit(step);
+    for (const origin of step.after ?? [])
+      if (!(await dependencies.revisions.head(origin))?.record.requestId.startsWith(requestPrefixOf(job.id)))
+        return left(step, `it was moved here from ${origin}, which did not come back`);
     const intent = await this.intents.of(step, change);
     const submit = async (only: Intent, standing: Lease | undefined) =>
       (await this.submit(requestIdOf(job, place), [step], [only], standing, signal))[0] as Step;
@@ -155,7 +162,7 @@ export class Restoring {
     signal: AbortSignal,
   ): Promise<Step[]> {
     const { id, request, traceId } = this.job;
-    const { identity, priority, labels, undo } = request;
+    const { identity, priority, labels, undo, lockId } = request;
     const { receipt } = await this.dependencies.submit({
       intents,
       requestId,
@@ -166,6 +173,7 @@ export class Restoring {
       priority,
       traceId,
       standing,
+      underLock: lockId,
       signal,
       validateOnly: false,
       lockWaitMs: this.dependencies.limits.lockWaitMs,
@@ -174,7 +182,12 @@ export class Restoring {
   }
 }
 
-const isConflict = (error: unknown): boolean => error instanceof SafeOperationError && CONFLICTS.includes(error.reason);
+/** Whether the caller's lock has ended, under which the job acts. The job then ends, too. */
+export const isLockOver = (error: unknown): boolean =>
+  error instanceof LockEndedError || error instanceof LockSupersededError;
+
+const isConflict = (error: unknown): error is SafeOperationError =>
+  error instanceof SafeOperationError && CONFLICTS.includes(error.reason);
 const isInDoubt = (error: unknown): boolean => error instanceof SafeOperationError && error.outcome === "UNKNOWN";
 
 const requestIdOf = ({ id }: Job, place: number): string => `${requestPrefixOf(id)}${place}`;
@@ -194,4 +207,6 @@ export const doneBy = (step: Step, record: OperationRecord | undefined): Step =>
  * because its usual cause is that the stored object is gone.
  */
 export const mayPassAfterMs = (error: unknown): number | undefined =>
-  error instanceof SafeOperationError && !(error instanceof BackupStorageError) ? error.facts.retryAfterMs : undefined;
+  error instanceof SafeOperationError && !(error instanceof BackupStorageError) && !isLockOver(error)
+    ? error.facts.retryAfterMs
+    : undefined;

@@ -2,6 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { RestoreError } from "../errors/index.js";
 import type { TreeLease } from "../locks/leases/tree-lease.js";
 import { allOf, eachOf } from "../model/each.js";
+import type { LeaseId } from "../model/operation.js";
 import { BATCH } from "./batches.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import { dateDirectories } from "./directory-states.js";
@@ -10,7 +11,7 @@ import type { Job, JobView, RestoreState } from "./job.js";
 import { JobDamagedError } from "./job-files.js";
 import { Planner, type RestorePlan } from "./plan.js";
 import { Recorder, UNLOGGED_MAX } from "./recorder.js";
-import { doneBy, mayPassAfterMs, Restoring, requestIdsOf } from "./restoring.js";
+import { doneBy, isLockOver, mayPassAfterMs, Restoring, requestIdsOf } from "./restoring.js";
 import { type Step, storedError } from "./step.js";
 import { SMALL_BYTES_MAX, waveOf } from "./waves.js";
 
@@ -20,8 +21,8 @@ const TICK_MS_MAX = 2_000;
 /** How many small files count as one for `restoreParallel`. */
 const SMALL_FILES = 32;
 const PARALLEL_MAX = 512;
-/** A job that ends its replica, as by using up its memory, must not end one after the other for ever. */
-const FRUITLESS_MAX = 8;
+/** A job that ends its replica, as by using up its memory, must not end one after the other. */
+const FRUITLESS_MAX = 1;
 
 /**
  * Runs one job in this replica, from its start or from where its log ends:
@@ -69,6 +70,10 @@ export class Runner {
     if (this.isResumed) await this.takeOver();
     const over = new AbortController();
     const ticking = this.tick(over.signal);
+    // At once, since the changes under way may outlast the drain. A failure shows with the next entry.
+    const handOver = () => void recorder.flush({ isHandedOver: true }).catch(() => undefined);
+    if (this.draining.aborted) handOver();
+    else this.draining.addEventListener("abort", handOver, { signal: over.signal });
     let state: RestoreState;
     let failure: unknown;
     try {
@@ -92,9 +97,15 @@ export class Runner {
   }
 
   private async takeOver(): Promise<void> {
-    const { runner, takeovers, fruitless } = this.recorder.status;
+    const { runner, takeovers, fruitless, isHandedOver } = this.recorder.status;
     const { id } = this.dependencies.incarnation;
-    if (runner !== id) await this.recorder.flush({ runner: id, takeovers: takeovers + 1, fruitless: fruitless + 1 });
+    if (runner !== id)
+      await this.recorder.flush({
+        runner: id,
+        takeovers: takeovers + 1,
+        fruitless: fruitless + (isHandedOver ? 0 : 1),
+        isHandedOver: false,
+      });
     if (await this.dependencies.jobs.isCancelled(this.job)) this.cancel();
   }
 
@@ -104,8 +115,15 @@ export class Runner {
     if (error instanceof JobDamagedError || fruitless > FRUITLESS_MAX) return "FAILED";
     if (this.cancelled.signal.aborted && (this.plan || !plan)) {
       await this.reconcile();
-      await this.fillCleared();
+      await this.fillCleared(this.job.request.lockId).catch((cause: unknown) =>
+        isLockOver(cause) ? this.fillCleared(undefined) : Promise.reject(cause),
+      );
       return "CANCELLED";
+    }
+    if (isLockOver(error)) {
+      await this.reconcile();
+      await this.fillCleared(undefined);
+      return "FAILED";
     }
     // The caller of a job that has just begun hears of an obstacle at once. A job that was under way outlasts it.
     const mayPass = plan !== undefined || (this.isResumed && mayPassAfterMs(error) !== undefined);
@@ -135,7 +153,8 @@ export class Runner {
   private async work(): Promise<void> {
     const { dependencies, job, recorder } = this;
     if (recorder.status.fruitless > FRUITLESS_MAX) {
-      const problem = `${FRUITLESS_MAX} replicas in a row ended before they got further with this restore. Restored files stay restored; see their logs, and restore smaller trees.`;
+      const problem =
+        "Two replicas in a row died before they got further with this restore, so it may be the cause. Restored files stay restored; see their logs, and restore smaller trees.";
       throw new RestoreError({ problem, restoreId: job.id }, "UNAVAILABLE");
     }
     if (recorder.status.plan) await this.readPlan();
@@ -234,13 +253,18 @@ export class Runner {
     );
   }
 
-  /** A cancelled job still fills the paths that it has cleared for an entry of another type (I16). */
-  private async fillCleared(): Promise<void> {
+  /** A job that ends early still fills the paths that it has cleared for an entry of another type (I16). */
+  private async fillCleared(lockId: LeaseId | undefined): Promise<void> {
     const steps = this.job.request.dryRun ? [] : (this.plan?.steps ?? []);
     const cleared = new Set(
       steps.flatMap(({ path, serves }, place) => (serves === path && !this.open.has(place) ? path : [])),
     );
-    const restoring = new Restoring(this.dependencies, this.job, undefined, true);
+    const restoring = new Restoring(
+      this.dependencies,
+      { ...this.job, request: { ...this.job.request, lockId } },
+      undefined,
+      true,
+    );
     for (const [place, step] of this.open)
       if (cleared.has(step.path)) await this.note(place, step, await restoring.carryOut(step, place, this.draining));
   }

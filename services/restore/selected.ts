@@ -1,4 +1,4 @@
-import type { RevisionInfo } from "../model/file-info.js";
+import type { FileInfo, RevisionInfo } from "../model/file-info.js";
 import type { FilePath } from "../model/path.js";
 import type { StoredRights } from "./step.js";
 
@@ -8,6 +8,8 @@ export type SourceRevision = Pick<RevisionInfo, "path" | "revision" | "timeMs" |
   readonly mtimeNs?: bigint | undefined;
   /** The operation whose record holds the revision of a file. */
   readonly operation?: RevisionInfo["operation"];
+  /** Set for a file that has no revision and is still at its path; see `stampOf`. */
+  readonly stamp?: string;
   /** Those of a directory, where a record has them. */
   readonly rights?: StoredRights;
   /** The place in the archive of an import. */
@@ -17,14 +19,16 @@ export type SourceRevision = Pick<RevisionInfo, "path" | "revision" | "timeMs" |
 /** One file or directory of a restore, and what it should become. */
 export interface Selected {
   readonly target: FilePath;
-  /** Undefined to delete what is there now, unless `isLeft` or `problem` says that it stays. */
+  /** Undefined to delete what is there now, unless `left` or `problem` says that it stays. */
   readonly source: SourceRevision | undefined;
-  /** True when it is not known whether the file existed at the point. It then stays as it is. */
-  readonly isLeft?: boolean;
-  /** With `isLeft`, the oldest revision that is known. */
-  readonly oldest?: number | undefined;
+  /** What is at the target, if the selection has looked there. */
+  readonly found?: { readonly live: FileInfo | undefined };
+  /** The source is the very entry that is at the target. */
+  readonly isAsThen?: boolean;
+  /** Why the target stays as it is, although that may not be as it was at the point. */
+  readonly left?: string;
   /** Why the file's state at the point cannot be read. The file then stays as it is and counts as failed. */
   readonly problem?: unknown;
   /** A remark for the person who restores. */
-  readonly note?: string;
+  readonly note?: string | undefined;
 }

@@ -30,6 +30,10 @@ export interface Step extends RestoreItem {
   readonly makesParent?: boolean;
   /** The place in the plan of the first of some steps that one operation may carry out together. */
   readonly group?: number;
+  /** Steps of a later round come after all others. Undefined means the first round, 0. */
+  readonly round?: number;
+  /** The old names of a file that had moved here. The step runs only if the job has restored all of them. */
+  readonly after?: readonly FilePath[] | undefined;
 }
 
 export interface StepChange {
@@ -40,6 +44,8 @@ export interface StepChange {
   readonly from?: FilePath | undefined;
   /** The operation whose record holds the source revision. */
   readonly operation?: OperationId | undefined;
+  /** Set when the source has no revision: the state that the live file must still have. */
+  readonly stamp?: string | undefined;
   /** The place of the source in the archive of an import. */
   readonly at?: number | undefined;
   /** In an undo, the revision whose state the path has afterwards; 0 for none. */
@@ -57,6 +63,8 @@ export const itemOf = ({
   serves: _serves,
   makesParent: _makesParent,
   group: _group,
+  round: _round,
+  after: _after,
   ...item
 }: Step): RestoreItem => item;
 export const left = (step: Step, note: string): Step => ({ ...itemOf(step), action: "LEFT", note });

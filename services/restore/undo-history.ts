@@ -2,6 +2,7 @@ import type { RevisionInfo } from "../model/file-info.js";
 import type { FilePath } from "../model/path.js";
 import { changeOf } from "../model/record.js";
 import type { Revisions } from "../read/query/revisions.js";
+import { type Held, heldFrom, NOTHING } from "./held.js";
 import { requestPrefixOf } from "./job.js";
 import type { Cause } from "./request.js";
 import { type StoredRights, storedRights } from "./step.js";
@@ -10,10 +11,10 @@ import { type StoredRights, storedRights } from "./step.js";
 export const UNDO_TO = "undo-to";
 
 /** What an undo needs of a revision. Whole records would not fit into memory (I14). */
-export interface PastRevision extends Pick<RevisionInfo, "revision" | "sizeBytes"> {
+export interface PastRevision extends Pick<RevisionInfo, "revision"> {
   readonly kind: RevisionInfo["kind"] | "REMOVED";
   readonly operation?: RevisionInfo["operation"];
-  readonly holds: "file" | "directory" | "";
+  readonly held: Held;
   readonly isSelected: boolean;
   readonly author: string;
   /** Undefined unless an undo made it. */
@@ -27,8 +28,7 @@ export interface PastRevision extends Pick<RevisionInfo, "revision" | "sizeBytes
 const removed = (revision: number): PastRevision => ({
   revision,
   kind: "REMOVED",
-  sizeBytes: 0,
-  holds: "",
+  held: { is: "unknown", why: `revision ${revision} is no longer kept` },
   isSelected: false,
   author: "an unknown caller",
 });
@@ -56,15 +56,14 @@ function undoToOf(info: RevisionInfo): number | undefined {
 }
 
 function pastOf(info: RevisionInfo, cause: Cause): PastRevision {
-  const { revision, kind, operation, sizeBytes, record } = info;
+  const { revision, kind, operation, record } = info;
   const directory = kind.endsWith("_DIRECTORY") ? changeOf(record, info.path) : undefined;
   const caller = record.labels.agent ? `agent=${record.labels.agent}` : record.identity || "another caller";
   return {
     revision,
     kind,
     operation,
-    sizeBytes,
-    holds: kind === "MAKE_DIRECTORY" ? "directory" : info.sha256 ? "file" : "",
+    held: heldFrom(info),
     isSelected: isCaused(info, cause),
     author: isExternal(info) ? "another program" : caller,
     undoTo: undoToOf(info),
@@ -99,8 +98,14 @@ export class UndoHistory {
     return this.revisions.values().next().value;
   }
 
-  before({ revision }: PastRevision): PastRevision | undefined {
-    return this.revisions.get(revision - 1);
+  /** What the path held right before a change. */
+  heldBefore({ revision }: PastRevision): Held {
+    return this.revisions.get(revision - 1)?.held ?? NOTHING;
+  }
+
+  /** The moves that the cause has made, newest first, in effect or not. */
+  get moves(): PastRevision[] {
+    return [...this.revisions.values()].filter(({ kind, isSelected }) => kind === "MOVE" && isSelected);
   }
 
   /**

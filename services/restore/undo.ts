@@ -1,30 +1,39 @@
+import { AccessDeniedError } from "../errors/index.js";
 import type { FileInfo } from "../model/file-info.js";
-import type { FilePath } from "../model/path.js";
+import type { OperationId } from "../model/operation.js";
+import { type FilePath, isWithin } from "../model/path.js";
 import { recordOf } from "./admission.js";
 import { collected, inBatches } from "./batches.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import { directoriesOf } from "./directory-states.js";
+import type { Held } from "./held.js";
 import { Intents } from "./intents.js";
 import type { Job } from "./job.js";
 import { TreeLayout } from "./layout.js";
+import { ignoreUnknown } from "./past.js";
 import type { RestorePlan } from "./plan.js";
 import type { Cause } from "./request.js";
 import { blank, failed, left, type Step, stateOf } from "./step.js";
 import { TreeGlobs } from "./tree-globs.js";
 import { type PastRevision, UndoHistory } from "./undo-history.js";
+import { type Move, type MoveEnd, movesOf, UndoMoves, type UndoPath } from "./undo-moves.js";
+
+/** A move that stays can be in the way of another. After that many passes, a new name still waits for its old one. */
+const PASSES_MAX = 4;
 
 const idle = (path: FilePath): Step => ({ ...blank, path, type: "file", action: "UNCHANGED" });
 
 /** Plans to take back the changes of one cause. Each path goes back as far as the newest change that has another one. */
 export class Undo {
   private readonly globs: TreeGlobs;
+  private readonly hidden: FilePath[] = [];
 
   constructor(
     private readonly dependencies: RestoreDependencies,
     private readonly job: Job,
     private readonly cause: Cause,
   ) {
-    this.globs = new TreeGlobs(job.request.include, job.request.exclude);
+    this.globs = new TreeGlobs(job.request);
   }
 
   async plan(onPath: () => void): Promise<Omit<RestorePlan, "before">> {
@@ -33,21 +42,17 @@ export class Undo {
     const before = earlier?.before ?? [];
     const parents = new Set(before.flatMap(({ path, mtimeNs }) => (mtimeNs === undefined ? path : [])));
     const changed = earlier?.steps.flatMap(({ path, change }) => (change ? path : []));
-    const found = inBatches(changed ? new Set([...changed, ...parents]) : await this.paths(), async (path) => {
-      onPath();
-      if (!this.isInScope(path)) return undefined;
-      try {
-        dependencies.demand(this.job, "read", path);
-        const steps = await this.stepsOf(path);
-        return steps.length === 0 && parents.has(path) ? await this.withoutParent(path) : steps;
-      } catch (error) {
-        return [failed(idle(path), error)];
-      }
-    });
-    const rules = { mayReplace: true, clearedAt: this.newest, mustStay: this.isMadeOnPurpose };
-    const steps = await new TreeLayout(dependencies, new Intents(dependencies, this.job), rules).arrange(
-      (await collected(found)).flat(),
-    );
+    const plan = async (path: FilePath): Promise<UndoPath | undefined> => {
+      const found = await this.pathOf(path, parents.has(path));
+      return found.steps.length + found.ends.length > 0 ? found : undefined;
+    };
+    const paths = changed ? new Set([...changed, ...parents]) : await this.paths();
+    const found = await collected(inBatches(this.selected(paths, onPath), plan));
+    const { moves, others = [] } = earlier
+      ? { moves: await this.movesBack(earlier.steps, found), others: [] }
+      : await this.movesAt(found);
+    const wanted = [...found, ...others].flatMap(({ steps }) => steps);
+    const steps = [...this.hiddenSteps(), ...(await this.arrange(wanted, new UndoMoves(moves)))];
     const touched = new Set(steps.flatMap(directoriesOf));
     return { steps, after: before.filter(({ path, mtimeNs }) => mtimeNs !== undefined && touched.has(path)) };
   }
@@ -60,16 +65,105 @@ export class Undo {
     return tree ? dependencies.managed.within(path) : [path as FilePath];
   }
 
-  private isInScope(path: FilePath): boolean {
-    const { path: top, tree, include } = this.job.request;
-    if (path === top) return include.length === 0;
-    const prefix = top === "" ? "" : `${top}/`;
-    return tree && path.startsWith(prefix) && this.globs.select(path.slice(prefix.length));
+  /** Globs and counts never meet a path that the caller may not read: they would let it guess the name. */
+  private async *selected(paths: Iterable<FilePath> | AsyncIterable<FilePath>, onPath: () => void) {
+    for await (const path of paths) {
+      if (!this.dependencies.allows(this.job, "read", path)) {
+        this.hidden.push(path);
+        continue;
+      }
+      onPath();
+      if (await this.globs.selects(path)) yield path;
+    }
   }
 
-  private async stepsOf(path: FilePath): Promise<Step[]> {
+  /** One failure stands for all paths that the caller may not read, unless the request rules out that it selects any. */
+  private hiddenSteps(): Step[] {
+    const { dependencies, job } = this;
+    const { path: top, tree, identity } = job.request;
+    if (this.hidden.length === 0 || dependencies.allows(job, "read", top, tree)) return [];
+    for (const path of this.hidden.filter((each) => isWithin(each, top)))
+      try {
+        dependencies.demand(job, "read", path);
+      } catch {
+        // The audit trail has the path now, and the caller must not get it.
+      }
+    const error = new AccessDeniedError({ identity, action: "read", path: top, isTree: tree, rules: [] });
+    return [failed(idle(top as FilePath), error)];
+  }
+
+  /** Arranges the steps. When one end of a move turns out not to work, it does so again without the other end. */
+  private async arrange(all: readonly Step[], moves: UndoMoves): Promise<Step[]> {
+    const { dependencies, job } = this;
+    const rules = { mayReplace: true, clearedAt: this.newest, mustStay: this.isMadeOnPurpose };
+    for (let [wanted, pass] = [all, 1]; ; pass++) {
+      const fitted = moves.applyTo(wanted);
+      const changed = new Set(fitted.flatMap(({ path, change }) => (change ? path : [])));
+      const steps = await new TreeLayout(dependencies, new Intents(dependencies, job), rules).arrange(fitted);
+      for (const { path, change, serves } of steps) if (change && !serves) changed.delete(path);
+      if (pass === PASSES_MAX || !moves.keepWith([...changed])) return steps;
+      const refused = new Map(steps.flatMap((step) => (changed.has(step.path) ? [[step.path, step]] : [])));
+      wanted = wanted.map((step) => (step.change && refused.get(step.path)) || step);
+    }
+  }
+
+  /**
+   * The moves of the selected paths. An end outside of the selection stays if it would need a step. Only the undo of the
+   * last change of one file follows a move to its other end, since no request of that kind could select both.
+   */
+  private async movesAt(found: readonly UndoPath[]): Promise<{ moves: Move[]; others?: UndoPath[] }> {
+    const { cause, job } = this;
+    const outside = await this.pathsBeside(found);
+    if (cause.by === "labels" && cause.isLastOnly && !job.request.tree) {
+      const going = ({ source, target }: Move) => [source, target].filter((end) => end?.fate === "taken back");
+      const has = (move: Move, path: string) => going(move).some((end) => end?.path === path);
+      const moves = movesOf([...found, ...outside]).filter((move) => has(move, job.request.path));
+      return { moves, others: outside.filter(({ path }) => moves.some((move) => has(move, path))) };
+    }
+    const stays = (end: MoveEnd): MoveEnd => (end.fate === "undone" ? end : { ...end, fate: "stays" });
+    const kept = outside.map((each) => (each.steps.length === 0 ? each : { ...each, ends: each.ends.map(stays) }));
+    return { moves: movesOf([...found, ...kept]) };
+  }
+
+  /** The other paths of the operations that have moved the selected ones. */
+  private async pathsBeside(found: readonly UndoPath[]): Promise<UndoPath[]> {
+    const { dependencies, job } = this;
+    const paths = new Set<FilePath>();
+    for (const operation of new Set(found.flatMap(({ ends }) => ends.map((end) => end.operation))))
+      for (const { path } of (await recordOf(dependencies, operation).catch(ignoreUnknown))?.changes ?? [])
+        if (dependencies.allows(job, "read", path)) paths.add(path);
+    for (const { path } of found) paths.delete(path);
+    return await collected(inBatches(paths, (path) => this.pathOf(path, false)));
+  }
+
+  /** An undo that took back a move has moved the file itself. Its plan names both ends. */
+  private async movesBack(earlier: readonly Step[], found: readonly UndoPath[]): Promise<Move[]> {
+    const planned = new Map(found.map(({ path, steps }) => [path, steps]));
+    const endAt = async (path: FilePath): Promise<Move["source"]> => {
+      if (!this.dependencies.allows(this.job, "read", path)) return undefined;
+      if (planned.get(path)?.[0]?.change) return { path, fate: "taken back" };
+      return { path, fate: (await this.pathOf(path, false)).steps.length === 0 ? "undone" : "stays" };
+    };
+    const pairs = earlier.flatMap(({ path, after = [] }) => after.map((origin) => [path, origin] as const));
+    return await collected(
+      inBatches(pairs, async ([from, to]) => ({ source: await endAt(from), target: await endAt(to) })),
+    );
+  }
+
+  private async pathOf(path: FilePath, isParent: boolean): Promise<UndoPath> {
+    try {
+      const history = await UndoHistory.read(this.dependencies.revisions, path, this.cause);
+      const { steps, fromRevision } = await this.stepsOf(path, history);
+      const ends = endsOf(history, steps[0]?.action === "LEFT" ? undefined : fromRevision);
+      return { path, ends, steps: steps.length === 0 && isParent ? await this.withoutParent(path) : steps };
+    } catch (error) {
+      return { path, ends: [], steps: [failed(idle(path), error)] };
+    }
+  }
+
+  /** `fromRevision` is the oldest revision that the steps take back. */
+  private async stepsOf(path: FilePath, history: UndoHistory): Promise<{ steps: Step[]; fromRevision?: number }> {
     const { cause } = this;
-    const history = await UndoHistory.read(this.dependencies.revisions, path, cause);
     const changes = [...history.inEffect()];
     const other = changes.find(({ isSelected }) => !isSelected);
     const onTop = other ? changes.indexOf(other) : changes.length;
@@ -80,26 +174,27 @@ export class Undo {
     const mayBeRemoved = onTop === 0 && cause.by !== "labels" && other?.kind !== "REMOVED";
     const isBuried =
       other && changes.slice(onTop).some(({ isSelected, kind }) => isSelected || (mayBeRemoved && kind === "REMOVED"));
-    if (!isBuried || step?.action === "LEFT" || (step && isLastOnly)) return step ? [step] : [];
+    const own = { steps: step ? [step] : [], fromRevision: oldest?.revision };
+    if (!isBuried || step?.action === "LEFT" || (step && isLastOnly)) return own;
     const why = `${other.author} changed it afterwards, in revision ${other.revision}`;
-    return step ? [step, left(idle(path), `older changes stay: ${why}`)] : [left(idle(path), why)];
+    return { ...own, steps: [...own.steps, left(idle(path), step ? `older changes stay: ${why}` : why)] };
   }
 
   /** The step to the state before `oldest`; undefined when the path has that state. */
   private async stepBefore(path: FilePath, history: UndoHistory, oldest: PastRevision): Promise<Step | undefined> {
     const { head = oldest } = history;
-    const before = history.before(oldest);
+    const before = history.heldBefore(oldest);
     const undoTo = oldest.revision - 1;
-    if (before?.kind === "REMOVED") return left(idle(path), `revision ${undoTo} is no longer kept`);
+    if (before.is === "unknown") return left(idle(path), before.why);
     // A directory that was made as the parent of a file has no revision until it is removed.
-    const type = oldest.kind === "REMOVE_DIRECTORY" ? "directory" : (before?.holds ?? "");
-    if (type === "" && head.holds === "") return undefined;
+    const type = oldest.kind === "REMOVE_DIRECTORY" ? "directory" : typeOf(before);
+    if (type === "" && typeOf(head.held) === "") return undefined;
     const live = await this.dependencies.files.peek(path);
     if (!isLeftBy(head, live)) return left(idle(path), "another program changed it afterwards");
     if (type === "") return live && removal(live, undoTo);
     const step: Step = { ...idle(path), type, action: "RESTORED", seen: stateOf(live) };
-    if (before && type === "file") {
-      const { sizeBytes, operation } = before;
+    if (before.is === "content" && type === "file") {
+      const { sizeBytes, operation } = before.source;
       return { ...step, sourceRevision: undoTo, sizeBytes, change: { kind: "RESTORE", operation, undoTo } };
     }
     const { mode, rights } = oldest;
@@ -124,9 +219,23 @@ export class Undo {
   };
 }
 
+const typeOf = (held: Held): "file" | "directory" | "" => (held.is === "content" ? held.source.type : "");
+
+/** The ends of moves in a history whose revisions from `fromRevision` on are taken back. */
+function endsOf(history: UndoHistory, fromRevision = Number.POSITIVE_INFINITY): MoveEnd[] {
+  const inEffect = new Set(history.inEffect());
+  return history.moves.map((move) => {
+    const side = move.held.is === "content" ? "target" : "source";
+    const moved = side === "target" ? move.held : history.heldBefore(move);
+    const digest = Buffer.from((moved.is === "content" && moved.source.sha256) || []).toString("hex");
+    const fate = !inEffect.has(move) ? "undone" : move.revision >= fromRevision ? "taken back" : "stays";
+    return { operation: move.operation as OperationId, side, digest, fate };
+  });
+}
+
 /** Whether no file has come, gone or changed since `head`. Directories come and go without revisions. */
-const isLeftBy = ({ holds, revision }: PastRevision, live: FileInfo | undefined): boolean =>
-  holds === "file" ? live?.revision === revision : !live || live.type === "directory";
+const isLeftBy = ({ held, revision }: PastRevision, live: FileInfo | undefined): boolean =>
+  typeOf(held) === "file" ? live?.revision === revision : !live || live.type === "directory";
 
 function removal(live: FileInfo, undoTo: number): Step {
   const step: Step = { ...idle(live.path as FilePath), action: "DELETED", seen: stateOf(live) };

@@ -12,7 +12,9 @@ const DEPTHS = 10_000;
  * before the rest, since a file may stand where a directory must be, or the reverse. Directories are removed from the
  * leaves up, and made from the root down, so that each gets its own mode.
  */
-export function waveOf({ path, change, sizeBytes, makesParent }: Step): number {
+export const waveOf = (step: Step): number => 3 * DEPTHS * (step.round ?? 0) + waveInRound(step);
+
+function waveInRound({ path, change, sizeBytes, makesParent }: Step): number {
   switch (change?.kind) {
     case undefined:
       return 0;
@@ -32,7 +34,7 @@ export function waveOf({ path, change, sizeBytes, makesParent }: Step): number {
  * Resolves a contradiction: a path was a file at the point, and others below it existed, too. Another program changed
  * one of the two unnoticed. Only the newer one is restored.
  */
-export function withoutCovered<Each extends Selected>(selected: readonly Each[]): Each[] {
+export function withoutCovered<Each extends Pick<Selected, "target" | "source">>(selected: readonly Each[]): Each[] {
   const newestBelow = new Map<string, number>();
   // What is known above a directory is at least as new as what is known in it.
   for (const { target, source } of selected)
@@ -41,7 +43,7 @@ export function withoutCovered<Each extends Selected>(selected: readonly Each[])
         if ((newestBelow.get(at) ?? -1) >= source.timeMs) break;
         newestBelow.set(at, source.timeMs);
       }
-  const isOlder = ({ target, source }: Selected) =>
+  const isOlder = ({ target, source }: Each) =>
     source?.type === "file" && (newestBelow.get(target) ?? 0) > source.timeMs;
   const left = selected.filter((each) => !isOlder(each));
   const files = new Set<string>(

@@ -22,7 +22,7 @@ exceptions:
     fields: [FileEdit]
   - why: "`start_job` takes the generated message."
     clients: [rust]
-    fields: [StartRestoreRequest.keep_times, StartRestoreRequest.allow_writers]
+    fields: [StartRestoreRequest.keep_times, StartRestoreRequest.allow_writers, StartRestoreRequest.lock_id]
   - why: These RPCs are not in the surface of CONTRACT.md. Programs call them through the generated stubs.
     clients: [go, python, java, rust]
     fields: [WriteFilesRequest, AdoptFileRequest, RebuildIndexRequest, ListIncidentsRequest]

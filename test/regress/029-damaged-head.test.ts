@@ -1,9 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { collected } from "../../services/restore/batches.js";
-import { ManagedPaths } from "../../services/restore/managed-paths.js";
-import { Selection } from "../../services/restore/selection.js";
 import { MissingRecordError } from "../../services/storage/protocol/heads.js";
+import { selectionOf } from "../restore/selection.js";
 import { World } from "../support/core.js";
 
 test("I9, I16: a file whose newest record is damaged does not stop its neighbours from being listed or restored", async (t) => {
@@ -41,9 +40,8 @@ test("I9, I16: a file whose newest record is damaged does not stop its neighbour
     },
     ...{ keepExisting: false, deleteExtra: true, dryRun: false, priority: 0, labels: {} },
   };
-  const managed = new ManagedPaths(core.index, core.tails, core.revisions);
   const found: string[] = [];
-  for (const each of await collected(new Selection(managed, core.files, core.listing, core.revisions, request).run()))
+  for (const each of await collected(selectionOf(core, request).run()))
     found.push(`${each.target} ${each.problem ? "damaged" : each.source?.revision}`);
   assert.deepEqual(found.sort(), ["d/a 1", "d/b damaged", "d/c 1"]);
 });

@@ -9,10 +9,9 @@ import type { RestoreDependencies } from "../../services/restore/dependencies.js
 import { FoundDirectories } from "../../services/restore/found-directories.js";
 import type { Intents } from "../../services/restore/intents.js";
 import type { Job } from "../../services/restore/job.js";
-import { ManagedPaths } from "../../services/restore/managed-paths.js";
-import { Selection } from "../../services/restore/selection.js";
 import { HistoryDamagedError } from "../../services/storage/journal/packed.js";
 import { ioError, World } from "../support/core.js";
+import { selectionOf } from "./selection.js";
 
 const BAD = "tree/b" as FilePath;
 const PATHS = ["tree/a", BAD, "tree/c"];
@@ -27,10 +26,7 @@ async function lostFiles(t: TestContext) {
   const request = { path: "tree", tree: true, asOfMs: Date.now(), include: [], exclude: [], overwrite: "always" };
   const job = { request } as unknown as Job;
   const plan = async (): Promise<string[]> => {
-    const managed = new ManagedPaths(core.index, core.tails, core.revisions);
-    const selected = await collected(
-      new Selection(managed, core.files, core.listing, core.revisions, job.request).run(),
-    );
+    const selected = await collected(selectionOf(core, job.request).run());
     const dependencies = core as unknown as RestoreDependencies;
     const steps = await new Comparison(dependencies, job, {} as Intents, new FoundDirectories(core.files)).stepsOf(
       selected,

@@ -7,7 +7,6 @@ import {
   readdirSync,
   readFileSync,
   statSync,
-  utimesSync,
   writeFileSync,
 } from "node:fs";
 import path from "node:path";
@@ -19,7 +18,7 @@ import { eachOf } from "../../services/model/each.js";
 import { Cleanup } from "../support/cleanup.js";
 import type { Replica } from "../support/replica.js";
 import { Guarded } from "../system/guarded.js";
-import { asOf, assertTree, now, run, start, treeOf, undoOf, until, watch } from "./jobs.js";
+import { assertTree, now, run, start, treeOf, undoOf, until, watch } from "./jobs.js";
 
 const FILES = Number(process.env.SAFEFILE_TEST_RESTORE_FILES ?? 1_000);
 const HOUR_MS = 3_600_000;
@@ -51,13 +50,12 @@ async function cluster(t: TestContext) {
   return { site, replica, connect, at, text: (name: string) => readFileSync(at(name), "utf8") };
 }
 
-/** Copies files of the installed packages, dated two hours ago. Returns the original of each by its path. */
+/** Copies files of the installed packages. Returns the original of each by its path. */
 function plantTree(at: (name: string) => string): Map<string, string> {
   const packages = fileURLToPath(new URL("../../../node_modules", import.meta.url));
   const originals = readdirSync(packages, { recursive: true, withFileTypes: true })
     .flatMap((entry) => (entry.isFile() ? path.join(entry.parentPath, entry.name) : []))
     .filter((file) => statSync(file).size < 256 * 1024);
-  const then = new Date(Date.now() - 2 * HOUR_MS);
   const tree = new Map<string, string>();
   for (let number = 0; number < FILES; number++) {
     const original = originals[number % originals.length] as string;
@@ -65,18 +63,18 @@ function plantTree(at: (name: string) => string): Map<string, string> {
     mkdirSync(path.dirname(at(name)), { recursive: true });
     copyFileSync(original, at(name));
     chmodSync(at(name), 0o644);
-    utimesSync(at(name), then, then);
     tree.set(name, original);
   }
   return tree;
 }
 
-test(`${FILES} real files go back an hour beside writers and through three kills, and the undo gives all back`, {
+test(`${FILES} real files go back beside writers and through three kills, and the undo gives all back`, {
   timeout: 300_000 + 60 * FILES,
 }, async (t) => {
   const { replica, connect, at, text } = await cluster(t);
   const tree = plantTree(at);
   const names = [...tree.keys()];
+  const point = await now();
   // A small job goes slowly, so that the kills meet it at work.
   const replicas = await Promise.all([1, 2, 3, 4].map(() => replica(FILES < 10_000 ? { restoreParallel: 1 } : {})));
   const client = connect(replicas);
@@ -97,7 +95,7 @@ test(`${FILES} real files go back an hour beside writers and through three kills
   const id = await start(client, {
     path: "top/tree",
     tree: true,
-    point: asOf(Date.now() - HOUR_MS),
+    point,
     deleteExtra: true,
     allowWriters: true,
   });
@@ -188,6 +186,22 @@ test("after a drain, a later replica goes on as the starter, with its groups and
     [["top/c", 7]],
   );
   assert.deepEqual([(await amy.readRevision("top/b", 0)).revision.identity, text("top/c")], ["token:amy", "new"]);
+});
+
+test("a job fails when its second runner in a row dies, and a drain does not count", async (t) => {
+  const { replica, connect, text } = await cluster(t);
+  let runner = await replica({ drainMs: 100 });
+  const { id } = await halfDone(connect([runner]));
+  for (const end of ["stop", "kill", "kill"] as const) {
+    assert.equal((await connect([runner]).getRestore(id)).endTime, undefined);
+    await runner[end]();
+    runner = await replica();
+    const client = connect([runner]);
+    await until(async () => (await client.getRestore(id)).incarnation === runner.incarnation);
+  }
+  const client = connect([runner]);
+  assert.deepEqual([(await watch(client, id)).state, text("top/a"), text("top/b")], ["FAILED", "old", "new"]);
+  assert.match((await client.getRestore(id)).error?.message ?? "", /Two replicas in a row died/);
 });
 
 test("a restore that locks its tree keeps a change that comes between two of its runners", async (t) => {

@@ -2,8 +2,10 @@ import assert from "node:assert/strict";
 import { chmod, mkdir, readdir, readFile, rename, rm, utimes, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { after, before, test } from "node:test";
+import { timestampDate } from "@bufbuild/protobuf/wkt";
 import { RestoreAction, type RestoreOptions, RestoreState, RevisionKind, SafefileError } from "@safefile/client";
 import { Redis } from "ioredis";
+import { now } from "../restore/jobs.js";
 import { Cleanup } from "../support/cleanup.js";
 import { startWorld, type World } from "../support/world.js";
 
@@ -30,7 +32,7 @@ async function restore(from: string, options: RestoreOptions): Promise<string[]>
   return items.sort();
 }
 
-/** A file of another program that was last written `agoMs` ago. */
+/** A file of another program whose modification time is `agoMs` ago. */
 async function fileOfBefore(name: string, content: string, agoMs: number): Promise<void> {
   await mkdir(path.dirname(at(name)), { recursive: true });
   await writeFile(at(name), content);
@@ -41,16 +43,17 @@ async function fileOfBefore(name: string, content: string, agoMs: number): Promi
 test("a restore brings back the content from before the service first changed a file, and deletes no file that was there", async () => {
   await fileOfBefore("old/changed.txt", "of before", 3 * HOUR_MS);
   await fileOfBefore("old/untouched.txt", "of before, too", 3 * HOUR_MS);
+  const point = timestampDate((await now()).value);
   await fileOfBefore("old/later.txt", "after the point", HOUR_MS);
   await write("old/changed.txt", "bad");
-  const point = new Date(Date.now() - 2 * HOUR_MS);
   const items = await restore("old", { asOf: point, tree: true, deleteExtra: true });
   assert.deepEqual(items, ["LEFT old/later.txt", "RESTORED old/changed.txt", "SUCCEEDED"]);
   assert.equal(await readFile(at("old/changed.txt"), "utf8"), "of before");
   assert.equal(await readFile(at("old/untouched.txt"), "utf8"), "of before, too");
   const { revision } = await world.client.readRevision("old/changed.txt", 1);
   assert.equal(RevisionKind[revision.kind], "EXTERNAL");
-  assert.equal(Math.round((Date.now() - Number(revision.createTime?.seconds) * 1_000) / HOUR_MS), 3);
+  assert.equal(Math.round((Date.now() - Number(revision.updateTime?.seconds) * 1_000) / HOUR_MS), 3);
+  assert.ok(revision.createTime && timestampDate(revision.createTime) < point);
 });
 
 test("a restore undoes outside changes made after the point, even of files with old dates, and repeating it changes nothing", async () => {

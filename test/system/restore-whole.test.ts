@@ -138,7 +138,7 @@ test("`restore` names the files that it left alone, with the reason, and has its
   const shown = await safefile(args, { address: world.replica.address });
   assert.equal(shown.code, 7, shown.stderr);
   assert.match(shown.stdout, /^left alone told\/log$/m);
-  assert.match(shown.stderr, /^safefile: told\/log: It was made from outside/m);
+  assert.match(shown.stderr, /^safefile: told\/log: It was written by another program later/m);
   assert.match(shown.stderr, /1 file was left alone/);
   const told = await safefile(["--json", ...args], { address: world.replica.address });
   assert.equal(told.code, 7);

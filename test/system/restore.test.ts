@@ -104,7 +104,7 @@ test("delete_extra removes files that did not exist at the point, and keeps thos
   const { items } = await restore("extra", { ...point(operation), deleteExtra: true });
   assert.deepEqual(
     items.filter((item) => !/^(RESTORED|UNCHANGED)/.test(item)),
-    ["DELETED extra/gone.txt", "DELETED extra/new.txt", "LEFT extra/deep/stranger.txt"],
+    ["DELETED extra/gone.txt", "DELETED extra/new.txt", "LEFT extra/deep/stranger.txt", "LEFT extra/link"],
   );
   assert.deepEqual(await contents("extra"), { ...then, "deep/stranger.txt": "never managed" });
   assert.ok((await lstat(at("extra/link"))).isSymbolicLink());

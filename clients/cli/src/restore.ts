@@ -26,6 +26,7 @@ export interface RestoreFlags {
   readonly allowWriters?: boolean;
   readonly dryRun?: boolean;
   readonly requestId?: string;
+  readonly lockId?: string;
   readonly watch: boolean;
 }
 
@@ -42,6 +43,9 @@ const VERBS: Readonly<Partial<Record<RestoreAction, readonly [done: string, plan
 export async function restore(context: CommandContext, typed: string, flags: RestoreFlags): Promise<void> {
   const { client, signal } = context;
   const targetPath = flags.to === undefined ? "" : volumePath(flags.to);
+  // To the service an empty target means "in place".
+  if (flags.to !== undefined && targetPath === "")
+    throw new CliError("--to needs the new path of the file or tree, and the root cannot be that.", EXIT.usage);
   const options = { ...flags, asOf: pointOf(flags), targetPath, signal };
   const started = await client.startRestore(volumePath(typed), options).catch((error: unknown) => {
     const isDirectory = error instanceof SafefileError && error.metadata.field === "tree";
@@ -54,10 +58,10 @@ export async function restore(context: CommandContext, typed: string, flags: Res
 export async function applyPlan(
   context: CommandContext,
   planId: string,
-  flags: Pick<RestoreFlags, "requestId" | "watch">,
+  flags: Pick<RestoreFlags, "requestId" | "lockId" | "watch">,
 ): Promise<void> {
   const { client, signal } = context;
-  await showStarted(context, await client.startPlan(planId, { requestId: flags.requestId, signal }), flags);
+  await showStarted(context, await client.startPlan(planId, { ...flags, signal }), flags);
 }
 
 async function showStarted(
@@ -89,13 +93,17 @@ export async function watchRestore(
   const { dryRun = await isDryRun(context, restoreId), isPlan, cursor = "" } = flags;
   const failures: string[] = [];
   const notes: string[] = [];
+  let leftNamed = 0n;
   const last = await followJob(context, restoreId, { label: "restore", cursor }, async (item, seen) => {
     const line = dryRun || item.action === RestoreAction.LEFT ? itemLine(item, dryRun) : undefined;
     await output.item({ event: "item", cursor: seen, ...itemDocument(item) }, line);
+    if (item.action === RestoreAction.LEFT) leftNamed += 1n;
     if (item.note !== "") notes.push(`safefile: ${item.path}: ${shownName(item.note)}`);
     if (item.action === RestoreAction.FAILED) failures.push(failureLine(item));
   });
   for (const line of [...notes, ...failures]) output.note(line);
+  const hidden = last.filesFailed + last.filesLeft - leftNamed - BigInt(failures.length);
+  if (hidden > 0n && cursor === "") output.note(`safefile: ${HIDDEN}`);
   await output.item({ event: "end", restoreId, ...progressDocument(last) }, summary(last, dryRun));
   const hasChanges = last.filesRestored + last.filesDeleted > 0n;
   if (hasChanges && !dryRun) output.note(`\`safefile undo --restore ${restoreId}\` takes this back`);
@@ -117,6 +125,8 @@ async function isDryRun({ client, signal }: CommandContext, restoreId: string): 
   const found = await client.getRestore(restoreId, { signal }).catch(() => undefined);
   return found?.request?.dryRun ?? false;
 }
+
+export const HIDDEN = "Paths that you may not read are not named; the audit trail has those that were refused.";
 
 const NOTHING =
   "Nothing was selected, so nothing was changed: Safefile knows of no file there that existed at that point. " +

@@ -1405,7 +1405,7 @@ type StartRestoreRequest struct {
 	// Restores only paths that match one of these globs, relative to `path`. `*` and `?` match within a name, `**` also
 	// across names, `[]` and `{a,b}` match alternatives. A leading dot needs no special pattern. A glob that matches a
 	// directory selects everything below it, unless its last name is `*` alone. At most 100 globs of up to 1,024
-	// characters. Empty means everything. Only with `tree`.
+	// characters. A glob that can match no path is INVALID_ARGUMENT. Empty means everything. Only with `tree`.
 	Include []string `protobuf:"bytes,7,rep,name=include,proto3" json:"include,omitempty"`
 	// Leaves out paths that match one of these globs, even if `include` selects them. They have the same form and limits.
 	Exclude []string `protobuf:"bytes,8,rep,name=exclude,proto3" json:"exclude,omitempty"`
@@ -1428,7 +1428,11 @@ type StartRestoreRequest struct {
 	KeepTimes bool `protobuf:"varint,15,opt,name=keep_times,json=keepTimes,proto3" json:"keep_times,omitempty"`
 	// Lets other callers change the tree while it is restored. A file that they change after the start keeps their change,
 	// and is reported as LEFT. Without this, their changes wait for the end of the restore. An undo never locks the tree.
-	AllowWriters  bool `protobuf:"varint,18,opt,name=allow_writers,json=allowWriters,proto3" json:"allow_writers,omitempty"`
+	AllowWriters bool `protobuf:"varint,18,opt,name=allow_writers,json=allowWriters,proto3" json:"allow_writers,omitempty"`
+	// As in MutationOptions: the job acts under this lock of the caller, and passes it. LOCK_LOST when the lock has ended.
+	// If it ends later, the job ends as FAILED, and the files that it had not reached are as they were. An older replica
+	// ignores it, and waits for the lock.
+	LockId        string `protobuf:"bytes,19,opt,name=lock_id,json=lockId,proto3" json:"lock_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1604,6 +1608,13 @@ func (x *StartRestoreRequest) GetAllowWriters() bool {
 	return false
 }
 
+func (x *StartRestoreRequest) GetLockId() string {
+	if x != nil {
+		return x.LockId
+	}
+	return ""
+}
+
 type isStartRestoreRequest_Point interface {
 	isStartRestoreRequest_Point()
 }
@@ -1624,12 +1635,13 @@ type StartRestoreRequest_AsOfOperation struct {
 type StartRestoreRequest_Undo struct {
 	// The state before certain changes. `path`, `tree` and the globs narrow them; for all, set `tree` and no path. Not
 	// with target_path, delete_extra or a policy other than ALWAYS. Its revisions get the labels `undo` and `undo-to`.
+	// Both paths of a move go back, or both are LEFT.
 	Undo *UndoSelector `protobuf:"bytes,16,opt,name=undo,proto3,oneof"`
 }
 
 type StartRestoreRequest_PlanId struct {
 	// The id of a dry run that has ended. The job does what that one listed, and nothing else; a path that has changed
-	// since is reported as LEFT. Beside it, only `volume` and `request_id` may be set.
+	// since is reported as LEFT. Beside it, only `volume`, `request_id` and `lock_id` may be set.
 	PlanId string `protobuf:"bytes,17,opt,name=plan_id,json=planId,proto3,oneof"`
 }
 
@@ -3910,7 +3922,9 @@ type ImportHeader struct {
 	// As in MutationOptions, for each change of the job.
 	Priority int32 `protobuf:"varint,9,opt,name=priority,proto3" json:"priority,omitempty"`
 	// As in MutationOptions. Each revision that the job makes gets them.
-	Labels        map[string]string `protobuf:"bytes,10,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	Labels map[string]string `protobuf:"bytes,10,rep,name=labels,proto3" json:"labels,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	// As in StartRestoreRequest.
+	LockId        string `protobuf:"bytes,11,opt,name=lock_id,json=lockId,proto3" json:"lock_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4013,6 +4027,13 @@ func (x *ImportHeader) GetLabels() map[string]string {
 		return x.Labels
 	}
 	return nil
+}
+
+func (x *ImportHeader) GetLockId() string {
+	if x != nil {
+		return x.LockId
+	}
+	return ""
 }
 
 // A part of an import.
@@ -4532,7 +4553,7 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\tlast_only\x18\x05 \x01(\bR\blastOnly\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xea\x05\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x83\x06\n" +
 	"\x13StartRestoreRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x12\n" +
@@ -4556,7 +4577,8 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\x06labels\x18\x0e \x03(\v2,.safefile.v1.StartRestoreRequest.LabelsEntryR\x06labels\x12\x1d\n" +
 	"\n" +
 	"keep_times\x18\x0f \x01(\bR\tkeepTimes\x12#\n" +
-	"\rallow_writers\x18\x12 \x01(\bR\fallowWriters\x1a9\n" +
+	"\rallow_writers\x18\x12 \x01(\bR\fallowWriters\x12\x17\n" +
+	"\alock_id\x18\x13 \x01(\tR\x06lockId\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01B\a\n" +
@@ -4745,7 +4767,7 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\x06header\x18\x01 \x01(\v2\x1a.safefile.v1.ContentHeaderH\x00R\x06header\x121\n" +
 	"\x05chunk\x18\x02 \x01(\v2\x19.safefile.v1.ContentChunkH\x00R\x05chunk\x127\n" +
 	"\atrailer\x18\x03 \x01(\v2\x1b.safefile.v1.ContentTrailerH\x00R\atrailerB\x06\n" +
-	"\x04part\"\xc8\x03\n" +
+	"\x04part\"\xe1\x03\n" +
 	"\fImportHeader\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12G\n" +
@@ -4759,7 +4781,8 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"request_id\x18\b \x01(\tR\trequestId\x12\x1a\n" +
 	"\bpriority\x18\t \x01(\x05R\bpriority\x12=\n" +
 	"\x06labels\x18\n" +
-	" \x03(\v2%.safefile.v1.ImportHeader.LabelsEntryR\x06labels\x1a9\n" +
+	" \x03(\v2%.safefile.v1.ImportHeader.LabelsEntryR\x06labels\x12\x17\n" +
+	"\alock_id\x18\v \x01(\tR\x06lockId\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xbc\x01\n" +

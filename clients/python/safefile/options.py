@@ -88,6 +88,8 @@ class RestoreOptions(CallOptions, total=False):
     """Let other callers change the tree meanwhile. Files that they change are left alone and reported."""
     target_path: str
     """Restore to this path and leave the original one alone."""
+    lock_id: str | None
+    """A lock of the caller under which the job acts. The job fails if the lock ends before it does."""
     dry_run: bool
     request_id: str | None
     priority: int
@@ -116,6 +118,8 @@ class ImportOptions(CallOptions, total=False):
     """Give entries the numeric owners that the archive names. Only for administrators."""
     allow_incomplete: bool
     """Leave out what cannot be imported, such as symbolic links. The answer's `warnings` list it."""
+    lock_id: str | None
+    """A lock of the caller under which the job acts. The job fails if the lock ends before it does."""
     dry_run: bool
     request_id: str | None
     priority: int

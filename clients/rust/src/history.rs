@@ -109,8 +109,8 @@ impl Client {
         follow(&self.caller, options.cancel.clone(), followed, stub)
     }
 
-    /// Starts a restore, an undo or a plan with any field of the request, such as `allow_writers`, `keep_times`, or
-    /// `dry_run` for an undo. An empty request id becomes a random one.
+    /// Starts a restore, an undo or a plan with any field of the request, such as `allow_writers`, `keep_times`,
+    /// `lock_id`, or `dry_run` for an undo. An empty request id becomes a random one.
     pub async fn start_job(
         &self,
         mut request: v1::StartRestoreRequest,

@@ -149,7 +149,7 @@ export abstract class HistoryCalls {
   /** Starts a job that does exactly what the dry run with this id has listed. */
   startPlan(
     planId: string,
-    options: CallOptions & Pick<RestoreOptions, "requestId"> = {},
+    options: CallOptions & Pick<RestoreOptions, "requestId" | "lockId"> = {},
   ): Promise<v1.StartRestoreResponse> {
     return this.#start("", { case: "planId", value: planId }, options);
   }

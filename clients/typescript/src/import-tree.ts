@@ -15,7 +15,7 @@ import { SafefileError } from "./safefile-error.js";
 
 export interface ImportOptions
   extends CallOptions,
-    Pick<RestoreOptions, "overwrite" | "dryRun" | "requestId" | "priority" | "labels"> {
+    Pick<RestoreOptions, "overwrite" | "dryRun" | "lockId" | "requestId" | "priority" | "labels"> {
   /** Remove this many leading names from each entry's path. */
   readonly stripComponents?: number;
   /** Give entries the numeric owners that the archive names. Only for administrators. */
@@ -53,6 +53,7 @@ export async function importTree(
     overwritePolicy,
     dryRun: options.dryRun,
     requestId,
+    lockId: options.lockId,
     priority: options.priority,
     labels: options.labels,
   };

@@ -37,6 +37,8 @@ export interface RestoreOptions extends CallOptions {
   /** Restore to this path and leave the original one alone. */
   readonly targetPath?: string;
   readonly dryRun?: boolean;
+  /** A lock of the caller under which the job acts. The job fails if the lock ends before it does. */
+  readonly lockId?: string;
   readonly requestId?: string;
   readonly priority?: number;
   readonly labels?: Readonly<Record<string, string>>;
@@ -54,7 +56,7 @@ export type UndoChanges =
   | { readonly labels: Readonly<Record<string, string>>; readonly since?: Date; readonly lastOnly?: boolean };
 
 export type UndoOptions = CallOptions &
-  Pick<RestoreOptions, "include" | "exclude" | "keepTimes" | "dryRun" | "requestId" | "priority" | "labels">;
+  Pick<RestoreOptions, "include" | "exclude" | "keepTimes" | "dryRun" | "lockId" | "requestId" | "priority" | "labels">;
 
 export type Point = MessageInitShape<typeof StartRestoreRequestSchema>["point"];
 
@@ -89,6 +91,7 @@ export function restoreRequest(
     targetPath: options.targetPath ?? "",
     dryRun: options.dryRun ?? false,
     requestId: options.requestId ?? randomUUID(),
+    lockId: options.lockId ?? "",
     priority: options.priority ?? 0,
     labels: { ...options.labels },
   });

@@ -49,6 +49,10 @@ export function shownError(error: SafeOperationError, rights: Rights): SafeOpera
   return shown;
 }
 
+/** `shownError` for an error that a job has stored, and that has lost its class. A deadlock names the paths of others. */
+export const shownStored = (error: SafeOperationError, rights: Rights): SafeOperationError =>
+  error.reason === "LOCK_DEADLOCK" && !rights.mayReadAll("") ? hidden(error) : shownError(error, rights);
+
 function withoutHidden(error: SafeOperationError, rights: Rights): SafeOperationError {
   const { path: named = "", holder, waited_ms: waitedMs } = error.metadata;
   // Errors about locks call the root so.

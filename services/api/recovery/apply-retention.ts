@@ -1,14 +1,15 @@
 import { randomUUID } from "node:crypto";
 import { RevisionRangeSchema } from "#gen/recovery_service_pb.js";
+import { PathNotFoundError } from "../../errors/index.js";
 import { fitting } from "../grpc/answer-size.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkRequestId, checkVolume, refuse } from "../grpc/fields.js";
 import { toDuration } from "../grpc/messages.js";
 import type { RecoveryHandler, RecoveryParts } from "./parts.js";
-import { changedPolicies, fromPolicies } from "./retention-policies.js";
+import { changedPolicies, fromPolicies, refuseGlob } from "./retention-policies.js";
 
 export const applyRetention =
-  ({ mutations, history }: RecoveryParts): RecoveryHandler<"applyRetention"> =>
+  ({ mutations, history, restores }: RecoveryParts): RecoveryHandler<"applyRetention"> =>
   async (request, { signal, rights }) => {
     const startMs = performance.now();
     const { dryRun } = request;
@@ -17,6 +18,9 @@ export const applyRetention =
     const requestId = checkRequestId(request.requestId, "request_id") || randomUUID();
     const tried = fromPolicies(request.policies);
     if (tried.length > 0 && !dryRun) refuse("policies", "is allowed only with dry_run; set them with SetRetention");
+    for (const [at, policy] of tried.entries()) await refuseGlob(policy.path, `policies[${at}].path`, restores);
+    // A mistyped path must not pass for one that has nothing to remove.
+    if (path !== "" && !(await restores.isKnown(path))) throw new PathNotFoundError({ path });
     const policies = tried.length > 0 ? changedPolicies(await history.policies(), tried) : undefined;
     const retained = await history.applyRetention({ path, dryRun, policies, signal });
     const ranges = retained.removed

@@ -8,7 +8,7 @@ import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkLabels, checkPriority, checkRequestId, checkSha256, checkVolume, refuse } from "../grpc/fields.js";
 import { toRestore } from "./messages.js";
 import type { RecoveryHandler, RecoveryParts } from "./parts.js";
-import { readOverwrite } from "./start-restore.js";
+import { readLockId, readOverwrite } from "./start-restore.js";
 
 /** Each keeps the paths of its archive in memory. */
 const IMPORTS_MAX = 8;
@@ -44,6 +44,7 @@ async function start(
     checkPriority(header.priority, "header.priority"),
     checkLabels(header.labels, "header.labels"),
   ];
+  const lockId = readLockId(header.lockId, "header.lock_id");
   if (keepOwners && process.geteuid?.() !== 0) refuse("header.keep_owners", "needs a service that runs as root");
   if (requestId) facts.set("request_id", requestId);
   mutations.enter();
@@ -64,6 +65,7 @@ async function start(
       overwrite,
       archive: { name, sha256, keepOwners },
       identity: caller.identity,
+      lockId,
     };
     rights.confirm();
     mutations.enter();

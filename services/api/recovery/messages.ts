@@ -12,9 +12,10 @@ import {
 } from "#gen/recovery_service_pb.js";
 import type { Job, JobView, RestoreProgress } from "../../restore/job.js";
 import type { MayFollow, Restores } from "../../restore/restores.js";
-import { errorOf, type RestoreItem } from "../../restore/step.js";
+import { errorOf, type RestoreItem, type StoredError } from "../../restore/step.js";
 import type { CallContext } from "../grpc/call.js";
 import type { Rights } from "../grpc/rights.js";
+import { shownStored } from "../grpc/shown.js";
 import { toStatus } from "../grpc/status.js";
 
 /** A job is known to the caller that started it, and to the administrators that policies name. */
@@ -33,16 +34,20 @@ export async function toRestore(view: JobView, restores: Restores, rights: Right
     restoreId: job.id,
     request: { ...askedOf(job), requestId: job.requestId || job.id },
     progress: toProgress(status.progress, rights),
-    failures: (await restores.failures(view)).filter(({ path }) => rights.mayRead(path)).map(toItem),
+    failures: (await restores.failures(view))
+      .filter(({ path }) => rights.mayRead(path))
+      .map((item) => toItem(item, rights)),
     createTime: timestampFromMs(job.createTimeMs),
     ...(status.endTimeMs !== undefined && { endTime: timestampFromMs(status.endTimeMs) }),
-    ...(status.error && { error: toStatus(errorOf(status.error)) }),
+    ...(status.error && { error: toShown(status.error, rights) }),
     incarnation: status.runner,
     traceId: job.traceId,
     identity: job.request.identity,
     takeovers: status.takeovers,
   });
 }
+
+const toShown = (error: StoredError, rights: Rights) => toStatus(shownStored(errorOf(error), rights));
 
 export const toProgress = (progress: RestoreProgress, rights: Rights): v1.RestoreProgress =>
   create(RestoreProgressSchema, {
@@ -64,7 +69,7 @@ export const toProgress = (progress: RestoreProgress, rights: Rights): v1.Restor
     ...(progress.remainingMs !== undefined && { remainingDuration: durationFromMs(progress.remainingMs) }),
   });
 
-export const toItem = (item: RestoreItem): v1.RestoreItem =>
+export const toItem = (item: RestoreItem, rights: Rights): v1.RestoreItem =>
   create(RestoreItemSchema, {
     path: item.path,
     action: RestoreAction[item.action],
@@ -73,5 +78,5 @@ export const toItem = (item: RestoreItem): v1.RestoreItem =>
     sizeBytes: BigInt(item.sizeBytes),
     type: item.type === "directory" ? FileType.DIRECTORY : FileType.FILE,
     note: item.note ?? "",
-    ...(item.error ? { error: toStatus(errorOf(item.error)) } : {}),
+    ...(item.error ? { error: toShown(item.error, rights) } : {}),
   });

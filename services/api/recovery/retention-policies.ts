@@ -3,6 +3,8 @@ import { create } from "@bufbuild/protobuf";
 import { durationMs } from "@bufbuild/protobuf/wkt";
 import { type RetentionPolicy, RetentionPolicySchema } from "#gen/recovery_service_pb.js";
 import type { Policy } from "../../history/retention/policy.js";
+import type { FilePath } from "../../model/path.js";
+import type { Restores } from "../../restore/restores.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkPosition, refuse } from "../grpc/fields.js";
 import { toDuration } from "../grpc/messages.js";
@@ -36,6 +38,14 @@ function fromPolicy(policy: RetentionPolicy, field: string): Policy {
   // An empty message must not remove a history.
   if (!policy.keepAll && !hasRule) refuse(field, "needs a rule that is not zero; keep_last 2 keeps the least");
   return { path, keepAll: policy.keepAll, ...rules };
+}
+
+const WILDCARD = /[*?]|\[.+\]|\{.*,.*\}/;
+
+/** Refuses a glob in place of a path: its policy would never apply. A policy may come before its directory does. */
+export async function refuseGlob(path: string, field: string, restores: Pick<Restores, "isKnown">): Promise<void> {
+  if (WILDCARD.test(path) && !(await restores.isKnown(path as FilePath)))
+    refuse(field, "looks like a glob, and nothing has that name: a policy is for one path and all below it");
 }
 
 /** `policies` with those of `added` in the place of their paths' own, and without those of `removed`. */

@@ -1,10 +1,10 @@
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkVolume, refuse } from "../grpc/fields.js";
 import type { RecoveryHandler, RecoveryParts } from "./parts.js";
-import { changedPolicies, fromPolicies, toPolicies } from "./retention-policies.js";
+import { changedPolicies, fromPolicies, refuseGlob, toPolicies } from "./retention-policies.js";
 
 export const setRetention =
-  ({ mutations, history }: RecoveryParts): RecoveryHandler<"setRetention"> =>
+  ({ mutations, history, restores }: RecoveryParts): RecoveryHandler<"setRetention"> =>
   async (request) => {
     checkVolume(request.volume, mutations.volumeName);
     const added = fromPolicies(request.policies);
@@ -12,5 +12,9 @@ export const setRetention =
     if (added.length + removed.length === 0) refuse("policies", "or remove_paths must be given");
     const paths = new Set(added.map(({ path }) => path));
     if (removed.some((path) => paths.has(path))) refuse("remove_paths", "must not name a path of policies");
+    const present = new Set((await history.policies()).map(({ path }) => path));
+    for (const [at, { path }] of added.entries()) await refuseGlob(path, `policies[${at}].path`, restores);
+    for (const [at, path] of removed.entries())
+      if (!present.has(path)) await refuseGlob(path, `remove_paths[${at}]`, restores);
     return { policies: toPolicies(await history.setPolicies((now) => changedPolicies(now, added, removed))) };
   };

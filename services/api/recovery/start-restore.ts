@@ -12,9 +12,10 @@ import { hasEnded } from "../../restore/job.js";
 import type { Cause, Overwrite, RestoreRequest } from "../../restore/request.js";
 import type { Restores } from "../../restore/restores.js";
 import { RestoreStateError } from "../../restore/state-error.js";
+import { TreeGlobs } from "../../restore/tree-globs.js";
 import type { CallContext } from "../grpc/call.js";
 import { canonicalDirectory, canonicalPath } from "../grpc/canonical-path.js";
-import { checkLabels, checkPriority, checkRequestId, checkVolume, refuse } from "../grpc/fields.js";
+import { checkLabels, checkLockId, checkPriority, checkRequestId, checkVolume, refuse } from "../grpc/fields.js";
 import { askedOf, followedBy, toRestore } from "./messages.js";
 import type { RecoveryHandler, RecoveryParts } from "./parts.js";
 
@@ -36,6 +37,8 @@ const POLICIES: Readonly<Record<OverwritePolicy, Overwrite>> = {
 export const readOverwrite = (policy: OverwritePolicy, field = "overwrite_policy"): Overwrite =>
   POLICIES[policy] ?? refuse(field, "is a value that this server does not know");
 
+export const readLockId = (lockId: string, field: string) => (lockId === "" ? undefined : checkLockId(lockId, field));
+
 export const startRestore =
   ({ mutations, restores }: RecoveryParts): RecoveryHandler<"startRestore"> =>
   async (sent, context) => {
@@ -46,12 +49,12 @@ export const startRestore =
       sent.point.case === "planId"
         ? await readPlan(sent, sent.point.value, restores, context)
         : { shown: sent, read: await readRestore(sent, restores, context) };
-    const request = { ...read, identity: caller.identity };
+    const request = { ...read, identity: caller.identity, lockId: readLockId(sent.lockId, "lock_id") };
     mutations.enter();
     if (!request.undo && !request.planId) await restores.check(request);
     // If the volume hung, the caller has got an error meanwhile, and the job must not start.
     context.signal.throwIfAborted();
-    const asked = toJson(StartRestoreRequestSchema, { ...shown, volume: mutations.volumeName });
+    const asked = toJson(StartRestoreRequestSchema, { ...shown, volume: mutations.volumeName, lockId: "" });
     const view = await restores.start({ request, asked, requestId, traceId, groups: caller.groups });
     const { job } = view;
     return create(StartRestoreResponseSchema, {
@@ -68,6 +71,7 @@ async function readPlan(sent: StartRestoreRequest, planId: string, restores: Res
     "volume",
     "request_id",
     "plan_id",
+    "lock_id",
     sent.overwritePolicy === OverwritePolicy.ALWAYS && "overwrite_policy",
   ];
   const extra = StartRestoreRequestSchema.fields.find(
@@ -171,6 +175,7 @@ export function checkGlobs(globs: readonly string[], field: string): readonly st
   if (globs.length > GLOBS_MAX) refuse(field, `must have at most ${GLOBS_MAX} globs`);
   if (globs.some((glob) => glob === "" || glob.length > GLOB_LENGTH_MAX))
     refuse(field, `must have globs of 1 to ${GLOB_LENGTH_MAX} characters`);
+  TreeGlobs.check(globs, field);
   return globs;
 }
 

@@ -30,7 +30,7 @@ function eventsOf({ status, items }: JobLogEntry, rights: Rights): WatchRestoreR
     create(WatchRestoreResponseSchema, { cursor: String(status.entry * PLACES + place), event });
   return [
     ...items.flatMap((item, place) =>
-      rights.mayRead(item.path) ? at(place, { case: "item", value: toItem(item) }) : [],
+      rights.mayRead(item.path) ? at(place, { case: "item", value: toItem(item, rights) }) : [],
     ),
     at(PLACES - 1, { case: "progress", value: toProgress(status.progress, rights) }),
   ];

@@ -22,7 +22,7 @@ const NOTHING = new Uint8Array();
 
 /**
  * The time of a change from outside. Nothing tells when a file was deleted, so that counts from when it was found. A
- * file's modification time counts, but not if it lies after that.
+ * file's change time counts, but not if it lies after that.
  */
 const externalTimeMs = (external: ExternalChange, foundMs: number): number =>
   external.deleted || external.timeMs === 0 ? foundMs : Math.min(external.timeMs, foundMs);

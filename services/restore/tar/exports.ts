@@ -1,11 +1,11 @@
 import { RevisionCorruptError } from "../../errors/index.js";
 import { eachOf } from "../../model/each.js";
 import type { FilePath } from "../../model/path.js";
-import { ContentCorruptError, readHandle, type Store } from "../../storage/objects/store.js";
-import { outsideEtagOf } from "../../storage/protocol/heads.js";
-import { unless } from "../../volume/volume.js";
+import { ContentCorruptError, type Store } from "../../storage/objects/store.js";
+import { liveFile } from "../live-file.js";
+import type { PastParts } from "../past.js";
 import { ExportOvertakenError } from "./errors.js";
-import { ExportPlan, type ExportRequest, type Planned, type PlanParts } from "./export-plan.js";
+import { ExportPlan, type ExportRequest, type Planned } from "./export-plan.js";
 import { archivedBytesOf, END_BYTES, type WrittenEntry, writeTar } from "./tar-writer.js";
 
 /** Entries that are looked up together. Each may hold a record of a megabyte. */
@@ -19,7 +19,7 @@ export interface Export {
 
 /** Makes tar archives of trees. Takes no lease: a revision never changes, and any other file is checked as it is read. */
 export class Exports {
-  constructor(private readonly parts: PlanParts & { readonly store: Store }) {}
+  constructor(private readonly parts: PastParts & { readonly store: Store }) {}
 
   async open(request: ExportRequest, signal: AbortSignal): Promise<Export> {
     const plan = new ExportPlan(this.parts, request, signal);
@@ -39,7 +39,7 @@ export class Exports {
         if (each.from === "directory") entries[at] = each.entry;
         else
           entries[at] = await (each.from === "live"
-            ? this.live(each.path, each.etag)
+            ? this.live(each.path, each.stamp)
             : this.stored(each.path, each.revision));
       });
       yield* entries;
@@ -61,25 +61,13 @@ export class Exports {
     return { ...content, path, type: "file", mtimeNs, read };
   }
 
-  private async live(path: FilePath, etag: string): Promise<WrittenEntry> {
-    const { volume } = this.parts;
-    await using name = await unless(["ENOENT", "ENOTDIR"], volume.locate(path));
-    const stat = name && (await volume.stat(name));
-    if (!name || !stat || outsideEtagOf(stat) !== etag) throw new ExportOvertakenError({ path });
-    const read = () => this.readLive(path, etag, stat.sizeBytes);
-    return { ...stat, path, type: "file", xattrs: await volume.xattrs(name), acl: await volume.acl(name), read };
-  }
-
-  private async *readLive(path: FilePath, etag: string, sizeBytes: number): AsyncGenerator<Uint8Array> {
-    const { volume } = this.parts;
-    await using name = await unless(["ENOENT", "ENOTDIR"], volume.locate(path));
-    await using handle = name && (await unless(["ENOENT"], volume.openRead(name)));
-    if (handle) yield* readHandle(handle, 0, sizeBytes);
-    if (!handle || outsideEtagOf(await handle.stat()) !== etag) throw new ExportOvertakenError({ path });
+  private async live(path: FilePath, stamp: string): Promise<WrittenEntry> {
+    const file = await liveFile(this.parts.volume, path, stamp, () => new ExportOvertakenError({ path }));
+    return { ...file, path, type: "file" };
   }
 }
 
-/** The size of the archive has been announced. An etag does not cover attributes, which could change it. */
+/** The size of the archive has been announced. Attributes could change it within one tick of the clock. */
 async function* ofSizes(entries: AsyncIterable<WrittenEntry>, sizes: readonly number[]): AsyncGenerator<WrittenEntry> {
   let at = 0;
   for await (const entry of entries) {

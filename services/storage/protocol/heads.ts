@@ -212,17 +212,15 @@ function ignoreNotPlain(error: unknown): undefined {
 }
 
 /**
- * Since when a path has held a change from outside over `head`, in milliseconds since 1970. That is the modification
- * time of a file written in place, and the change time of one that was renamed there, which may have been written
- * earlier. Programs can set any modification time, but not the change time, so one that is later is not believed.
+ * Since when a path has held a change from outside over `head`, in milliseconds since 1970. That is the file's change
+ * time, since programs can set any modification time. 0 means unknown: a file that last changed before `head` came
+ * there with its directory.
  */
-export function outsideSinceMs(found: Pick<Stat, "inode" | "mtimeNs" | "ctimeNs">, head: Head | undefined): number {
+export function outsideSinceMs(found: Pick<Stat, "ctimeNs">, head: Head | undefined): number {
   const changedMs = Number(found.ctimeNs / 1_000_000n);
-  const writtenMs = Math.min(Number(found.mtimeNs / 1_000_000n), changedMs);
-  if (!head) return Math.max(1, writtenMs);
-  const { timeMs } = head.record;
-  const isInPlace = leavesNothing(head.change) || head.change.inode === found.inode;
-  return isInPlace && writtenMs > timeMs ? writtenMs : timeAfter(changedMs, [timeMs]);
+  if (!head) return Math.max(1, changedMs);
+  const sinceMs = timeAfter(changedMs, [head.record.timeMs]);
+  return sinceMs > head.record.timeMs ? sinceMs : 0;
 }
 
 /** Etags, quoted (RFC 9110): of a revision, and of what another program put at a path. */

@@ -1,27 +1,26 @@
-import picomatch from "picomatch";
+import { Glob } from "../../model/glob.js";
 
 /** Wildcards in the last component of a glob. Braces do not count: they only choose between plain names. */
 const WILD = /[*?[]|[!+@]\(/;
 
 /** A glob whose last component is a plain name may mean a directory, so it also selects everything below that. */
-function withBelow(glob: string): string[] {
-  const plain = glob.replace(/(?<=[^/])\/+$/, "");
-  const last = plain.slice(plain.lastIndexOf("/") + 1).replace(/\\./g, "");
-  return WILD.test(last) ? [plain] : [plain, `${plain}/**`];
+function matcherOf(text: string): (path: string) => boolean {
+  const glob = Glob.parse(text);
+  const isPlain = !WILD.test(text.slice(text.lastIndexOf("/") + 1).replace(/\\./g, ""));
+  return (path) => path === text || glob.matches(path, isPlain);
 }
 
-/** Selects paths of a tree by globs, which are relative to that tree. */
+/** Selects the paths of a content rule. */
 export class Globs {
-  private readonly isIncluded: (relative: string) => boolean;
-  private readonly isExcluded: (relative: string) => boolean;
+  private readonly included: readonly ((path: string) => boolean)[];
+  private readonly excluded: readonly ((path: string) => boolean)[];
 
   constructor(include: readonly string[], exclude: readonly string[]) {
-    const options = { dot: true };
-    this.isIncluded = include.length > 0 ? picomatch(include.flatMap(withBelow), options) : () => true;
-    this.isExcluded = exclude.length > 0 ? picomatch(exclude.flatMap(withBelow), options) : () => false;
+    this.included = include.map(matcherOf);
+    this.excluded = exclude.map(matcherOf);
   }
 
-  select(relative: string): boolean {
-    return this.isIncluded(relative) && !this.isExcluded(relative);
+  select(path: string): boolean {
+    return this.included.some((matches) => matches(path)) && !this.excluded.some((matches) => matches(path));
   }
 }

@@ -4,6 +4,7 @@ import { z } from "zod";
 import { OWN_NAME } from "../../access/names.js";
 import { NamedFileError, type ReadNamed } from "../../config/named-files.js";
 import { toWholeNumber } from "../../config/value.js";
+import { problemOfGlobSyntax } from "../../model/glob.js";
 import { problemOfPath } from "../../model/path.js";
 import { Globs } from "./globs.js";
 import type { ParserProcess } from "./parser-process.js";
@@ -20,6 +21,9 @@ const oneOrMore = <T extends z.ZodType>(item: T) =>
 
 const withoutEndSlashes = (glob: string): string => glob.replace(/^\/|\/$/g, "");
 
+/** In a rule these stand for themselves, as in "reports (old)". */
+const withPlainGroups = (glob: string): string => withoutEndSlashes(glob).replace(/(?<!\\)[()|"+]/g, "\\$&");
+
 /** A glob that matches less than its author thinks leaves files unchecked, and nothing would show that. */
 function problemOfGlob(glob: string): string | undefined {
   if (glob.startsWith("!")) return "must not begin with !: list exceptions under except";
@@ -28,7 +32,7 @@ function problemOfGlob(glob: string): string | undefined {
   if (glob !== "**" && glob.includes("*") && !glob.includes("/"))
     return `is ambiguous: write "**/${glob}" for all directories, or "/${glob}" for the root alone`;
   const problem = problemOfPath(withoutEndSlashes(glob));
-  return problem && `can never match: it ${problem}`;
+  return problem ? `can never match: it ${problem}` : problemOfGlobSyntax(withPlainGroups(glob));
 }
 
 const glob = text
@@ -36,8 +40,7 @@ const glob = text
     const message = problemOfGlob(value);
     if (message) context.addIssue({ code: "custom", message });
   })
-  // picomatch would read these as parts of a regular expression, and so miss "reports (old)".
-  .transform((value) => withoutEndSlashes(value).replace(/(?<!\\)[()|"+]/g, "\\$&"));
+  .transform(withPlainGroups);
 
 const BYTES = "must be a whole number of bytes, such as 1048576";
 

@@ -90,6 +90,18 @@
   plants:
     - { on: ExportTree, drop: trailer }
 
+- name: import-under-lock
+  shows: a job acts under the lock of its caller
+  steps:
+    - { do: write, with: { path: t/a, content: { text: one } } }
+    - { do: acquire, with: { targets: [{ path: copy/a }], ttlMs: 20000 }, as: got }
+    - do: importTree
+      with: { export: { path: t }, header: { path: copy, stripComponents: 3, lockId: $got.lock.lockId } }
+      as: job
+    - { do: watchRestore, with: { restoreId: $job.restoreId } }
+    - { file: { path: copy/a, text: one } }
+    - { do: release, with: { lockId: $got.lock.lockId }, expect: { released: true } }
+
 - name: import-refused
   shows: an import that is refused, or whose source is cut off, starts no job
   steps:

@@ -2,7 +2,7 @@ import { type Command, Option } from "commander";
 import { exportTree, importTree } from "../archives.js";
 import type { Invocation } from "../invocation.js";
 import { parseWhen } from "../when.js";
-import { pair, repeated, whole } from "./options.js";
+import { pair, repeated, underLock, whole } from "./options.js";
 
 /** Adds the commands that write and read tar archives. */
 export function addArchives(program: Command, { connected, around }: Invocation): void {
@@ -33,5 +33,6 @@ export function addArchives(program: Command, { connected, around }: Invocation)
     .option("--dry-run", "only print what would be done")
     .option("--request-id <id>", "the id of an earlier call, to repeat it safely")
     .option("--no-watch", "send the archive, start the job and return")
+    .addOption(underLock())
     .action(connected(importTree));
 }

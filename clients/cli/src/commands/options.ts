@@ -11,9 +11,11 @@ export function identified(command: Command): Command {
   return command
     .option("--request-id <id>", "the id of an earlier call: repeats it safely, and changes nothing twice")
     .option("--label <key=value>", "stored with the revision; may be repeated", pair)
-    .addOption(
-      new Option("--lock-id <id>", "make the change under this lock, from `safefile lock`").env("SAFEFILE_LOCK_ID"),
-    );
+    .addOption(underLock());
+}
+
+export function underLock(): Option {
+  return new Option("--lock-id <id>", "make the change under this lock, from `safefile lock`").env("SAFEFILE_LOCK_ID");
 }
 
 /** Adds the options of a change of one path. */

@@ -4,7 +4,7 @@ import { applyPlan, restore, watchRestore } from "../restore.js";
 import { cancelRestore, restores } from "../restore-jobs.js";
 import { undo } from "../undo/undo.js";
 import { parseWhen } from "../when.js";
-import { pair, repeated } from "./options.js";
+import { pair, repeated, underLock } from "./options.js";
 
 /** Adds the commands that bring many files back. */
 export function addRestores(program: Command, { connected, around }: Invocation): void {
@@ -33,6 +33,7 @@ export function addRestores(program: Command, { connected, around }: Invocation)
     .option("--request-id <id>", "the id of an earlier call, to repeat it safely")
     .option("--watch", "show progress until the restore ends (default)", true)
     .option("--no-watch", "start the restore and return")
+    .addOption(underLock())
     .action(connected(restore));
   program
     .command("watch-restore <restore-id>")
@@ -44,6 +45,7 @@ export function addRestores(program: Command, { connected, around }: Invocation)
     .description("do what a dry run of restore or undo listed; files that have changed since are left alone")
     .option("--request-id <id>", "the id of an earlier call, to repeat it safely")
     .option("--no-watch", "start the job and return")
+    .addOption(underLock())
     .action(connected(applyPlan));
   program
     .command("restores [restore-id]")
@@ -69,6 +71,7 @@ export function addRestores(program: Command, { connected, around }: Invocation)
     .option("--exclude <glob>", "leave out files that match; may be repeated", repeated)
     .option("-t, --keep-times", "give files their earlier modification times, as --restore always does")
     .option("--dry-run", "only print what would be done")
+    .addOption(underLock())
     .action(connected(undo));
 }
 

@@ -1,8 +1,9 @@
-import { FileType, RestoreAction, type RestoreItem } from "@safefile/client";
+import { FileType, RestoreAction, type RestoreItem, type RestoreProgress } from "@safefile/client";
 import { count } from "../command-context.js";
 import { CliError, EXIT } from "../failure.js";
 import { shownName } from "../names.js";
 import type { Output } from "../output.js";
+import { HIDDEN } from "../restore.js";
 
 /** Prints what becomes of each path of an undo, and counts it. */
 export class Report {
@@ -36,7 +37,7 @@ export class Report {
   }
 
   /** Prints the sums. Throws unless every selected change is taken back. */
-  async end(undoId: string): Promise<void> {
+  async end(undoId: string, last: RestoreProgress): Promise<void> {
     for (const { path, action, reason } of this.#open) {
       this.#counts[action]++;
       await this.output.item(
@@ -44,6 +45,9 @@ export class Report {
         `${action} ${shownName(path)}: ${shownName(reason)}`,
       );
     }
+    // The service counts a failure at a path that the caller may not read, and sends no item for it.
+    if (last.filesFailed > this.#counts.failed) this.output.note(`safefile: ${HIDDEN}`);
+    this.#counts.failed = Math.max(this.#counts.failed, Number(last.filesFailed));
     const { restored, deleted, left, failed } = this.#counts;
     if (restored + deleted + left + failed === 0) {
       throw new CliError("Nothing to take back: no such change was made, or each is undone already.", EXIT.notFound);

@@ -17,6 +17,7 @@ export interface UndoFlags {
   readonly exclude?: string[];
   readonly keepTimes?: boolean;
   readonly dryRun?: boolean;
+  readonly lockId?: string;
 }
 
 const TOO_OLD = "This replica is too old for undo. Nothing was changed; upgrade it, or use `safefile rollback`.";
@@ -38,12 +39,9 @@ export async function undo(context: CommandContext, typed: string | undefined, f
     .undo(volumePath(typed ?? ""), changes, { ...flags, signal })
     .catch(asTooOld);
   const report = new Report(context.output, dryRun);
-  await checkComplete(
-    context,
-    undoId,
-    await followJob(context, undoId, { label: "undo" }, (item) => report.item(item)),
-  );
-  await report.end(undoId);
+  const last = await followJob(context, undoId, { label: "undo" }, (item) => report.item(item));
+  await checkComplete(context, undoId, last);
+  await report.end(undoId, last);
 }
 
 /** Takes back the newest change of one path that has `labels`. Undefined when there is none. */
@@ -58,7 +56,8 @@ export async function undoLast(
   const { restoreId } = await client.call(RecoveryService.method.startRestore, request, { signal }).catch(asTooOld);
   let found: RestoreItem | undefined;
   const last = await followJob({ ...context, progress: false }, restoreId, { label: "undo" }, async (item) => {
-    found = item;
+    // The undo of a move also has an item for its other end.
+    if (item.path === path) found = item;
   });
   await checkComplete(context, restoreId, last);
   if (found?.error) throw SafefileError.fromStatus(found.error);

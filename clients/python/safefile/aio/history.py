@@ -165,10 +165,10 @@ class History:
         return await self._start(request, options)
 
     async def start_plan(
-        self, plan_id: str, *, request_id: str | None = None, **options: Unpack[CallOptions]
+        self, plan_id: str, *, request_id: str | None = None, lock_id: str | None = None, **options: Unpack[CallOptions]
     ) -> v1.StartRestoreResponse:
         """Starts a job that does exactly what the dry run with this id has listed."""
-        request = requests.start_restore(self._volume(options), "", {"request_id": request_id})
+        request = requests.start_restore(self._volume(options), "", {"request_id": request_id, "lock_id": lock_id})
         request.plan_id = plan_id
         return await self._start(request, options)
 

@@ -2931,7 +2931,7 @@ pub struct StartRestoreRequest {
     /// Restores only paths that match one of these globs, relative to `path`. `*` and `?` match within a name, `**` also
     /// across names, `\[\]` and `{a,b}` match alternatives. A leading dot needs no special pattern. A glob that matches a
     /// directory selects everything below it, unless its last name is `*` alone. At most 100 globs of up to 1,024
-    /// characters. Empty means everything. Only with `tree`.
+    /// characters. A glob that can match no path is INVALID_ARGUMENT. Empty means everything. Only with `tree`.
     #[prost(string, repeated, tag="7")]
     pub include: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
     /// Leaves out paths that match one of these globs, even if `include` selects them. They have the same form and limits.
@@ -2965,6 +2965,11 @@ pub struct StartRestoreRequest {
     /// and is reported as LEFT. Without this, their changes wait for the end of the restore. An undo never locks the tree.
     #[prost(bool, tag="18")]
     pub allow_writers: bool,
+    /// As in MutationOptions: the job acts under this lock of the caller, and passes it. LOCK_LOST when the lock has ended.
+    /// If it ends later, the job ends as FAILED, and the files that it had not reached are as they were. An older replica
+    /// ignores it, and waits for the lock.
+    #[prost(string, tag="19")]
+    pub lock_id: ::prost::alloc::string::String,
     /// The point to go back to. INVALID_ARGUMENT when it is not set.
     #[prost(oneof="start_restore_request::Point", tags="4, 5, 16, 17")]
     pub point: ::core::option::Option<start_restore_request::Point>,
@@ -2985,10 +2990,11 @@ pub mod start_restore_request {
         AsOfOperation(::prost::alloc::string::String),
         /// The state before certain changes. `path`, `tree` and the globs narrow them; for all, set `tree` and no path. Not
         /// with target_path, delete_extra or a policy other than ALWAYS. Its revisions get the labels `undo` and `undo-to`.
+        /// Both paths of a move go back, or both are LEFT.
         #[prost(message, tag="16")]
         Undo(super::UndoSelector),
         /// The id of a dry run that has ended. The job does what that one listed, and nothing else; a path that has changed
-        /// since is reported as LEFT. Beside it, only `volume` and `request_id` may be set.
+        /// since is reported as LEFT. Beside it, only `volume`, `request_id` and `lock_id` may be set.
         #[prost(string, tag="17")]
         PlanId(::prost::alloc::string::String),
     }
@@ -3546,6 +3552,9 @@ pub struct ImportHeader {
     /// As in MutationOptions. Each revision that the job makes gets them.
     #[prost(map="string, string", tag="10")]
     pub labels: ::std::collections::HashMap<::prost::alloc::string::String, ::prost::alloc::string::String>,
+    /// As in StartRestoreRequest.
+    #[prost(string, tag="11")]
+    pub lock_id: ::prost::alloc::string::String,
 }
 /// A part of an import.
 #[derive(Clone, PartialEq, ::prost::Message)]

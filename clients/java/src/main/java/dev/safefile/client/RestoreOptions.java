@@ -68,6 +68,12 @@ public final class RestoreOptions extends AbstractCallOptions<RestoreOptions> {
         return this;
     }
 
+    /** Act under this lock of the caller. The job fails if the lock ends before it does. */
+    public RestoreOptions lockId(String id) {
+        request.setLockId(id);
+        return this;
+    }
+
     /** Restore to this path and leave the original one alone. */
     public RestoreOptions targetPath(String path) {
         request.setTargetPath(path);

@@ -70,7 +70,7 @@ public final class SafefileClient extends History implements AutoCloseable {
         return startPlan(planId, given -> {});
     }
 
-    /** Of the options, only those of every call and `requestId` may be set. */
+    /** Of the options, only those of every call, `requestId` and `lockId` may be set. */
     public StartRestoreResponse startPlan(String planId, Consumer<RestoreOptions> fill) {
         return startRestore("", fill.andThen(given -> given.request.setPlanId(planId)));
     }

@@ -1,0 +1,238 @@
+/** A glob that is refused. The message follows the words "the glob". */
+export class GlobError extends Error {}
+
+export type Sequence = readonly Term[];
+
+export type Term =
+  /** One character. `literal` is set when only one fits. */
+  | { readonly is: "character"; readonly fits: (code: number) => boolean; readonly literal?: number }
+  | { readonly is: "choice"; readonly among: readonly Sequence[] }
+  | { readonly is: "repeat"; readonly body: Sequence; readonly isOptional: boolean }
+  /** Takes no character. The rest of the present name must not match `body`. */
+  | { readonly is: "unless"; readonly body: Sequence };
+
+export const SLASH = 0x2f;
+/** Parser and compiler recurse once for each level. */
+const DEPTH_MAX = 32;
+const RANGE_VALUES_MAX = 1_000;
+const NEGATION = "has a !(…) inside brackets, around a slash, or beside other wildcards of its name: use an exclusion";
+
+const CLASSES: Readonly<Record<string, RegExp>> = {
+  alnum: /[a-zA-Z0-9]/,
+  alpha: /[a-zA-Z]/,
+  ascii: /\p{ASCII}/u,
+  blank: /[ \t]/,
+  cntrl: /\p{Cc}/u,
+  digit: /[0-9]/,
+  graph: /[!-~]/,
+  lower: /[a-z]/,
+  print: /[ -~]/,
+  punct: /[!-/:-@[-`{-~]/,
+  space: /[ \t-\r]/,
+  upper: /[A-Z]/,
+  word: /\w/,
+  xdigit: /[a-fA-F0-9]/,
+};
+
+const codeOf = (character: string): number => character.codePointAt(0) as number;
+const literal = (character: string): Term => {
+  const wanted = codeOf(character);
+  return { is: "character", fits: (code) => code === wanted, literal: wanted };
+};
+const text = (characters: Iterable<string>): Term[] => [...characters].map(literal);
+const choice = (...among: Sequence[]): Term => ({ is: "choice", among });
+const repeat = (body: Sequence, isOptional = true): Term => ({ is: "repeat", body, isOptional });
+const isLiteral = (term: Term): boolean => term.is === "character" && term.literal !== undefined;
+const isSlash = (term: Term): boolean => term.is === "character" && term.literal === SLASH;
+
+const ONE: Term = { is: "character", fits: (code) => code !== SLASH };
+const STAR = repeat([ONE]);
+const ANYTHING = repeat([{ is: "character", fits: () => true }]);
+
+/** Throws GlobError. */
+export function parseGlob(glob: string): Sequence {
+  // `**.txt` is short for `**/*.txt`.
+  const parser = new Parser([...glob.replace(/^\*\*(?=\.\w+$)/, "**/*")]);
+  // In a plain name, a bar is a character like any other.
+  return parser.all(/^\*|[/()[\]{}"]/.test(glob) ? "|" : "");
+}
+
+class Parser {
+  /** Where each bracket or quotation mark closes. One that never closes stands for itself. */
+  private readonly ends = new Map<number, number>();
+
+  constructor(private readonly characters: readonly string[]) {
+    const open: number[] = [];
+    for (let at = 0; at < characters.length; at++) {
+      const character = characters[at] as string;
+      const end = character === "[" ? this.endOfSet(at) : character === '"' ? characters.indexOf('"', at + 1) : -1;
+      if (end > 0) {
+        this.ends.set(at, end);
+        at = end;
+      } else if (character === "\\") at += 1;
+      else if ("({".includes(character)) open.push(at);
+      else if (["()", "{}"].includes(`${characters[open.at(-1) ?? -1]}${character}`))
+        this.ends.set(open.pop() as number, at);
+    }
+  }
+
+  all(separator: string): Sequence {
+    return [choice(...this.branches(0, this.characters.length, separator, 0).map(withNegations))];
+  }
+
+  private endOfSet(start: number): number {
+    const { characters } = this;
+    const first = start + (/[!^]/.test(characters[start + 1] ?? "") ? 2 : 1);
+    for (let at = first; at < characters.length; at++) {
+      if (characters[at] === "]" && at > first) return at;
+      at += characters[at] === "\\" ? 1 : (this.classAt(at)?.[0].length ?? 1) - 1;
+    }
+    return -1;
+  }
+
+  private classAt(at: number): RegExpExecArray | null {
+    return this.characters[at] === "[" ? /^\[:([a-z]+):\]/.exec(this.characters.slice(at, at + 12).join("")) : null;
+  }
+
+  private branches(start: number, end: number, separator: string, depth: number): Term[][] {
+    if (depth > DEPTH_MAX) throw new GlobError(`has more than ${DEPTH_MAX} brackets inside each other`);
+    let terms: Term[] = [];
+    const branches = [terms];
+    for (let at = start; at < end; ) {
+      if (this.characters[at] !== separator) at = this.read(at, depth, terms);
+      else {
+        terms = [];
+        branches.push(terms);
+        at += 1;
+      }
+    }
+    return branches;
+  }
+
+  /** Adds the term at `at` to `terms`, and returns where the next one begins. */
+  private read(at: number, depth: number, terms: Term[]): number {
+    const { characters, ends } = this;
+    const [character = "", next = ""] = characters.slice(at, at + 2);
+    const groupEnd = next === "(" && "?*+@!".includes(character) ? ends.get(at + 1) : undefined;
+    if (groupEnd !== undefined) {
+      terms.push(this.extended(at, groupEnd, depth));
+      return groupEnd + 1;
+    }
+    const end = ends.get(at);
+    if (end !== undefined) {
+      const inner = this.enclosed(at, end, depth);
+      const isRepeated = character !== '"' && characters[end + 1] === "+" && characters[end + 2] !== "(";
+      terms.push(...(isRepeated ? [repeat(inner, false)] : inner));
+      return end + (isRepeated ? 2 : 1);
+    }
+    if (character === "*") return this.stars(at, depth, terms);
+    const isEscape = character === "\\" && next !== "";
+    if (isEscape && /[\p{L}\p{N}]/u.test(next))
+      throw new GlobError(`has \\${next}: separate directories by /, and write \\\\ for a backslash`);
+    terms.push(character === "?" ? ONE : literal(isEscape ? next : character));
+    return at + (isEscape ? 2 : 1);
+  }
+
+  /** Two stars cross directories only where they are a whole name. They may stand for no name at all. */
+  private stars(start: number, depth: number, terms: Term[]): number {
+    const { characters } = this;
+    let end = start + 1;
+    while (characters[end] === "*" && characters[end + 1] !== "(") end += 1;
+    const isBorder = (character = "/") => (depth > 0 ? "/{,}(|)" : "/").includes(character);
+    const last = terms.at(-1);
+    if (end - start < 2 || !isBorder(characters[start - 1]) || !isBorder(characters[end])) terms.push(STAR);
+    else if (characters[end] === "/") {
+      terms.push(choice([], [ANYTHING, literal("/")]));
+      return end + 1;
+    } else if (last && isSlash(last)) terms.splice(-1, 1, choice([], [last, ANYTHING]));
+    else terms.push(ANYTHING);
+    return end;
+  }
+
+  private extended(start: number, end: number, depth: number): Term {
+    const operator = this.characters[start];
+    const body = [choice(...this.branches(start + 2, end, "|", depth + 1))];
+    if (operator === "@" || operator === "?") return operator === "@" ? choice(body) : choice([], body);
+    if (operator !== "!") return repeat(body, operator === "*");
+    if (depth > 0 || this.characters.slice(start, end).includes("/")) throw new GlobError(NEGATION);
+    return { is: "unless", body };
+  }
+
+  private enclosed(start: number, end: number, depth: number): Sequence {
+    const opening = this.characters[start];
+    const inside = this.characters.slice(start + 1, end).join("");
+    if (opening === '"') return text(inside);
+    // A directory such as `[id]` also stands for itself.
+    if (opening === "[") return [choice([this.set(start + 1, end)], text(`[${inside}]`))];
+    if (opening === "(" && /^\?[!=<:]/.test(inside))
+      throw new GlobError("has (?, which belongs to regular expressions");
+    const range = opening === "{" ? rangeOf(inside) : undefined;
+    const branches = range ?? this.branches(start + 1, end, opening === "(" ? "|" : ",", depth + 1);
+    const isPlain = opening === "{" && !range && branches.length === 1;
+    return isPlain ? [literal("{"), ...branches.flat(), literal("}")] : [choice(...branches)];
+  }
+
+  private set(start: number, end: number): Term {
+    const { characters } = this;
+    const isNegated = /[!^]/.test(characters[start] as string);
+    const ranges: (readonly [low: number, high: number])[] = [];
+    const classes = new Set<RegExp>();
+    let at = start + Number(isNegated);
+    const take = (): number => {
+      at += characters[at] === "\\" ? 2 : 1;
+      return codeOf(characters[at - 1] as string);
+    };
+    while (at < end) {
+      const [whole, name = ""] = this.classAt(at) ?? [];
+      if (whole) {
+        if (!Object.hasOwn(CLASSES, name)) throw new GlobError(`has the unknown class ${whole}`);
+        classes.add(CLASSES[name] as RegExp);
+        at += whole.length;
+        continue;
+      }
+      const low = take();
+      const isRange = characters[at] === "-" && at + 1 < end;
+      at += Number(isRange);
+      const high = isRange ? take() : low;
+      if (high < low) throw new GlobError("has a range in [] that runs backwards, and so matches nothing");
+      ranges.push([low, high]);
+    }
+    const named = [...classes];
+    const has = (code: number): boolean =>
+      ranges.some(([low, high]) => low <= code && code <= high) ||
+      named.some((each) => each.test(String.fromCodePoint(code)));
+    return { is: "character", fits: (code) => code !== SLASH && has(code) !== isNegated };
+  }
+}
+
+/** The values of `{1..12}`, `{01..12}` or `{a..f}`; undefined for other braces. */
+function rangeOf(inside: string): Sequence[] | undefined {
+  const [, first, last] = /^(\d{1,9})\.\.(\d{1,9})$/.exec(inside) ?? /^([^.,])\.\.([^.,])$/u.exec(inside) ?? [];
+  if (first === undefined || last === undefined) return undefined;
+  const isNumber = /^\d+$/.test(first + last);
+  const bounds = [first, last].map(isNumber ? Number : codeOf);
+  const [low, high] = [Math.min(...bounds), Math.max(...bounds)];
+  if (high - low >= RANGE_VALUES_MAX) throw new GlobError(`has a range of more than ${RANGE_VALUES_MAX} values`);
+  const width = /^0./.test(first) ? first.length : 0;
+  const spelled = (value: number) => (isNumber ? String(value).padStart(width, "0") : String.fromCodePoint(value));
+  return Array.from({ length: high - low + 1 }, (_, at) => text(spelled(low + at)));
+}
+
+/**
+ * Turns `a!(b)c` into "`a*c`, unless `abc`". That is one more pass over each name. Beside another wildcard, the negation
+ * could begin and end anywhere, which no single pass decides.
+ */
+function withNegations(terms: Sequence): Sequence {
+  return terms.flatMap((term, at): Sequence => {
+    if (term.is !== "unless") return [term];
+    const after = terms.slice(at + 1);
+    const length = after.findIndex((each) => isSlash(each) || !isLiteral(each));
+    const before = terms.slice(0, at).findLast((each) => isSlash(each) || !isLiteral(each));
+    if (![before, after[length]].every((each) => !each || endsName(each))) throw new GlobError(NEGATION);
+    return [{ is: "unless", body: [...term.body, ...(length < 0 ? after : after.slice(0, length))] }, STAR];
+  });
+}
+
+/** A slash, or two stars with theirs. */
+const endsName = (term: Term): boolean =>
+  isSlash(term) || (term.is === "choice" && !!term.among[1]?.includes(ANYTHING));

@@ -1,0 +1,94 @@
+import { GlobError, parseGlob, type Sequence, SLASH, type Term } from "./glob-syntax.js";
+
+export { GlobError };
+
+/** A character makes three states at most, so only ranges such as `{1..999}` reach this in a glob of a request. */
+const STATES_MAX = 4_096;
+
+interface State {
+  /** The characters that lead on. Without it, the state leads on at once. */
+  readonly fits?: (code: number) => boolean;
+  /** Leads on only if this does not match the rest of the present name. */
+  readonly unless?: Glob;
+  readonly next: State[];
+  /** The last step that has reached the state. */
+  step: number;
+}
+
+/**
+ * The one matcher for globs. It follows all ways through the glob at once (Thompson's construction), so a path takes one
+ * step for each character, and a step visits each state at most once. A regular expression would backtrack.
+ */
+export class Glob {
+  private readonly end: State = { next: [], step: 0 };
+  private readonly start: State;
+  private step = 0;
+
+  private constructor(
+    terms: Sequence,
+    private readonly size: { states: number },
+  ) {
+    this.start = this.sequence(terms, this.end);
+  }
+
+  /** Throws GlobError. */
+  static parse(glob: string): Glob {
+    return new Glob(parseGlob(glob), { states: 0 });
+  }
+
+  /** With `orAbove`, it is enough that a directory above `path` matches. */
+  matches(path: string, orAbove = false): boolean {
+    let states = this.follow([this.start], path, 0);
+    for (let at = 0; at < path.length; ) {
+      const code = path.codePointAt(at) as number;
+      if (orAbove && code === SLASH && this.end.step === this.step) return true;
+      if (states.length === 0) return false;
+      at += code > 0xffff ? 2 : 1;
+      const next: State[] = [];
+      for (const state of states) if (state.fits?.(code)) next.push(state.next[0] as State);
+      states = this.follow(next, path, at);
+    }
+    return this.end.step === this.step;
+  }
+
+  /** Begins a step. Returns the states that `open` leads to and that wait for a character. */
+  private follow(open: State[], path: string, at: number): State[] {
+    const waiting: State[] = [];
+    this.step += 1;
+    for (let state = open.pop(); state; state = open.pop()) {
+      if (state.step === this.step) continue;
+      state.step = this.step;
+      if (state.fits) waiting.push(state);
+      else if (!state.unless?.matches(path.slice(at).split("/", 1)[0] as string))
+        for (const next of state.next) open.push(next);
+    }
+    return waiting;
+  }
+
+  private sequence(terms: Sequence, next: State): State {
+    return terms.reduceRight((after, term) => this.term(term, after), next);
+  }
+
+  private term(term: Term, next: State): State {
+    this.size.states += 1;
+    if (this.size.states > STATES_MAX) throw new GlobError("is too large: split it, or shorten its ranges");
+    if (term.is === "character") return { fits: term.fits, next: [next], step: 0 };
+    if (term.is === "choice") return { next: term.among.map((each) => this.sequence(each, next)), step: 0 };
+    if (term.is === "unless") return { unless: new Glob(term.body, this.size), next: [next], step: 0 };
+    const loop: State = { next: [next], step: 0 };
+    const body = this.sequence(term.body, loop);
+    loop.next.push(body);
+    return term.isOptional ? loop : body;
+  }
+}
+
+/** Says why a glob is refused, in words that follow "the glob"; undefined for a valid one. */
+export function problemOfGlobSyntax(glob: string): string | undefined {
+  try {
+    Glob.parse(glob);
+    return undefined;
+  } catch (error) {
+    if (error instanceof GlobError) return error.message;
+    throw error;
+  }
+}

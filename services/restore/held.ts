@@ -1,0 +1,40 @@
+import type { RevisionInfo } from "../model/file-info.js";
+import type { SourceRevision } from "./selected.js";
+
+/** What a path held at a moment. Restores, undo and export all act on this answer. */
+export type Held =
+  /** This file or directory. `note` is a remark for the person who restores. */
+  | { readonly is: "content"; readonly source: SourceRevision; readonly note?: string | undefined }
+  /** The entry that is still there, and that no revision or archive can hold. `what` follows its path in a sentence. */
+  | { readonly is: "special"; readonly what: string }
+  | { readonly is: "nothing" }
+  /** `why` follows the path in a sentence. `error` is set when a failure is the cause, such as a removed revision. */
+  | { readonly is: "unknown"; readonly why: string; readonly error?: unknown };
+
+export const NOTHING: Held = { is: "nothing" };
+
+/** The file of a revision; undefined when it left none. */
+export function fileOf(info: RevisionInfo | undefined): SourceRevision | undefined {
+  if (!info?.content) return undefined;
+  const { path, revision, timeMs, sizeBytes, mode, sha256, mtimeNs, operation } = info;
+  // The digest is copied: a view into the record's buffer would keep the whole record in memory.
+  return {
+    type: "file",
+    path,
+    revision,
+    timeMs,
+    sizeBytes,
+    mode,
+    mtimeNs,
+    operation,
+    sha256: sha256 && new Uint8Array(sha256),
+  };
+}
+
+/** What the path held from this revision on. A change keeps what it finds as a revision, so this is also what the next one found. */
+export function heldFrom(info: RevisionInfo): Held {
+  const { path, revision, timeMs, kind } = info;
+  const directory = { type: "directory" as const, path, revision, timeMs, sizeBytes: 0, mode: 0, sha256: undefined };
+  const source = kind === "MAKE_DIRECTORY" ? directory : fileOf(info);
+  return source ? { is: "content", source } : NOTHING;
+}

@@ -1,0 +1,26 @@
+import type { FilePath } from "../model/path.js";
+import { readHandle } from "../storage/objects/store.js";
+import { outsideEtagOf } from "../storage/protocol/heads.js";
+import { type Stat, unless, type Volume } from "../volume/volume.js";
+
+/** Names one state of a file that has no revision. Its etag is not enough: a program can set the modification time back. */
+export const stampOf = (etag: string, ctimeNs: bigint): string => `${etag}${ctimeNs}`;
+
+const hasStamp = (stat: Stat, stamp: string): boolean =>
+  // Losing its last name sets the change time of an open file, too.
+  stat.links === 0 ? stamp.startsWith(outsideEtagOf(stat)) : stamp === stampOf(outsideEtagOf(stat), stat.ctimeNs);
+
+/** The attributes and bytes of a file that has no revision. Throws `changed()` once it no longer has `stamp`. */
+export async function liveFile(volume: Volume, path: FilePath, stamp: string, changed: () => Error) {
+  const locate = () => unless(["ENOENT", "ENOTDIR"], volume.locate(path));
+  await using name = await locate();
+  const stat = name && (await volume.stat(name));
+  if (!name || !stat || !hasStamp(stat, stamp)) throw changed();
+  const read = async function* (): AsyncGenerator<Uint8Array> {
+    await using again = await locate();
+    await using handle = again && (await unless(["ENOENT"], volume.openRead(again)));
+    if (handle) yield* readHandle(handle, 0, stat.sizeBytes);
+    if (!handle || !hasStamp(await handle.stat(), stamp)) throw changed();
+  };
+  return { ...stat, xattrs: await volume.xattrs(name), acl: await volume.acl(name), read };
+}

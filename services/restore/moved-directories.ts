@@ -1,0 +1,37 @@
+import { type FilePath, parentOf } from "../model/path.js";
+import type { Stat, Volume } from "../volume/volume.js";
+import { TICK_MS } from "./directory.js";
+
+const TICK_NS = BigInt(TICK_MS) * 1_000_000n;
+
+/**
+ * Notices directories that another program may have renamed since a point. The files in them keep their change times,
+ * although they were not at their paths then. A rename sets the change time of the directory without its modification
+ * time, and the modification time of its new parent.
+ */
+export class MovedDirectories {
+  private readonly stats = new Map<string, Promise<Stat | undefined>>();
+
+  constructor(
+    private readonly volume: Pick<Volume, "peek">,
+    private readonly timeMs: number,
+  ) {}
+
+  /** The directory above `path` that may have moved; undefined for none. */
+  async above(path: FilePath): Promise<FilePath | undefined> {
+    for (let at = parentOf(path) as FilePath; at !== ""; at = parentOf(at) as FilePath) {
+      const stat = await this.statOf(at);
+      if (!stat || stat.ctimeNs === stat.mtimeNs || Number(stat.ctimeNs / 1_000_000n) <= this.timeMs) continue;
+      const parent = await this.statOf(parentOf(at));
+      if (!parent || parent.mtimeNs + TICK_NS >= stat.ctimeNs) return at;
+    }
+    return undefined;
+  }
+
+  private statOf(path: string): Promise<Stat | undefined> {
+    // The look at the entry itself reports what is wrong with its directories.
+    const stat = this.stats.get(path) ?? this.volume.peek((path || ".") as FilePath).catch(() => undefined);
+    this.stats.set(path, stat);
+    return stat;
+  }
+}

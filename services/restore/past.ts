@@ -1,0 +1,232 @@
+import { allOf } from "../model/each.js";
+import { shownName } from "../model/entry-name.js";
+import type { FileInfo } from "../model/file-info.js";
+import { type FilePath, isReserved } from "../model/path.js";
+import { isLeftOut } from "../read/query/listing.js";
+import { recentPast } from "../read/query/recent-past.js";
+import { RevisionRemovedError } from "../read/query/removed.js";
+import type { Point, Then } from "../read/query/timeline.js";
+import { isDamage, outsideSinceMs } from "../storage/protocol/heads.js";
+import { unless } from "../volume/volume.js";
+import { batchesOf, mapBatches } from "./batches.js";
+import type { RestoreDependencies } from "./dependencies.js";
+import { directoryThen } from "./directory.js";
+import { FoundDirectories } from "./found-directories.js";
+import { fileOf, type Held, NOTHING } from "./held.js";
+import { stampOf } from "./live-file.js";
+import { MovedDirectories } from "./moved-directories.js";
+import type { SourceRevision } from "./selected.js";
+import { storedRights } from "./step.js";
+import { type Scope, TreeGlobs } from "./tree-globs.js";
+
+const NO_HISTORY: Then = { revision: undefined, next: undefined, undated: undefined };
+const WRITTEN_LATER = "was written by another program later, so what it held and whether it existed then is not known";
+const BACKDATED =
+  "Another program changed it after that point, and dated it earlier. It gets the last content that is known for certain.";
+
+export type PastParts = Pick<
+  RestoreDependencies,
+  "volume" | "files" | "listing" | "revisions" | "timeline" | "managed"
+>;
+
+export interface PastPath {
+  readonly path: FilePath;
+  readonly held: Held;
+  /** What is there now. */
+  readonly live: FileInfo | undefined;
+}
+
+/**
+ * Answers what the paths of a tree held at a point. The first of these that applies is the answer:
+ *
+ *     the entry that is there    no revision followed the point, and the entry's change time is not after it
+ *     the newest revision        of that point, if it left a file or a directory
+ *     not known                  another program wrote the path after the point; it may have replaced something
+ *     nothing
+ *
+ * Only the kernel sets a change time. A modification time proves nothing: `cp -p`, `tar` and `rsync` set it.
+ */
+export class Past {
+  private readonly moved: MovedDirectories;
+
+  constructor(
+    private readonly parts: PastParts,
+    /** Undefined for the tree as it is. */
+    private readonly point: Point | undefined,
+    /** Whether the answers go back to their own paths. Then a directory that is there needs no description. */
+    private readonly isInPlace: boolean,
+    private readonly directories = new FoundDirectories(parts.files),
+  ) {
+    this.moved = new MovedDirectories(parts.volume, point?.timeMs ?? Number.POSITIVE_INFINITY);
+  }
+
+  /** Yields each path of `scope` that exists or has revisions, in batches. `onPath` may throw to end the search. */
+  async *within(scope: Scope & { readonly path: FilePath | "" }, onPath?: () => void): AsyncGenerator<PastPath[]> {
+    if (!scope.tree) return yield await this.of([scope.path as FilePath], false);
+    const globs = new TreeGlobs(scope);
+    const unnamed: PastPath[] = [];
+    const lists = [this.livePaths(scope.path, globs, unnamed)];
+    const managed = this.point && this.parts.managed.within(scope.path);
+    // A copy takes no lease, so it walks first: a file that is deleted before the walk reaches it has revisions by then.
+    if (managed) lists.splice(this.isInPlace ? 0 : 1, 0, managed);
+    const seen = new Set<FilePath>();
+    const selected = async function* (list: AsyncIterable<FilePath>) {
+      for await (const path of list) {
+        if (seen.has(path)) continue;
+        onPath?.();
+        if (!(await globs.selects(path))) continue;
+        if (list === lists[0]) seen.add(path);
+        yield path;
+      }
+    };
+    for (const list of lists)
+      yield* mapBatches(batchesOf(selected(list)), (paths) => this.of(paths, this.isInPlace && list === managed));
+    yield* batchesOf(unnamed);
+  }
+
+  /** The directory `path`, in which a selected entry lay at the point; undefined when nothing more is known of it. */
+  async parentAt(path: FilePath): Promise<SourceRevision | undefined> {
+    const live = await this.directories.at(path);
+    const then = await this.thenOf(path).catch(ignoreUnknown);
+    return await this.directory(path, live, then ?? NO_HISTORY, true);
+  }
+
+  /** Adds to `unnamed` what it cannot list. */
+  private async *livePaths(tree: FilePath | "", globs: TreeGlobs, unnamed: PastPath[]): AsyncGenerator<FilePath> {
+    const add = (path: string, held: Held) => unnamed.push({ path: path as FilePath, held, live: undefined });
+    try {
+      if (tree !== "") yield tree;
+      if (tree !== "" && (await this.directories.at(tree))?.type !== "directory") return;
+      for await (const found of this.parts.listing.entriesBelow(tree, true, new Uint8Array())) {
+        if (!isLeftOut(found)) {
+          yield found.path;
+          continue;
+        }
+        // Snapshots, trash cans and the like belong to the file system.
+        if (this.isInPlace && isReserved(Buffer.from(found.name).toString())) continue;
+        const prefix = found.directory && `${found.directory}/`;
+        if (await globs.selects(`${prefix}${Buffer.from(found.name)}`))
+          add(`${prefix}${shownName(found.name)}`, { is: "unknown", why: `has a name that ${found.problem}` });
+      }
+    } catch (error) {
+      add(tree, { is: "unknown", why: "could not be listed", error });
+    }
+  }
+
+  /**
+   * Without a lease the files are looked at first: if a change replaces one meanwhile, the history then has both. The
+   * other order is faster, because the looks find their records in the cache.
+   */
+  private async of(paths: readonly FilePath[], isHistoryFirst: boolean): Promise<PastPath[]> {
+    const early = isHistoryFirst ? await this.recent(paths) : undefined;
+    // After a failure each path has a look of its own, so that it fails only that one.
+    const lives = await this.directories.entriesAt(paths).catch(() => undefined);
+    const needsHistory = (live: FileInfo | undefined): boolean =>
+      live?.type === "file" ? live.revision > 0 || live.externallyChanged : !live || isHistoryFirst || !this.isInPlace;
+    const thens = early ?? (await this.recent(paths.filter((path) => needsHistory(lives?.get(path)))));
+    const answer = async (path: FilePath): Promise<PastPath> => {
+      try {
+        const live = (lives ?? (await this.directories.entriesAt([path]))).get(path);
+        const then = thens.get(path) ?? (needsHistory(live) ? await this.thenOf(path) : NO_HISTORY);
+        return { path, live, held: await this.heldAt(path, live, then) };
+      } catch (error) {
+        const what = error instanceof RevisionRemovedError ? "retention has removed" : "is damaged";
+        return { path, live: undefined, held: { is: "unknown", why: `had a revision then that ${what}`, error } };
+      }
+    };
+    return await allOf(paths.map(answer));
+  }
+
+  /** After a failure each path goes back by itself, so that damage fails only the files that it concerns. */
+  private async recent(paths: readonly FilePath[]): Promise<Map<FilePath, Then | undefined>> {
+    const { point, parts } = this;
+    const thens = point && paths.length > 0 ? await recentPast(parts.revisions, paths, point).catch(() => []) : [];
+    return new Map(paths.map((path, at) => [path, thens[at]]));
+  }
+
+  private async thenOf(path: FilePath): Promise<Then> {
+    return this.point ? await this.parts.timeline.at(path, this.point) : NO_HISTORY;
+  }
+
+  private async heldAt(path: FilePath, live: FileInfo | undefined, then: Then): Promise<Held> {
+    const { revision, next, undated } = then;
+    if (!this.point && live?.revision) return { is: "content", source: { ...plainOf(live), timeMs: 0 } };
+    const outside = live && live.revision === 0 && !next ? live : undefined;
+    const sinceMs = outside && (await this.sinceMs(outside, then));
+    if (outside && sinceMs !== undefined) {
+      const moved = await this.moved.above(path);
+      if (!moved) return await this.stillThere(outside, then, sinceMs);
+      if (outside.type !== "directory")
+        return { is: "unknown", why: `may not have been there then: another program has moved or changed ${moved}` };
+    }
+    const source = fileOf(revision) ?? (await this.directory(path, live, then, false));
+    if (source) return { is: "content", source, note: this.noteOn(source, outside, then) };
+    const oldest = next ? `; revision ${next.revision} is the oldest one kept` : "";
+    if (next?.kind === "EXTERNAL" || (outside && outside.type !== "directory"))
+      return { is: "unknown", why: `${WRITTEN_LATER}${oldest}` };
+    if (!undated?.content) return NOTHING;
+    const why = `has an impossible date in revision ${undated.revision}, so what it held then is not known`;
+    return { is: "unknown", why };
+  }
+
+  /** Since when an entry without a revision has been as it is; undefined unless that is the point or earlier. */
+  private async sinceMs(live: FileInfo, { head }: Then): Promise<number | undefined> {
+    if (!this.point) return 0;
+    const { ctimeNs } = live.ctimeNs === undefined ? ((await this.statOf(live)) ?? live) : live;
+    const sinceMs = ctimeNs === undefined ? 0 : outsideSinceMs({ ctimeNs }, head);
+    return sinceMs > 0 && sinceMs <= this.point.timeMs ? sinceMs : undefined;
+  }
+
+  private statOf({ path }: FileInfo) {
+    return unless(["ENOENT", "ENOTDIR"], this.parts.volume.peek(path as FilePath));
+  }
+
+  private async stillThere(live: FileInfo, then: Then, timeMs: number): Promise<Held> {
+    const { type, etag, ctimeNs = 0n } = live;
+    if (type === "file") return { is: "content", source: { ...plainOf(live), timeMs, stamp: stampOf(etag, ctimeNs) } };
+    if (type === "directory") return { is: "content", source: await this.liveDirectory(live, then, timeMs) };
+    return { is: "special", what: type === "symlink" ? "is a symbolic link" : "is a special file" };
+  }
+
+  /** A directory that has changed since the point. `isParent` says that an entry lay in it then. */
+  private async directory(path: FilePath, live: FileInfo | undefined, then: Then, isParent: boolean) {
+    const recorded = this.point && directoryThen(then, this.point, isParent);
+    // With a later revision, the directory that is there now is another one.
+    if (live?.type !== "directory" || then.next || !(recorded || isParent)) return recorded;
+    const source = await this.liveDirectory({ ...live, path }, then, recorded?.timeMs ?? 0);
+    return (await this.sinceMs(live, then)) === undefined ? { ...source, mtimeNs: undefined } : source;
+  }
+
+  private async liveDirectory(live: FileInfo, { revision }: Then, timeMs: number): Promise<SourceRevision> {
+    const rights = this.isInPlace ? undefined : storedRights(await this.parts.volume.rights(live.path));
+    const made = revision?.kind === "MAKE_DIRECTORY" ? revision.revision : 0;
+    return { ...plainOf(live), type: "directory", revision: made, timeMs, ...(rights && { rights }) };
+  }
+
+  private noteOn(source: SourceRevision, outside: FileInfo | undefined, { next, undated }: Then): string | undefined {
+    if (undated)
+      return `Revision ${undated.revision} has an impossible date, so it may have been there at that point already; look at it, too.`;
+    const later = next?.kind === "EXTERNAL" ? next : outside;
+    if (!later?.mtimeNs || source.type !== "file" || later.mtimeNs === source.mtimeNs) return undefined;
+    const datedMs = Number(later.mtimeNs / 1_000_000n);
+    return source.timeMs < datedMs && datedMs <= (this.point?.timeMs ?? 0) ? BACKDATED : undefined;
+  }
+}
+
+const plainOf = ({ path, revision, sizeBytes, mode, mtimeNs, sha256 }: FileInfo) => ({
+  type: "file" as const,
+  path: path as FilePath,
+  revision,
+  sizeBytes,
+  mode,
+  mtimeNs,
+  sha256: sha256 && new Uint8Array(sha256),
+});
+
+/** Whether the error means that a record is damaged, or that retention has removed it. */
+export const isUnknown = (error: unknown): boolean => isDamage(error) || error instanceof RevisionRemovedError;
+
+export function ignoreUnknown(error: unknown): undefined {
+  if (!isUnknown(error)) throw error;
+  return undefined;
+}

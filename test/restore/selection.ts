@@ -1,0 +1,16 @@
+import { Timeline } from "../../services/read/query/timeline.js";
+import { ManagedPaths } from "../../services/restore/managed-paths.js";
+import { Past } from "../../services/restore/past.js";
+import type { RestoreRequest } from "../../services/restore/request.js";
+import { Selection } from "../../services/restore/selection.js";
+import type { World } from "../support/core.js";
+
+type Core = Awaited<ReturnType<World["core"]>>;
+
+/** The selection of a restore in place, on the parts of a replica in the test's process. */
+export function selectionOf(core: Core, request: Omit<RestoreRequest, "overwrite">): Selection {
+  const { volume, files, listing, revisions } = core;
+  const managed = new ManagedPaths(core.index, core.tails, revisions);
+  const parts = { volume, files, listing, revisions, managed, timeline: new Timeline(revisions) };
+  return new Selection(new Past(parts, { timeMs: request.asOfMs, askedMs: Date.now() }, true), request);
+}
