@@ -55,6 +55,7 @@ export const SLOW: readonly Slow[] = [
   { path: "test/model/model" },
   { path: "test/demo/demo" },
   { path: "test/formats/" },
+  { path: "test/fuzz/" },
   { path: "test/redis/upgrade" },
   { path: "test/redis/refuses" },
   { path: "test/monitoring/audit/crash" },
@@ -70,6 +71,7 @@ export const SLOW: readonly Slow[] = [
   { path: "test/storage/recovery/rights" },
   { path: "test/volume/contract", only: /on a new ext4/ },
   { path: "test/write/pipeline/lane", only: /for an immutable file/ },
+  { path: "test/write/pipeline/unpublished", only: /only the file server knows/ },
 
   // These need Chromium, Go, a C compiler, Prometheus, shells, Python or the kernel's headers.
   { path: "test/console/browser" },
@@ -78,6 +80,7 @@ export const SLOW: readonly Slow[] = [
   { path: "test/monitoring/telemetry/metrics", only: /^Prometheus has data/ },
   { path: "test/clients/completion" },
   { path: "test/regress/017-foreign-xattrs" },
+  { path: "test/restore/tar/import", only: /unpacks xz/ },
   { path: "test/volume/kind", only: /the kernel's header/ },
 ];
 

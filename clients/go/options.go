@@ -212,7 +212,7 @@ type AttributeOption struct {
 	inAttributes
 }
 
-// UpdateTime sets the modification time, from 1970 to 9999. Writes and uploads take [ModifiedTime].
+// UpdateTime sets the modification time, from the year 1 to 9999. Writes and uploads take [ModifiedTime].
 func UpdateTime(at time.Time) AttributeOption {
 	return AttributeOption{option: func(s *settings) { s.updateTime = &at }}
 }

@@ -1,5 +1,6 @@
 import type { DirectoryRights } from "../model/acl.js";
 import type { FilePath } from "../model/path.js";
+import type { Seconds } from "./stat.js";
 import type { Direction, FileOwner, Glance, Inspected, Stat, Surveyed } from "./volume.js";
 
 /** What `FileCalls.fill` gives to an empty file. */
@@ -9,7 +10,7 @@ export interface Filling {
   readonly owner: FileOwner | undefined;
   readonly mode: number;
   /** Access and modification time, as `futimes` takes them. */
-  readonly seconds: number;
+  readonly seconds: Seconds;
   /** See `Attributes`. */
   readonly isNow?: boolean | undefined;
 }
@@ -81,8 +82,8 @@ export interface FileCalls {
   chmod(path: string, mode: number): Promise<void>;
   fchown(fd: number, uid: number, gid: number): Promise<void>;
   /** Sets both times, in seconds: a double is exact to microseconds, which is what futimes(3) stores. */
-  futimes(fd: number, accessed: number, modified: number): Promise<void>;
-  utimes(path: string, accessed: number, modified: number): Promise<void>;
+  futimes(fd: number, accessed: Seconds, modified: Seconds): Promise<void>;
+  utimes(path: string, accessed: Seconds, modified: Seconds): Promise<void>;
   rename(source: string, target: string): Promise<void>;
   link(source: string, target: string): Promise<void>;
   unlink(path: string): Promise<void>;

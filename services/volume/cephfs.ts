@@ -28,7 +28,7 @@ export const cephCalls: FileCalls = {
     const inspected = await pool.inspect(fd, bytes.length);
     const writtenMs = Number(inspected.stat.mtimeNs / 1_000_000n);
     // The times of a path's files must grow, also after a change by a replica whose clock is ahead.
-    if (writtenMs >= Math.round(seconds * 1000) && writtenMs <= Date.now())
+    if (writtenMs >= Math.round(Number(seconds) * 1000) && writtenMs <= Date.now())
       return await giveRights(fd, filling, inspected);
     await pool.futimes(fd, seconds, seconds);
     return await giveRights(fd, filling, { ...inspected, stat: await pool.fstat(fd) });

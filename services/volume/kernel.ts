@@ -10,7 +10,7 @@ import { type FilePath, parentOf } from "../model/path.js";
 import type { ExaminedEntry, FileCalls } from "./calls.js";
 import { isChangeableSync } from "./dry-run.js";
 import { hasXattrsSync, isBareSync, openBeneathSync, openFileSync, readXattrsSync, writeBackSync } from "./native.js";
-import { type PackedFound, packInspected, packStat, toStat } from "./stat.js";
+import { type PackedFound, packInspected, packStat, type Seconds, toStat } from "./stat.js";
 import { listSync, surveySync } from "./survey.js";
 import {
   fillSync,
@@ -47,7 +47,7 @@ const KERNEL: Implementations = {
   },
   write: (fd: number, bytes: Uint8Array, position: number) => fs.writeSync(fd, bytes, 0, bytes.length, position),
   writeBack: writeBackSync,
-  fill(fd: number, bytes: Uint8Array, mode: number, seconds: number, uid?: number, gid?: number) {
+  fill(fd: number, bytes: Uint8Array, mode: number, seconds: Seconds, uid?: number, gid?: number) {
     const owner = uid === undefined || gid === undefined ? undefined : { uid, gid };
     return packInspected(fillSync(fd, { bytes, mode, seconds, owner }));
   },

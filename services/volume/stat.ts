@@ -46,8 +46,12 @@ export function unpackStat(packed: PackedStat): Stat {
   return { type, inode, device, sizeBytes, mode, owner: { uid, gid }, links, mtimeNs, ctimeNs };
 }
 
+/** Seconds as `fs.futimes` takes them. It reads a negative number as the present, so a time before 1970 is a string. */
+export type Seconds = number | `${number}`;
+
 /** Rounded to microseconds: a time set by a double reads back a little lower, and must not sink with every copy. */
-export const secondsOf = (mtimeNs: bigint): number => Number((mtimeNs + 500n) / 1000n) / 1e6;
+export const secondsOf = (mtimeNs: bigint): Seconds =>
+  mtimeNs < 0n ? `${Number((mtimeNs - 500n) / 1000n) / 1e6}` : Number((mtimeNs + 500n) / 1000n) / 1e6;
 
 /** The digest travels as a string of its bytes, because a buffer of its own would take longer than all the rest. */
 export type PackedInspected = readonly [stat: PackedStat, sha256: string];

@@ -4,6 +4,7 @@ import { Readable } from "node:stream";
 import { createGzip } from "node:zlib";
 import type { ImportOptions } from "@safefile/client";
 import { type CommandContext, volumePath } from "./command-context.js";
+import { decompressedLocally } from "./decompressor.js";
 import { CliError, EXIT } from "./failure.js";
 import { replaceLocal } from "./local-file.js";
 import { shownName } from "./names.js";
@@ -81,7 +82,7 @@ export async function importTree(
   const source = stats ? (await open(local)).createReadStream() : process.stdin;
   // The service ends a call that pauses, and an export at the other end of a pipe may take long to begin.
   await once(source, "readable", { signal });
-  const chunks = counted(context, "send", source, stats?.size ?? 0);
+  const chunks = decompressedLocally(counted(context, "send", source, stats?.size ?? 0));
   const { restoreId, requestId, warnings } = await client
     .importTree(volumePath(typed), chunks, { ...options, labels: options.label, signal })
     .finally(() => source.destroy());

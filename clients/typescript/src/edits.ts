@@ -43,7 +43,7 @@ export interface PatchOptions extends ChangeOptions {
 export interface Attributes {
   /** The permission bits, 0 to 0o777. */
   readonly mode?: number;
-  /** The modification time, from 1970 to 9999. A Timestamp is finer than milliseconds. */
+  /** The modification time, from the year 1 to 9999. A Timestamp is finer than milliseconds. */
   readonly modifiedTime?: ModifiedTime;
   /** Extended attributes to set, by name without the prefix "user."; at most 64 KiB together. */
   readonly setXattrs?: Readonly<Record<string, Uint8Array>>;

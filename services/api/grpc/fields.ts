@@ -98,13 +98,14 @@ export function checkMode(mode: number | undefined, field = "mode"): number | un
   return mode;
 }
 
-/** The end of the year 9999, where Timestamp ends. */
-const SECONDS_MAX = 253_402_300_799n;
+/** A Timestamp holds the years 1 to 9999. */
+export const SECONDS_MIN = -62_135_596_800n;
+export const SECONDS_MAX = 253_402_300_799n;
 
 /** The modification time for a file, in nanoseconds; undefined when none is given. */
 export function checkUpdateTime(time: Timestamp | undefined, field = "update_time"): bigint | undefined {
   if (!time) return undefined;
-  if (time.seconds < 0n || time.seconds > SECONDS_MAX) refuse(field, "must be from 1970 to 9999");
+  if (time.seconds < SECONDS_MIN || time.seconds > SECONDS_MAX) refuse(field, "must be from the year 1 to 9999");
   if (time.nanos < 0 || time.nanos > 999_999_999) refuse(field, "must have 0 to 999,999,999 nanoseconds");
   return time.seconds * 1_000_000_000n + BigInt(time.nanos);
 }

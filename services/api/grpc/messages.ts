@@ -14,6 +14,7 @@ import type { StageName, StageTiming } from "../../model/receipt.js";
 import { changeOf, leavesNothing, type OperationRecord, type PathChange } from "../../model/record.js";
 import { etagOf } from "../../storage/protocol/heads.js";
 import type { Finished } from "../../write/pipeline/pipeline.js";
+import { SECONDS_MAX, SECONDS_MIN } from "./fields.js";
 
 const TYPES: Record<FileInfo["type"], v1.FileType> = {
   file: v1.FileType.FILE,
@@ -49,10 +50,12 @@ export const toFileInfo = (volume: string, info: FileInfo): v1.FileInfo =>
     ...info.owner,
   });
 
-/** The nanoseconds of a Timestamp count forward, also before 1970. */
+/** The nanoseconds of a Timestamp count forward, also before 1970. A time beyond its years shows as the nearest one. */
 function timestampFromNs(ns: bigint): Timestamp {
   const nanos = ((ns % 1_000_000_000n) + 1_000_000_000n) % 1_000_000_000n;
-  return create(TimestampSchema, { seconds: (ns - nanos) / 1_000_000_000n, nanos: Number(nanos) });
+  const exact = (ns - nanos) / 1_000_000_000n;
+  const seconds = exact < SECONDS_MIN ? SECONDS_MIN : exact > SECONDS_MAX ? SECONDS_MAX : exact;
+  return create(TimestampSchema, { seconds, nanos: Number(nanos) });
 }
 
 /** Keeps fractions of a millisecond, which the library's `durationFromMs` does not take. */

@@ -1,7 +1,7 @@
 import { createGunzip, createZstdDecompress, type Gunzip } from "node:zlib";
-import { Header } from "tar";
 import { ByteReader } from "./byte-reader.js";
 import { ArchiveInvalidError } from "./errors.js";
+import { headerOf } from "./header.js";
 import { BLOCK_BYTES } from "./pax.js";
 
 const CHUNK_BYTES = 256 * 1024;
@@ -23,7 +23,7 @@ export async function* decompressed(chunks: AsyncIterator<Uint8Array>): AsyncGen
   const first = await reader.read(BLOCK_BYTES);
   reader.unread(first);
   // A plain archive begins with a name, which may look like any of the marks.
-  const isPlain = first.length === BLOCK_BYTES && new Header(first).cksumValid;
+  const isPlain = headerOf(first) !== undefined;
   const format = isPlain ? undefined : FORMATS.find(({ start }) => first.toString("hex", 0, 8).startsWith(start));
   if (!format) return yield* reader.pieces();
   if (!format.open) throw new ArchiveInvalidError(`is in the ${format.name} format, not tar`, format.advice);
@@ -38,11 +38,18 @@ export async function* decompressed(chunks: AsyncIterator<Uint8Array>): AsyncGen
     try {
       yield* output;
     } catch (error) {
-      throw failure ?? new ArchiveInvalidError(`is damaged or cut off (${format.name}: ${(error as Error).message})`);
+      throw failure ?? refusalOf(format.name, error as NodeJS.ErrnoException);
     }
     await fed;
     if (failure) throw failure;
   } while (await skipZeros(reader));
+}
+
+function refusalOf(format: string, { code, message }: NodeJS.ErrnoException): ArchiveInvalidError {
+  // The decoder takes windows up to 128 MiB, which bounds its memory.
+  if (code === "ZSTD_error_frameParameter_windowTooLarge")
+    return new ArchiveInvalidError("has a zstd window of over 128 MiB", "pipe it through `zstd -d --long=31`");
+  return new ArchiveInvalidError(`is damaged or cut off (${format}: ${message})`);
 }
 
 /** Writes until the input ends, or the decompressor takes no more. */

@@ -43,14 +43,14 @@ export class Reception {
     const { taken } = this;
     let [entries, pathLengths] = [0, 0];
     await using bytes = this.counted(decompressed(chunks), signal);
-    for await (const entry of readTar(bytes)) {
+    for await (const entry of readTar(bytes, (sizeBytes) => this.endsOpen(sizeBytes))) {
       pathLengths += this.request.path.length + entry.path.length;
       if (++entries > ENTRIES_MAX || pathLengths > PATH_LENGTHS_MAX)
         throw new LimitExceededError({
           field: "chunk",
           limit: `${ENTRIES_MAX} entries, or 256 MiB of paths, in one archive`,
         });
-      const problem = await this.take(entry);
+      const problem = await this.take(entry, signal);
       if (problem) this.leaveOut(`${quoted(entry.path)} ${problem}`);
     }
     for (const path of taken.keys())
@@ -78,7 +78,7 @@ export class Reception {
   }
 
   /** Returns why the entry cannot be imported. */
-  private async take(entry: ReadEntry): Promise<string | undefined> {
+  private async take(entry: ReadEntry, signal: AbortSignal): Promise<string | undefined> {
     const { spool, taken } = this;
     const spelled = this.placeOf(entry.path);
     const isTop = spelled === this.request.path;
@@ -92,9 +92,10 @@ export class Reception {
     if (problem) return problem;
     if ((taken.get(target)?.spelled ?? spelled) !== spelled) return "is another Unicode spelling of an earlier entry";
     const spooled =
-      entry.type === "hard link" ? await this.linked(entry) : await this.stored(entry, entry.type, target);
+      entry.type === "hard link" ? await this.linked(entry) : await this.stored(entry, entry.type, target, signal);
     if (!spooled) return `is a hard link to ${quoted(entry.linkPath)}, which is not imported`;
-    if (entry.hasAcl) this.warnings.add(`the ACL of ${quoted(entry.path)} is not imported`);
+    if (entry.hasOtherRights)
+      this.warnings.add(`the ACL or the capabilities of ${quoted(entry.path)} are not imported`);
     taken.set(target, { at: await spool.addFrame({ ...spooled, target }), type: spooled.type, spelled });
     return undefined;
   }
@@ -107,9 +108,15 @@ export class Reception {
     return [path || ".", ...names.slice(stripComponents)].filter((each) => each !== ".").join("/");
   }
 
-  private async stored(entry: ReadEntry, type: Spooled["type"], target: FilePath): Promise<Spooled> {
+  private async stored(
+    entry: ReadEntry,
+    type: Spooled["type"],
+    target: FilePath,
+    signal: AbortSignal,
+  ): Promise<Spooled> {
     const { mode, owner, mtimeNs, sha256 } = entry;
-    const content = await this.spool.addContent(entry.content);
+    this.count(entry.holeBytes);
+    const content = await this.spool.addContent(entry.content, signal);
     if (sha256 && Buffer.from(sha256).toString("hex") !== content.sha256)
       throw new ChecksumMismatchError({ field: "the digest in the archive", path: target });
     const xattrs = Object.entries(entry.xattrs).map(
@@ -125,6 +132,13 @@ export class Reception {
     const spooled = await this.spool.entryAt(first.at);
     this.count(spooled.sizeBytes + JSON.stringify(spooled.xattrs).length);
     return spooled;
+  }
+
+  private endsOpen(sizeBytes: number): void {
+    const problem = `has no end mark, so it may be cut off after ${sizeBytes} bytes`;
+    if (!this.request.allowIncomplete)
+      throw new ArchiveInvalidError(problem, "if it is whole, import it with allow_incomplete (--allow-incomplete)");
+    this.warnings.add(`the archive ${problem}`);
   }
 
   private leaveOut(problem: string): void {

@@ -40,10 +40,11 @@ export class Spool implements AsyncDisposable {
 
   constructor(private readonly handle: Handle) {}
 
-  async addContent(chunks: AsyncIterable<Uint8Array>): Promise<SpooledContent> {
+  async addContent(chunks: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<SpooledContent> {
     const contentAt = this.sizeBytes;
     const digest = createHash("sha256");
     for await (const chunk of chunks) {
+      signal.throwIfAborted();
       digest.update(chunk);
       await this.append(chunk);
     }

@@ -1,8 +1,9 @@
-import { Header } from "tar";
+import type { Header } from "tar";
 import { shownName } from "../../model/entry-name.js";
 import { ByteReader } from "./byte-reader.js";
 import type { TarEntry } from "./entry.js";
 import { ArchiveInvalidError } from "./errors.js";
+import { headerOf } from "./header.js";
 import {
   ACCESS_ACL,
   BLOCK_BYTES,
@@ -10,20 +11,33 @@ import {
   DIGEST,
   decodeRecords,
   decodeTime,
+  OTHER_RIGHTS,
   type PaxRecords,
   paddingOf,
   XATTR,
 } from "./pax.js";
+import { isSparse, readSparseMap, withHoles } from "./sparse.js";
 
 /** The extended headers of one entry together; and the global ones of an archive. */
 const EXTENDED_BYTES_MAX = 1024 * 1024;
-const ID_MAX = 2 ** 32 - 2;
+/** chown(2) takes this id for "no change", so tar leaves such a file to the user who unpacks it. */
+const NO_ID = 2 ** 32 - 1;
+/** The usual record, in which tar programs write. */
+const RECORD_BYTES = 20 * BLOCK_BYTES;
 const SHOWN_LENGTH_MAX = 200;
 /** Where a header has its type flag. */
 const TYPE_AT = 156;
 const DIRECTORY_FLAG = "5".charCodeAt(0);
-/** By the header's type flag. `D` is a directory in an incremental archive of GNU tar. */
-const KINDS = { 0: "file", 7: "file", 5: "directory", D: "directory", 1: "hard link", 2: "symbolic link" } as const;
+/** By the header's type flag. GNU tar has `D` for a directory in an incremental archive, and `S` for a sparse file. */
+const KINDS = {
+  0: "file",
+  7: "file",
+  S: "file",
+  5: "directory",
+  D: "directory",
+  1: "hard link",
+  2: "symbolic link",
+} as const;
 /** GNU tar's own entries for long names, and the records that say the same. */
 const LONG_NAMES: Readonly<Record<string, string>> = { L: "path", K: "linkpath" };
 const DIGEST_COMMENT = new RegExp(`^${DIGEST}([0-9a-f]{64})$`);
@@ -32,7 +46,10 @@ const DIGEST_COMMENT = new RegExp(`^${DIGEST}([0-9a-f]{64})$`);
 export interface ReadEntry extends Omit<TarEntry, "type"> {
   readonly type: (typeof KINDS)[keyof typeof KINDS] | "special file";
   readonly linkPath: string;
-  readonly hasAcl: boolean;
+  /** Whether it has an ACL or capabilities. */
+  readonly hasOtherRights: boolean;
+  /** How many bytes of its content are holes, which the archive does not hold. */
+  readonly holeBytes: number;
   /** Valid until the next entry is asked for. Throws when the archive ends in it. */
   readonly content: AsyncIterable<Uint8Array>;
 }
@@ -42,14 +59,18 @@ export const quoted = (name: string): string =>
   `"${shownName(Buffer.from(name.slice(0, SHOWN_LENGTH_MAX)))}${name.length > SHOWN_LENGTH_MAX ? "..." : ""}"`;
 
 /**
- * Reads an archive in the v7, ustar, GNU or pax format. Unlike the tar libraries' own readers, it refuses one without its
- * end mark, which is the only sign that no entry is missing.
+ * Reads an archive in the v7, ustar, GNU or pax format, as GNU tar unpacks it. Unlike tar and its libraries, it calls
+ * `onOpenEnd` for one without its end mark, which is the only sign that no entry is missing.
  */
-export async function* readTar(chunks: AsyncIterator<Uint8Array>): AsyncGenerator<ReadEntry> {
+export async function* readTar(
+  chunks: AsyncIterator<Uint8Array>,
+  onOpenEnd: (sizeBytes: number) => void,
+): AsyncGenerator<ReadEntry> {
   const reader = new ByteReader(chunks);
   const global = { records: new Map() as PaxRecords, sizeBytes: 0 };
   let own = { records: new Map() as PaxRecords, sizeBytes: 0 };
-  for (let header = await nextHeader(reader); header; header = await nextHeader(reader)) {
+  let header = await nextHeader(reader);
+  for (; typeof header === "object"; header = await nextHeader(reader)) {
     const { typeKey, size = 0 } = header;
     if (/^[xXgLK]$/.test(typeKey)) {
       const extended = typeKey === "g" ? global : own;
@@ -63,20 +84,60 @@ export async function* readTar(chunks: AsyncIterator<Uint8Array>): AsyncGenerato
       const value = own.records.get(key) ?? global.records.get(key);
       if (value) own.records.set(key, value);
     }
-    const entry = entryOf(header, own.records, reader);
+    const { records } = own;
     own = { records: new Map(), sizeBytes: 0 };
-    const end = reader.position + entry.sizeBytes;
     // `V` is the label of the archive.
-    if (typeKey !== "V") yield { ...entry, content: upTo(reader, end) };
-    for await (const _ of upTo(reader, end + paddingOf(entry.sizeBytes)));
+    if (typeKey === "V") await skipTo(reader, reader.position + size + paddingOf(size));
+    else yield* readEntry(reader, header, records);
   }
+  if (header === "open end" && own.sizeBytes > 0) throw cutOff(reader);
   if (own.sizeBytes > 0) throw damaged(reader, "an extended header has no entry");
-  for await (const piece of reader.pieces())
-    if (!isZero(piece))
-      throw new ArchiveInvalidError(
-        "goes on behind its end mark, so it is damaged, or several joined",
-        "import one sound archive at a time",
-      );
+  if (header === "open end") onOpenEnd(reader.position);
+  else await readBehindEnd(reader);
+}
+
+/** Yields one entry, and reads on to its end. */
+async function* readEntry(reader: ByteReader, header: Header, records: PaxRecords): AsyncGenerator<ReadEntry> {
+  const entry = entryOf(header, records, reader);
+  const storedBytes = entry.sizeBytes;
+  if (entry.type !== "file" || !isSparse(header.typeKey, records)) {
+    const end = reader.position + storedBytes;
+    yield { ...entry, holeBytes: 0, content: upTo(reader, end) };
+    return await skipTo(reader, end + paddingOf(storedBytes));
+  }
+  const block = header.typeKey === "S" ? Buffer.from(header.block as Uint8Array) : undefined;
+  const map = await readSparseMap(reader, block, records, storedBytes);
+  if (!map) throw damaged(reader, `the map of the sparse file ${quoted(entry.path)} is not valid`);
+  const dataBytes = storedBytes - map.mapBytes;
+  const end = reader.position + dataBytes;
+  const content = withHoles(map, (sizeBytes) => upTo(reader, reader.position + sizeBytes));
+  yield { ...entry, sizeBytes: map.sizeBytes, holeBytes: map.sizeBytes - dataBytes, content };
+  await skipTo(reader, end + paddingOf(storedBytes));
+}
+
+/**
+ * Reads on from the first block of zeros. Behind the second one POSIX allows any bytes, and some programs leave what was in
+ * their buffer. Tar also passes over a whole archive there, whose files an import must not leave out silently.
+ */
+async function readBehindEnd(reader: ByteReader): Promise<void> {
+  let zeroBytes = BLOCK_BYTES;
+  for await (const piece of reader.pieces()) {
+    const at = isZero(piece) ? piece.length : piece.findIndex((byte) => byte !== 0);
+    zeroBytes += at;
+    if (at === piece.length) continue;
+    reader.unread(piece.subarray(at));
+    break;
+  }
+  const rest = await reader.read(RECORD_BYTES);
+  if (rest.length === 0) return;
+  const isLonger = rest.length === RECORD_BYTES;
+  const isArchive = headerOf(rest) !== undefined && (isLonger || isZero(rest.subarray(-2 * BLOCK_BYTES)));
+  if (zeroBytes < 2 * BLOCK_BYTES || isArchive)
+    throw new ArchiveInvalidError(
+      "goes on behind its end mark, so it is damaged, or several joined",
+      "import one sound archive at a time",
+    );
+  for await (const _ of reader.pieces());
 }
 
 const isZero = (bytes: Uint8Array): boolean => Buffer.alloc(bytes.length).equals(bytes);
@@ -89,14 +150,19 @@ async function* upTo(reader: ByteReader, end: number): AsyncGenerator<Uint8Array
   if (reader.position < end) throw cutOff(reader);
 }
 
-/** Undefined at the end mark. */
-async function nextHeader(reader: ByteReader): Promise<Header | undefined> {
+async function skipTo(reader: ByteReader, end: number): Promise<void> {
+  for await (const _ of upTo(reader, end));
+}
+
+async function nextHeader(reader: ByteReader): Promise<Header | "end mark" | "open end"> {
   const isFirst = reader.position === 0;
   const block = await reader.read(BLOCK_BYTES);
-  const header = block.length === BLOCK_BYTES ? new Header(block) : undefined;
-  if (header?.cksumValid && header.size !== undefined) return Object.assign(header, { block });
-  if (header && isZero(block)) return undefined;
-  if (!isFirst) throw header ? damaged(reader, "a header is not valid") : cutOff(reader);
+  const header = headerOf(block);
+  const isWhole = block.length === BLOCK_BYTES;
+  if (header) return header;
+  if (isWhole && isZero(block)) return "end mark";
+  if (!isFirst && block.length === 0) return "open end";
+  if (!isFirst) throw isWhole ? damaged(reader, "a header is not valid") : cutOff(reader);
   throw new ArchiveInvalidError(block.length === 0 ? "is empty" : "is not in the tar format", "send a tar archive");
 }
 
@@ -105,12 +171,14 @@ async function readRecords(reader: ByteReader, typeKey: string, sizeBytes: numbe
   if (padded.length < sizeBytes) throw cutOff(reader);
   const bytes = padded.subarray(0, sizeBytes);
   const key = LONG_NAMES[typeKey];
-  const records = key ? new Map([[key, bytes.at(-1) === 0 ? bytes.subarray(0, -1) : bytes]]) : decodeRecords(bytes);
+  const records = key
+    ? new Map([[key, bytes.includes(0) ? bytes.subarray(0, bytes.indexOf(0)) : bytes]])
+    : decodeRecords(bytes);
   if (!records) throw damaged(reader, "an extended header is not valid");
   return records;
 }
 
-function entryOf(header: Header, records: PaxRecords, reader: ByteReader): Omit<ReadEntry, "content"> {
+function entryOf(header: Header, records: PaxRecords, reader: ByteReader): Omit<ReadEntry, "content" | "holeBytes"> {
   const text = (key: string): string | undefined => records.get(key)?.toString() || undefined;
   const path = text("GNU.sparse.name") ?? text("path") ?? header.path ?? "";
   const invalid = (key: string): never => {
@@ -120,16 +188,13 @@ function entryOf(header: Header, records: PaxRecords, reader: ByteReader): Omit<
     const digits = text(key) ?? String(header[key] ?? 0);
     return /^\d+$/.test(digits) && Number(digits) <= max ? Number(digits) : invalid(key);
   };
-  const keys = [...records.keys()];
-  if (header.typeKey === "S" || keys.some((key) => key.startsWith("GNU.sparse.")))
-    throw new ArchiveInvalidError(
-      `stores ${quoted(path)} as a sparse file`,
-      "make it without --sparse, or with bsdtar's --no-read-sparse",
-    );
+  const id = (key: "uid" | "gid"): number => number(key, NO_ID) % NO_ID;
   const kind = KINDS[header.typeKey as keyof typeof KINDS] ?? "special file";
   // Old programs mark a directory by a slash alone. A long name that was cut for the header may end in one, too.
   const isCutName = header.typeKey === "5" && header.block?.[TYPE_AT] !== DIRECTORY_FLAG && !path.endsWith("/");
-  const type = isCutName ? "file" : kind;
+  const type = isCutName ? "file" : kind === "file" && path.endsWith("/") ? "directory" : kind;
+  // Tar reads no content for directories, links and devices, whatever size they have. `D` has a list of names.
+  const hasContent = type === "file" || !/^[0-7]$/.test(header.typeKey);
   const [, digest] = DIGEST_COMMENT.exec(text("comment") ?? "") ?? [];
   const xattrs = [...records].flatMap(([key, value]) =>
     key.startsWith(XATTR) ? [[key.slice(XATTR.length), value] as const] : [],
@@ -139,13 +204,16 @@ function entryOf(header: Header, records: PaxRecords, reader: ByteReader): Omit<
     path,
     type,
     linkPath: text("linkpath") ?? header.linkpath ?? "",
-    sizeBytes: type === "directory" ? (header.size ?? 0) : number("size", Number.MAX_SAFE_INTEGER),
+    sizeBytes: hasContent ? number("size", Number.MAX_SAFE_INTEGER) : 0,
     mode: withoutMask((header.mode ?? invalid("mode")) & 0o777, acl),
-    owner: { uid: number("uid", ID_MAX), gid: number("gid", ID_MAX) },
+    owner: { uid: id("uid"), gid: id("gid") },
     mtimeNs: decodeTime(text("mtime") ?? String(Number(header.mtime ?? 0) / 1000)) ?? invalid("time"),
     xattrs: Object.fromEntries(xattrs),
     sha256: digest === undefined ? undefined : Buffer.from(digest, "hex"),
-    hasAcl: acl.includes("mask:") || text(DEFAULT_ACL) !== undefined,
+    hasOtherRights:
+      /\b(mask:|(user|group):[^:])/.test(acl) ||
+      text(DEFAULT_ACL) !== undefined ||
+      [...records.keys()].some((key) => OTHER_RIGHTS.test(key)),
   };
 }
 

@@ -6,6 +6,8 @@ import { ACCESS_ACL, BLOCK_BYTES, DEFAULT_ACL, DIGEST, encodeRecord, encodeTime,
 const CHUNK_BYTES = 256 * 1024;
 /** Two blocks of zeros end an archive. */
 export const END_BYTES = 2 * BLOCK_BYTES;
+/** What the 11 octal digits of a header hold. */
+const HEADER_MS_MAX = (8 ** 11 - 1) * 1000;
 const ZEROS = Buffer.alloc(END_BYTES);
 
 export interface WrittenEntry extends TarEntry {
@@ -47,7 +49,9 @@ export async function* writeTar(entries: AsyncIterable<WrittenEntry>): AsyncGene
   for await (const entry of entries) {
     const { type, mode, owner, sizeBytes, mtimeNs } = entry;
     const records = recordsOf(entry);
-    const fields = { mode, ...owner, mtime: new Date(Math.max(0, Number(mtimeNs / 1_000_000n))) };
+    // The exact time is in the records.
+    const mtime = new Date(Math.min(Math.max(0, Number(mtimeNs / 1_000_000n)), HEADER_MS_MAX));
+    const fields = { mode, ...owner, mtime };
     hold(blockOf(new Header({ ...fields, path: "PaxHeader", type: "ExtendedHeader", size: records.length })));
     yield* pass(records);
     hold(ZEROS.subarray(0, paddingOf(records.length)));

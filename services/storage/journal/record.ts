@@ -74,18 +74,25 @@ function decodeContent(content: stored.Content): Content {
   };
 }
 
+/** File systems hold times that 64 bits of nanoseconds do not, so a record has a time in two parts. */
+const withinEra = (timeNs: bigint): bigint => BigInt.asIntN(64, timeNs);
+const eraOf = (timeNs = 0n): bigint => (timeNs - withinEra(timeNs)) >> 64n;
+const inEra = (timeNs: bigint, era: bigint): bigint => timeNs + (era << 64n);
+
 const encodeExternal = (external: ExternalChange): stored.ExternalChange => ({
   $typeName: "safefile.storage.v1.ExternalChange",
   deleted: external.deleted,
   content: external.deleted ? undefined : encodeContent(external.content),
   timeMs: external.deleted ? 0n : BigInt(external.timeMs),
-  ...(!external.deleted && external.mtimeNs !== undefined && { mtimeNs: external.mtimeNs }),
+  ...(!external.deleted && external.mtimeNs !== undefined && { mtimeNs: withinEra(external.mtimeNs) }),
+  mtimeEra: external.deleted ? 0n : eraOf(external.mtimeNs),
 });
 
 function decodeExternal(external: stored.ExternalChange): ExternalChange {
   if (external.deleted) return { deleted: true };
   if (!external.content) throw new RangeError("the record has an external change without content");
-  const { timeMs, mtimeNs } = external;
+  const { timeMs } = external;
+  const mtimeNs = external.mtimeNs === undefined ? undefined : inEra(external.mtimeNs, external.mtimeEra);
   return { deleted: false, content: decodeContent(external.content), timeMs: Number(timeMs), mtimeNs };
 }
 
@@ -100,7 +107,7 @@ const decodeChange = (change: stored.PathChange): PathChange => ({
   content: change.content && decodeContent(change.content),
   createOnly: change.createOnly,
   inode: change.inode,
-  mtimeNs: change.mtimeNs,
+  mtimeNs: inEra(change.mtimeNs, change.mtimeEra),
   sourceRevision: Number(change.sourceRevision),
   backupRevision: Number(change.backupRevision),
   directoryMode: change.directoryMode,
@@ -134,7 +141,8 @@ export const encodeChange = (change: PathChange): stored.PathChange => ({
   content: change.content && encodeContent(change.content),
   createOnly: change.createOnly,
   inode: change.inode,
-  mtimeNs: change.mtimeNs,
+  mtimeNs: withinEra(change.mtimeNs),
+  mtimeEra: eraOf(change.mtimeNs),
   sourceRevision: BigInt(change.sourceRevision),
   backupRevision: BigInt(change.backupRevision),
   directoryMode: change.directoryMode,

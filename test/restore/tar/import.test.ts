@@ -1,12 +1,15 @@
 import assert from "node:assert/strict";
+import { execFileSync, spawnSync } from "node:child_process";
 import { hash, randomBytes } from "node:crypto";
-import { existsSync, readdirSync } from "node:fs";
-import { link, mkdir, readdir, readFile, symlink, truncate, writeFile } from "node:fs/promises";
+import { existsSync, readdirSync, statSync } from "node:fs";
+import { link, mkdir, open, readdir, readFile, symlink, truncate, utimes, writeFile } from "node:fs/promises";
 import { buffer } from "node:stream/consumers";
 import { after, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { gzipSync, zstdCompressSync } from "node:zlib";
 import { RestoreState, SafefileClient } from "@safefile/client";
+import { Header } from "tar";
+import { encodeRecord, paddingOf } from "../../../services/restore/tar/pax.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { jsonLines, safefile, tempDir } from "../../support/cli.js";
 import { ask } from "../../support/raw.js";
@@ -106,6 +109,96 @@ test("an archive that is cut off, damaged, too large or no tar changes nothing",
   await refused(Buffer.alloc(1024), /no file or directory/);
 });
 
+test("sparse files, labels, incremental archives and leftovers give what GNU tar unpacks", async () => {
+  const tree = await tempDir(cleanup);
+  await mkdir(`${tree}/d`);
+  await writeFile(`${tree}/d/after`, "after");
+  // More regions than a header and its first extension hold, and a hole at each end.
+  for (const [name, regions] of Object.entries({ "d/many": 60, "d/one": 1, "d/none": 0 })) {
+    await using file = await open(`${tree}/${name}`, "w");
+    for (let at = 1; at <= regions; at++) await file.write(randomBytes(100), 0, 100, at * 16_384);
+    await file.truncate(regions * 16_384 + 50_001);
+  }
+  const plain = tar(tree, ["c", "-b40", "d"]);
+  const archives = {
+    gnu: tar(tree, ["cS", "--format=gnu", "--label=backup", "d"]),
+    incremental: tar(tree, ["cS", "--incremental", "d"]),
+    ...Object.fromEntries(
+      ["0.0", "0.1", "1.0"].map((each) => [each, tar(tree, ["cS", "--format=pax", `--sparse-version=${each}`, "d"])]),
+    ),
+    leftovers: Buffer.concat([plain, Buffer.from("what was in the buffer")]),
+  };
+  for (const [name, archive] of Object.entries(archives)) {
+    const { failures } = await imported(client, `like-tar/${name}`, archive);
+    assert.deepEqual([failures, await factsOf(`${volume}/like-tar/${name}`)], [[], await factsOf(tree)], name);
+  }
+  await truncate(`${tree}/d/none`, 1e12);
+  await refused(tar(tree, ["cS", "d/none"]), /4000000 unpacked bytes/);
+});
+
+test("sizes of entries without content hide no file, and rights that are dropped are named", async () => {
+  const header = (path: string, flag: string, size: number, linkpath = ""): Buffer => {
+    const block = Buffer.alloc(512);
+    new Header({ path, size, mode: 0o755, linkpath, mtime: new Date(0), type: "File" }).encode(block);
+    block.fill(" ", 148, 156).write(flag, 156);
+    block.write(
+      `${block
+        .reduce((sum, byte) => sum + byte, 0)
+        .toString(8)
+        .padStart(6, "0")}\0`,
+      148,
+    );
+    return block;
+  };
+  const entry = (path: string, flag: string, content: Buffer) =>
+    Buffer.concat([header(path, flag, content.length), content, Buffer.alloc(paddingOf(content.length))]);
+  const file = (path: string) => entry(path, "0", Buffer.from(path));
+  const withRecord = (key: string, path: string) => [entry("x", "x", encodeRecord(key, "any")), file(path)];
+  const entries = [header("d/", "\0", 1024), file("d/a"), header("d/link", "1", 1024, "d/a"), file("d/b")];
+  entries.push(...withRecord("SCHILY.acl.ace", "d/c"), ...withRecord("SCHILY.xattr.security.capability", "d/e"));
+  const unended = Buffer.concat(entries);
+  await refused(unended, /no end mark.*--allow-incomplete/);
+  const job = await client.importTree("sizes", unended, { allowIncomplete: true });
+  await ended(client, job);
+  assert.deepEqual((await readdir(`${volume}/sizes/d`)).sort(), ["a", "b", "c", "e", "link"]);
+  assert.match(job.warnings.join("\n"), /"d\/c".*\n.*"d\/e".*\n.*no end mark/);
+});
+
+test("a zstd window that is too large is no damage", () =>
+  // The header of a frame with a window of 2 GiB, and an empty last block.
+  refused(Buffer.from("28b52ffd00a8010000", "hex"), /zstd -d --long=31/));
+
+test("the command unpacks xz by its program, and sends nothing of a damaged archive", {
+  skip: spawnSync("xz", ["--version"]).status !== 0 && "xz is not installed",
+}, async () => {
+  const stdin = execFileSync("xz", { input: await archiveOf([["a", "packed"]]) });
+  const { address } = replica;
+  const cut = await safefile(["import", "-", "xz"], { address, stdin: stdin.subarray(0, -4) });
+  assert.deepEqual([cut.code, existsSync(`${volume}/xz`)], [1, false], cut.stderr);
+  assert.equal((await safefile(["import", "-", "xz"], { address, stdin })).code, 0);
+  assert.equal(await readFile(`${volume}/xz/a`, "utf8"), "packed");
+});
+
+test("a file keeps a time before 1970 or after 2262 through a move, its history, an export and an import", async () => {
+  for (const seconds of [-1_000_000_000, -1.5, 10_413_792_000]) {
+    const at = `times/${seconds}`;
+    await mkdir(`${volume}/${at}/a`, { recursive: true });
+    for (const name of "fg") {
+      await writeFile(`${volume}/${at}/a/${name}`, "old");
+      await utimes(`${volume}/${at}/a/${name}`, `${seconds}`, `${seconds}`);
+    }
+    // A file system may hold only the nearest time.
+    const timeOf = (path: string) => statSync(`${volume}/${at}/${path}`, { bigint: true }).mtimeNs;
+    const heldNs = timeOf("a/f");
+    await client.write(`${at}/a/g`, Buffer.from("new"));
+    await client.move(`${at}/a`, `${at}/b`);
+    await imported(client, `${at}/c`, await buffer(await client.exportTree(`${at}/b`)), { stripComponents: 3 });
+    const { updateTime } = await client.getRevision(`${at}/a/g`, 1);
+    const recordedNs = updateTime && updateTime.seconds * 1_000_000_000n + BigInt(updateTime.nanos);
+    assert.deepEqual([timeOf("b/f"), timeOf("c/f"), recordedNs], [heldNs, heldNs, heldNs]);
+  }
+});
+
 test("only a trailer with the right digest starts the job", async () => {
   const plain = await archiveOf([["a", "a"]]);
   for (const data of [plain, gzipSync(plain), zstdCompressSync(plain)]) {
@@ -145,8 +238,6 @@ test("I12: entries that are no plain files below the directory are refused, or l
   const tree = await tempDir(cleanup);
   await writeFile(`${tree}/holes`, "");
   await truncate(`${tree}/holes`, 1e6);
-  for (const format of ["gnu", "pax"])
-    await refused(tar(tree, ["cS", `--format=${format}`, "holes"]), /"holes" as a sparse file/);
   await symlink("holes", `${tree}/link`);
   await refused(tar(tree, ["c", "."]), /"\.\/link" is a symbolic link/);
   await writeFile(Buffer.from(`${tree}/caf\xe9`, "latin1"), "");

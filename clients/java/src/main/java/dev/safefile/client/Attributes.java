@@ -16,7 +16,7 @@ public final class Attributes {
         return this;
     }
 
-    /** The modification time, from 1970 to 9999. */
+    /** The modification time, from the year 1 to 9999. */
     public Attributes updateTime(Instant time) {
         message.setUpdateTime(Protos.timestamp(time));
         return this;

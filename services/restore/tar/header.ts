@@ -1,0 +1,14 @@
+import { Header } from "tar";
+import { BLOCK_BYTES } from "./pax.js";
+
+/** The header that `bytes` begin with; undefined when they begin with none. */
+export function headerOf(bytes: Buffer): Header | undefined {
+  const block = bytes.subarray(0, BLOCK_BYTES);
+  try {
+    const header = new Header(block);
+    return header.cksumValid && header.size !== undefined ? Object.assign(header, { block }) : undefined;
+  } catch {
+    // The library throws for a short block, and for a number in base 256 that is malformed or too large.
+    return undefined;
+  }
+}
