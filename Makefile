@@ -14,7 +14,7 @@ export PATH := $(bin):$(path_outside)
 # Set only for recipes, and looked up there: `make help` must work before `make setup`.
 redis = export REDIS_SERVER_BIN="$$(scripts/ensure-redis.sh)"
 
-.PHONY: help setup build console-pictures packages install-times generate docs vendor check check-lint check-layers check-types check-protos check-docs test test-quick test-slow test-all test-nfs conformance crash plants linear sim model coverage mutate run recover demo bench bench-quick bench-locks bench-network bench-peers profile soak clean
+.PHONY: help setup build console-pictures packages install-times generate docs vendor check check-lint check-layers check-types check-protos check-docs test test-quick test-slow test-all test-nfs conformance crash plants linear sim fuzz model coverage mutate run recover demo bench bench-quick bench-locks bench-network bench-peers profile soak clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
@@ -127,6 +127,10 @@ linear: build ## record RUNS histories of callers at two replicas that are kille
 
 sim: build ## simulate replicas, mishaps and power cuts from SEEDS seeds FROM one on
 	@exec node --enable-source-maps dist/test/sim/main.js
+
+# TARGETS=tar,glob for some; MINUTES (10); FROM=SEED INPUTS=1 repeats a failure.
+fuzz: build ## feed changed archives, packs, journals, globs and page tokens to their parsers
+	@$(redis) && exec node --enable-source-maps dist/test/fuzz/main.js
 
 # SCENARIO="two writers" for one; PLANT="no fence" leaves a rule out; SECONDS (60) for each.
 model: build ## search the commit protocol in every order of steps, with kills and power cuts at each

@@ -24,7 +24,7 @@ let sequence = 0;
 const nextOperation = (): OperationId => operationId(incarnation, ++sequence);
 
 /** A volume with nothing but a directory for packs. */
-export async function shelf(t: TestContext): Promise<{ volume: PosixVolume; directory: string }> {
+export async function shelf(t: Pick<TestContext, "after">): Promise<{ volume: PosixVolume; directory: string }> {
   const cleanup = Cleanup.of(t);
   const root = await tempVolume(cleanup);
   const volume = await PosixVolume.open(root, "local", () => undefined);
