@@ -17,7 +17,7 @@ export type Action = (typeof ACTIONS)[number];
 /** The name that policies use for a caller without an identity. */
 export const ANONYMOUS = "anonymous";
 
-/** Stands for every identity that no rule names. It has no name behind its source, as no identity that a rule may name. */
+/** Stands for every identity that no rule names. Rules cannot name it, because an identity needs a name after the colon. */
 export const ANYBODY = "any:";
 
 /** An entity as Cedar's JSON names it. */

@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import { OverloadedError } from "../errors/index.js";
 import { DurabilityError } from "../volume/volume.js";
 import { fromPack } from "./archive.js";
@@ -103,7 +104,7 @@ export class Maintenance {
   async withRetries<T>(work: () => Promise<T>, mapped: (error: unknown) => unknown = fromPack): Promise<T> {
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
       this.signal?.throwIfAborted();
-      if (attempt > 1) await new Promise((resolve) => setTimeout(resolve, attempt * RETRY_MS));
+      if (attempt > 1) await sleep(attempt * RETRY_MS);
       try {
         return await work();
       } catch (error) {

@@ -30,3 +30,10 @@ export async function allOf<T extends readonly unknown[]>(
   for (const each of ended) if (each.status === "rejected") throw each.reason;
   return ended.map((each) => (each as PromiseFulfilledResult<unknown>).value) as unknown as T;
 }
+
+/** Yields the items in order, `count` at a time. Only the last batch may have fewer, and none is empty. */
+export async function* batchesOf<T>(items: Iterable<T> | AsyncIterable<T>, count: number): AsyncGenerator<T[]> {
+  const batch: T[] = [];
+  for await (const item of items) if (batch.push(item) === count) yield batch.splice(0);
+  if (batch.length > 0) yield batch;
+}

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { problemOfName, shownName } from "./entry-name.js";
-import { problemOfPath } from "./path.js";
+import { ancestorsOf, isBelow, isWithin, problemOfPath, treesAbove } from "./path.js";
 
 const ZWNJ = "\u200c";
 const ZWJ = "\u200d";
@@ -63,3 +63,15 @@ test("a name that is not UTF-8 is told from one with U+FFFD, and invisible chara
 });
 
 const esc = (text: string): string => text.replace("+", "\\+");
+
+test("a path lies in exactly the trees above it and in its own, never in a neighbour with the same beginning", () => {
+  assert.deepEqual(ancestorsOf("a/b/c"), ["a/b", "a"]);
+  assert.deepEqual(["", "a", "a/b"].map(treesAbove), [[], [""], ["a", ""]]);
+  const paths = ["", "a", "ab", "a.b", "a/b", "a/bc", "a/b/c", "b/a"];
+  for (const path of paths)
+    for (const tree of paths) {
+      const isAbove = treesAbove(path).includes(tree);
+      assert.equal(isBelow(path, tree), isAbove, `${path} below ${tree}`);
+      assert.equal(isWithin(path, tree), isAbove || path === tree, `${path} within ${tree}`);
+    }
+});

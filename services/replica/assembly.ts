@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Logger } from "pino";
 import { type Access, openAccess } from "../access/access.js";
 import { openRedisLogin } from "../access/redis-login.js";
@@ -103,7 +104,7 @@ async function openVolume(config: Config, log: Logger, onDurabilityError: OnDura
     } catch (error) {
       if (meaningOf(codeOf(error) ?? "") !== "disconnected") throw error;
       if (isFirst) log.warn({ error: String(error) }, "the file server of the volume does not answer; waiting for it");
-      await new Promise((resolve) => setTimeout(resolve, VOLUME_RETRY_MS));
+      await sleep(VOLUME_RETRY_MS);
     }
   }
 }

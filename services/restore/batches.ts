@@ -1,4 +1,4 @@
-import { allOf } from "../model/each.js";
+import { allOf, batchesOf } from "../model/each.js";
 
 /** Enough paths at once that their calls share trips to the volume and to Redis. */
 export const BATCH = 64;
@@ -30,13 +30,8 @@ export async function* mapBatches<Item, Result>(
 export const inBatches = <Item, Result>(
   items: Items<Item>,
   map: (item: Item) => Promise<Result | undefined>,
-): AsyncGenerator<Result[]> => mapBatches(batchesOf(items), (batch) => allOf<(Result | undefined)[]>(batch.map(map)));
-
-export async function* batchesOf<Item>(items: Items<Item>): AsyncGenerator<Item[]> {
-  const batch: Item[] = [];
-  for await (const item of items) if (batch.push(item) === BATCH) yield batch.splice(0);
-  if (batch.length > 0) yield batch;
-}
+): AsyncGenerator<Result[]> =>
+  mapBatches(batchesOf(items, BATCH), (batch) => allOf<(Result | undefined)[]>(batch.map(map)));
 
 export async function collected<Item>(batches: AsyncIterable<readonly Item[]>): Promise<Item[]> {
   const all: Item[] = [];

@@ -31,7 +31,7 @@ export class Intents {
     else dependencies.demand(job, isWrite ? "write" : "restore", serves);
   }
 
-  /** `of` for the steps of a group, whose sources are read together. */
+  /** The intents of the steps of a group. It reads the records of their sources together. */
   async ofAll(steps: readonly Step[]): Promise<Intent[]> {
     const made = await this.dependencies.heads.headsAt(
       steps.map(
@@ -80,7 +80,10 @@ export class Intents {
     };
   }
 
-  /** Reads a revision from the record of `operation`, which spares the baton and the index. The search reports failures. */
+  /**
+   * Reads a revision from the record of `operation`, which spares the baton and the index. If that fails, it looks the
+   * revision up in the usual way, which throws the right error.
+   */
   async revision(path: FilePath, revision: number, operation: OperationId | undefined): Promise<RevisionInfo> {
     const made = operation && (await this.dependencies.heads.headAt(path, operation, revision).catch(() => undefined));
     return revisionIn(made, revision) ?? (await this.dependencies.revisions.find(path, revision));

@@ -1,4 +1,4 @@
-import { allOf } from "../model/each.js";
+import { allOf, batchesOf } from "../model/each.js";
 import { shownName } from "../model/entry-name.js";
 import type { FileInfo } from "../model/file-info.js";
 import { type FilePath, isReserved } from "../model/path.js";
@@ -8,7 +8,7 @@ import { RevisionRemovedError } from "../read/query/removed.js";
 import type { Point, Then } from "../read/query/timeline.js";
 import { isDamage, outsideSinceMs } from "../storage/protocol/heads.js";
 import { unless } from "../volume/volume.js";
-import { batchesOf, mapBatches } from "./batches.js";
+import { BATCH, mapBatches } from "./batches.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import { directoryThen } from "./directory.js";
 import { FoundDirectories } from "./found-directories.js";
@@ -80,8 +80,10 @@ export class Past {
       }
     };
     for (const list of lists)
-      yield* mapBatches(batchesOf(selected(list)), (paths) => this.of(paths, this.isInPlace && list === managed));
-    yield* batchesOf(unnamed);
+      yield* mapBatches(batchesOf(selected(list), BATCH), (paths) =>
+        this.of(paths, this.isInPlace && list === managed),
+      );
+    yield* batchesOf(unnamed, BATCH);
   }
 
   /** The directory `path`, in which a selected entry lay at the point; undefined when nothing more is known of it. */

@@ -1,6 +1,7 @@
+import { batchesOf } from "../model/each.js";
 import type { FilePath } from "../model/path.js";
 import { pointOf } from "./admission.js";
-import { batchesOf, collected, mapBatches } from "./batches.js";
+import { BATCH, collected, mapBatches } from "./batches.js";
 import { Comparison } from "./comparison.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import { type DirectoryState, statesBefore } from "./directory-states.js";
@@ -102,7 +103,7 @@ export class Planner {
       this.onPath();
       selected.push({ target, source: { ...entry, sha256, path: target, revision: 0, timeMs: 0 } });
     }
-    const steps = await this.arrange(await this.compare(batchesOf(selected)), { mayReplace: false });
+    const steps = await this.arrange(await this.compare(batchesOf(selected, BATCH)), { mayReplace: false });
     const made = new Set(steps.flatMap(({ path, change }) => (change?.kind === "MAKE_DIRECTORY" ? path : [])));
     const dated = selected.filter(({ target }) => request.keepTimes && made.has(target));
     return { steps, after: dated.map(({ target, source }) => ({ path: target, mtimeNs: String(source?.mtimeNs) })) };

@@ -1,4 +1,6 @@
 import { AsyncLocalStorage } from "node:async_hooks";
+import { syncBuiltinESMExports } from "node:module";
+import timers from "node:timers/promises";
 import { drawFrom } from "./randomness.js";
 
 type Task = () => void;
@@ -49,6 +51,27 @@ const realGlobals = {
   clearInterval,
   setImmediate,
 };
+const realSleep = timers.setTimeout;
+/** `timers/promises` does not use the global timers. While a scheduler has replaced those, this makes it use them. */
+const sleep: typeof realSleep = (ms, value, options) => {
+  if (setTimeout === realGlobals.setTimeout) return realSleep(ms, value, options);
+  const signal = options?.signal;
+  return new Promise((resolve, reject) => {
+    signal?.throwIfAborted();
+    const abort = (): void => {
+      clearTimeout(timer);
+      reject(signal?.reason);
+    };
+    const timer = setTimeout(() => {
+      signal?.removeEventListener("abort", abort);
+      resolve(value as never);
+    }, ms);
+    signal?.addEventListener("abort", abort, { once: true });
+  });
+};
+Object.assign(timers, { setTimeout: sleep });
+syncBuiltinESMExports();
+
 const realDateNow = Date.now;
 const realRandom = Math.random;
 const realAllocate = Buffer.allocUnsafe;

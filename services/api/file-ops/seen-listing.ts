@@ -1,4 +1,5 @@
 import { PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
+import { batchesOf } from "../../model/each.js";
 import type { FileInfo } from "../../model/file-info.js";
 import { type FilePath, problemOfPath } from "../../model/path.js";
 import type { Files } from "../../read/query/files.js";
@@ -53,7 +54,7 @@ export class SeenListing {
     // The last page ended at this entry, or in it.
     if (first.length > 0) yield* this.inside(within(directory, first).toString(), end < 0 ? NOTHING : after);
     const entries = this.listing.entriesBelow(directory, false, first.length > 0 ? within(directory, first) : NOTHING);
-    for await (const some of inGroups(entries))
+    for await (const some of batchesOf(entries, LOOKS_PARALLEL))
       for (const { shown, enter } of await this.lookAll(some)) {
         if (shown) yield shown;
         if (enter !== undefined) yield* this.inside(enter, NOTHING);
@@ -91,14 +92,3 @@ const isLeftOut = <T extends object>(found: T | LeftOut): found is LeftOut => "p
 
 const within = (directory: string, name: Uint8Array): Buffer =>
   directory === "" ? Buffer.from(name) : Buffer.concat([Buffer.from(`${directory}/`), name]);
-
-async function* inGroups<T>(all: AsyncIterable<T>): AsyncGenerator<T[]> {
-  let group: T[] = [];
-  for await (const each of all) {
-    group.push(each);
-    if (group.length < LOOKS_PARALLEL) continue;
-    yield group;
-    group = [];
-  }
-  if (group.length > 0) yield group;
-}

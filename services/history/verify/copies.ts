@@ -1,5 +1,5 @@
 import type { Content } from "../../model/content.js";
-import type { FilePath } from "../../model/path.js";
+import { type FilePath, isBelow } from "../../model/path.js";
 import { objectNameOf } from "../../storage/objects/store.js";
 import { codeOf, NotPlainError } from "../../volume/volume.js";
 import { isPackDamage } from "../archive.js";
@@ -77,7 +77,7 @@ export class IntactCopies {
 
   private async searchKept(name: string, wanted: readonly Held[]): Promise<void> {
     const { volume } = this.scope;
-    if (name.startsWith(`${PACKS_DIRECTORY}/`))
+    if (isBelow(name, PACKS_DIRECTORY))
       return await this.searchPack(await refOf(volume, name.slice(PACKS_DIRECTORY.length + 1)));
     const stats = await volume.stat(volume.control(name));
     for (const { content } of wanted)

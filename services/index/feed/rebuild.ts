@@ -1,5 +1,6 @@
 import { randomUUID } from "node:crypto";
-import { eachOf } from "../../model/each.js";
+import { setTimeout as sleep } from "node:timers/promises";
+import { batchesOf, eachOf } from "../../model/each.js";
 import { type IncarnationId, NO_OPERATION } from "../../model/operation.js";
 import { type FilePath, pathHash } from "../../model/path.js";
 import { changeOf, type OperationRecord, onlyPath } from "../../model/record.js";
@@ -93,7 +94,7 @@ export class Rebuild {
       const claim = randomUUID();
       const rebuilt = (await this.index.claimRebuild(claim, CLAIM_MS)) && (await this.rebuildUnder(claim));
       if (rebuilt) return rebuilt;
-      await new Promise((resolve) => setTimeout(resolve, CLAIM_RETRY_MS));
+      await sleep(CLAIM_RETRY_MS);
     }
   }
 
@@ -151,32 +152,25 @@ export class Rebuild {
   /** Returns how many revisions it has added to those of the chains. */
   private async indexPacked(found: Found): Promise<number> {
     let revisions = 0;
-    const batch: OperationRecord[] = [];
-    for await (const record of this.journals.packed.records()) {
-      for (const { path, revision, baseRevision } of record.changes) {
+    for await (const batch of batchesOf(this.journals.packed.records(), BATCH)) {
+      for (const { path, revision, baseRevision } of batch.flatMap((record) => record.changes)) {
         const lowest = found.paths.get(path) ?? Number.POSITIVE_INFINITY;
         found.paths.set(path, lowest);
         found.records += 1;
         if (revision < lowest) revisions += revision - baseRevision;
       }
-      if (batch.push(record) === BATCH) await this.index.reapply(batch.splice(0));
+      await this.index.reapply(batch);
     }
-    if (batch.length > 0) await this.index.reapply(batch);
     return revisions;
   }
 
   /** Indexes the chain of `path`, newest first. Batches of older revisions do not move the head back. */
   private async indexPath(path: FilePath, lowest: number): Promise<number> {
     let revisions = 0;
-    let batch: OperationRecord[] = [];
-    for await (const record of this.chain(path, lowest)) {
-      batch.push(record);
-      revisions += changeOf(record, path)?.external ? 2 : 1;
-      if (batch.length < BATCH) continue;
+    for await (const batch of batchesOf(this.chain(path, lowest), BATCH)) {
+      for (const record of batch) revisions += changeOf(record, path)?.external ? 2 : 1;
       await this.index.reapply(batch.map((each) => onlyPath(each, path)));
-      batch = [];
     }
-    if (batch.length > 0) await this.index.reapply(batch.map((each) => onlyPath(each, path)));
     return revisions;
   }
 

@@ -1,4 +1,5 @@
 import { randomBytes } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
 import { OverloadedError } from "../../errors/index.js";
 import type { Leases } from "../leases/leases.js";
 import type { LockRow } from "../leases/server.js";
@@ -100,7 +101,7 @@ export class LockFeed {
     for (let step = 0; ; step++) {
       const record = await this.records.recordOf(line.entry.id);
       if (record || kind !== "ACQUIRED" || step === RECORD_STEPS_MAX) return record;
-      await new Promise((resolve) => setTimeout(resolve, RECORD_STEP_MS));
+      await sleep(RECORD_STEP_MS);
     }
   }
 }

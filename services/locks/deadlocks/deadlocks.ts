@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import { LockDeadlockError, LockUnavailableError } from "../../errors/index.js";
 import type { LeaseId } from "../../model/operation.js";
 import type { Leases } from "../leases/leases.js";
@@ -42,7 +43,7 @@ export class Deadlocks {
     if (!isDue) return 0;
     const before = await listAll(this.leases.quorum);
     if (this.ownOf(waitGraph(before)).length === 0) return 0;
-    await new Promise((resolve) => setTimeout(resolve, this.limits.deadlockConfirmMs).unref());
+    await sleep(this.limits.deadlockConfirmMs, undefined, { ref: false });
     if (signal.aborted) return 0;
     // The servers are read one after the other, so one look may combine states that never existed together. What two
     // looks show alike existed all the time between them.

@@ -18,11 +18,3 @@ export interface LeaseLimits extends LockServerLimits, KeptTreeLimits {
  */
 export const queueMs = ({ wakeUpMsMax, commandTimeoutMs }: LeaseLimits): number =>
   Math.ceil(3 * wakeUpMsMax + commandTimeoutMs);
-
-/**
- * The longest time for which no request gets a contended lease while a majority of the lock servers works. It adds up
- * what can go wrong one after the other: the holder died (a term), a waiter died at the head of the queue, a server
- * froze while it was asked, and a wake-up was lost. `died` false leaves out the dead holder.
- */
-export const stallMsMax = (limits: LeaseLimits, died = true): number =>
-  (died ? limits.leaseMs : 0) + queueMs(limits) + limits.commandTimeoutMs + limits.wakeUpMsMax;

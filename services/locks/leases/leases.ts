@@ -1,4 +1,5 @@
 import { randomBytes } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
 import { Redis, type RedisOptions } from "ioredis";
 import { ArgumentInvalidError, LockLostError, LockUnavailableError } from "../../errors/index.js";
 import type { LeaseId } from "../../model/operation.js";
@@ -376,7 +377,7 @@ export class Leases {
     this.queues.clear();
     while ((this.counts.held > 0 || this.quorum.isReleasing) && !signal.aborted) {
       for (const lease of this.trees.out) lease.end(); // a change that just ended may have led to a new one
-      await new Promise((resolve) => setTimeout(resolve, SETTLE_STEP_MS));
+      await sleep(SETTLE_STEP_MS);
     }
   }
 

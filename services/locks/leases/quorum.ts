@@ -1,4 +1,5 @@
 import { createHash } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Redis } from "ioredis";
 import Redlock, { type Lock } from "redlock";
 import { RedisFailure } from "../../errors/index.js";
@@ -254,8 +255,7 @@ export class Quorum {
 
   /** Resolves once `isSo` holds for a majority of the servers. */
   async reached(isSo: (server: LockServer) => boolean): Promise<void> {
-    while (this.servers.filter(isSo).length < this.majority)
-      await new Promise((resolve) => setTimeout(resolve, REACHED_STEP_MS));
+    while (this.servers.filter(isSo).length < this.majority) await sleep(REACHED_STEP_MS);
   }
 
   /** The time by the median of the servers' clocks, in microseconds. If one of them is set, ranks stay comparable. */

@@ -1,4 +1,5 @@
 import { createHash } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { Redis, RedisOptions } from "ioredis";
 import { RedisFailure, type RedisServer, redisServer } from "../../errors/index.js";
 import type { LeaseId } from "../../model/operation.js";
@@ -247,7 +248,7 @@ export class LockServer {
       } catch (error) {
         this.noteRefusal(error); // it may be silent only for a moment
       }
-      await new Promise((resolve) => setTimeout(resolve, BLESS_RETRY_MS).unref());
+      await sleep(BLESS_RETRY_MS, undefined, { ref: false });
     }
   }
 

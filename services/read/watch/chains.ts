@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import { LRUCache } from "lru-cache";
 import type { OperationId } from "../../model/operation.js";
 import { type FilePath, pathHash } from "../../model/path.js";
@@ -34,7 +35,7 @@ export class Chains {
       if (head && head.change.revision >= revision)
         return (await this.leadsTo(head, operation, revision)) ? found : undefined;
       if (look === LOOKS_MAX) return undefined;
-      await new Promise((resolve) => setTimeout(resolve, LOOK_MS));
+      await sleep(LOOK_MS);
     }
   }
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { after, type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Redis as Client } from "ioredis";
-import { type LeaseLimits, stallMsMax } from "../../../services/locks/leases/lease-limits.js";
+import { type LeaseLimits, queueMs } from "../../../services/locks/leases/lease-limits.js";
 import type { Leases } from "../../../services/locks/leases/leases.js";
 import { pathTarget, type Target } from "../../../services/locks/leases/target.js";
 import type { FilePath } from "../../../services/model/path.js";
@@ -13,6 +13,12 @@ import { Dice } from "./dice.js";
 import { reasonOf } from "./reason.js";
 import { LIMITS, Observer, Replicas, start, until } from "./servers.js";
 import { wish } from "./wish.js";
+
+/**
+ * The longest time for which no request gets a contended lease while its holder and a majority of the lock servers work.
+ * A waiter died at the head of the queue, a server froze while it was asked, and a wake-up was lost, one after the other.
+ */
+const stallMsMax = (limits: LeaseLimits): number => queueMs(limits) + limits.commandTimeoutMs + limits.wakeUpMsMax;
 
 const ROUNDS = Number(process.env.SAFEFILE_TEST_LOCK_FAULTS ?? 1);
 const SEED = Number(process.env.SAFEFILE_TEST_LOCK_FIRST ?? 1);
@@ -132,7 +138,7 @@ async function survive(t: TestContext, count: number): Promise<void> {
     }
   await load.end();
   const { observer, failures } = load;
-  const boundMs = 2 * stallMsMax(CHAOS, false) + 2000;
+  const boundMs = 2 * stallMsMax(CHAOS) + 2000;
   t.diagnostic(
     `${observer.grants} grants, longest gap of a path ${observer.gapMs.toFixed(0)} ms; failures: ${failures.join(" ") || "none"}`,
   );
