@@ -37,6 +37,8 @@ const EXTERNAL = [
   "ioredis",
   // Its main file hides its `require` calls from a bundler.
   "jsonc-parser",
+  // It starts its threads from a file in its own folder.
+  "tinypool",
 ];
 
 const shared: Plugin = {

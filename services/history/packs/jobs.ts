@@ -5,11 +5,9 @@ import { cut } from "./chunker.js";
 const JOBS = { cut, seal, unseal };
 export type Jobs = typeof JOBS;
 
-export interface PackJob {
+interface PackJob {
   readonly name: keyof Jobs;
   readonly values: readonly unknown[];
 }
-
-export type JobResult = { readonly value: unknown } | { readonly error: unknown };
 
 export const runJob = ({ name, values }: PackJob): unknown => Reflect.apply(JOBS[name], undefined, values);

@@ -1,5 +1,5 @@
-import { Worker } from "node:worker_threads";
-import { type JobResult, type Jobs, type PackJob, runJob } from "./jobs.js";
+import type { Tinypool } from "tinypool";
+import { type Jobs, runJob } from "./jobs.js";
 
 /** Runs chunking, compression or encryption somewhere. */
 export type Work = <Name extends keyof Jobs>(
@@ -13,45 +13,34 @@ export const inline: Work = async (name, ...values) => runJob({ name, values }) 
 /** An idle thread ends after this time, and its memory is free again. */
 const IDLE_MS = 30_000;
 
-class JobThread {
-  // No options of the process: they would load telemetry, which has nothing to measure here.
-  private readonly worker = new Worker(new URL("./worker.js", import.meta.url), { execArgv: [] });
-  private readonly waiting: PromiseWithResolvers<unknown>[] = [];
-  private readonly idle = setTimeout(() => this.waiting.length === 0 && this.end(undefined), IDLE_MS).unref();
-  isEnded = false;
+/** Jobs that the thread has at once, so that it does not wait for the event loop between two of them. */
+const JOBS_AHEAD_MAX = 64;
 
-  constructor() {
-    this.worker.on("message", (answer: JobResult) => this.answered(answer));
-    this.worker.on("error", (error) => this.end(error));
-  }
+let pool: Tinypool | undefined;
 
-  run(job: PackJob): Promise<unknown> {
-    const caller = Promise.withResolvers<unknown>();
-    this.worker.postMessage(job);
-    this.waiting.push(caller);
-    this.worker.ref();
-    return caller.promise;
-  }
-
-  private answered(answer: JobResult): void {
-    const caller = this.waiting.shift();
-    if ("error" in answer) caller?.reject(answer.error);
-    else caller?.resolve(answer.value);
-    this.idle.refresh();
-    if (this.waiting.length === 0) this.worker.unref();
-  }
-
-  private end(error: unknown): void {
-    this.isEnded = true;
-    for (const caller of this.waiting.splice(0)) caller.reject(error);
-    void this.worker.terminate();
-  }
+function openPool(Pool: typeof Tinypool): Tinypool {
+  const opened = new Pool({
+    filename: new URL("./worker.js", import.meta.url).href,
+    minThreads: 0,
+    maxThreads: 1,
+    concurrentTasksPerWorker: JOBS_AHEAD_MAX,
+    idleTimeout: IDLE_MS,
+    // No options of the process: they would load telemetry, which has nothing to measure here.
+    execArgv: [],
+    // A thread that waits in Atomics.wait collects no garbage.
+    useAtomics: false,
+  });
+  // When the thread cannot start, the pool would keep its jobs waiting. This fails them; the next job gets a new pool.
+  return opened.on("error", () => {
+    if (pool === opened) pool = undefined;
+    opened.destroy().catch(() => undefined);
+  });
 }
-
-let thread: JobThread | undefined;
 
 /** On one thread of the process, not on Node's pool: the flushes of callers must not wait behind compression. */
 export const inThread: Work = async (name, ...values) => {
-  if (!thread || thread.isEnded) thread = new JobThread();
-  return (await thread.run({ name, values })) as never;
+  // Loaded here, so that the start of a replica does not pay for it.
+  const { Tinypool } = await import("tinypool");
+  pool ??= openPool(Tinypool);
+  return await pool.run({ name, values });
 };
