@@ -9,6 +9,7 @@ export const TARGETS: Readonly<Record<string, () => Promise<FuzzTarget>>> = {
   tar: async () => (await import("./tar.js")).tarTarget,
   pack: async () => (await import("./pack.js")).packTarget,
   journal: async () => (await import("./journal.js")).journalTarget,
+  glob: async () => (await import("./glob.js")).globTarget,
   "page-token": async () => (await import("./page-token.js")).pageTokenTarget,
 };
 

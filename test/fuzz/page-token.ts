@@ -28,7 +28,7 @@ const LISTS: readonly (readonly [DescMethod, object])[] = [
 
 /** Sends changed page tokens to each call of a real replica that has pages. */
 export const pageTokenTarget: FuzzTarget = async (cleanup) => {
-  const { client, raw, volume } = await startWorld(cleanup);
+  const { client, raw, volume } = await startWorld(cleanup, { SAFEFILE_AUDIT: "on" });
   for (const name of "ab") {
     await client.write(`d/${name}`, Buffer.from("one"));
     // A change from outside is an incident.

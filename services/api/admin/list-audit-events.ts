@@ -71,6 +71,7 @@ function checkMethod(text: string): string {
 /** Rounded up, since entries have whole milliseconds. */
 function msOf(time: Timestamp | undefined, field: string): number | undefined {
   const ns = checkUpdateTime(time, field);
+  if (ns !== undefined && ns < 0n) refuse(field, "must not be before 1970");
   return ns === undefined ? undefined : Number((ns + 999_999n) / 1_000_000n);
 }
 
