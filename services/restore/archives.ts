@@ -19,6 +19,8 @@ export interface Archives {
   select(request: RestoreRequest): AsyncIterable<ArchiveEntry>;
   /** The change that makes one entry. It is good for one attempt. */
   intent(request: RestoreRequest, target: FilePath, at: number): Promise<Intent>;
+  /** The owner and the extended attributes of that change. Reads no content. */
+  attributes(request: RestoreRequest, at: number): Promise<Pick<Intent, "owner" | "xattrs">>;
   /** Called at least once after the job has ended. */
   remove(request: RestoreRequest): Promise<void>;
 }

@@ -95,13 +95,23 @@ export class Comparison {
     const { keepTimes, archive } = this.job.request;
     if (!sha256 || !live.sha256 || !sameBytes(sha256, live.sha256) || source.mode !== live.mode) return false;
     if (keepTimes && !sameTime(mtimeNs, live.mtimeNs)) return false;
-    // The other attributes of an archive's entry are not known here.
-    if (archive) return false;
+    if (archive) return await this.hasEntryAttributes(source, live);
     if (source.path === live.path && source.revision === live.revision) return true;
     const { content: then } = await this.intents.revision(source.path, source.revision, source.operation);
     const { content: now } = await this.intents.revision(live.path as FilePath, live.revision, live.operation);
     if (!then || !now || !sameXattrs(now.xattrs, then.xattrs) || !sameAcl(then, now.acl ?? NO_ACL)) return false;
     return (now.owner.uid === then.owner.uid && now.owner.gid === then.owner.gid) || process.geteuid?.() !== 0;
+  }
+
+  /** An import sets the owner and the extended attributes that its entry names, and leaves all others as they are. */
+  private async hasEntryAttributes({ at }: SourceRevision, live: FileInfo): Promise<boolean> {
+    const path = live.path as FilePath;
+    const wanted = at === undefined ? undefined : await this.intents.attributesOfEntry(at);
+    const { content: now } = await this.intents.revision(path, live.revision, live.operation);
+    if (!wanted || !now) return false;
+    const { owner = now.owner, xattrs } = wanted;
+    const isOwned = owner.uid === now.owner.uid && owner.gid === now.owner.gid;
+    return isOwned && sameXattrs({ ...now.xattrs, ...xattrs?.set }, now.xattrs);
   }
 
   /** A file of another program has no recorded digest, so it is read. */

@@ -81,18 +81,17 @@ export class Imports implements Archives {
   async intent(request: RestoreRequest, path: FilePath, at: number): Promise<Intent> {
     await using spool = await this.open(request);
     const entry = await spool.entryAt(at);
-    const plain = {
-      path,
-      mode: entry.mode,
-      owner: request.archive?.keepOwners ? entry.owner : undefined,
-      precondition,
-    };
+    const { owner, ...xattrs } = attributesOf(request, entry);
+    const plain = { path, mode: entry.mode, owner, precondition };
     if (entry.type === "directory") return { ...plain, kind: "MAKE_DIRECTORY", source: undefined };
     const source =
       entry.sizeBytes <= this.limits.inlineBytesMax ? await inMemory(spool, entry) : this.streamed(request, entry);
-    const set = Object.fromEntries(entry.xattrs.map(([name, value]) => [name, Buffer.from(value, "base64")]));
-    const xattrs = entry.xattrs.length > 0 && { xattrs: { set, remove: [] } };
     return { ...plain, kind: "WRITE", source, hasDigest: true, mtimeNs: BigInt(entry.mtimeNs), ...xattrs };
+  }
+
+  async attributes(request: RestoreRequest, at: number): Promise<Pick<Intent, "owner" | "xattrs">> {
+    await using spool = await this.open(request);
+    return attributesOf(request, await spool.entryAt(at));
   }
 
   private streamed(request: RestoreRequest, entry: Spooled): Source {
@@ -110,6 +109,12 @@ export class Imports implements Archives {
     if (!handle) throw new SpoolDamagedError();
     return new Spool(handle);
   }
+}
+
+function attributesOf({ archive }: RestoreRequest, entry: Spooled): Pick<Intent, "owner" | "xattrs"> {
+  const set = Object.fromEntries(entry.xattrs.map(([name, value]) => [name, Buffer.from(value, "base64")]));
+  const owner = archive?.keepOwners ? entry.owner : undefined;
+  return { owner, ...(entry.xattrs.length > 0 && { xattrs: { set, remove: [] } }) };
 }
 
 async function inMemory(spool: Spool, entry: Spooled): Promise<Source> {

@@ -3,6 +3,7 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { hash, randomBytes } from "node:crypto";
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { link, mkdir, open, readdir, readFile, symlink, truncate, utimes, writeFile } from "node:fs/promises";
+import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { after, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -10,6 +11,7 @@ import { gzipSync, zstdCompressSync } from "node:zlib";
 import { RestoreState, SafefileClient } from "@safefile/client";
 import { Header } from "tar";
 import { encodeRecord, paddingOf } from "../../../services/restore/tar/pax.js";
+import { type WrittenEntry, writeTar } from "../../../services/restore/tar/tar-writer.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { jsonLines, safefile, tempDir } from "../../support/cli.js";
 import { ask } from "../../support/raw.js";
@@ -89,6 +91,25 @@ test("the command imports from stdin as one job, which has a dry run, is made on
   assert.deepEqual(await factsOf(`${volume}/site`), before);
   await imported(client, "site", stdin, { stripComponents: 1, overwrite: "never" });
   assert.equal(await readFile(`${volume}/site/a`, "utf8"), "before");
+});
+
+test("a repeated import makes a revision only of a file that lacks something of its entry", async () => {
+  const names = ["same", "more", "bytes", "mode", "time", "xattr"];
+  async function* entries(): AsyncGenerator<WrittenEntry> {
+    const attributes = { mode: 0o644, owner: { uid: 0, gid: 0 }, mtimeNs: 10n ** 18n, xattrs: { a: Buffer.from("1") } };
+    for (const path of names)
+      yield { path, type: "file", sizeBytes: 1, ...attributes, read: () => Readable.from([Buffer.from("x")]) };
+  }
+  const archive = await buffer(writeTar(entries()));
+  await imported(client, "twice", archive);
+  await client.setAttributes("twice/more", { setXattrs: { b: Buffer.from("2") } });
+  await client.write("twice/bytes", Buffer.from("y"), { modifiedTime: new Date(1e12) });
+  await client.setAttributes("twice/mode", { mode: 0o600 });
+  await client.setAttributes("twice/time", { modifiedTime: new Date(0) });
+  await client.setAttributes("twice/xattr", { setXattrs: { a: Buffer.from("2") } });
+  await imported(client, "twice", archive);
+  const revisions = await Promise.all(names.map(async (name) => (await client.stat(`twice/${name}`)).revision));
+  assert.deepEqual(revisions, [1n, 2n, 3n, 3n, 3n, 3n]);
 });
 
 test("an archive that is cut off, damaged, too large or no tar changes nothing", async () => {
