@@ -1,7 +1,10 @@
 /** Where the bytes of an upload come from. A function is called for each attempt; a stream can be read only once. */
 export type UploadSource = Uint8Array | Pieces | (() => Pieces);
 
-/** A Readable, an async generator, an array of buffers. */
+/**
+ * A Readable, an async generator, an array of buffers. An empty piece is sent at once: a source that pauses yields such
+ * pieces, so that the service does not end the call after `uploadIdleMs`.
+ */
 export type Pieces = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 
 /** Whether the source can be read again. */
@@ -9,12 +12,13 @@ export function isReplayable(source: UploadSource): boolean {
   return source instanceof Uint8Array || typeof source === "function";
 }
 
-/** Cuts the source into chunks of exactly `chunkBytes`; only the last may be smaller. Joins small pieces. */
+/** Cuts the source into chunks of exactly `chunkBytes`; only the last may be smaller. Passes empty pieces on. */
 export async function* chunksOf(source: UploadSource, chunkBytes: number): AsyncGenerator<Uint8Array> {
   let held: Uint8Array[] = [];
   let heldBytes = 0;
   for await (const piece of piecesOf(source)) {
     if (!(piece instanceof Uint8Array)) throw new TypeError("an upload is made of Uint8Array pieces, not of text");
+    if (piece.length === 0 && !(source instanceof Uint8Array)) yield piece;
     let rest = piece;
     while (heldBytes + rest.length >= chunkBytes) {
       const part = rest.subarray(0, chunkBytes - heldBytes);

@@ -219,7 +219,7 @@ class Attempt {
     for await (const data of chunksOf(source, this.settings.chunkBytes)) {
       this.content.add(data, offset);
       const rest = data.subarray(Math.min(data.length, Math.max(0, start - offset)));
-      if (rest.length > 0) {
+      if (rest.length > 0 || offset >= start) {
         const at = offset + data.length - rest.length;
         await this.#write({ data: rest, offset: at, crc32c: withCrc ? crc32c(rest) : undefined });
         end = offset + data.length;
