@@ -1,8 +1,6 @@
 import assert from "node:assert/strict";
 import { chmod, copyFile, mkdir, readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
-import { PassThrough } from "node:stream";
-import { text } from "node:stream/consumers";
 import test, { type TestContext } from "node:test";
 import * as grpc from "@grpc/grpc-js";
 import { Authority } from "../support/authority.js";
@@ -11,13 +9,9 @@ import { tempDir } from "../support/cli.js";
 import { CallerFiles, serverCredentials } from "./certificates.js";
 import { FakeServer } from "./fake-server.js";
 import { fault } from "./fault.js";
-
-type Program = typeof import("../../clients/cli/src/program.js");
+import { runHere } from "./in-process.js";
 
 const SERVER_NAME = "safefile.test";
-const program = new URL("./dist/program.js", import.meta.resolve("@safefile/cli/package.json"));
-// In this process, because a start of the command takes longer than all that is tested here.
-const { runCommand }: Program = await import(program.href);
 
 test("a profile says where the service is and who the caller is", async (t) => {
   const { dir, fake, run, configure } = await start(t);
@@ -146,13 +140,8 @@ async function start(t: TestContext) {
   new CallerFiles(authority, dir).renew("alice");
   const fake = await FakeServer.start(cleanup, serverCredentials(authority, SERVER_NAME));
   fake.put("a", "1");
-  const run = async (args: readonly string[], variables: Readonly<Record<string, string>> = {}) => {
-    const [stdout, stderr] = [new PassThrough(), new PassThrough()];
-    const env = { XDG_CONFIG_HOME: home, ...variables };
-    const { signal } = new AbortController();
-    const code = await runCommand(args, { stdout, stderr, env, signal, now: () => new Date() });
-    return { code, stdout: await text(stdout.end()), stderr: await text(stderr.end()) };
-  };
+  const run = (args: readonly string[], variables: Readonly<Record<string, string>> = {}) =>
+    runHere(args, { XDG_CONFIG_HOME: home, ...variables });
   const configure = (content: string) => writeFile(path.join(dir, "config.yaml"), content);
   return { cleanup, dir, fake, run, configure };
 }

@@ -163,7 +163,7 @@ test("--keep-times sends the local time of a file with put, and gives it the tim
   // The files of the fake server have times of 1970.
   assert.equal((await run("get", "--keep-times", "a", "b")).code, 0);
   assert.equal((await stat(path.join(dir, "b"))).mtimeMs, 0);
-  assert.equal((await run("get", "-r", "-t", "", "back")).code, 0);
+  assert.equal((await run("get", "-r", "-t", ".", "back")).code, 0);
   assert.equal((await stat(path.join(dir, "back/a"))).mtimeMs, 0);
   await run("get", "a", "c");
   assert.ok((await stat(path.join(dir, "c"))).mtimeMs > 1_700_000_000_000);

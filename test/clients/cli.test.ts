@@ -196,13 +196,14 @@ test("put -r sends many files at once, counts symlinks, and continues after a fa
   assert.equal(end.written, 40);
   assert.equal(end.failed, 1);
   assert.equal(end.skippedSymlinks, 1);
-  assert.equal(end.skippedEmptyDirectories, 1);
+  assert.equal(end.skippedEmptyDirectories, 0);
+  assert.ok(fake.directories.has("t/sub/empty"));
   assert.match(JSON.parse(first.stderr).error.message, new RegExp(`--request-id ${end.requestId}`));
 
   const ids = new Map(fake.calls("WriteFile").map(({ requestId }, at) => [requestId, at]));
   const second = await run("put", "-r", "tree", "t", "--request-id", String(end.requestId));
   assert.equal(second.code, 0);
-  assert.match(second.stdout, /^41 files written, 1 symlink skipped, 1 empty/);
+  assert.match(second.stdout, /^41 files written, 1 symlink skipped; /);
   for (const { requestId } of fake.calls("WriteFile").slice(41)) assert.ok(ids.has(requestId), "another request_id");
   assert.equal(fake.head("t/run")!.mode, 0o755);
   assert.match((await run("put", "-r", "tree", "t", "--if-changed")).stdout, /^0 files written, 41 unchanged/);

@@ -53,6 +53,8 @@ export interface Seen {
 
 export class FakeServer {
   readonly files = new Map<string, Stored[]>();
+  /** Those that MakeDirectory was asked for. */
+  readonly directories = new Set<string>();
   /** Every call, in order. */
   readonly seen: Seen[] = [];
   readonly #server = new grpc.Server({ "grpc.max_receive_message_length": 8 * 1024 * 1024 });
@@ -169,6 +171,10 @@ function handlers(fake: FakeServer): Record<string, Handler> {
   };
   return {
     StatFile: (call, reply) => reply(null, { file: file((call.request as StatFileRequest).path) }),
+    MakeDirectory(call, reply) {
+      fake.directories.add(call.request.path);
+      reply(null, { result: {} });
+    },
     ListFiles(call, reply) {
       const { path, pageSize, pageToken } = call.request as ListFilesRequest;
       const below = [...fake.files.keys()].filter((name) => path === "" || name.startsWith(`${path}/`)).sort();
@@ -240,7 +246,6 @@ function handlers(fake: FakeServer): Record<string, Handler> {
     SetAttributes: unplanted,
     MoveFile: unplanted,
     CopyFile: unplanted,
-    MakeDirectory: unplanted,
     ExecuteTransaction: unplanted,
     WriteFiles: unplanted,
     RollbackFile(call, reply) {

@@ -1,12 +1,15 @@
 import { readFile } from "node:fs/promises";
 import type { ClientOptions } from "@safefile/client";
 import { type Command, Option } from "commander";
+import { refuseEmpty } from "./commands/command-line.js";
 import { type Access, type Environment, Profiles } from "./profile.js";
 import { TokenCommand } from "./token-command.js";
 
 export const ADDRESS = "127.0.0.1:7420";
 /** These schemes of gRPC have commas of their own. */
 const SCHEME = /^(unix|unix-abstract|ipv4|ipv6|dns|xds):/;
+const ACCESS_FLAGS = ["--address", "--profile", "--ca", "--cert", "--key", "--server-name", "--token-file", "--volume"];
+const VARIABLES = ["SAFEFILE_ADDRESS", "SAFEFILE_PROFILE", "SAFEFILE_TOKEN_FILE"];
 
 export interface AccessFlags {
   readonly address: string;
@@ -59,8 +62,19 @@ export function accessOf(command: Command, env: Environment): Access {
   const onCommandLine = filled(typed, flags.profile === undefined ? {} : profiles.named(flags.profile));
   if (onCommandLine.addresses !== undefined) return onCommandLine;
   const { SAFEFILE_PROFILE: profile } = env;
+  // Taken for unset, an empty variable would send the command to another replica, or as another caller.
+  const empty = VARIABLES.find((name) => env[name] === "");
+  if (empty !== undefined) refuseEmpty(empty, "give it a value, or unset it");
   const withVariables = filled(filled(onCommandLine, inVariables), profile ? profiles.named(profile) : {});
   return withVariables.addresses === undefined ? filled(withVariables, profiles.usual) : withVariables;
+}
+
+/** The options that were typed to choose the replica, the caller and the volume. A proposed command repeats them. */
+export function accessWords(command: Command): string[] {
+  return ACCESS_FLAGS.flatMap((flag) => {
+    const name = new Option(flag).attributeName();
+    return command.getOptionValueSource(name) === "cli" ? [flag, command.getOptionValue(name) as string] : [];
+  });
 }
 
 /** The options of a client with this access. A token command runs once before, so that a login has all the time it needs. */

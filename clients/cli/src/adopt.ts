@@ -17,7 +17,7 @@ export async function adopt(
   if (!entry) {
     const directory = path.slice(0, Math.max(0, path.lastIndexOf("/")));
     const sentence = `${shellWord(path)} names no entry that was left out, or more than one`;
-    throw new CliError(`${sentence}; \`safefile ls ${shellWord(directory || ".")}\` lists them`, EXIT.notFound);
+    throw new CliError(`${sentence}; ${context.output.proposal`ls ${directory}`} lists them`, EXIT.notFound);
   }
   const { client, output, signal } = context;
   const targetName = name === undefined ? {} : { targetName: name.normalize("NFC") };

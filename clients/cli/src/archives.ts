@@ -1,14 +1,14 @@
-import { once } from "node:events";
-import { open, stat } from "node:fs/promises";
+import { stat } from "node:fs/promises";
 import { Readable } from "node:stream";
 import { createGzip } from "node:zlib";
 import type { ImportOptions } from "@safefile/client";
 import { type CommandContext, volumePath } from "./command-context.js";
 import { decompressedLocally } from "./decompressor.js";
 import { CliError, EXIT } from "./failure.js";
-import { replaceLocal } from "./local-file.js";
+import { withPulse, withSource } from "./local-source.js";
+import { type LocalTarget, targetOf, writeTarget } from "./local-target.js";
 import { shownName } from "./names.js";
-import { Progress } from "./progress.js";
+import { counted } from "./progress.js";
 import { watchRestore } from "./restore.js";
 import { sizeText } from "./shown.js";
 
@@ -28,36 +28,46 @@ export interface ExportFlags {
 export async function exportTree(context: CommandContext, typed: string, options: ExportFlags): Promise<void> {
   const { client, output, signal } = context;
   const { output: local = "-", asOfOperation, include, exclude, allowIncomplete } = options;
-  await checkOutput(local, context);
+  const target = await targetOf(local);
+  const isStdout = target.kind === "stdout";
+  checkOutput(local, target, context);
   const asOf = asOfOperation === undefined ? options.asOf : { operation: asOfOperation };
   const download = await client.exportTree(volumePath(typed), { asOf, include, exclude, allowIncomplete, signal });
   const { sizeBytes, warnings } = download;
   // With --json, progress would go to stdout, into the archive.
-  const progress = local === "-" && output.json ? { ...context, progress: false } : context;
+  const progress = isStdout && output.json ? { ...context, progress: false } : context;
   const chunks = counted(progress, "export", download, sizeBytes);
   try {
-    if (local === "-") for await (const data of chunks) await output.bytes(data);
+    if (isStdout)
+      for await (const data of chunks) {
+        await output.bytes(data);
+        if (output.isLost) throw new CliError("The archive is incomplete: stdout was closed, or took no more.");
+      }
     else {
       const source = GZIP_NAME.test(local) ? Readable.from(chunks).compose(createGzip()) : chunks;
       // The archive may hold files that only their owner may read.
-      await replaceLocal(local, source, { mode: 0o600, onBytes: async () => undefined });
-      await output.result({ local, sizeBytes, warnings }, `${shownName(local)}: ${sizeText((await stat(local)).size)}`);
+      let writtenBytes = 0;
+      const onBytes = async (bytes: number): Promise<void> => {
+        writtenBytes += bytes;
+      };
+      await writeTarget(target, source, { mode: 0o600, onBytes }, signal);
+      await output.result({ local, sizeBytes, warnings }, `${shownName(local)}: ${sizeText(writtenBytes)}`);
     }
   } finally {
     download.cancel();
   }
-  if (warnings.length > 0) throw new CliError(`the archive is incomplete:\n  ${warnings.join("\n  ")}`, EXIT.partial);
+  if (warnings.length > 0) throw new CliError("the archive is incomplete:", EXIT.partial, { details: warnings });
 }
 
-async function checkOutput(local: string, { output }: CommandContext): Promise<void> {
-  if (local === "-" && output.streams.stdout.isTTY)
+function checkOutput(local: string, { kind }: LocalTarget, { output }: CommandContext): void {
+  if (kind === "stdout" && output.streams.stdout.isTTY)
     throw new CliError("an archive is not written to a terminal: give --output, or pipe it into `tar x`", EXIT.usage);
   if (OTHER_FORMAT_NAME.test(local))
     throw new CliError(
       "--output writes .tar and .tar.gz; for other formats, pipe the archive into their program",
       EXIT.usage,
     );
-  if (local !== "-" && (await stat(local).catch(() => undefined))?.isFile() === false)
+  if (kind === "directory")
     throw new CliError(`${shownName(local)} is not a file: name one, or leave --output out for stdout`, EXIT.usage);
 }
 
@@ -79,36 +89,12 @@ export async function importTree(
   const stats = local === "-" ? undefined : await stat(local);
   if (stats?.isDirectory())
     throw new CliError(`${shownName(local)} is a directory: use \`safefile put -r\``, EXIT.usage);
-  const source = stats ? (await open(local)).createReadStream() : process.stdin;
-  // The service ends a call that pauses, and an export at the other end of a pipe may take long to begin.
-  await once(source, "readable", { signal });
-  const chunks = decompressedLocally(counted(context, "send", source, stats?.size ?? 0));
-  const { restoreId, requestId, warnings } = await client
-    .importTree(volumePath(typed), chunks, { ...options, labels: options.label, signal })
-    .finally(() => source.destroy());
+  const { restoreId, requestId, warnings } = await withSource(local, signal, (source) => {
+    const chunks = withPulse(decompressedLocally(counted(context, "send", source, stats?.size ?? 0)));
+    return client.importTree(volumePath(typed), chunks, { ...options, labels: options.label, signal });
+  });
   await output.item({ event: "started", restoreId, requestId, warnings }, `import ${restoreId} has started`);
   for (const warning of warnings) output.note(`safefile: ${warning}`);
   if (options.watch) await watchRestore(context, restoreId, { dryRun: options.dryRun ?? false });
   if (warnings.length > 0) throw new CliError("parts of the archive were left out; each is named above", EXIT.partial);
-}
-
-/** Passes chunks on, and shows how many bytes have passed. `sizeBytes` is 0 when it is not known. */
-async function* counted(
-  { output, progress: wish }: CommandContext,
-  label: string,
-  chunks: AsyncIterable<Uint8Array>,
-  sizeBytes: number,
-): AsyncGenerator<Uint8Array> {
-  const progress = new Progress(output, label, wish);
-  let bytesDone = 0;
-  try {
-    for await (const data of chunks) {
-      yield data;
-      bytesDone += data.length;
-      const bytesTotal = Math.max(sizeBytes, bytesDone);
-      await progress.update({ filesTotal: 1, filesDone: bytesDone === sizeBytes ? 1 : 0, bytesTotal, bytesDone });
-    }
-  } finally {
-    progress.stop();
-  }
 }

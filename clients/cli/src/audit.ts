@@ -1,6 +1,7 @@
 import { AdminService, type AuditEvent, ErrorReason, Outcome } from "@safefile/client";
-import { type CommandContext, count, volumePath } from "./command-context.js";
+import { type CommandContext, count } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
+import { literalPath } from "./known-path.js";
 import { shellWord } from "./names.js";
 import { nameOf, timeText } from "./shown.js";
 
@@ -41,9 +42,15 @@ export async function audit(
   await AUDIT_ACTIONS[action].run(context, flags, volume);
 }
 
-async function list({ client, output, signal }: CommandContext, flags: AuditFlags, volume: string): Promise<void> {
-  const { path = "", identity, method, since, until } = flags;
-  const filter = { volume, path: volumePath(path), identity, method, startTime: toTime(since), endTime: toTime(until) };
+async function list(context: CommandContext, flags: AuditFlags, volume: string): Promise<void> {
+  const { client, output, signal } = context;
+  const { identity, method, since, until } = flags;
+  // An empty list would say that the caller did nothing.
+  if (identity !== undefined && !identity.includes(":"))
+    throw new CliError(`${shellWord(identity)} is no identity: one is written as cn:alice or token:backup`, EXIT.usage);
+  const path = await literalPath(context, flags.path ?? "");
+  output.onlyPrints();
+  const filter = { volume, path, identity, method, startTime: toTime(since), endTime: toTime(until) };
   const damaged = new Set<string>();
   let left = flags.limit ?? Number.POSITIVE_INFINITY;
   let pageToken = "";
@@ -59,7 +66,7 @@ async function list({ client, output, signal }: CommandContext, flags: AuditFlag
   if (damaged.size === 0) return;
   const files = [...damaged].join(", ");
   throw new CliError(
-    `Events may be missing, because of damage in ${files}. Run \`safefile audit verify\`.`,
+    `Events may be missing, because of damage in ${files}. Run ${output.proposal`audit verify`}.`,
     EXIT.partial,
   );
 }
@@ -71,6 +78,7 @@ function toTime(date: Date | undefined) {
 
 /** Runs until Ctrl-C, which counts as success. */
 async function follow({ client, output, signal }: CommandContext, flags: AuditFlags): Promise<void> {
+  output.onlyPrints();
   try {
     const told = client.watchEvents({ includeAudit: true, resumeToken: flags.resumeToken, signal });
     for await (const { event, eventTime, message, resumeToken } of told) {

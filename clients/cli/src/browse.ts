@@ -2,7 +2,7 @@ import { type FileInfo, FileType, type LeftOutEntry, type Revision, RevisionKind
 import { type CommandContext, filePath, volumePath } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
 import { leftOutDocument, leftOutIn, leftOutLine, leftOutOf, leftOutSentence, nameless } from "./left-out.js";
-import { shellWord } from "./names.js";
+import { shellWord, shownName } from "./names.js";
 import {
   entryDocument,
   fileDocument,
@@ -27,6 +27,7 @@ const PAGE_SIZE = 1_000;
 /** `ls [PATH]` */
 export async function ls({ client, output, signal }: CommandContext, typed: string, options: LsOptions): Promise<void> {
   const path = volumePath(typed);
+  output.onlyPrints();
   const line = (file: FileInfo, name: string) => (options.long ? longLine(file, name) : shortLine(file, name));
   if (path !== "") {
     const file = await client.stat(path, { signal });
@@ -39,16 +40,15 @@ export async function ls({ client, output, signal }: CommandContext, typed: stri
     onLeftOut: (entry: LeftOutEntry) => void leftOut.push(entry),
   };
   // One write for each page: one for each line would take longer than the listing.
-  const lines: string[] = [];
-  const print = () => output.bytes(Buffer.from(lines.splice(0).join("")));
+  const page: FileInfo[] = [];
+  const lineOf = (file: FileInfo) => line(file, path === "" ? file.path : file.path.slice(path.length + 1));
+  const print = () => output.items(page.splice(0), entryDocument, lineOf);
   try {
     for await (const file of client.list(path, listing)) {
-      const name = path === "" ? file.path : file.path.slice(path.length + 1);
-      lines.push(`${output.json ? JSON.stringify(entryDocument(file)) : line(file, name)}\n`);
-      if (lines.length === PAGE_SIZE) await print();
+      if (page.push(file) === PAGE_SIZE) await print();
     }
   } finally {
-    if (lines.length > 0) await print();
+    await print();
   }
   // These lines go to stderr, because scripts read the names from stdout.
   for (const entry of leftOut) {
@@ -86,12 +86,15 @@ export async function stat(context: CommandContext, typed: string): Promise<void
       ["operation", file.operationId || "none"],
       ["etag", file.etag],
       ["sha256", hex(file.sha256) || "unknown until it is read"],
-      ...Object.entries(file.xattrs).map(([name, value]): [string, string] => ["xattr", `${name}=${xattrText(value)}`]),
+      ...Object.entries(file.xattrs).map(([name, value]): [string, string] => [
+        "xattr",
+        `${shownName(name)}=${xattrText(value)}`,
+      ]),
     );
   }
   const leftOut = file.type === FileType.DIRECTORY ? await leftOutIn(context, path, ENTRIES_MAX) : [];
   if (leftOut === undefined)
-    rows.push(["left out", `not counted in so large a directory; see \`safefile ls ${shellWord(path)}\``]);
+    rows.push(["left out", `not counted in so large a directory; see ${output.proposal`ls ${path}`}`]);
   for (const entry of leftOut ?? []) rows.push(["left out", leftOutLine(leftOutOf(entry, path))]);
   const documents = file.type === FileType.DIRECTORY ? { leftOut: leftOut?.map(leftOutDocument) ?? null } : {};
   await output.result(
@@ -107,6 +110,7 @@ export async function log(
   { limit = Number.POSITIVE_INFINITY }: { readonly limit?: number },
 ): Promise<void> {
   let shown = 0;
+  output.onlyPrints();
   for await (const revision of client.revisions(filePath(typed), { signal, pageSize: Math.min(limit, PAGE_SIZE) })) {
     await output.item(revisionDocument(revision), logLine(revision));
     if (++shown === limit) break;

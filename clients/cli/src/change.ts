@@ -1,6 +1,6 @@
 import { type ChangeOptions, type MutationResult, RevisionKind } from "@safefile/client";
 import { type CommandContext, filePath } from "./command-context.js";
-import { shellWord } from "./names.js";
+import type { Output } from "./output.js";
 import { msOf, resultDocument } from "./shown.js";
 
 export interface ChangeFlags {
@@ -20,20 +20,17 @@ export async function rm(
   const path = filePath(typed);
   const recursive = options.recursive ?? false;
   const result = await client.remove(path, { ...changeOptions(options), recursive, signal });
-  const undo = undoOf(path, result);
-  await output.result(
-    resultDocument(result),
-    `${path} is deleted${undo === undefined ? "" : `; undo with \`${undo}\``}`,
-  );
+  const undo = undoOf(output, path, result);
+  await output.result(resultDocument(result), `${path} is deleted${undo === undefined ? "" : `; undo with ${undo}`}`);
 }
 
 /** The command that brings back what was deleted. */
-function undoOf(path: string, { revision, backupRevision }: MutationResult): string | undefined {
-  if (backupRevision > 0n) return `safefile rollback ${shellWord(path)} ${backupRevision}`;
+function undoOf(output: Output, path: string, { revision, backupRevision }: MutationResult): string | undefined {
+  if (backupRevision > 0n) return output.proposal`rollback ${path} ${backupRevision}`;
   if (revision?.kind !== RevisionKind.REMOVE_DIRECTORY || revision.createTime === undefined) return undefined;
   // The last moment at which everything in the directory was there.
   const then = new Date(msOf(revision.createTime) - 1);
-  return `safefile restore ${shellWord(path)} --tree --as-of ${then.toISOString()}`;
+  return output.proposal`restore ${path} --tree --as-of ${then.toISOString()}`;
 }
 
 /** `rollback PATH REVISION` */

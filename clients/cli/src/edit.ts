@@ -3,6 +3,7 @@ import { type ChangeFlags, changedLine, changeOptions } from "./change.js";
 import { type CommandContext, filePath } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
 import { readContent, readDocument } from "./local-content.js";
+import { shownName } from "./names.js";
 import { resultDocument } from "./shown.js";
 import { readEdits } from "./steps.js";
 
@@ -14,7 +15,7 @@ export async function append(
   options: ChangeFlags & { readonly mode?: number },
 ): Promise<void> {
   const path = filePath(typed);
-  const data = await readContent(local);
+  const data = await readContent(local, signal);
   const mode = options.mode === undefined ? {} : { mode: options.mode };
   const { result, offset } = await client.append(path, data, { ...changeOptions(options), ...mode, signal });
   const line = `${changedLine(path, result)}; ${data.length} bytes were added at ${offset}`;
@@ -32,7 +33,7 @@ export async function patch(
   if (local !== undefined && options.edit !== undefined) {
     throw new CliError("give edits with --edit or in a document, not both", EXIT.usage);
   }
-  const edits = options.edit ?? readEdits(await readDocument(local ?? "-"), "edits");
+  const edits = options.edit ?? readEdits(await readDocument(local ?? "-", signal), "edits");
   const result = await client.patch(path, edits, { ...changeOptions(options), signal });
   await output.result(resultDocument(result), changedLine(path, result));
 }
@@ -66,6 +67,8 @@ export async function attr(
   if (set === undefined && remove === undefined && mtime === undefined) {
     throw new CliError("nothing to change: add --set, --remove or --mtime", EXIT.usage);
   }
+  const both = remove?.find((name) => set && Object.hasOwn(set, name));
+  if (both !== undefined) throw new CliError(`${shownName(both)} is given to --set and to --remove`, EXIT.usage);
   const texts = Object.entries(set ?? {}).map(([name, value]) => [name, Buffer.from(value)]);
   const result = await client.setAttributes(path, {
     ...changeOptions(options),

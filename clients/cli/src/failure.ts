@@ -1,6 +1,6 @@
 import { AddressError, CredentialError, type OutcomeName, SafefileError } from "@safefile/client";
 import { localReason } from "./local-reason.js";
-import { shownName } from "./names.js";
+import { shellWord, shownName } from "./names.js";
 
 /** Documented in --help and in the README. */
 export const EXIT = {
@@ -27,12 +27,16 @@ Exit codes:
 
 /** An error of the command itself, with its exit code. */
 export class CliError extends Error {
+  /** Further lines. The message is one line: a line end in it is taken for a user's text, and escaped. */
+  readonly details: readonly string[] | undefined;
+
   constructor(
     message: string,
     readonly exitCode: number = EXIT.failed,
-    options?: ErrorOptions,
+    options?: ErrorOptions & { readonly details?: readonly string[] },
   ) {
     super(message, options);
+    this.details = options?.details;
   }
 }
 
@@ -65,7 +69,12 @@ const TLS_PROBLEM =
 
 export function failureOf(error: unknown, address: string): Failure {
   if (error instanceof SafefileError) return ofService(error, address);
-  if (error instanceof CliError) return { message: error.message, exitCode: error.exitCode };
+  if (error instanceof CliError) {
+    const { message, exitCode, details } = error;
+    return { message, exitCode, ...(details && { details }) };
+  }
+  // Node wraps the reason of an aborted signal.
+  if (error instanceof Error && error.name === "AbortError" && error.cause) return failureOf(error.cause, address);
   if (error instanceof AddressError) {
     return {
       message: error.message,
@@ -78,8 +87,9 @@ export function failureOf(error: unknown, address: string): Failure {
   if (code === "ENOENT") return { message: `Not found on this machine: ${message}`, exitCode: EXIT.notFound };
   const reason = localReason(error);
   const about = dest ?? path;
-  if (reason !== undefined && about !== undefined) {
-    return { message: `${shownName(about)} on this machine: ${reason} (${code})`, exitCode: EXIT.failed };
+  if (reason !== undefined) {
+    const where = about ? `${shownName(about)} on` : "On";
+    return { message: `${where} this machine: ${reason} (${code})`, exitCode: EXIT.failed };
   }
   return { message: message ?? String(error), exitCode: EXIT.failed };
 }
@@ -141,7 +151,7 @@ function outcomeSentence(outcome: OutcomeName | undefined): string {
 
 function adviceFor(error: SafefileError, address: string): string | undefined {
   if (error.outcome === "UNKNOWN" && error.requestId !== undefined) {
-    return `Repeat the same command with --request-id ${error.requestId}: it reports the outcome and makes no change twice.`;
+    return `Repeat the same command with --request-id ${shellWord(error.requestId)}: it reports the outcome and makes no change twice.`;
   }
   if (tlsProblemOf(error) !== undefined) return `Check --ca, --server-name and the profile for ${address}.`;
   if (error.status === "UNAUTHENTICATED") {

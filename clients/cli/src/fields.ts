@@ -23,6 +23,13 @@ export class Fields {
     return this.#take(name, (value) => typeof value === "string", "must be a string") as string | undefined;
   }
 
+  /** A string that would mean nothing if it were empty, such as a condition. */
+  filledIf(name: string): string | undefined {
+    const text = this.textIf(name);
+    if (text === "") throw wrong(`${this.place}.${name}`, "is empty: give it a value, or leave it out");
+    return text;
+  }
+
   /** A whole number, 0 or more. */
   whole(name: string): number {
     return this.wholeIf(name) ?? this.#missing(name);

@@ -1,13 +1,15 @@
-import { mkdir, stat } from "node:fs/promises";
+import { mkdir } from "node:fs/promises";
 import path from "node:path";
 import type { Download } from "@safefile/client";
 import { baseName, type CommandContext, count, filePath, volumePath } from "./command-context.js";
 import { CliError, EXIT, failureOf } from "./failure.js";
 import { type LeftOut, leftOutLine, leftOutSentence } from "./left-out.js";
 import { replaceLocal } from "./local-file.js";
+import { type LocalTarget, targetOf, writeTarget } from "./local-target.js";
+import { shownName } from "./names.js";
 import { eachParallel } from "./pool.js";
 import { Progress } from "./progress.js";
-import { listTree, SameName, Written } from "./remote-tree.js";
+import { checkReplaceable, listTree, NameTaken, Written } from "./remote-tree.js";
 import { fileDocument, modeText, revisionDocument, sizeText } from "./shown.js";
 
 export interface GetOptions {
@@ -29,40 +31,48 @@ export async function get(context: CommandContext, source: string, local: string
     return getTree(context, volumePath(source), local, options);
   }
   const from = filePath(source);
-  if (local === "-") return cat(context, from, options);
-  const into = (await isDirectory(local)) || local.endsWith("/") ? path.join(local, baseName(from)) : local;
-  return getFile(context, from, into, options);
+  const named = await targetOf(local);
+  const into = named.kind === "directory" ? path.join(local, baseName(from)) : local;
+  const target = into === local ? named : await targetOf(into);
+  if (options.keepTimes && (target.kind === "stdout" || target.kind === "stream"))
+    throw new CliError("--keep-times works only on a file, not on stdout, a pipe or a device", EXIT.usage);
+  return target.kind === "stdout" ? cat(context, from, options) : getFile(context, from, into, target, options);
 }
 
 /** `cat PATH`, and `get PATH -` */
 export async function cat(context: CommandContext, source: string, { revision }: Pick<GetOptions, "revision">) {
   const download = await open(context, filePath(source), revision);
+  context.output.onlyPrints();
   for await (const data of download) await context.output.bytes(data);
 }
 
-async function getFile(context: CommandContext, from: string, into: string, options: GetOptions): Promise<void> {
-  const { output } = context;
+async function getFile(
+  context: CommandContext,
+  from: string,
+  into: string,
+  target: LocalTarget,
+  options: GetOptions,
+): Promise<void> {
+  const { output, signal } = context;
   const download = await open(context, from, options.revision);
   const progress = new Progress(output, baseName(from), context.progress);
   const bytesTotal = download.sizeBytes;
   let bytesDone = 0;
-  await mkdir(path.dirname(into), { recursive: true });
   try {
+    await mkdir(path.dirname(into), { recursive: true });
     const onBytes = async (bytes: number) => {
       bytesDone += bytes;
       await progress.update({ filesTotal: 1, filesDone: bytesDone === bytesTotal ? 1 : 0, bytesTotal, bytesDone });
     };
-    await replaceLocal(into, download, { ...attributesOf(download, options), onBytes });
+    await writeTarget(target, download, { ...attributesOf(download, options), onBytes }, signal);
   } finally {
     download.cancel();
     progress.stop();
   }
   const { file, revision: stored } = download;
   const about = file ? { file: fileDocument(file) } : stored ? { revision: revisionDocument(stored) } : {};
-  await output.result(
-    { local: into, ...about },
-    `${into}: ${sizeText(bytesTotal)}, mode ${modeText(modeOf(download))}`,
-  );
+  const mode = target.kind === "file" ? `, mode ${modeText(modeOf(download))}` : "";
+  await output.result({ local: into, ...about }, `${shownName(into)}: ${sizeText(bytesTotal)}${mode}`);
 }
 
 async function getTree(context: CommandContext, from: string, local: string, options: GetOptions): Promise<void> {
@@ -86,6 +96,7 @@ async function getTree(context: CommandContext, from: string, local: string, opt
         if (signal.aborted) return;
         try {
           await mkdir(path.dirname(into), { recursive: true });
+          await checkReplaceable(into);
           const download = await open(context, source, undefined);
           const onBytes = async (bytes: number) => {
             done.bytes += bytes;
@@ -98,7 +109,7 @@ async function getTree(context: CommandContext, from: string, local: string, opt
           if (group.length > 1) await written.add(into);
           await output.item({ event: "file", path: source, local: into, state: "read", sizeBytes });
         } catch (error) {
-          if (error instanceof SameName) {
+          if (error instanceof NameTaken) {
             await leaveOut({ path: source, type: "file", reason: error.message });
             continue;
           }
@@ -153,12 +164,4 @@ function attributesOf(download: Download, { keepTimes }: GetOptions) {
 
 function modeOf({ file, revision }: Download): number {
   return (file ?? revision)?.mode ?? MODE_DEFAULT;
-}
-
-async function isDirectory(local: string): Promise<boolean> {
-  try {
-    return (await stat(local)).isDirectory();
-  } catch {
-    return false;
-  }
 }

@@ -15,6 +15,7 @@ export interface EventsFlags {
 
 /** `incidents` */
 export async function incidents({ client, output, signal }: CommandContext, flags: IncidentsFlags): Promise<void> {
+  output.onlyPrints();
   for await (const incident of client.incidents({ unresolvedOnly: flags.unresolved ?? false, signal }))
     await output.item(incidentDocument(incident), incidentLine(incident));
 }
@@ -23,6 +24,7 @@ export async function incidents({ client, output, signal }: CommandContext, flag
 export async function events({ client, output, signal }: CommandContext, flags: EventsFlags): Promise<void> {
   if (!flags.follow)
     throw new CliError("Add --follow to see events as they happen; `safefile incidents` lists past ones.", EXIT.usage);
+  output.onlyPrints();
   const severityMin = SEVERITIES[flags.severity ?? "info"];
   const { resumeToken } = flags;
   try {

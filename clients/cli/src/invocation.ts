@@ -1,9 +1,10 @@
 import { SafefileClient } from "@safefile/client";
 import type { Command } from "commander";
-import { ADDRESS, accessOf, clientOptions } from "./access.js";
+import { ADDRESS, accessOf, accessWords, clientOptions } from "./access.js";
 import type { CommandContext } from "./command-context.js";
 import { EXIT } from "./failure.js";
 import { Output, type Streams } from "./output.js";
+import { Stdout } from "./stdout.js";
 
 interface GlobalOptions {
   readonly volume?: string;
@@ -24,18 +25,21 @@ export class Invocation {
   exitCode: number = EXIT.ok;
   /** The address of the service, for messages. */
   address = ADDRESS;
+  readonly stdout: Stdout;
 
   constructor(
     private readonly program: Command,
     readonly around: Surroundings,
-  ) {}
+  ) {
+    this.stdout = new Stdout(around.stdout, around.signal);
+  }
 
   get options(): GlobalOptions {
     return this.program.opts<GlobalOptions>();
   }
 
   get output(): Output {
-    return new Output(this.around, this.options.json ?? false);
+    return new Output(this.around, this.options.json ?? false, this.stdout, accessWords(this.program));
   }
 
   /** Makes the action of a command that needs a client. */

@@ -1,7 +1,6 @@
-import { createReadStream } from "node:fs";
 import { CliError, EXIT } from "./failure.js";
 import { parseJson } from "./json-text.js";
-import { shownName } from "./names.js";
+import { sourceName, withSource } from "./local-source.js";
 import { textOf } from "./text.js";
 
 /** The service takes this much content in one append, patch or transaction. */
@@ -10,27 +9,26 @@ const CONTENT_BYTES_MAX = 1024 * 1024;
 const DOCUMENT_BYTES_MAX = 4 * 1024 * 1024;
 
 /** Reads a local file, or stdin for "-", into memory. */
-export function readContent(local: string): Promise<Buffer> {
-  return readUpTo(local, CONTENT_BYTES_MAX, "write larger files with `safefile put`");
+export function readContent(local: string, signal: AbortSignal): Promise<Buffer> {
+  return readUpTo(local, signal, CONTENT_BYTES_MAX, "write larger files with `safefile put`");
 }
 
 /** Reads a local JSON document, or stdin for "-". */
-export async function readDocument(local: string): Promise<unknown> {
-  const bytes = await readUpTo(local, DOCUMENT_BYTES_MAX, "split it");
-  return parseJson(textOf(bytes, nameOf(local)), nameOf(local));
+export async function readDocument(local: string, signal: AbortSignal): Promise<unknown> {
+  const bytes = await readUpTo(local, signal, DOCUMENT_BYTES_MAX, "split it");
+  return parseJson(textOf(bytes, sourceName(local)), sourceName(local));
 }
 
-async function readUpTo(local: string, bytesMax: number, advice: string): Promise<Buffer> {
-  const pieces: Buffer[] = [];
+async function readUpTo(local: string, signal: AbortSignal, bytesMax: number, advice: string): Promise<Buffer> {
+  const pieces: Uint8Array[] = [];
   let bytes = 0;
-  for await (const piece of (local === "-" ? process.stdin : createReadStream(local)) as AsyncIterable<Buffer>) {
-    bytes += piece.length;
-    if (bytes > bytesMax) throw new CliError(`${nameOf(local)} has more than ${bytesMax} bytes: ${advice}`, EXIT.usage);
-    pieces.push(piece);
-  }
+  await withSource(local, signal, async (source) => {
+    for await (const piece of source) {
+      bytes += piece.length;
+      if (bytes > bytesMax)
+        throw new CliError(`${sourceName(local)} has more than ${bytesMax} bytes: ${advice}`, EXIT.usage);
+      pieces.push(piece);
+    }
+  });
   return Buffer.concat(pieces);
-}
-
-function nameOf(local: string): string {
-  return local === "-" ? "stdin" : shownName(local);
 }

@@ -14,6 +14,9 @@ const LOCAL_REASONS: Readonly<Record<string, string>> = {
   EIO: "the disk cannot read or write it",
   EINVAL: "the file system does not take this name",
   EILSEQ: "the file system does not take this name",
+  EFBIG: "the file would be larger than is allowed",
+  EPIPE: "its reader has closed it",
+  ENXIO: "it cannot be opened as a file",
   ESTALE: "it went away meanwhile",
 };
 

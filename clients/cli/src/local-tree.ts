@@ -1,5 +1,5 @@
 import { lstatSync } from "node:fs";
-import { readdir } from "node:fs/promises";
+import { readdir, stat as statOf } from "node:fs/promises";
 import path from "node:path";
 import type { LeftOut } from "./left-out.js";
 import { localReason } from "./local-reason.js";
@@ -16,16 +16,21 @@ export interface LocalFile {
   readonly mtimeNs: bigint;
 }
 
+export interface LocalDirectory extends Pick<LocalFile, "relative" | "mode"> {
+  /** No file or directory is taken from it, so nothing else would make it on the volume. */
+  readonly isEmpty: boolean;
+}
+
 export interface LocalTree {
   readonly files: readonly LocalFile[];
-  /** Symbolic links, sockets, pipes, devices and empty directories, which a volume does not take from a tree. */
+  /** With the root, whose `relative` is empty. */
+  readonly directories: readonly LocalDirectory[];
+  /** Symbolic links, sockets, pipes and devices, which a volume does not take from a tree. */
   readonly skipped: readonly LeftOut[];
   readonly symlinks: number;
   /** How many sockets, pipes and devices were skipped. */
   readonly others: number;
-  /** How many empty directories were skipped: they hold nothing to upload. */
-  readonly emptyDirectories: number;
-  /** Entries that should be uploaded and cannot be: names that are not UTF-8, unreadable files, and collisions. */
+  /** Entries that should be uploaded and cannot be: names that a volume does not take, unreadable files, and collisions. */
   readonly leftOut: readonly LeftOut[];
   /** Names that are equal in NFC to another one in their directory; only the first of them is in `files`. */
   readonly collisions: readonly string[];
@@ -40,15 +45,14 @@ export async function walkLocal(root: string, signal: AbortSignal): Promise<Loca
   const skipped: LeftOut[] = [];
   const leftOut: LeftOut[] = [];
   const collisions: string[] = [];
-  const counts = { symlinks: 0, others: 0, emptyDirectories: 0 };
-  const pending = [{ local: root, relative: "" }];
+  const directories: LocalDirectory[] = [];
+  const counts = { symlinks: 0, others: 0 };
+  // Loaded here, because its tables of Unicode would slow down the start of each other put.
+  const { problemOfPath } = await import("#services/model/path-problem.js");
+  const pending = [{ local: root, relative: "", mode: (await statOf(root)).mode & 0o777 }];
   for (let at = pending.pop(); at !== undefined; at = pending.pop()) {
     signal.throwIfAborted();
     const names = await namesIn(at.local, at.relative === "" ? undefined : leftOut);
-    if (names?.length === 0 && at.relative !== "") {
-      counts.emptyDirectories++;
-      skipped.push({ path: shownName(at.local), type: "directory", reason: "an empty directory" });
-    }
     const taken = new Map<string, string>();
     for (const bytes of names ?? []) {
       const raw = Buffer.concat([Buffer.from(`${at.local}/`), bytes]);
@@ -72,6 +76,11 @@ export async function walkLocal(root: string, signal: AbortSignal): Promise<Loca
         }
         const local = path.join(at.local, name);
         const nfc = name.normalize("NFC");
+        const problem = problemOfPath(nfc);
+        if (problem !== undefined) {
+          leftOut.push({ path: shown, type, reason: `a volume takes no path that ${problem}` });
+          continue;
+        }
         const first = taken.get(nfc);
         if (first !== undefined) {
           collisions.push(local);
@@ -80,7 +89,7 @@ export async function walkLocal(root: string, signal: AbortSignal): Promise<Loca
         }
         taken.set(nfc, name);
         const relative = at.relative === "" ? nfc : `${at.relative}/${nfc}`;
-        if (stat.isDirectory()) pending.push({ local, relative });
+        if (stat.isDirectory()) pending.push({ local, relative, mode: Number(stat.mode & 0o777n) });
         else files.push(fileOf(local, relative, stat));
       } catch (error) {
         const reason = localReason(error);
@@ -88,9 +97,10 @@ export async function walkLocal(root: string, signal: AbortSignal): Promise<Loca
         leftOut.push({ path: shown, type: "file", reason });
       }
     }
+    if (names) directories.push({ relative: at.relative, mode: at.mode, isEmpty: taken.size === 0 });
   }
   files.sort((a, b) => (a.relative < b.relative ? -1 : 1));
-  return { files, skipped, leftOut, collisions, ...counts };
+  return { files, directories, skipped, leftOut, collisions, ...counts };
 }
 
 /** The names in a directory as bytes, sorted. Undefined when the directory is unreadable and was added to `leftOut`. */

@@ -1,7 +1,4 @@
-import { spawn } from "node:child_process";
-import { constants } from "node:os";
 import {
-  type HeldLock,
   type Lock,
   type LockEntry,
   LockEventKind,
@@ -13,8 +10,10 @@ import {
   Outcome,
   type WatchLocksResponse,
 } from "@safefile/client";
-import { type CommandContext, volumePath } from "./command-context.js";
-import { EXIT } from "./failure.js";
+import type { CommandContext } from "./command-context.js";
+import { CliError, EXIT } from "./failure.js";
+import { literalPath } from "./known-path.js";
+import { runUnder } from "./lock-run.js";
 import { msOf, nameOf, timeText } from "./shown.js";
 
 export interface LockFlags {
@@ -39,12 +38,17 @@ export interface LocksFlags {
 export async function lock(context: CommandContext, typed: readonly string[], flags: LockFlags): Promise<number> {
   const { client, output, signal } = context;
   const { tree: subtree = false, shared = false, run } = flags;
-  const wishes: LockWish[] = typed.map((each) => ({ path: volumePath(each), subtree, shared }));
+  const wishes: LockWish[] = [];
+  for (const each of typed) wishes.push({ path: await literalPath(context, each), subtree, shared });
   if (run !== undefined)
-    return await client.locks.withLock(wishes, (held) => runUnder(held, run, signal), lockOptions(flags, signal));
+    return await client.locks.withLock(wishes, (held) => runUnder(held, run, context), lockOptions(flags, signal));
   const got = await client.locks.acquire(wishes, lockOptions(flags, signal));
   await output.result(lockDocument(got), got.lockId);
-  output.note(`locked until ${timeText(got.expireTime)}; \`safefile unlock ${got.lockId}\` ends it`);
+  if (output.isLost) {
+    await client.locks.release(got.lockId);
+    throw new CliError("The id of the lock could not be written to stdout, so the lock is released again.");
+  }
+  output.note(`locked until ${timeText(got.expireTime)}; ${output.proposal`unlock ${got.lockId}`} ends it`);
   return EXIT.ok;
 }
 
@@ -58,36 +62,6 @@ function lockOptions({ ttl, wait, priority, owner, requestId, label }: LockFlags
     ...(requestId === undefined ? {} : { requestId }),
     ...(label === undefined ? {} : { labels: label }),
   };
-}
-
-/** Runs a shell command under the lock. The command gets SIGTERM when the lock is lost or on Ctrl-C. */
-async function runUnder(held: HeldLock, command: string, interrupt: AbortSignal): Promise<number> {
-  const env = {
-    ...process.env,
-    SAFEFILE_LOCK_ID: held.lockId,
-    SAFEFILE_FENCING_TOKEN: String(held.fencingToken),
-  };
-  // A process group of its own, so that SIGTERM reaches everything that the shell started.
-  const child = spawn("/bin/sh", ["-c", command], { stdio: "inherit", env, detached: true });
-  const end = (): void => {
-    try {
-      if (child.pid !== undefined) process.kill(-child.pid, "SIGTERM");
-    } catch {
-      // The command has ended by itself.
-    }
-  };
-  held.signal.addEventListener("abort", end, { once: true });
-  interrupt.addEventListener("abort", end, { once: true });
-  if (held.signal.aborted || interrupt.aborted) end();
-  try {
-    return await new Promise((resolve, reject) => {
-      child.once("error", reject);
-      child.once("exit", (code, signal) => resolve(code ?? 128 + (signal ? constants.signals[signal] : 0)));
-    });
-  } finally {
-    held.signal.removeEventListener("abort", end);
-    interrupt.removeEventListener("abort", end);
-  }
 }
 
 /** `unlock LOCK-ID` */
@@ -120,11 +94,13 @@ const BECAME: Readonly<Record<number, string>> = {
 
 /** `locks [PATH]` */
 export async function locks(
-  { client, output, signal }: CommandContext,
+  context: CommandContext,
   typed: string | undefined,
   { clientsOnly: clientLocksOnly = false, follow = false, resumeToken }: LocksFlags,
 ): Promise<void> {
-  const path = typed === undefined ? "" : volumePath(typed);
+  const { client, output, signal } = context;
+  const path = await literalPath(context, typed ?? "");
+  output.onlyPrints();
   if (!follow) {
     for await (const entry of client.locks.list({ path, clientLocksOnly, signal })) {
       await output.item(entryDocument(entry), lockLine("held", entry.lock));

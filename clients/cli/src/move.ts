@@ -1,6 +1,7 @@
 import { type ChangeFlags, changedLine, changeOptions, revisionLine } from "./change.js";
 import { baseName, type CommandContext, filePath } from "./command-context.js";
-import { resultDocument, revisionDocument } from "./shown.js";
+import { CliError, EXIT } from "./failure.js";
+import { modeText, resultDocument, revisionDocument } from "./shown.js";
 
 export interface TargetFlags extends ChangeFlags {
   /** Replace a file at the target. */
@@ -49,6 +50,9 @@ export async function mkdir(
   const mode = options.mode === undefined ? {} : { mode: options.mode };
   const allowExisting = options.parents ?? false;
   const result = await client.makeDirectory(path, { ...changeOptions(options), ...mode, allowExisting, signal });
+  const there = result.revision === undefined ? result.file?.mode : undefined;
+  if (options.mode !== undefined && there !== undefined && there !== options.mode)
+    throw new CliError(`${path} is there already, with mode ${modeText(there)}. Nothing was changed.`, EXIT.conflict);
   const line = result.revision === undefined ? `${path} is there already` : `${path} is made`;
   await output.result(resultDocument(result), line);
 }

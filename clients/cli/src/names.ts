@@ -2,9 +2,13 @@
  * What a terminal would act on or a person could not see: controls, invisible characters, line ends, lone surrogates.
  */
 const UNSEEN = /[\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}\ufffd]/u;
+/** The part of those that a terminal acts on, or that reorders what it shows. Joiners belong to ordinary words. */
+const ACTIVE = /[\p{Cc}\p{Cs}\p{Zl}\p{Zp}\p{Bidi_Control}\ufeff]/u;
+const EACH_ACTIVE = new RegExp(ACTIVE, "gu");
 /** A combining mark on its own, as macOS writes it. It is made visible where the whole name is not in NFC. */
 const MARK = /\p{Mn}/u;
-const PLAIN_WORD = /^[\p{L}\p{N}\p{M}_./:=@%+,-]+$/u;
+/** zsh expands a word that begins with "=". */
+const PLAIN_WORD = /^(?!=)[\p{L}\p{N}\p{M}_./:=@%+,-]+$/u;
 
 /** The text of a name. Undefined when its bytes are not UTF-8. */
 export function textOfName(name: Uint8Array): string | undefined {
@@ -23,7 +27,10 @@ export function shownName(name: Uint8Array | string): string {
   const isOther = text.normalize("NFC") !== text;
   const isHidden = (character: string) => UNSEEN.test(character) || (isOther && MARK.test(character));
   const characters = [...text];
-  if (!characters.some(isHidden)) return text;
+  return characters.some(isHidden) ? escaped(characters, isHidden) : text;
+}
+
+function escaped(characters: readonly string[], isHidden: (character: string) => boolean): string {
   const shown = characters.map((character) => {
     if (isHidden(character)) return [...Buffer.from(character)].map(hexOf).join("");
     return character === "'" || character === "\\" ? `\\${character}` : character;
@@ -33,10 +40,34 @@ export function shownName(name: Uint8Array | string): string {
 
 /** Quotes a word for a command line that people copy. */
 export function shellWord(text: string): string {
+  // A backquote would end the command that the word stands in, for a reader and for a shell.
+  if (text.includes("`")) return escaped([...text], (character) => character === "`" || UNSEEN.test(character));
   const shown = shownName(text);
   if (shown !== text || PLAIN_WORD.test(text)) return shown;
   return `'${text.replaceAll("'", "'\\''")}'`;
 }
+
+/** Makes one harmless line of any text: each word that a terminal would act on is shown as `shownName` shows it. */
+export function shownLine(text: string): string {
+  return ACTIVE.test(text) ? text.replace(/[^ ]+/g, (word) => (ACTIVE.test(word) ? shownName(word) : word)) : text;
+}
+
+/** JSON with the same values in which no character acts on a terminal. JSON.stringify escapes only those of ASCII. */
+export function shownJson(document: object | string, indent?: number): string {
+  const escapeOf = (character: string) => (character === "\n" ? character : `\\u${codeOf(character)}`);
+  return JSON.stringify(document, null, indent).replace(EACH_ACTIVE, escapeOf);
+}
+
+/** The content of a file for a terminal, with its lines and tabs. */
+export function shownContent(text: string): string {
+  return text.replace(EACH_ACTIVE, (character) => {
+    const code = character.charCodeAt(0);
+    if (character === "\n" || character === "\t") return character;
+    return code < 0x20 ? `^${String.fromCharCode(code + 0x40)}` : `<U+${codeOf(character).toUpperCase()}>`;
+  });
+}
+
+const codeOf = (character: string): string => character.charCodeAt(0).toString(16).padStart(4, "0");
 
 function byteShown(byte: number): string {
   if (byte === 0x27 || byte === 0x5c) return `\\${String.fromCharCode(byte)}`;

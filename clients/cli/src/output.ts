@@ -1,5 +1,7 @@
-import { once } from "node:events";
 import type { Writable } from "node:stream";
+import { type Failure, linesOf } from "./failure.js";
+import { shellWord, shownJson, shownLine } from "./names.js";
+import { Stdout } from "./stdout.js";
 
 /** Where a command writes; tests pass their own streams. */
 export interface Streams {
@@ -7,36 +9,85 @@ export interface Streams {
   readonly stderr: Writable & { readonly isTTY?: boolean };
 }
 
-/** What a command prints: results on stdout, for people or (with --json) for programs; everything else on stderr. */
+const [HOME, CLEAR_LINE, CLEAR_BELOW] = ["\x1b[H", "\x1b[K", "\x1b[J"];
+
+/**
+ * What a command prints: results on stdout, for people or (with --json) for programs; everything else on stderr. Each
+ * line passes `shownLine` and each document `shownJson`, so no text of a user or a server can act on a terminal or
+ * begin a line of its own. Only `bytes`, for the contents of files, prints what it is given.
+ */
 export class Output {
   constructor(
     readonly streams: Streams,
     readonly json: boolean,
+    private readonly stdout = new Stdout(streams.stdout),
+    /** The options of this command line that chose the replica, the caller and the volume. */
+    private readonly accessWords: readonly string[] = [],
   ) {}
 
   /** Prints the one result of a command: its document, or its lines for people. */
   async result(document: object, ...lines: string[]): Promise<void> {
-    if (this.json) await this.#write(`${JSON.stringify(document, null, 2)}\n`);
-    else for (const line of lines) await this.#write(`${line}\n`);
+    await this.#print(this.json ? [shownJson(document, 2)] : lines.map(shownLine));
   }
 
-  /** Prints one of many results: one object per line, or one line for people. */
-  async item(document: object, line?: string): Promise<void> {
-    if (this.json) await this.#write(`${JSON.stringify(document)}\n`);
-    else if (line !== undefined) await this.#write(`${line}\n`);
+  /** Prints one of many results: one object per line, or its lines for people. */
+  async item(document: object, ...lines: (string | undefined)[]): Promise<void> {
+    await this.#print(this.json ? [shownJson(document)] : lines.filter((line) => line !== undefined).map(shownLine));
+  }
+
+  /** `item` for a page of results, in one write. */
+  async items<T>(page: readonly T[], documentOf: (each: T) => object, lineOf: (each: T) => string): Promise<void> {
+    await this.#print(page.map((each) => (this.json ? shownJson(documentOf(each)) : shownLine(lineOf(each)))));
+  }
+
+  /** Replaces what the terminal shows by as much of the lines as fits. */
+  async screen(lines: readonly string[]): Promise<void> {
+    const { columns, rows } = this.streams.stdout as { columns?: number; rows?: number };
+    const fitting = lines.slice(0, (rows || 24) - 1).map((line) => shownLine(line).slice(0, columns || 80));
+    await this.stdout.write(HOME + fitting.map((line) => `${CLEAR_LINE}${line}\n`).join("") + CLEAR_BELOW);
   }
 
   /** Prints content unchanged, no faster than the reader takes it. */
   async bytes(data: Uint8Array): Promise<void> {
-    await this.#write(data);
+    await this.stdout.write(data);
   }
 
   /** Prints a remark for people on stderr. */
   note(line: string): void {
-    if (!this.json) this.streams.stderr.write(`${line}\n`);
+    if (!this.json) this.streams.stderr.write(`${shownLine(line)}\n`);
   }
 
-  async #write(data: string | Uint8Array): Promise<void> {
-    if (!this.streams.stdout.write(data)) await once(this.streams.stdout, "drain");
+  /** Prints why the command failed on stderr. */
+  failure(failure: Failure): void {
+    if (this.json) this.streams.stderr.write(`${shownJson({ error: failure })}\n`);
+    else for (const line of linesOf(failure)) this.note(line);
+  }
+
+  /**
+   * Says that the command does nothing but print. It then ends when stdout fails, with exit code 0 if the reader has
+   * closed it. Other commands finish their work.
+   */
+  onlyPrints(): void {
+    this.stdout.beOnlyWork();
+  }
+
+  /** Whether some of the output has reached no reader. */
+  get isLost(): boolean {
+    return this.stdout.isLost;
+  }
+
+  /**
+   * A command line for people to paste, in backquotes: output.proposal`rollback ${path} ${revision}`. Each value becomes
+   * one word that is no option, and the command goes to the same replica and volume as this one.
+   */
+  proposal(texts: TemplateStringsArray, ...values: readonly (string | number | bigint)[]): string {
+    // Of all values only a path can be empty or begin with a dash.
+    const words = values.map(String).map((word) => shellWord(word.startsWith("-") ? `./${word}` : word || "."));
+    const line = texts.map((text, at) => text + (words[at] ?? "")).join("");
+    return `\`${["safefile", line, ...this.accessWords.map(shellWord)].join(" ")}\``;
+  }
+
+  async #print(lines: readonly string[]): Promise<void> {
+    if (lines.length > 0) await this.stdout.write(`${lines.join("\n")}\n`);
   }
 }

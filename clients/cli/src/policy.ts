@@ -66,8 +66,7 @@ async function read(file: string, volume: string): Promise<Policies> {
     return Policies.of(text, volume);
   } catch (error) {
     if (!(error instanceof PolicyError)) throw error;
-    const problems = error.problems.map((problem) => `\n  ${problem}`).join("");
-    throw new CliError(`A replica would refuse ${shownName(file)}:${problems}`, EXIT.failed);
+    throw new CliError(`A replica would refuse ${shownName(file)}:`, EXIT.failed, { details: error.problems });
   }
 }
 

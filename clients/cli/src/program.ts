@@ -4,6 +4,7 @@ import { addAdministration } from "./commands/administration.js";
 import { addAgents } from "./commands/agents.js";
 import { addArchives } from "./commands/archives.js";
 import { addChanges } from "./commands/changes.js";
+import { checkCommandLine } from "./commands/command-line.js";
 import { addHistory } from "./commands/history.js";
 import { addLocks } from "./commands/locks.js";
 import { addReads } from "./commands/reads.js";
@@ -12,34 +13,44 @@ import { addSetup } from "./commands/setup.js";
 import { addVerify } from "./commands/verify.js";
 import { complete } from "./completion/complete.js";
 import { COMPLETE } from "./completion/scripts.js";
-import { EXIT, EXIT_HELP, type Failure, failureOf, linesOf } from "./failure.js";
+import { EXIT, EXIT_HELP, type Failure, failureOf } from "./failure.js";
 import { Invocation, type Surroundings } from "./invocation.js";
+import { shownLine } from "./names.js";
+import { Output } from "./output.js";
+import { ReaderGone } from "./stdout.js";
 import { VERSION } from "./version.js";
 import { parseTimeout } from "./when.js";
 
 const HELP_ADVICE = "safefile --help lists the commands";
+/** An error of commander up to its own line ends. */
+const USAGE_MESSAGE = /^.*?(?=(?:\n\(Did you mean [\w ,-]+\?\))?\n$)/s;
 
 /** Runs one command line and returns its exit code. */
 export async function runCommand(args: readonly string[], around: Surroundings): Promise<number> {
   // The parser may give up before it has reached --json.
   const isUsageJson = args.find((word) => word === "--json" || word === "--") === "--json";
   const { command, invocation } = programOf(around, isUsageJson);
-  const printJson = (failure: Failure) => around.stderr.write(`${JSON.stringify({ error: failure })}\n`);
+  checkCommandLine(command, args);
   try {
     if (args[0] === COMPLETE) await complete(command, invocation, args.slice(1));
-    else await command.parseAsync([...args], { from: "user" });
+    else await command.parseAsync([...args], { from: "user" }).catch(unlessHelp);
+    await invocation.stdout.check();
     return invocation.exitCode;
   } catch (error) {
+    if (error instanceof ReaderGone) return EXIT.ok;
     if (error instanceof CommanderError) {
-      if (error.exitCode === 0) return EXIT.ok;
-      if (isUsageJson) printJson(usageFailure(error));
+      if (isUsageJson) new Output(around, true).failure(usageFailure(error));
       return EXIT.usage;
     }
     const failure = failureOf(error, invocation.address);
-    if (invocation.options.json) printJson(failure);
-    else for (const line of linesOf(failure)) around.stderr.write(`${line}\n`);
+    invocation.output.failure(failure);
     return failure.exitCode;
   }
+}
+
+/** Commander also throws after it has printed the help or the version. */
+function unlessHelp(error: unknown): void {
+  if (!(error instanceof CommanderError && error.exitCode === 0)) throw error;
 }
 
 /** Builds the command line. `make docs` makes docs/cli.md from it. With `isUsageJson` it prints no usage errors itself. */
@@ -58,16 +69,18 @@ export function programOf(around: Surroundings, isUsageJson = false) {
     .addHelpText("after", EXIT_HELP)
     .exitOverride()
     .configureOutput({
-      writeOut: (text) => void around.stdout.write(text),
+      writeOut: (text) => void invocation.stdout.write(text),
       writeErr: (text) => {
         if (!isUsageJson) around.stderr.write(text);
       },
+      // The message quotes what was typed.
+      outputError: (text, write) => write(text.replace(USAGE_MESSAGE, shownLine)),
     })
     .showHelpAfterError(`(${HELP_ADVICE})`);
   // Because of --no-progress, commander would set `progress` to true. Undefined means: only on a terminal.
   command.setOptionValueWithSource("progress", undefined, "default");
 
-  const invocation = new Invocation(command, around);
+  const invocation: Invocation = new Invocation(command, around);
   for (const add of [
     addChanges,
     addReads,

@@ -1,5 +1,6 @@
 import type { SingleBar } from "cli-progress";
 import { cliProgress } from "./late-packages.js";
+import { shownLine } from "./names.js";
 import type { Output } from "./output.js";
 import { sizeText } from "./shown.js";
 
@@ -83,7 +84,7 @@ export class Progress {
   #payload() {
     const { filesTotal, filesDone, bytesTotal, bytesDone } = this.#counts;
     return {
-      label: this.label,
+      label: shownLine(this.label),
       pace: paceText(this.#counts),
       files: filesTotal > 0 ? `${filesDone}/${filesTotal} files | ` : "",
       bytes: `${sizeText(bytesDone)} of ${sizeText(bytesTotal)}`,
@@ -95,5 +96,26 @@ export class Progress {
     if (nowMs - this.#shownMs < 1_000 / UPDATES_PER_SECOND_MAX) return;
     this.#shownMs = nowMs;
     await this.output.item({ event: "progress", ...this.#counts });
+  }
+}
+
+/** Passes chunks on, and shows how many bytes have passed. `sizeBytes` is 0 when it is not known. */
+export async function* counted(
+  { output, progress: wish }: { readonly output: Output; readonly progress: ProgressWish },
+  label: string,
+  chunks: AsyncIterable<Uint8Array>,
+  sizeBytes: number,
+): AsyncGenerator<Uint8Array> {
+  const progress = new Progress(output, label, wish);
+  let bytesDone = 0;
+  try {
+    for await (const data of chunks) {
+      yield data;
+      bytesDone += data.length;
+      const bytesTotal = Math.max(sizeBytes, bytesDone);
+      await progress.update({ filesTotal: 1, filesDone: bytesDone === sizeBytes ? 1 : 0, bytesTotal, bytesDone });
+    }
+  } finally {
+    progress.stop();
   }
 }

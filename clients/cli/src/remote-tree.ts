@@ -1,10 +1,13 @@
-import { lstat, mkdir, stat } from "node:fs/promises";
+import { chmod, lstat, mkdir, stat } from "node:fs/promises";
 import path from "node:path";
-import { type FileInfo, FileType } from "@safefile/client";
+import { type FileInfo, FileType, isReason } from "@safefile/client";
 import type { CommandContext } from "./command-context.js";
 import { CliError } from "./failure.js";
 import { type LeftOut, leftOutOf } from "./left-out.js";
 import { localReason } from "./local-reason.js";
+
+/** The owner keeps these rights to a directory, or the command could put nothing into it. */
+const OWNER = 0o700;
 
 /** A file of the volume, and its local path. */
 export interface RemoteFile {
@@ -26,7 +29,8 @@ export interface RemoteTree {
 }
 
 /** Lists a tree of the volume, and makes its directories below `local`. What cannot be made is in `leftOut`. */
-export async function listTree({ client, signal }: CommandContext, from: string, local: string): Promise<RemoteTree> {
+export async function listTree(context: CommandContext, from: string, local: string): Promise<RemoteTree> {
+  const { client, signal } = context;
   const groups = new Map<string, RemoteFile[]>();
   const skipped: string[] = [];
   const leftOut: LeftOut[] = [];
@@ -34,7 +38,7 @@ export async function listTree({ client, signal }: CommandContext, from: string,
   const directories = new Written(stat);
   /** Directories that could not be made. The listing names a directory before its entries, so those are passed over. */
   const missing = new Set<string>();
-  await mkdir(local, { recursive: true });
+  await makeRoot(context, from, local);
   const onLeftOut = (entry: Parameters<typeof leftOutOf>[0]) => void leftOut.push(leftOutOf(entry));
   for await (const entry of client.list(from, { recursive: true, signal, onLeftOut })) {
     const into = path.join(local, ...below(from, entry));
@@ -42,11 +46,11 @@ export async function listTree({ client, signal }: CommandContext, from: string,
       if (entry.type === FileType.DIRECTORY) missing.add(into);
     } else if (entry.type === FileType.DIRECTORY) {
       try {
-        await mkdir(into, { recursive: true });
         await directories.check(into);
+        await makeDirectory(into, entry.mode);
         await directories.add(into);
       } catch (error) {
-        const reason = error instanceof SameName ? error.message : localReason(error);
+        const reason = error instanceof NameTaken ? error.message : localReason(error);
         if (reason === undefined) throw error;
         missing.add(into);
         leftOut.push({ path: entry.path, type: "directory", reason });
@@ -64,8 +68,35 @@ export async function listTree({ client, signal }: CommandContext, from: string,
   return { groups: [...groups.values()], skipped, leftOut, ...totals };
 }
 
-/** Two names of the volume are the same name in the local file system. */
-export class SameName extends Error {}
+/** A new directory gets the mode of the tree, less the umask. A person who names one that exists has chosen its rights. */
+async function makeRoot({ client, signal }: CommandContext, from: string, local: string): Promise<void> {
+  // The service tells no mode of its root, and the listing reports a path that is missing.
+  const asked = from === "" ? undefined : client.stat(from, { signal });
+  const root = await asked?.catch((error: unknown) => {
+    if (!isReason(error, "PATH_NOT_FOUND")) throw error;
+  });
+  await mkdir(path.dirname(local), { recursive: true });
+  await mkdir(local, { recursive: true, mode: root?.type === FileType.DIRECTORY ? root.mode | OWNER : 0o777 });
+}
+
+/** A new directory gets the mode. One that exists loses the rights to read and to pass that the mode does not give. */
+async function makeDirectory(local: string, mode: number): Promise<void> {
+  const isNew = (await mkdir(local, { recursive: true, mode: mode | OWNER })) !== undefined;
+  const now = (await stat(local)).mode & 0o7777;
+  const wanted = isNew ? (now & 0o7000) | mode | OWNER : now & ~(~mode & 0o055);
+  if (wanted !== now) await chmod(local, wanted);
+}
+
+/** A file cannot get its local name: another name of the volume is the same one here, or it is no file's name. */
+export class NameTaken extends Error {}
+
+/** The names in a tree come from other people, so the command neither follows nor replaces a link, pipe or device. */
+export async function checkReplaceable(local: string): Promise<void> {
+  const found = await lstat(local).catch(() => undefined);
+  if (found === undefined || found.isFile() || found.isDirectory()) return;
+  const what = found.isSymbolicLink() ? "a symbolic link" : "a pipe, a socket or a device";
+  throw new NameTaken(`${local} is ${what}; remove it, or get this file by itself`);
+}
 
 /** Remembers written files by inode, because a file system that ignores case finds one file by several names. */
 export class Written {
@@ -82,7 +113,7 @@ export class Written {
   async check(local: string): Promise<void> {
     if (this.#paths.size === 0) return;
     const first = this.#paths.get(await this.#identityOf(local));
-    if (first !== undefined && first !== local) throw new SameName(`here it has the same name as ${first}`);
+    if (first !== undefined && first !== local) throw new NameTaken(`here it has the same name as ${first}`);
   }
 
   /** Device and inode; empty when nothing is there. */

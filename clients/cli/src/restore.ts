@@ -74,7 +74,7 @@ async function showStarted(
     const state = nameOf(RestoreState, started?.progress?.state ?? RestoreState.PENDING);
     await output.result(
       { restoreId, state },
-      `restore ${restoreId} is ${state}; see \`safefile watch-restore ${restoreId}\``,
+      `restore ${restoreId} is ${state}; see ${output.proposal`watch-restore ${restoreId}`}`,
     );
     return;
   }
@@ -106,9 +106,9 @@ export async function watchRestore(
   if (hidden > 0n && cursor === "") output.note(`safefile: ${HIDDEN}`);
   await output.item({ event: "end", restoreId, ...progressDocument(last) }, summary(last, dryRun));
   const hasChanges = last.filesRestored + last.filesDeleted > 0n;
-  if (hasChanges && !dryRun) output.note(`\`safefile undo --restore ${restoreId}\` takes this back`);
+  if (hasChanges && !dryRun) output.note(`${output.proposal`undo --restore ${restoreId}`} takes this back`);
   await checkComplete(context, restoreId, last);
-  if (hasChanges && isPlan) output.note(`\`safefile apply-plan ${restoreId}\` does exactly this`);
+  if (hasChanges && isPlan) output.note(`${output.proposal`apply-plan ${restoreId}`} does exactly this`);
   if (last.state !== RestoreState.SUCCEEDED) {
     const advice = "Remove the causes named above, then run it again to do what is left.";
     throw new CliError(

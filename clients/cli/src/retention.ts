@@ -2,6 +2,7 @@ import type { PolicyFields, RetentionPolicy } from "@safefile/client";
 import { InvalidArgumentError } from "commander";
 import { type CommandContext, count, volumePath } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
+import { isKnown, literalPath } from "./known-path.js";
 import { shellWord } from "./names.js";
 import { sizeText } from "./shown.js";
 
@@ -16,15 +17,21 @@ export type RuleFlags = Readonly<Partial<Record<(typeof COUNTS)[number] | "keepW
 
 /** `retention [PATH]` */
 export async function retention(
-  { client, output, signal }: CommandContext,
+  context: CommandContext,
   typed: string | undefined,
   options: RuleFlags & { readonly remove?: boolean },
 ): Promise<void> {
-  const path = volumePath(typed ?? "");
+  const { client, output, signal } = context;
+  const path = options.remove ? volumePath(typed ?? "") : await literalPath(context, typed ?? "");
   const wanted = policiesOf(path, options);
   const isChange = wanted.length > 0 || options.remove;
   if (wanted.length > 0 && options.remove) throw new CliError("give rules or --remove, not both", EXIT.usage);
   if (isChange && !typed) throw new CliError("name the path of the policy; . is the whole volume", EXIT.usage);
+  // After a mistyped path, the policy that was meant would go on removing revisions.
+  if (options.remove && !(await client.getRetention({ signal })).some((policy) => policy.path === path)) {
+    const advice = `${output.proposal`retention`} lists the policies`;
+    throw new CliError(`${path || "."} has no policy of its own, so none was removed; ${advice}`, EXIT.notFound);
+  }
   const removePaths = options.remove ? [path] : [];
   const all = await (isChange ? client.setRetention(wanted, { removePaths, signal }) : client.getRetention({ signal }));
   const ruling = all.findLast((policy) => isWithin(path, policy.path));
@@ -32,21 +39,24 @@ export async function retention(
     await output.item(policyDocument(policy), `${shellWord(policy.path || ".")}  ${flagsOf(policy).join(" ")}`);
   if (!ruling)
     output.note(`No policy applies to ${path || "the volume as a whole"}. Without one, every revision stays.`);
-  if (isChange) output.note("The next compaction applies the policies; `safefile prune` does it now.");
+  if (isChange) output.note(`The next compaction applies the policies; ${output.proposal`prune`} does it now.`);
 }
 
 /** `prune [PATH]` */
 export async function prune(
-  { client, output, timeoutMs, signal }: CommandContext,
+  context: CommandContext,
   typed: string | undefined,
   options: RuleFlags & { readonly dryRun?: boolean },
 ): Promise<void> {
+  const { client, output, timeoutMs, signal } = context;
   const { dryRun = false } = options;
   const path = volumePath(typed ?? "");
   const policies = policiesOf(path, options);
   if (policies.length > 0 && !dryRun)
     throw new CliError("rules can be tried with --dry-run; set them with `safefile retention`, then prune", EXIT.usage);
   const answer = await client.applyRetention({ path, dryRun, policies, deadlineMs: timeoutMs, signal });
+  if (path !== "" && answer.revisionsSeen === 0n && !(await isKnown(context, path)))
+    throw new CliError(`Nothing is at ${path}, and it has no revisions. Nothing was removed.`, EXIT.notFound);
   const done = dryRun ? "would remove" : "removed";
   for (const { path: file, firstRevision, lastRevision, sizeBytes } of answer.removed) {
     const [first, last] = [Number(firstRevision), Number(lastRevision)];

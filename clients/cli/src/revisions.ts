@@ -2,10 +2,8 @@ import type { DiffRevisionsResponse } from "@safefile/client";
 import { type ChangeFlags, changeOptions } from "./change.js";
 import { type CommandContext, filePath } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
+import { shownContent } from "./names.js";
 import { modeText, resultDocument, revisionDocument } from "./shown.js";
-
-/** Characters that a terminal acts on, or that reorder what it shows. */
-const ACTIVE = /(?![\t\n])[\p{Cc}\p{Bidi_Control}\ufeff]/gu;
 
 /** `diff PATH [OLDER] [NEWER]` */
 export async function diff(
@@ -21,7 +19,7 @@ export async function diff(
   const { identical, binary, diff: text, truncated, note } = found;
   const [older, newer] = [found.base, found.target].map((each) => (each ? revisionDocument(each) : null));
   if (output.json) await output.result({ base: older, target: newer, identical, binary, diff: text, truncated, note });
-  else if (text !== "") await output.bytes(Buffer.from(output.streams.stdout.isTTY ? visible(text) : text));
+  else if (text !== "") await output.bytes(Buffer.from(output.streams.stdout.isTTY ? shownContent(text) : text));
   // On stdout, so that a script never takes a difference for none.
   else if (!identical) await output.result({}, `${binary ? "Binary files" : "Files"} a/${path} and b/${path} differ`);
   for (const line of [note, modeLine(found)]) if (line) output.note(line);
@@ -31,14 +29,6 @@ export async function diff(
       EXIT.partial,
     );
 }
-
-const visible = (text: string): string =>
-  text.replace(ACTIVE, (character) => {
-    const code = character.charCodeAt(0);
-    return code < 0x20
-      ? `^${String.fromCharCode(code + 0x40)}`
-      : `<U+${code.toString(16).toUpperCase().padStart(4, "0")}>`;
-  });
 
 function modeLine({ base, target }: DiffRevisionsResponse): string | undefined {
   if (!base?.etag || !target?.etag || base.mode === target.mode) return undefined;

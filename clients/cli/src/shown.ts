@@ -13,6 +13,7 @@ import {
   RevisionKind,
   SafefileError,
 } from "@safefile/client";
+import { shownJson } from "./names.js";
 
 /** Converts messages of the API for --json: plain numbers, hex digests, ISO times, names in lower case. */
 
@@ -60,7 +61,7 @@ export function xattrDocument(value: Uint8Array): string | { readonly base64: st
 export function xattrText(value: Uint8Array): string {
   const shown = xattrDocument(value);
   if (typeof shown !== "string") return `base64:${shown.base64}`;
-  return CONTROL.test(shown) ? JSON.stringify(shown) : shown;
+  return CONTROL.test(shown) ? shownJson(shown) : shown;
 }
 
 export function revisionDocument(revision: Revision) {

@@ -62,11 +62,13 @@ function targetOf(fields: Fields): { target: string } & TargetOptions {
   const expected = fields.fieldsIf("targetPrecondition");
   const targetPrecondition = expected && conditionOf(expected);
   expected?.end();
+  if (expected && Object.keys(targetPrecondition ?? {}).length === 0)
+    throw wrong(expected.place, 'is empty: give it "etag" or "ifRevision", or leave it out');
   return { target: pathOf(fields, "target"), overwrite, ...(targetPrecondition && { targetPrecondition }) };
 }
 
 function conditionOf(fields: Fields): Condition {
-  const etag = fields.textIf("etag");
+  const etag = fields.filledIf("etag");
   const ifRevision = fields.wholeIf("ifRevision");
   return { ...(etag === undefined ? {} : { etag }), ...(ifRevision === undefined ? {} : { ifRevision }) };
 }
@@ -112,7 +114,7 @@ function pathOf(fields: Fields, name: string): string {
 
 /** The content of a step, from exactly one of "text", "base64" and "file". */
 async function contentOf(fields: Fields, dir: string): Promise<Uint8Array> {
-  const file = fields.textIf("file");
+  const file = fields.filledIf("file");
   const bytes = bytesIf(fields);
   if ((file === undefined) === (bytes === undefined)) {
     throw wrong(fields.place, 'needs its content as one of "text", "base64" and "file"');

@@ -15,7 +15,7 @@ export interface TxFlags {
 /** `tx FILE` */
 export async function tx(context: CommandContext, local: string, options: TxFlags): Promise<void> {
   const { client, output, signal, now } = context;
-  const steps = await readSteps(await readDocument(local), local === "-" ? "." : path.dirname(local), now());
+  const steps = await readSteps(await readDocument(local, signal), local === "-" ? "." : path.dirname(local), now());
   const validateOnly = options.dryRun ?? false;
   const { result, items } = await client.transaction(steps, { ...changeOptions(options), validateOnly, signal });
   const said = validateOnly

@@ -42,7 +42,7 @@ export async function verify(context: CommandContext, typed: string | undefined,
   } finally {
     progress?.stop();
     if (hasBegun && !summary && path === "" && !dryRun)
-      output.note("Not all was verified. Go on with: safefile verify --resume");
+      output.note(`Not all was verified. Go on with ${output.proposal`verify --resume`}`);
   }
   if (!summary) throw new CliError("The verification ended before it had compared everything.");
   await showSummary(output, summary);

@@ -1,5 +1,6 @@
 import { RevisionKind } from "@safefile/client";
-import { type CommandContext, volumePath } from "./command-context.js";
+import type { CommandContext } from "./command-context.js";
+import { literalPath } from "./known-path.js";
 import { nameOf, revisionDocument, sizeText, timeText } from "./shown.js";
 
 export interface WatchFlags {
@@ -10,7 +11,8 @@ export interface WatchFlags {
 /** `watch [PATH]` */
 export async function watch(context: CommandContext, typed: string, flags: WatchFlags): Promise<void> {
   const { client, output, signal } = context;
-  const path = volumePath(typed);
+  const path = await literalPath(context, typed);
+  output.onlyPrints();
   const { recursive = false, resumeToken = "" } = flags;
   try {
     let isFirst = true;

@@ -21,13 +21,16 @@ check. Any of them takes "ifRevision" and "etag"; write takes "mode".`;
 /** Adds the commands that change files. */
 export function addChanges(program: Command, { connected, around }: Invocation): void {
   changing(program.command("put <local> <path>"))
-    .description("write a file, stdin (-) or, with -r, all files of a directory")
+    .description("write a file, a pipe, a device, stdin (-) or, with -r, a directory with all that is in it")
     .option(
       "-r, --recursive",
-      "write all files below a directory; symlinks, and what cannot be read, are passed over and reported",
+      "write all files and directories below a directory; symlinks, and what cannot be read, are passed over and reported",
     )
-    .option("--if-changed", "skip files that the volume has already, with the same SHA-256 and mode")
-    .option("--mode <octal>", "permission bits instead of the local ones", octal)
+    .option(
+      "--if-changed",
+      "skip files that the volume has already, with the same SHA-256 and mode; a pipe goes through a temporary file",
+    )
+    .option("--mode <octal>", "permission bits of files instead of the local ones", octal)
     .option("-t, --keep-times", "give files their local modification times")
     .addOption(parallelOption("; by default 16, or 64 of many small ones"))
     .action(connected(put));
@@ -68,7 +71,7 @@ export function addChanges(program: Command, { connected, around }: Invocation):
     .action(connected(move.cp));
   identified(program.command("mkdir <path>"))
     .description("make a directory and its missing parents")
-    .option("-p, --parents", "succeed when the directory exists already")
+    .option("-p, --parents", "succeed when the directory exists already, unless --mode names another mode")
     .option("--mode <octal>", "permission bits instead of 755", octal)
     .action(connected(move.mkdir));
   changing(program.command("chmod"))

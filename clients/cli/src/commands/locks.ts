@@ -15,7 +15,10 @@ export function addLocks(program: Command, invocation: Invocation): void {
     .option("--wait <seconds>", "how long to wait for the lock; 0 does not wait", whole)
     .option("--priority <number>", "order among waiting requests: -100 to 100, higher first", integer)
     .option("--owner <name>", "your name, shown to others who wait for the lock")
-    .option("--run <command>", "hold the lock while this shell command runs; its id is in SAFEFILE_LOCK_ID")
+    .option(
+      "--run <command>",
+      "hold the lock until this shell command and all that it starts have ended; its id is in SAFEFILE_LOCK_ID",
+    )
     .option("--request-id <id>", "the id of an earlier call, to repeat it safely")
     .option("--label <key=value>", "stored with the lock; may be repeated", pair)
     .action(

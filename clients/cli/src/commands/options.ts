@@ -31,13 +31,14 @@ export function parallel(): Option {
 
 /** Without a default value; `more` is added to the description. */
 export function parallelOption(more: string): Option {
-  return new Option("--parallel <files>", `how many files to transfer at once, up to ${PARALLEL_MAX}${more}`).argParser(
-    (text) => {
-      const files = positive(text);
-      if (files > PARALLEL_MAX) throw new InvalidArgumentError(`At most ${PARALLEL_MAX}.`);
-      return files;
-    },
-  );
+  return new Option(
+    "--parallel <files>",
+    `with -r: how many files to transfer at once, up to ${PARALLEL_MAX}${more}`,
+  ).argParser((text) => {
+    const files = positive(text);
+    if (files > PARALLEL_MAX) throw new InvalidArgumentError(`At most ${PARALLEL_MAX}.`);
+    return files;
+  });
 }
 
 export function whole(text: string): number {
@@ -70,7 +71,9 @@ export function repeated(text: string, before: readonly string[] = []): readonly
 export function pair(text: string, before: Readonly<Record<string, string>> = {}): Readonly<Record<string, string>> {
   const at = text.indexOf("=");
   if (at < 1) throw new InvalidArgumentError("Give it as key=value.");
-  return { ...before, [text.slice(0, at)]: text.slice(at + 1) };
+  const [key, value] = [text.slice(0, at), text.slice(at + 1)];
+  if (Object.hasOwn(before, key) && before[key] !== value) throw new InvalidArgumentError("A key has only one value.");
+  return { ...before, [key]: value };
 }
 
 export function edited(text: string, before: readonly Edit[] = []): readonly Edit[] {

@@ -9,7 +9,7 @@ import { parallel, positive } from "./options.js";
 export function addReads(program: Command, { connected }: Invocation): void {
   program
     .command("get <path> <local>")
-    .description("copy a file of the volume to a local path or stdout (-); with -r, a directory")
+    .description("copy a file of the volume to a local file, pipe or device, or to stdout (-); with -r, a directory")
     .option("-r, --recursive", "copy a directory with everything below it")
     .option("--revision <number>", "an earlier revision", positive)
     .option("-t, --keep-times", "give local files the modification times that they have on the volume")

@@ -35,7 +35,7 @@ export async function complete(program: Command, invocation: Invocation, [text =
     : choices;
   const words = values.map((value) => prefix + value).filter((word) => word.startsWith(line.current));
   const forBash = (word: string) => piece + quotedForBash(word.slice(line.current.length), line);
-  await output.result({}, ["words", ...(piece === undefined ? words : words.map(forBash))].join("\n"));
+  await output.result({}, "words", ...(piece === undefined ? words : words.map(forBash)));
 }
 
 function slotOf(program: Command, { words, current }: TypedLine): Slot {

@@ -1,5 +1,4 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import type { WriteStream } from "node:tty";
 import { SafefileError } from "@safefile/client";
 import type { CommandContext } from "../command-context.js";
 import { shownName } from "../names.js";
@@ -13,28 +12,22 @@ export interface TopFlags {
   readonly count?: number;
 }
 
-const [HOME, CLEAR_LINE, CLEAR_BELOW] = ["\x1b[H", "\x1b[K", "\x1b[J"];
-
 /** `top`: redraws a terminal, and appends to any other output. Runs until Ctrl-C, which counts as success. */
 export async function top(context: CommandContext, flags: TopFlags): Promise<void> {
   const { output, signal } = context;
   const isScreen = output.streams.stdout.isTTY && !output.json;
-  const draw = (lines: readonly string[]): Promise<void> => {
-    const { columns, rows } = output.streams.stdout as Partial<WriteStream>;
-    const fitting = lines.slice(0, (rows || 24) - 1).map((line) => `${CLEAR_LINE}${line.slice(0, columns || 80)}\n`);
-    return output.bytes(Buffer.from(HOME + fitting.join("") + CLEAR_BELOW));
-  };
+  output.onlyPrints();
   for (let shown = 0; shown !== flags.count; shown++) {
     try {
       if (shown > 0) await sleep(flags.interval, undefined, { signal });
       const answer = await fetchReport(context, flags.window, false);
       const lines = [stateLines, loadLines, resultLines, activityLines].flatMap((section) => [...section(answer), ""]);
-      await (isScreen ? draw(lines) : output.item(reportDocument(answer), lines.join("\n")));
+      await (isScreen ? output.screen(lines) : output.item(reportDocument(answer), ...lines));
     } catch (error) {
       if (signal.aborted) return;
       // A person watches most closely while replicas restart.
       if (!isScreen || shown === 0 || !(error instanceof SafefileError)) throw error;
-      await draw([`No report at ${context.now().toISOString()}; trying again.`, shownName(error.message)]);
+      await output.screen([`No report at ${context.now().toISOString()}; trying again.`, shownName(error.message)]);
     }
   }
 }

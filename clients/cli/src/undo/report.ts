@@ -53,13 +53,15 @@ export class Report {
       throw new CliError("Nothing to take back: no such change was made, or each is undone already.", EXIT.notFound);
     }
     const hasChanged = !this.isDryRun && restored + deleted > 0;
-    const then = hasChanged ? `\`safefile undo --restore ${undoId}\` takes this back` : "nothing was changed";
+    const then = hasChanged
+      ? `${this.output.proposal`undo --restore ${undoId}`} takes this back`
+      : "nothing was changed";
     await this.output.item(
       { event: "end", undoId: hasChanged ? undoId : null, restoreId: undoId, dryRun: this.isDryRun, ...this.#counts },
       `${this.isDryRun ? "dry run: " : ""}${restored} restored, ${deleted} deleted, ${left} left, ${failed} failed; ${then}`,
     );
     if (this.isDryRun && restored + deleted > 0)
-      this.output.note(`\`safefile apply-plan ${undoId}\` does exactly this`);
+      this.output.note(`${this.output.proposal`apply-plan ${undoId}`} does exactly this`);
     if (failed > 0)
       throw new CliError(`${count(failed, "path")} failed. Remove the cause, then run the command again.`);
     if (left === 0) return;

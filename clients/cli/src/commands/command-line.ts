@@ -1,0 +1,101 @@
+/** Refuses, for all commands alike, the words of a command line that would not do what they say. */
+import { isUtf8 } from "node:buffer";
+import { existsSync, readFileSync } from "node:fs";
+import type { Command, Option, OptionValues } from "commander";
+import { CliError, EXIT } from "../failure.js";
+
+const TYPED = "/proc/self/cmdline";
+
+interface Dependence {
+  readonly commands: readonly string[];
+  readonly flag: string;
+  readonly hasEffect: (options: OptionValues, operands: readonly string[]) => boolean;
+  readonly only: string;
+}
+
+/** Options that take effect only beside others. The service checks those that it gets. */
+const DEPENDENCES: readonly Dependence[] = [
+  { commands: ["put", "get"], flag: "--parallel", hasEffect: ({ recursive }) => recursive, only: "with -r" },
+  { commands: ["put"], flag: "--recursive", hasEffect: (_, [local]) => local !== "-", only: "on a directory" },
+  { commands: ["locks"], flag: "--resume-token", hasEffect: ({ follow }) => follow, only: "with --follow" },
+  { commands: ["report"], flag: "--series", hasEffect: ({ json }) => json, only: "with --json" },
+  { commands: ["restores"], flag: "--active", hasEffect: (_, [id]) => id === undefined, only: "without an id" },
+];
+
+/** Checks the command line before the action of any command. */
+export function checkCommandLine(program: Command, args: readonly string[]): void {
+  const typed = new Map<Option, Set<string>>();
+  program.hook("preSubcommand", (_, command) => {
+    for (const option of command.options.filter(({ required }) => required))
+      command.on(`option:${option.name()}`, (text: string) => {
+        typed.set(option, (typed.get(option) ?? new Set<string>()).add(text));
+      });
+  });
+  program.hook("preAction", (_, command) => {
+    refuseSwallowed(args, [...program.options, ...command.options]);
+    refuseEmptyOperands(command);
+    for (const each of [program, command]) refuseEmptyOptions(each);
+    for (const [option, texts] of typed) if (texts.size > 1) refuseRepeated(command, option);
+    refuseWithoutEffect(command);
+    refuseMisread(args, command);
+  });
+}
+
+export function refuseEmpty(what: string, advice = "give it a value, or leave it out"): never {
+  refuse(`${what} is empty, as from a variable that is not set: ${advice}`);
+}
+
+function refuse(sentence: string): never {
+  throw new CliError(`${sentence}. Nothing was done.`, EXIT.usage);
+}
+
+/** An empty variable without quotes leaves no word, so `--exclude $GLOB --dry-run` would run for real. */
+function refuseSwallowed(args: readonly string[], options: readonly Option[]): void {
+  const optionOf = (word = "") => options.find(({ long, short }) => word === short || word.split("=")[0] === long);
+  for (const [at, word] of args.entries()) {
+    if (word === "--") return;
+    const [option, next] = [optionOf(word), args[at + 1]];
+    if (option?.required && !word.includes("=") && optionOf(next))
+      refuse(`${word} lacks its value, and ${next} is an option; if that is the value, write ${option.long}=${next}`);
+  }
+}
+
+function refuseEmptyOperands({ args, registeredArguments }: Command): void {
+  const at = args.indexOf("");
+  if (at < 0) return;
+  const name = (registeredArguments[at] ?? registeredArguments.at(-1))?.name();
+  refuseEmpty(`The argument <${name}>`, name?.startsWith("path") ? "name a path; . is the whole volume" : undefined);
+}
+
+function refuseEmptyOptions(command: Command): void {
+  for (const option of command.options) {
+    const name = option.attributeName();
+    const values: unknown[] = [command.getOptionValue(name)].flat();
+    if (!values.some((value) => typeof value === "string" && value.trim() === "")) continue;
+    if (command.getOptionValueSource(name) === "env") refuseEmpty(`${option.envVar}`, "give it a value, or unset it");
+    refuseEmpty(`The value of ${option.long}`);
+  }
+}
+
+/** Only the last value would count, unless the option collects its values. */
+function refuseRepeated(command: Command, option: Option): void {
+  const value: unknown = command.getOptionValue(option.attributeName());
+  if (typeof value !== "object" || value instanceof Date) refuse(`${option.long} takes one value, and has several`);
+}
+
+/** Node replaces the bytes of a word that are not UTF-8, so an edit, a label or a local name would become another one. */
+function refuseMisread(args: readonly string[], command: Command): void {
+  // The other operands name what exists, and their commands say what to do about such a name.
+  const operands = command.name() === "get" ? command.args.slice(0, 1) : command.args;
+  const word = args.find((each) => each.includes("\ufffd") && !operands.includes(each));
+  // Only Linux tells whether the replacement character itself was typed.
+  if (word !== undefined && !(existsSync(TYPED) && isUtf8(readFileSync(TYPED)))) refuse(`${word} is not UTF-8`);
+}
+
+function refuseWithoutEffect(command: Command): void {
+  for (const { commands, flag, hasEffect, only } of DEPENDENCES) {
+    const option = commands.includes(command.name()) && command.options.find(({ long }) => long === flag);
+    const isTyped = option && command.getOptionValueSource(option.attributeName()) === "cli";
+    if (isTyped && !hasEffect(command.optsWithGlobals(), command.args)) refuse(`${flag} works only ${only}`);
+  }
+}

@@ -1,0 +1,84 @@
+import { createReadStream, fstatSync, open } from "node:fs";
+import { Socket } from "node:net";
+import { addAbortSignal, type Readable } from "node:stream";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { promisify } from "node:util";
+import { CliError, EXIT } from "./failure.js";
+import { unlessInterrupted } from "./interruption.js";
+import { shownName } from "./names.js";
+
+/** Far below the service's `uploadIdleMs` and the idle times of proxies. An empty chunk costs a few bytes. */
+const PULSE_MS = 250;
+const EMPTY = new Uint8Array();
+const STDIN = 0;
+const STDIN_NAMES = new Set(["-", "/dev/stdin"]);
+
+export const sourceName = (local: string): string => (local === "-" ? "stdin" : shownName(local));
+
+/**
+ * Opens a local file, a named pipe, a device, or stdin for "-", and closes it after `work`, even if it is silent then.
+ * Its pieces end without an error only when all have come.
+ */
+export async function withSource<T>(
+  local: string,
+  signal: AbortSignal,
+  work: (pieces: AsyncIterable<Uint8Array>) => Promise<T>,
+): Promise<T> {
+  const fd = STDIN_NAMES.has(local) ? STDIN : await unlessInterrupted(promisify(open)(local, "r"), signal);
+  // Node takes a directory on stdin for an empty stream.
+  if (fstatSync(fd).isDirectory()) throw new CliError(`${sourceName(local)} is a directory`, EXIT.usage);
+  // The iteration throws the error, also one from before it began.
+  const source = addAbortSignal(signal, streamOf(fd)).on("error", () => undefined);
+  try {
+    return await work(piecesOf(source, signal));
+  } finally {
+    source.destroy();
+  }
+}
+
+async function* piecesOf(source: Readable, signal: AbortSignal): AsyncGenerator<Uint8Array, void, void> {
+  yield* source;
+  // Ctrl-C also ends the program that fills the pipe, and Node may see the end of the pipe before the signal.
+  await nextTurn();
+  await nextTurn();
+  signal.throwIfAborted();
+}
+
+function streamOf(fd: number): Readable {
+  const stats = fstatSync(fd);
+  // Node takes a block device on stdin for an empty stream, too.
+  if (fd === STDIN && !stats.isBlockDevice()) return process.stdin;
+  // A socket waits for a silent pipe without a thread, so it can be closed at any time.
+  return stats.isFIFO() ? new Socket({ fd, readable: true, writable: false }) : createReadStream("", { fd });
+}
+
+/** Adds empty pieces while the source is silent. They keep an upload alive. */
+export async function* withPulse(source: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void, void> {
+  const pieces = source[Symbol.asyncIterator]();
+  let wake = (): void => undefined;
+  const pulse = setInterval(() => wake(), PULSE_MS);
+  try {
+    for (;;) {
+      let hasCome = false;
+      const next = pieces.next();
+      const come = (): void => {
+        hasCome = true;
+        wake();
+      };
+      next.then(come, come);
+      while (!hasCome) {
+        await new Promise<void>((resolve) => {
+          wake = resolve;
+        });
+        if (!hasCome) yield EMPTY;
+      }
+      const { done, value } = await next;
+      if (done) return;
+      yield value;
+    }
+  } finally {
+    clearInterval(pulse);
+    // A silent source ends only when it is closed, so this does not wait.
+    pieces.return?.().catch(() => undefined);
+  }
+}

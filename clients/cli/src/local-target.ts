@@ -1,0 +1,64 @@
+import { constants } from "node:fs";
+import { open, readlink, realpath, stat } from "node:fs/promises";
+import path from "node:path";
+import { unlessInterrupted } from "./interruption.js";
+import { type LocalOptions, replaceLocal } from "./local-file.js";
+
+/** Where the bytes for a name go that a person gave. */
+export interface LocalTarget {
+  /** A file is replaced atomically. A stream (a named pipe, a device, an open descriptor) is written to. */
+  readonly kind: "file" | "stream" | "stdout" | "directory";
+  /** For a file, the name at the end of all symbolic links. */
+  readonly path: string;
+}
+
+/** As many as Linux follows. */
+const LINKS_MAX = 40;
+/** Where /dev/stdout and /dev/fd/3 lead, on Linux and on macOS. */
+const DESCRIPTORS = /^\/(proc\/\d+(\/task\/\d+)?|dev)\/fd$/;
+
+export async function targetOf(local: string): Promise<LocalTarget> {
+  if (local === "-") return { kind: "stdout", path: local };
+  const stats = await stat(local).catch((error: NodeJS.ErrnoException) => {
+    if (error.code !== "ENOENT") throw error;
+  });
+  if (stats?.isDirectory() || local.endsWith("/")) return { kind: "directory", path: local };
+  let name = local;
+  for (let links = 0; links < LINKS_MAX; links++) {
+    const directory = await realpath(path.dirname(name)).catch(() => undefined);
+    if (directory === undefined) break;
+    // To replace the file behind a descriptor would cut off the program that holds it.
+    if (DESCRIPTORS.test(directory)) return { kind: path.basename(name) === "1" ? "stdout" : "stream", path: name };
+    const link = await readlink(name).catch(() => undefined);
+    if (link === undefined) break;
+    // Not normalized: only the kernel knows where ".." leads behind another link.
+    name = path.isAbsolute(link) ? link : `${directory}/${link}`;
+  }
+  return stats && !stats.isFile() ? { kind: "stream", path: local } : { kind: "file", path: name };
+}
+
+/** Writes a file or a stream. A stream keeps its mode and its times. */
+export async function writeTarget(
+  target: LocalTarget,
+  source: AsyncIterable<Uint8Array>,
+  options: LocalOptions,
+  signal: AbortSignal,
+): Promise<void> {
+  if (target.kind !== "stream") return await replaceLocal(target.path, source, options);
+  const stats = await stat(target.path);
+  const flags = constants.O_WRONLY | constants.O_NOCTTY | (stats.isFile() ? constants.O_APPEND : 0);
+  const handle = await unlessInterrupted(open(target.path, flags), signal);
+  try {
+    for await (const data of source) {
+      await unlessInterrupted(handle.writeFile(data), signal);
+      await options.onBytes(data.length);
+    }
+    if (stats.isBlockDevice()) await handle.sync();
+  } catch (error) {
+    // The error of a write does not name its file.
+    if (error instanceof Error && "syscall" in error) Object.assign(error, { path: target.path });
+    throw error;
+  } finally {
+    await unlessInterrupted(handle.close(), signal);
+  }
+}

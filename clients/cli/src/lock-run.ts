@@ -1,0 +1,44 @@
+import { constants } from "node:os";
+import type { HeldLock } from "@safefile/client";
+import type { CommandContext } from "./command-context.js";
+import { Interrupted } from "./interruption.js";
+import { ProcessGroup } from "./process-group.js";
+
+/** How long a command may take to end once its lock is lost. Another holder may be at work already. */
+const LOST_MS_MAX = 2_000;
+
+/**
+ * Runs a shell command under a lock, and returns its exit code once all that it started has ended. A signal is passed
+ * on, and the lock is held for as long as the command then takes to end.
+ */
+export async function runUnder(held: HeldLock, command: string, { output, signal }: CommandContext): Promise<number> {
+  signal.throwIfAborted();
+  held.throwIfLost();
+  const env = { ...process.env, SAFEFILE_LOCK_ID: held.lockId, SAFEFILE_FENCING_TOKEN: String(held.fencingToken) };
+  const group = new ProcessGroup(command, env, `SAFEFILE_LOCK_ID=${held.lockId}`);
+  let killing: NodeJS.Timeout | undefined;
+  let received: NodeJS.Signals | undefined;
+  const onLost = (): void => {
+    group.signal("SIGTERM");
+    killing = setInterval(() => group.signal("SIGKILL"), LOST_MS_MAX);
+  };
+  const onInterrupt = (): void => {
+    const { reason } = signal;
+    if (reason instanceof Interrupted) reason.isPatient = true;
+    received = reason instanceof Interrupted ? reason.signalName : "SIGINT";
+    // What a shell starts with & ignores these two.
+    group.signal(received === "SIGINT" || received === "SIGQUIT" ? "SIGTERM" : received);
+    output.note("safefile: the lock is held until the command has ended");
+  };
+  held.signal.addEventListener("abort", onLost, { once: true });
+  signal.addEventListener("abort", onInterrupt, { once: true });
+  try {
+    const code = await group.ended();
+    // The shell may have ended well before the signal cut short what it had started.
+    return code === 0 && received ? 128 + constants.signals[received] : code;
+  } finally {
+    clearInterval(killing);
+    held.signal.removeEventListener("abort", onLost);
+    signal.removeEventListener("abort", onInterrupt);
+  }
+}

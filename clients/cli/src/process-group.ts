@@ -1,0 +1,153 @@
+import { type ChildProcess, execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
+import { closeSync, existsSync, openSync, readdirSync, readFileSync } from "node:fs";
+import { constants } from "node:os";
+import { setTimeout as sleep } from "node:timers/promises";
+
+const POLL_MS = 250;
+/** The pause between looks once the shell has ended. */
+const END_POLL_MS = 25;
+/** Keeps the last line of its input, and ends those processes when the input ends, as it does when this process dies. */
+const WATCHDOG = `while read -r line; do last=$line; done
+[ -z "$last" ] || { kill -s TERM -- $last; sleep 0.5; kill -s KILL -- $last; }`;
+
+interface Process {
+  readonly pid: number;
+  readonly parent: number;
+  readonly group: number;
+  /** It has ended, and its parent has not asked yet. In a container no process may ever ask. */
+  readonly isZombie: boolean;
+}
+
+/**
+ * A shell command with all that it starts. None of it outlives this process, even when that is killed.
+ *
+ * Without a terminal the command gets a process group of its own. Node can make one only together with a new session,
+ * which has no terminal. So with a terminal the command stays in the group of this process, where it can ask for a
+ * password and gets Ctrl-C and Ctrl-Z. Its part of that group is told from the rest of a pipeline by descent, or, once
+ * a parent has ended, by `mark`.
+ */
+export class ProcessGroup {
+  readonly #watchdog = spawn("/bin/sh", ["-c", WATCHDOG], { stdio: ["pipe", "ignore", "ignore"], detached: true });
+  readonly #shell: ChildProcess;
+  readonly #exited: Promise<unknown>;
+  #members = new Set<number>();
+  /** Processes that are no members and need no second look. */
+  #strangers = new Set<number>();
+  /** The group that the command shares with this process, if it does. */
+  readonly #shared: number | undefined;
+
+  /** `mark` is an entry of `env`, as NAME=VALUE, that no other process has. */
+  constructor(
+    command: string,
+    env: NodeJS.ProcessEnv,
+    private readonly mark: string,
+  ) {
+    this.#watchdog.on("error", () => undefined).unref();
+    this.#watchdog.stdin.on("error", () => undefined);
+    const isShared = hasTerminal();
+    if (isShared) this.#shared = processesOf((pid) => pid === process.pid).all[0]?.group;
+    this.#shell = spawn("/bin/sh", ["-c", command], { stdio: "inherit", env, detached: !isShared });
+    this.#exited = once(this.#shell, "exit");
+    if (this.#shell.pid !== undefined) this.#keep(new Set([this.#shell.pid]));
+  }
+
+  /** Waits until the shell and all other members have ended. Returns the exit code of the shell. */
+  async ended(): Promise<number> {
+    // Descent can only be seen while the parents live.
+    const poll = this.#shared === undefined ? undefined : setInterval(() => this.#look(), POLL_MS);
+    await this.#exited.finally(() => clearInterval(poll));
+    // One look misses a process whose parent starts it and ends meanwhile.
+    for (let waitMs = END_POLL_MS; this.#look() || this.#look(); waitMs = Math.min(POLL_MS, waitMs * 2))
+      await sleep(waitMs);
+    this.#watchdog.stdin.end("\n");
+    const { exitCode, signalCode } = this.#shell;
+    return exitCode ?? 128 + (signalCode ? constants.signals[signalCode] : 0);
+  }
+
+  /** Sends a signal to all members. A stopped one is continued, so that it acts on it. */
+  signal(name: NodeJS.Signals): void {
+    if (this.#shared !== undefined) this.#look();
+    for (const target of this.#targets)
+      try {
+        process.kill(target, name);
+        process.kill(target, "SIGCONT");
+      } catch {
+        // It has ended by itself.
+      }
+  }
+
+  /** The members, as `kill` takes them. */
+  get #targets(): number[] {
+    const own = this.#shell.pid === undefined ? [] : [-this.#shell.pid];
+    return this.#shared === undefined ? own : [...own, ...this.#members];
+  }
+
+  /** Finds the present members, and says whether there are any. */
+  #look(): boolean {
+    const { pids, all } = processesOf((pid) => !this.#strangers.has(pid));
+    const members = new Set<number>();
+    const isMember = ({ pid, parent, group }: Process): boolean => {
+      // An interactive shell makes a group of its own.
+      if (group === this.#shell.pid) return true;
+      if (group !== this.#shared) return false;
+      return this.#members.has(pid) || this.#members.has(parent) || members.has(parent) || this.#hasMark(pid);
+    };
+    const living = all.filter(({ isZombie }) => !isZombie);
+    for (let before = -1; before !== members.size; ) {
+      before = members.size;
+      for (const each of living) if (isMember(each)) members.add(each.pid);
+    }
+    // The environment of a process cannot be read while it starts a program, so those in the group get another look.
+    const near = new Set(all.filter(({ group }) => group === this.#shared).map(({ pid }) => pid));
+    this.#strangers = new Set(pids.filter((pid) => !members.has(pid) && !near.has(pid)));
+    this.#keep(members);
+    return members.size > 0;
+  }
+
+  #keep(members: Set<number>): void {
+    this.#members = members;
+    this.#watchdog.stdin.write(`${this.#targets.join(" ")}\n`);
+  }
+
+  #hasMark(pid: number): boolean {
+    return textOf(`/proc/${pid}/environ`).split("\0").includes(this.mark);
+  }
+}
+
+function hasTerminal(): boolean {
+  try {
+    closeSync(openSync("/dev/tty", "r"));
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/** The ids of all processes, and the facts of the wanted ones. */
+function processesOf(isWanted: (pid: number) => boolean): { pids: number[]; all: Process[] } {
+  if (!existsSync("/proc/self/stat")) {
+    const table = execFileSync("ps", ["-A", "-o", "pid=", "-o", "stat=", "-o", "ppid=", "-o", "pgid="]).toString();
+    const all = table.trim().split("\n").map(processOf);
+    return { pids: all.map(({ pid }) => pid), all: all.filter(({ pid }) => isWanted(pid)) };
+  }
+  const pids = readdirSync("/proc").map(Number).filter(Number.isInteger);
+  // The name of the program, in parentheses, may hold any character.
+  const lines = pids.filter(isWanted).map((pid) => textOf(`/proc/${pid}/stat`).replace(/\(.*\)/s, ""));
+  return { pids, all: lines.filter((line) => line !== "").map(processOf) };
+}
+
+/** Reads id, state, parent and group. */
+function processOf(line: string): Process {
+  const [pid, state = "", parent, group] = line.trim().split(/\s+/);
+  return { pid: Number(pid), parent: Number(parent), group: Number(group), isZombie: /^[ZX]/.test(state) };
+}
+
+/** Empty when the process has ended, or belongs to another user. */
+function textOf(file: string): string {
+  try {
+    return readFileSync(file, "latin1");
+  } catch {
+    return "";
+  }
+}

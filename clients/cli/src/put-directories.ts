@@ -1,0 +1,102 @@
+import { FileType, SafefileError } from "@safefile/client";
+import type { CommandContext } from "./command-context.js";
+import type { LocalDirectory, LocalFile } from "./local-tree.js";
+import { eachParallel } from "./pool.js";
+import type { PutOptions } from "./put-file.js";
+import { modeText } from "./shown.js";
+
+/** The mode of the missing parents that the service makes for a file. */
+const USUAL_MODE = 0o755;
+/** The owner keeps these rights, or the replica could put nothing into the directory. */
+const OWNER = 0o700;
+const PARALLEL = 16;
+
+/** What a directory of the volume means for the files in it. */
+interface State {
+  /** The bits of group and others, where a local directory shuts them out and those on the volume let them in. */
+  readonly exposed: number;
+  /** Why files that give them rights are left out. With `isMissing`, why all are. */
+  readonly reason: string;
+  readonly isMissing?: boolean;
+}
+
+const SHIELDED: State = { exposed: 0, reason: "" };
+
+/** Makes the directories of a tree with their local modes, before any file is in them. */
+export class PutDirectories {
+  readonly #states = new Map<string, State>();
+
+  constructor(
+    private readonly context: CommandContext,
+    private readonly options: PutOptions,
+    private readonly pathOf: (relative: string) => string,
+  ) {}
+
+  async make(
+    directories: readonly LocalDirectory[],
+    onFailed: (path: string, error: unknown) => Promise<void>,
+  ): Promise<void> {
+    const levels: LocalDirectory[][] = [];
+    for (const directory of directories) {
+      const depth = directory.relative === "" ? 0 : directory.relative.split("/").length;
+      levels[depth] ??= [];
+      levels[depth].push(directory);
+    }
+    for (const level of levels)
+      await eachParallel(level, PARALLEL, async (directory) => {
+        this.context.signal.throwIfAborted();
+        const path = this.pathOf(directory.relative);
+        const state = await this.#stateOf(directory, path).catch(async (error: unknown) => {
+          await onFailed(path, error);
+          return { exposed: 0, reason: `${path} could not be made`, isMissing: true };
+        });
+        this.#states.set(directory.relative, state);
+      });
+  }
+
+  /** Why a file must not be written. Undefined when it may. */
+  obstacleTo({ relative, mode }: LocalFile): string | undefined {
+    const { exposed, reason, isMissing } = this.#above(relative);
+    return isMissing || ((this.options.mode ?? mode) & exposed) !== 0 ? reason : undefined;
+  }
+
+  #above(relative: string): State {
+    return this.#states.get(relative.slice(0, Math.max(0, relative.lastIndexOf("/")))) ?? SHIELDED;
+  }
+
+  async #stateOf({ relative, mode: localMode, isEmpty }: LocalDirectory, path: string): Promise<State> {
+    const above = this.#above(relative);
+    const mode = localMode | OWNER;
+    if (path === "" || above.isMissing || (mode === USUAL_MODE && !isEmpty)) return above;
+    const there = await this.#modeAt(path, mode, isEmpty);
+    // A person who names a directory that exists has chosen its rights, as with `cp -r`.
+    if (relative === "") return above;
+    const opened = shutOutBy(mode) & ~shutOutBy(there);
+    const modes = `${path} has mode ${modeText(there)} on the volume, and ${modeText(localMode)} here`;
+    const reason = opened === 0 ? above.reason : `others could reach it: ${modes}; change one of them or the file's`;
+    return { exposed: (above.exposed & ~shutOutBy(there)) | opened, reason };
+  }
+
+  /** Makes the directory unless it is there, and returns its mode. */
+  async #modeAt(path: string, mode: number, isEmpty: boolean): Promise<number> {
+    const { client, signal } = this.context;
+    const { label: labels, lockId } = this.options;
+    // A look needs no lock, and no right to change the directory itself.
+    const found = await client.stat(path, { signal }).catch((error: unknown) => {
+      if (!(error instanceof SafefileError) || error.status === "UNAVAILABLE") throw error;
+    });
+    if (found?.type === FileType.DIRECTORY) return found.mode;
+    try {
+      const { file } = await client.makeDirectory(path, { mode, allowExisting: true, labels, lockId, signal });
+      return file?.mode ?? mode;
+    } catch (error) {
+      // A policy may allow only what lies below the directory. Its files then make it, which will do unless it is private.
+      const isDenied = error instanceof SafefileError && error.status === "PERMISSION_DENIED";
+      if (!isDenied || isEmpty || shutOutBy(mode) !== 0) throw error;
+      return USUAL_MODE;
+    }
+  }
+}
+
+/** All bits of the group, of others, or of both, if a directory of this mode does not let them pass. */
+const shutOutBy = (mode: number): number => (mode & 0o010 ? 0 : 0o070) | (mode & 0o001 ? 0 : 0o007);

@@ -1,0 +1,136 @@
+import { createHash } from "node:crypto";
+import { createReadStream } from "node:fs";
+import { readFile } from "node:fs/promises";
+import { hostname, userInfo } from "node:os";
+import { resolve } from "node:path";
+import { type FileInfo, FileType, isReason, type MutationResult } from "@safefile/client";
+import { changeOptions } from "./change.js";
+import type { CommandContext } from "./command-context.js";
+import type { LocalFile } from "./local-tree.js";
+import { hex, msOf, sizeText } from "./shown.js";
+
+export interface PutOptions {
+  readonly recursive?: boolean;
+  /** Skip a file that the volume has already, with the same SHA-256 and mode. */
+  readonly ifChanged?: boolean;
+  readonly parallel?: number;
+  readonly requestId?: string;
+  readonly mode?: number;
+  /** Give each file its local modification time. */
+  readonly keepTimes?: boolean;
+  readonly ifRevision?: number;
+  readonly etag?: string;
+  readonly label?: Readonly<Record<string, string>>;
+  readonly lockId?: string;
+}
+
+/** The most that fits into one WriteFile. A larger file is uploaded as a stream. */
+export const WRITE_BYTES_MAX = 1024 * 1024;
+const READ_BYTES = 256 * 1024;
+
+/** A local file to send. Without a mode, the file on the volume keeps its own. */
+export type SentFile = Omit<LocalFile, "mode"> & { readonly mode: number | undefined };
+
+export function changeOf(file: SentFile, options: PutOptions, requestId: string) {
+  const modifiedTime = options.keepTimes ? { modifiedTime: timeOf(file.mtimeNs) } : {};
+  return { ...changeOptions(options), requestId, mode: options.mode ?? file.mode, ...modifiedTime };
+}
+
+/** What became of one file. */
+export interface Sent {
+  /** Undefined when the service had the file already. */
+  readonly result?: MutationResult;
+  readonly sha256?: string;
+  /** The position at which an interrupted upload was resumed, of this run or an earlier one. */
+  readonly resumedAtBytes?: number;
+}
+
+/** Writes one file, unless --if-changed finds it unchanged. */
+export async function send(
+  context: CommandContext,
+  file: SentFile,
+  path: string,
+  options: PutOptions,
+  requestId: string,
+  onProgress: (sentBytes: number) => void,
+): Promise<Sent> {
+  const { client, output, signal } = context;
+  const change = { ...changeOf(file, options, requestId), signal };
+  if (file.sizeBytes <= WRITE_BYTES_MAX) {
+    const bytes = await readFile(file.local);
+    const sha256 = createHash("sha256").update(bytes).digest();
+    if (options.ifChanged && (await isThere(context, path, file, sha256, options))) {
+      return { sha256: hex(sha256) };
+    }
+    return { result: await client.write(path, bytes, change) };
+  }
+  const source = () => createReadStream(file.local, { highWaterMark: READ_BYTES });
+  // The file is read twice: with its digest the server can refuse a file that changes while it is sent.
+  const sha256 = await digestOf(source(), signal);
+  if (options.ifChanged && (await isThere(context, path, file, sha256, options))) return { sha256: hex(sha256) };
+  let resumed: { readonly resumedAtBytes?: number } = {};
+  const onResumed = (offset: number): void => {
+    resumed = { resumedAtBytes: offset };
+    output.note(`safefile: ${path}: resumed at ${sizeText(offset)} of ${sizeText(file.sizeBytes)}`);
+    onProgress(offset);
+  };
+  const uploadId = uploadIdOf(file, sha256);
+  const sizes = { sizeBytes: file.sizeBytes, sha256 };
+  const result = await client.upload(path, source, { ...change, ...sizes, uploadId, onProgress, onResumed });
+  return { result, ...resumed };
+}
+
+/**
+ * The upload id is the same for the same user, host, file and content, so that a repeated command resumes an
+ * interrupted upload. Uploads under one id end each other, so no other user's upload may share it.
+ */
+function uploadIdOf({ local }: SentFile, sha256: Uint8Array): string {
+  const about = JSON.stringify([hostname(), userInfo().uid, resolve(local), hex(sha256)]);
+  return `put.${createHash("sha256").update(about).digest("hex")}`;
+}
+
+/** False as well when a condition does not hold: the write then reports that. */
+async function isThere(
+  { client, signal }: CommandContext,
+  path: string,
+  file: SentFile,
+  sha256: Uint8Array,
+  options: PutOptions,
+): Promise<boolean> {
+  try {
+    const there = await client.stat(path, { signal });
+    if (!isAlike(there, file, options)) return false;
+    if (there.sha256.length > 0) return hex(there.sha256) === hex(sha256);
+    // The service knows no digest of a file that another program wrote.
+    const download = await client.download(path, { signal });
+    const found = await digestOf(download, signal);
+    return download.file?.etag === there.etag && found.equals(sha256);
+  } catch (error) {
+    if (isReason(error, "PATH_NOT_FOUND")) return false;
+    throw error;
+  }
+}
+
+function isAlike(there: FileInfo, file: SentFile, options: PutOptions): boolean {
+  const { mode = file.mode ?? there.mode, keepTimes, etag = there.etag, ifRevision } = options;
+  // File systems store times with different precision, so only milliseconds are compared.
+  const isOfTime = !keepTimes || (there.updateTime && msOf(there.updateTime)) === msOf(timeOf(file.mtimeNs));
+  const isAtRevision = ifRevision === undefined || (ifRevision > 0 && BigInt(ifRevision) === there.revision);
+  const isOfSize = there.type === FileType.FILE && there.sizeBytes === BigInt(file.sizeBytes);
+  return isOfSize && there.mode === mode && isOfTime && isAtRevision && etag === there.etag;
+}
+
+/** The time to the nanosecond, which a Date cannot hold. */
+function timeOf(timeNs: bigint): { readonly seconds: bigint; readonly nanos: number } {
+  const nanos = ((timeNs % 1_000_000_000n) + 1_000_000_000n) % 1_000_000_000n;
+  return { seconds: (timeNs - nanos) / 1_000_000_000n, nanos: Number(nanos) };
+}
+
+async function digestOf(source: AsyncIterable<Uint8Array>, signal: AbortSignal): Promise<Buffer> {
+  const hash = createHash("sha256");
+  for await (const data of source) {
+    signal.throwIfAborted();
+    hash.update(data);
+  }
+  return hash.digest();
+}

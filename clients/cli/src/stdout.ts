@@ -1,0 +1,84 @@
+import { fstatSync, writeSync } from "node:fs";
+import { Writable } from "node:stream";
+import { isatty } from "node:tty";
+import { CliError } from "./failure.js";
+import { unlessInterrupted } from "./interruption.js";
+import { localReason } from "./local-reason.js";
+
+/** Ends a command whose only work is to print, once its reader has all that it wants, as in `safefile ls | head`. */
+export class ReaderGone extends Error {}
+
+/**
+ * The command's stdout, and what became of the writes to it. After a failed write the rest is dropped and the command
+ * goes on, so that its work and its exit code do not depend on who reads.
+ */
+export class Stdout {
+  #failure: NodeJS.ErrnoException | undefined;
+  #isOnlyWork = false;
+  #last: Promise<void> = Promise.resolve();
+
+  constructor(
+    private readonly stream: Writable,
+    private readonly signal?: AbortSignal,
+  ) {
+    // The callback of the write gets the error, too.
+    stream.on("error", () => undefined);
+  }
+
+  /** Whether a write has failed. */
+  get isLost(): boolean {
+    return this.#failure !== undefined;
+  }
+
+  /** From now on a failed write throws. */
+  beOnlyWork(): void {
+    this.#isOnlyWork = true;
+  }
+
+  /** Returns when the data has left the process, or at a signal. */
+  async write(data: string | Uint8Array): Promise<void> {
+    if (this.#failure === undefined) {
+      const written = new Promise<void>((resolve) => {
+        this.stream.write(data, (error) => {
+          this.#failure ??= error ?? undefined;
+          resolve();
+        });
+      });
+      this.#last = unlessInterrupted(written, this.signal).catch(() => undefined);
+      await this.#last;
+    }
+    if (this.#failure === undefined || !this.#isOnlyWork) return;
+    throw isClosed(this.#failure) ? new ReaderGone() : new CliError(sentenceOf(this.#failure));
+  }
+
+  /** Throws when output was lost that a reader still wanted. */
+  async check(): Promise<void> {
+    await this.#last;
+    if (this.#failure === undefined || isClosed(this.#failure)) return;
+    throw new CliError(`${sentenceOf(this.#failure)} The command has done all its other work.`);
+  }
+}
+
+const isClosed = ({ code }: NodeJS.ErrnoException): boolean => code === "EPIPE" || code === "ECONNRESET";
+
+const sentenceOf = (error: NodeJS.ErrnoException): string =>
+  `The output is incomplete, because stdout failed: ${localReason(error) ?? error.message} (${error.code}).`;
+
+/**
+ * The stdout of this process. Node's own drops all output to a block device, and the rest of a write that a file took
+ * only in part, as on a disk that fills up. It reports neither.
+ */
+export function processStdout(): Writable {
+  const stats = fstatSync(1);
+  if (stats.isFIFO() || stats.isSocket() || isatty(1)) return process.stdout;
+  return new Writable({
+    write(data: Buffer, _encoding, done) {
+      try {
+        for (let at = 0; at < data.length; ) at += writeSync(1, data, at);
+      } catch (error) {
+        return done(error as Error);
+      }
+      done();
+    },
+  });
+}

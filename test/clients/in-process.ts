@@ -1,0 +1,24 @@
+import { PassThrough } from "node:stream";
+import { text } from "node:stream/consumers";
+
+type Program = typeof import("../../clients/cli/src/program.js");
+
+const program = new URL("./dist/program.js", import.meta.resolve("@safefile/cli/package.json"));
+const { programOf, runCommand }: Program = await import(program.href);
+const { signal } = new AbortController();
+const now = () => new Date();
+
+/** Runs the command in the test's process, because its start takes longer than most commands. It has no stdin. */
+export async function runHere(args: readonly string[], env: Readonly<Record<string, string>>) {
+  const [stdout, stderr] = [new PassThrough(), new PassThrough()];
+  const printed = Promise.all([text(stdout), text(stderr)]);
+  const code = await runCommand(args, { stdout, stderr, env, signal, now });
+  stdout.end();
+  stderr.end();
+  const [out, err] = await printed;
+  return { code, stdout: out, stderr: err };
+}
+
+/** The command with all its subcommands and options. */
+export const commandTree = () =>
+  programOf({ stdout: new PassThrough(), stderr: new PassThrough(), env: {}, signal, now }).command;
