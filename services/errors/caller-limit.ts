@@ -2,13 +2,14 @@ import { SafeOperationError } from "./safe-operation-error.js";
 
 /** One caller asks for more than its part. The replica may have room for others. */
 export class CallerLimitError extends SafeOperationError {
-  /** `setting` is the one from which the limit follows. */
+  /** `setting` is the one from which the limit follows; empty when the limit is fixed. */
   constructor(details: { what: string; limit: number; setting: string }, retryAfterMs = 200) {
     const { what, limit, setting } = details;
+    const raise = setting && `, or ask an administrator to raise ${setting}`;
     super(
       "LIMIT_EXCEEDED",
       "RESOURCE_EXHAUSTED",
-      `You have reached the limit of ${limit} ${what} for one caller. Nothing was changed; try again in ${retryAfterMs} ms, or ask an administrator to raise ${setting}.`,
+      `You have reached the limit of ${limit} ${what} for one caller. Nothing was changed; try again in ${retryAfterMs} ms${raise}.`,
       { metadata: details, retryAfterMs },
     );
   }

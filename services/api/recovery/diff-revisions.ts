@@ -27,7 +27,7 @@ interface Side {
 export function diffRevisions(parts: RecoveryParts): RecoveryHandler<"diffRevisions"> {
   const { mutations, revisions } = parts;
   const diffs = new Diffs();
-  return async (request, { signal }) => {
+  return async (request, { caller, signal }) => {
     checkVolume(request.volume, mutations.volumeName);
     const path = canonicalPath(request.path);
     const baseWanted = checkPosition(request.baseRevision, "base_revision");
@@ -52,7 +52,12 @@ export function diffRevisions(parts: RecoveryParts): RecoveryHandler<"diffRevisi
         note: `A side has over ${SIDE_BYTES_MAX >> 20} MiB, too much to compare by line.`,
       };
     const read = async () => ({ path, contextLines, base: await bytesOf(base), target: await bytesOf(target) });
-    const { binary, diff, truncated, note } = await diffs.compare(baseBytes + targetBytes, read, signal);
+    const { binary, diff, truncated, note } = await diffs.compare(
+      baseBytes + targetBytes,
+      read,
+      caller.identity,
+      signal,
+    );
     return { ...sides, binary, diff, truncated, note };
   };
 }
@@ -91,7 +96,12 @@ async function areIdentical({ file: base }: Side, { file: target }: Side): Promi
 
 async function bytesOf({ file }: Side): Promise<Uint8Array | undefined> {
   if (!file) return undefined;
-  const chunks: Uint8Array[] = [];
-  for await (const chunk of file.chunks()) chunks.push(chunk);
-  return Buffer.concat(chunks);
+  const bytes = new Uint8Array(file.sizeBytes);
+  let end = 0;
+  for await (const chunk of file.chunks()) {
+    bytes.set(chunk, end);
+    end += chunk.length;
+  }
+  // Another program may have shortened a live file meanwhile.
+  return bytes.subarray(0, end);
 }

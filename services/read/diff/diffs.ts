@@ -1,6 +1,7 @@
 import { once } from "node:events";
 import { Worker } from "node:worker_threads";
-import { OverloadedError } from "../../errors/index.js";
+import { CallerLimitError, OverloadedError } from "../../errors/index.js";
+import { shareOf, Tally } from "../../model/tally.js";
 import { type Difference, type Pair, unified } from "./unified.js";
 
 /** Larger contents are compared by their digests only. */
@@ -11,16 +12,28 @@ const SMALL_MS_MAX = 10;
 /** Each large diff has a thread, and both sides in memory. */
 const LARGE_MAX = 4;
 
+/** By default, a thread would let a hundred megabytes of short-lived lines pile up before it collects them. */
+const resourceLimits = { maxYoungGenerationSizeMb: 8 };
+
 /** Compares contents without holding up the event loop. */
 export class Diffs {
   private largeUnderWay = 0;
+  private readonly largeOfCallers = new Tally();
 
-  /** `read` is called once there is room for `sizeBytes`, the size of both sides. */
-  async compare(sizeBytes: number, read: () => Promise<Pair>, signal: AbortSignal): Promise<Difference> {
+  /** `read` returns buffers that it gives away. It is called once there is room for `sizeBytes`, the size of both sides. An identity gets a share of it. */
+  async compare(
+    sizeBytes: number,
+    read: () => Promise<Pair>,
+    identity: string,
+    signal: AbortSignal,
+  ): Promise<Difference> {
     const small = sizeBytes <= SMALL_BYTES_MAX ? await read() : undefined;
     const found = small && unified(small, SMALL_MS_MAX);
     if (found?.isShortest) return found;
     if (this.largeUnderWay >= LARGE_MAX) throw new OverloadedError({ what: "large diffs under way", limit: LARGE_MAX });
+    if (identity && this.largeOfCallers.of(identity) >= shareOf(LARGE_MAX))
+      throw new CallerLimitError({ what: "large diffs under way", limit: shareOf(LARGE_MAX), setting: "" });
+    using _share = this.largeOfCallers.add(identity);
     this.largeUnderWay += 1;
     try {
       return await inThread(small ?? (await read()), signal);
@@ -31,8 +44,14 @@ export class Diffs {
 }
 
 async function inThread(pair: Pair, signal: AbortSignal): Promise<Difference> {
+  const transferList = [pair.base, pair.target].flatMap((side) => (side ? [side.buffer as ArrayBuffer] : []));
   // Without the arguments of the process, which would start telemetry in the thread.
-  const worker = new Worker(new URL("./worker.js", import.meta.url), { workerData: pair, execArgv: [] });
+  const worker = new Worker(new URL("./worker.js", import.meta.url), {
+    workerData: pair,
+    transferList,
+    execArgv: [],
+    resourceLimits,
+  });
   try {
     const [difference] = await once(worker, "message", { signal });
     return difference as Difference;

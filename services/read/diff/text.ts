@@ -20,7 +20,18 @@ export function textOf(bytes: Uint8Array): Text | undefined {
 }
 
 const withoutMark = (text: string): string => text.replace(/^\ufeff/, "");
-const withLineFeeds = (text: string): string => withoutMark(text).replace(/\r\n?/g, "\n");
+
+/** Compares in place: a replacement of millions of line endings would take many times the size of the text. */
+function differInEndingsOnly(base: string, target: string): boolean {
+  const letterAt = (text: string, at: number) => (text[at] === "\r" ? "\n" : text[at]);
+  const next = (text: string, at: number): number => at + (text[at] === "\r" && text[at + 1] === "\n" ? 2 : 1);
+  let [left, right] = [0, 0];
+  while (left < base.length && letterAt(base, left) === letterAt(target, right)) {
+    left = next(base, left);
+    right = next(target, right);
+  }
+  return left === base.length && right === target.length;
+}
 
 /** Sentences about differences that a person cannot see in a diff. The bytes of the two sides differ. */
 export function notesOn(base: Text, target: Text): string[] {
@@ -30,6 +41,7 @@ export function notesOn(base: Text, target: Text): string[] {
   else if (encodings[0]?.startsWith("UTF-16")) notes.push(`The file is in ${encodings[0]}; the diff is in UTF-8.`);
   if (withoutMark(base.text) === withoutMark(target.text))
     notes.push(encodings.length > 1 ? "The text is the same." : "Only the byte-order mark differs.");
-  else if (withLineFeeds(base.text) === withLineFeeds(target.text)) notes.push("Only the line endings differ.");
+  else if (differInEndingsOnly(withoutMark(base.text), withoutMark(target.text)))
+    notes.push("Only the line endings differ.");
   return notes;
 }

@@ -1,8 +1,8 @@
-import { type StructuredPatchHunk, structuredPatch } from "diff";
+import { editsOf } from "./edits.js";
+import { linesOfHunks } from "./hunks.js";
 import { notesOn, textOf } from "./text.js";
 
 const DIFF_BYTES_MAX = 1024 * 1024;
-const NO_NEWLINE = "\\ No newline at end of file";
 
 /** Two different contents of a path. A side is undefined where there is no file. */
 export interface Pair {
@@ -21,47 +21,34 @@ export interface Difference {
   readonly isShortest: boolean;
 }
 
-/** Makes a unified diff. The search for the shortest one takes time by the square of the differences, so it is bounded. */
+/** Makes a unified diff. Besides the two texts, it takes memory only for its answer and for a window of their lines. */
 export function unified(pair: Pair, searchMsMax: number): Difference {
   const [base, target] = [pair.base, pair.target].map((bytes) => textOf(bytes ?? new Uint8Array()));
   if (!base || !target) {
     const note = `The ${base ? "newer" : "older"} side is not text in UTF-8, nor in UTF-16 with a byte-order mark.`;
     return { binary: true, diff: "", truncated: false, note, isShortest: true };
   }
-  const options = { context: pair.contextLines, timeout: searchMsMax };
-  const hunks = structuredPatch("", "", base.text, target.text, undefined, undefined, options)?.hunks;
+  const edits = editsOf(base.text, target.text, DIFF_BYTES_MAX, searchMsMax);
   const notes = pair.base && pair.target ? notesOn(base, target) : [];
-  if (!hunks) notes.push("The sides differ too much to compare line by line, so the diff replaces the whole text.");
-  const body = (hunks ?? [replacement(base.text, target.text)]).map(textOfHunk).join("");
+  if (!edits) notes.push("The sides differ too much to compare line by line, so the diff replaces the whole text.");
+  const whole = { base: { from: 0, to: base.text.length }, target: { from: 0, to: target.text.length } };
   const names = `--- ${nameOf("a", pair.path, pair.base)}\n+++ ${nameOf("b", pair.path, pair.target)}\n`;
-  return { binary: false, ...cut(body && names + body), note: notes.join(" "), isShortest: hunks !== undefined };
+  const lines = linesOfHunks(base.text, target.text, edits ?? [whole], pair.contextLines);
+  return { binary: false, ...fitting(names, lines), note: notes.join(" "), isShortest: edits !== undefined };
 }
 
 /** As git writes it: a tab tells `patch` where a name with spaces ends. */
 const nameOf = (side: string, path: string, bytes: Uint8Array | undefined): string =>
   bytes ? `${side}/${path}${path.includes(" ") ? "\t" : ""}` : "/dev/null";
 
-function textOfHunk({ oldStart, oldLines, newStart, newLines, lines }: StructuredPatchHunk): string {
-  // An empty range names the line before it.
-  const range = (start: number, count: number): string => `${count === 0 ? start - 1 : start},${count}`;
-  return `@@ -${range(oldStart, oldLines)} +${range(newStart, newLines)} @@\n${lines.join("\n")}\n`;
-}
-
-function replacement(base: string, target: string): StructuredPatchHunk {
-  const [removed, added] = [signed("-", base), signed("+", target)];
-  const lines = removed.lines.concat(added.lines);
-  return { oldStart: 1, oldLines: removed.count, newStart: 1, newLines: added.count, lines };
-}
-
-function signed(sign: string, text: string): { count: number; lines: string[] } {
-  const lines = text.split("\n").map((line) => sign + line);
-  if (lines.at(-1) === sign) return { count: lines.length - 1, lines: lines.slice(0, -1) };
-  return { count: lines.length, lines: lines.concat(NO_NEWLINE) };
-}
-
-/** Cuts behind a whole line. */
-function cut(diff: string): { diff: string; truncated: boolean } {
-  if (Buffer.byteLength(diff) <= DIFF_BYTES_MAX) return { diff, truncated: false };
-  const bytes = Buffer.from(diff.slice(0, DIFF_BYTES_MAX)).subarray(0, DIFF_BYTES_MAX);
-  return { diff: bytes.toString("utf8", 0, bytes.lastIndexOf("\n") + 1), truncated: true };
+/** As many whole lines as fit behind the names. Without a line, the diff is empty. */
+function fitting(names: string, lines: Iterable<string>): { diff: string; truncated: boolean } {
+  const bytes = Buffer.allocUnsafe(DIFF_BYTES_MAX);
+  const start = bytes.write(names);
+  let end = start;
+  for (const line of lines) {
+    if (end + Buffer.byteLength(line) > bytes.length) return { diff: bytes.toString("utf8", 0, end), truncated: true };
+    end += bytes.write(line, end);
+  }
+  return { diff: end === start ? "" : bytes.toString("utf8", 0, end), truncated: false };
 }

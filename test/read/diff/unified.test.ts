@@ -1,7 +1,10 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
+import { once } from "node:events";
 import { readFile, writeFile } from "node:fs/promises";
 import { test } from "node:test";
+import { Worker } from "node:worker_threads";
+import { applyPatch, createPatch, parsePatch } from "diff";
 import { unified } from "../../../services/read/diff/unified.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { tempDir } from "../../support/cli.js";
@@ -52,4 +55,42 @@ test("UTF-16 is compared as text; other encodings are not guessed", () => {
 test("a long diff is cut behind a line", () => {
   const { diff, truncated } = diffOf("", "€€€\n".repeat(200_000), -1);
   assert(truncated && Buffer.byteLength(diff) <= 1024 * 1024 && diff.endsWith("\n+€€€\n"));
+});
+
+test("a diff has the hunks that the usual algorithm finds", () => {
+  const lines = Array.from({ length: 30 }, (_, at) => `${at}\n`);
+  const text = fc.subarray(lines).map((some) => some.join(""));
+  const same = fc.property(text, text, fc.nat(4), (base, target, contextLines) => {
+    const { diff } = unified(
+      { path: "a", base: Buffer.from(base), target: Buffer.from(target), contextLines },
+      NO_LIMIT_MS,
+    );
+    const patch = createPatch("a", base, target, undefined, undefined, { context: contextLines });
+    const hunksOf = (each: string) => parsePatch(each)[0]?.hunks ?? [];
+    assert.deepEqual(hunksOf(diff), hunksOf(patch));
+  });
+  fc.assert(same, { numRuns: 300 });
+});
+
+test("few changes far apart in very many lines make a short diff", () => {
+  const lines = Array.from({ length: 130_000 }, (_, at) => `${at}\n`);
+  const changed = lines.toSpliced(129_990, 1).toSpliced(50_005, 3, "new\n").toSpliced(7, 0, "first\n");
+  const { diff } = diffOf(lines.join(""), changed.join(""));
+  assert.equal(applyPatch(lines.join(""), diff), changed.join(""));
+  assert.equal(diff.match(/^[+-][^+-]/gm)?.length, 6);
+});
+
+test("millions of lines are compared in a small heap", async () => {
+  const sides = [
+    ["0\n", "1\n"],
+    ["\n", "\r\n"],
+    ["a\n", "a\nb\n"],
+  ];
+  for (const [base, target] of sides.map((pair) => pair.map((line) => Buffer.alloc(8_000_000, line)))) {
+    const worker = new Worker(new URL("../../../services/read/diff/worker.js", import.meta.url), {
+      workerData: { path: PATH, base, target, contextLines: 3 },
+      resourceLimits: { maxOldGenerationSizeMb: 96 },
+    });
+    assert.equal((await once(worker, "message"))[0].truncated, true);
+  }
 });

@@ -1,0 +1,103 @@
+import { diffArrays } from "diff";
+
+/** Whole lines of a text, from one character up to another. */
+export interface Span {
+  readonly from: number;
+  readonly to: number;
+}
+
+/** Lines of the older text that lines of the newer one replace. One of the two spans may be empty. */
+export interface Edit {
+  readonly base: Span;
+  readonly target: Span;
+}
+
+/**
+ * How many lines of each side are compared at once. The search takes some hundred bytes for a line, and a side may have
+ * millions. Beyond this, the edits are right, but may be longer than necessary.
+ */
+const WINDOW_LINES = 50_000;
+
+/** Where the line that begins at `from` ends, with its line feed. */
+export const endOfLine = (text: string, from: number): number => text.indexOf("\n", from) + 1 || text.length;
+
+/**
+ * Finds the edits in their order, until they have more than `charsMax` characters. Returns undefined when that takes
+ * longer than `searchMsMax`, since the time grows with the square of the differences.
+ */
+export function editsOf(base: string, target: string, charsMax: number, searchMsMax: number): Edit[] | undefined {
+  const untilMs = performance.now() + searchMsMax;
+  const edits: Edit[] = [];
+  let [baseAt, targetAt, chars] = [0, 0, 0];
+  while (chars <= charsMax) {
+    const rest = withoutCommon(base.slice(baseAt), target.slice(targetAt));
+    if (rest.base === "" && rest.target === "") break;
+    baseAt += rest.skipped;
+    targetAt += rest.skipped;
+    const window = compare(rest.base, rest.target, untilMs - performance.now());
+    if (!window) return undefined;
+    for (const { removed, added, isCommon } of window) {
+      const edit = { base: { from: baseAt, to: baseAt + removed }, target: { from: targetAt, to: targetAt + added } };
+      [baseAt, targetAt] = [edit.base.to, edit.target.to];
+      if (isCommon) continue;
+      chars += removed + added;
+      const last = edits.at(-1);
+      if (last?.base.to !== edit.base.from) edits.push(edit);
+      else edits[edits.length - 1] = { base: joined(last.base, edit.base), target: joined(last.target, edit.target) };
+    }
+  }
+  return edits;
+}
+
+const joined = ({ from }: Span, { to }: Span): Span => ({ from, to });
+
+/** The texts without the lines with which both begin and end. `skipped` is the length of the former. */
+function withoutCommon(base: string, target: string): { base: string; target: string; skipped: number } {
+  if (base === target) return { base: "", target: "", skipped: 0 };
+  const shorter = Math.min(base.length, target.length);
+  let same = 0;
+  while (same < shorter && base.charCodeAt(same) === target.charCodeAt(same)) same += 1;
+  const skipped = same === 0 ? 0 : base.lastIndexOf("\n", same - 1) + 1;
+  let tail = 0;
+  while (tail < shorter - skipped && base.at(-1 - tail) === target.at(-1 - tail)) tail += 1;
+  const beginsLine = (text: string): boolean => tail === text.length || text.at(-1 - tail) === "\n";
+  if (!beginsLine(base) || !beginsLine(target)) tail = base.length - endOfLine(base, base.length - tail);
+  return {
+    base: base.slice(skipped, base.length - tail),
+    target: target.slice(skipped, target.length - tail),
+    skipped,
+  };
+}
+
+/** Characters of the two sides that are the same, or that differ. */
+interface Run {
+  readonly removed: number;
+  readonly added: number;
+  readonly isCommon: boolean;
+}
+
+/** Compares the first lines of two texts. Returns undefined when the time is over. */
+function compare(base: string, target: string, timeout: number): Run[] | undefined {
+  if (timeout < 0) return undefined;
+  const [older, newer] = [windowOf(base), windowOf(target)];
+  const runs = diffArrays(older, newer, { timeout })?.map(({ value, added, removed }) => {
+    const chars = lengthOf(value);
+    return { removed: added ? 0 : chars, added: removed ? 0 : chars, isCommon: !added && !removed };
+  });
+  if (!runs || (lengthOf(older) === base.length && lengthOf(newer) === target.length)) return runs;
+  // The lines behind the last common ones may have their partners beyond the window.
+  const end = runs.findLastIndex(({ isCommon }) => isCommon);
+  return end < 0 ? runs : runs.slice(0, end + 1);
+}
+
+const lengthOf = (lines: readonly string[]): number => lines.reduce((sum, { length }) => sum + length, 0);
+
+function windowOf(text: string): string[] {
+  const lines: string[] = [];
+  for (let from = 0; from < text.length && lines.length < WINDOW_LINES; ) {
+    const to = endOfLine(text, from);
+    lines.push(text.slice(from, to));
+    from = to;
+  }
+  return lines;
+}
