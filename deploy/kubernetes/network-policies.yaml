@@ -14,6 +14,13 @@ spec:
         - namespaceSelector:
             matchLabels: { safefile-client: "true" }
       ports: [{ port: 7420 }]
+    # Prometheus, labelled in the same way. The metrics have no authentication.
+    - from:
+        - podSelector:
+            matchLabels: { safefile-monitor: "true" }
+        - namespaceSelector:
+            matchLabels: { safefile-monitor: "true" }
+      ports: [{ port: 9464 }]
   # Redis and DNS. Add your collector of telemetry, the receiver of your webhook and your issuer of tokens.
   egress:
     - to:

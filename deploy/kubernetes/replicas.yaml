@@ -42,6 +42,10 @@ spec:
             - { name: SAFEFILE_TLS_KEY_FILE, value: "/etc/safefile/server.key" }
             - { name: SAFEFILE_IDENTITY_FILE, value: "/etc/safefile/identities.yaml" }
             - { name: SAFEFILE_POLICY_FILE, value: "/etc/safefile/policies.cedar" }
+            # Two parsers of content rules run at once. When they pass the memory limit, the whole container is killed.
+            - { name: SAFEFILE_PARSER_HEAP_BYTES_MAX, value: "536870912" }
+            - { name: OTEL_METRICS_EXPORTER, value: "prometheus" }
+            - { name: OTEL_EXPORTER_PROMETHEUS_HOST, value: "0.0.0.0" }
             - { name: SAFEFILE_REDIS_USER, value: "safefile" }
             - { name: SAFEFILE_REDIS_PASSWORD_FILE, value: "/etc/safefile/redis-password" }
             - name: SAFEFILE_REDIS_URLS
@@ -49,6 +53,7 @@ spec:
           ports:
             - { name: grpc, containerPort: 7420 }
             - { name: health, containerPort: 7421 }
+            - { name: metrics, containerPort: 9464 }
           readinessProbe:
             grpc: { port: 7421 }
             periodSeconds: 5

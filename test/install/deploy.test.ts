@@ -1,6 +1,7 @@
 /** Checks the deployment files against the published schemas. container.test.ts starts them. */
 import assert from "node:assert/strict";
 import test from "node:test";
+import { loadConfig } from "../../services/config/config.js";
 import { VERSION } from "../../services/model/version.js";
 import { Cleanup } from "../support/cleanup.js";
 import { tempVolume } from "../support/volume.js";
@@ -41,6 +42,18 @@ test("each workload is selected by its Service, its disruption budget and its ne
     assert.equal(its("Service").ports[0].targetPort, name);
     assert.deepEqual(its("NetworkPolicy").ingress[0].ports, [{ port: containerPort }]);
   }
+});
+
+test("the pods' metrics can be scraped, and their parsers fit into the memory limit", () => {
+  const its = (kind: string) =>
+    manifests().find((each) => each.kind === kind && each.metadata.name === "safefile").spec;
+  const [{ env, ports, resources }] = its("Deployment").template.spec.containers;
+  const set = Object.fromEntries(env.map(({ name, value }: Record<string, string>) => [name, value]));
+  assert.deepEqual([set.OTEL_METRICS_EXPORTER, set.OTEL_EXPORTER_PROMETHEUS_HOST], ["prometheus", "0.0.0.0"]);
+  const { containerPort } = ports.find(({ name }: { name: string }) => name === "metrics");
+  assert.deepEqual(its("NetworkPolicy").ingress[1].ports, [{ port: containerPort }]);
+  const { parsersMax, parserHeapBytesMax } = loadConfig({ ...set, SAFEFILE_VOLUME_ROOT: "/data" });
+  assert(parsersMax * parserHeapBytesMax <= (Number.parseInt(resources.limits.memory, 10) * 2 ** 30) / 2);
 });
 
 test("all files name the image of this version", async () => {
