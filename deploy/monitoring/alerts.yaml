@@ -91,3 +91,10 @@ groups:
         annotations:
           summary: "The webhook does not take the events of {{ $labels.instance }}."
           runbook_url: '{{ or $externalLabels.safefile_docs "docs" }}/troubleshooting.md#the-webhook-gets-nothing'
+      - alert: SafefileDependencyFailing
+        expr: max by (job) (safefile_incident_open{kind="ACCESS"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "A certificate is about to expire; or a file, an issuer, the webhook or the collector fails."
+          runbook_url: '{{ or $externalLabels.safefile_docs "docs" }}/troubleshooting.md#an-incident-of-the-kind-access-is-open'

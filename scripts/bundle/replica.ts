@@ -21,6 +21,7 @@ const ENTRIES = [
 const SHARED = [
   "monitoring/telemetry/register.js",
   "monitoring/telemetry/span-budget.js",
+  "monitoring/telemetry/export-failures.js",
   "storage/protocol/lane/counts.js",
 ];
 
@@ -44,7 +45,7 @@ const EXTERNAL = [
 const shared: Plugin = {
   name: "shared modules",
   setup: (on) =>
-    on.onResolve({ filter: /\/(register|span-budget|counts)\.js$/ }, ({ path: name, resolveDir }) => {
+    on.onResolve({ filter: /\/(register|span-budget|export-failures|counts)\.js$/ }, ({ path: name, resolveDir }) => {
       const file = path.relative(path.join(ROOT, FOLDERS.from), path.join(resolveDir, name));
       return SHARED.includes(file) ? { path: `../services/${file}`, external: true } : undefined;
     }),

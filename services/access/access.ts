@@ -1,8 +1,10 @@
 import type { NamedFiles, Reloaded } from "../config/named-files.js";
 import { type KeyPair, readAuthorities, readPair } from "../config/pem.js";
+import type { DependencyReport } from "../model/dependency-report.js";
 import { Callers, type Front } from "./callers.js";
+import { ClientAuthorities } from "./client-authorities.js";
 import { Identities } from "./identities.js";
-import { KeyServers } from "./jwt-issuer.js";
+import { KeyServers } from "./key-servers.js";
 import { openPolicies, type PolicySettings } from "./policy-file.js";
 import type { Policies } from "./policy-set.js";
 
@@ -26,25 +28,34 @@ export interface Access {
   readonly callers: Callers | undefined;
   /** Undefined when every caller may do everything. */
   readonly policies: Policies | undefined;
+  /** Tries again to read keys that could not be read. */
+  lookAtIssuers(): Promise<void>;
 }
 
 /** Reads the files that say who can connect and who calls. Throws NamedFileError. */
-export async function openAccess(settings: AccessSettings, files: NamedFiles): Promise<Access> {
+export async function openAccess(
+  settings: AccessSettings,
+  files: NamedFiles,
+  report: DependencyReport,
+): Promise<Access> {
   const { tlsCertFile, tlsKeyFile = "", tlsClientCaFile, identityFile, front } = settings;
   const tls =
     tlsCertFile === undefined
       ? undefined
-      : await files.open("tlsCertFile", async (read) => {
-          const pair = await readPair(read, ["tlsCertFile", tlsCertFile], ["tlsKeyFile", tlsKeyFile]);
+      : await files.open<TlsFiles>("tlsCertFile", async (read, inUse) => {
+          const pair = await readPair(read, ["tlsCertFile", tlsCertFile], ["tlsKeyFile", tlsKeyFile], inUse);
           const ca = tlsClientCaFile && (await readAuthorities(read, ["tlsClientCaFile", tlsClientCaFile]));
           return { ...pair, ca: ca || undefined };
         });
-  const servers = new KeyServers();
+  const servers = new KeyServers(report);
   const identities =
     identityFile === undefined
       ? undefined
       : await files.open("identityFile", (read) => Identities.read(identityFile, read, servers));
   const isNaming = tlsClientCaFile !== undefined || identities !== undefined || front === "xfcc";
-  const callers = isNaming ? new Callers(front, () => identities?.value) : undefined;
-  return { tls, callers, policies: await openPolicies(settings, files) };
+  const authorities = tls?.value.ca && new ClientAuthorities(tls.value.ca);
+  if (tls && authorities) tls.onRenewed = ({ ca }) => ca && authorities.replace(ca);
+  const callers = isNaming ? new Callers(front, () => identities?.value, authorities) : undefined;
+  const lookAtIssuers = () => servers.look(identities?.value.keyUrls ?? []);
+  return { tls, callers, policies: await openPolicies(settings, files), lookAtIssuers };
 }

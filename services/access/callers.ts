@@ -1,6 +1,7 @@
-import { UnauthenticatedError } from "../errors/index.js";
+import { CredentialsEndedError, UnauthenticatedError } from "../errors/index.js";
 import { type Caller, NO_NAME } from "./caller.js";
 import { type Certificate, callerOfCertificate } from "./certificate.js";
+import type { ClientAuthorities } from "./client-authorities.js";
 import { callerOfForwarded } from "./forwarded.js";
 import type { Identities } from "./identities.js";
 
@@ -8,9 +9,13 @@ import type { Identities } from "./identities.js";
 export interface Connection {
   readonly isTls: boolean;
   /** The client certificate, if there is one and TLS has verified it. */
-  readonly certificate: Certificate | undefined;
+  readonly certificate: (Certificate & { readonly raw: Buffer }) | undefined;
   /** Why TLS does not trust the certificate, as OpenSSL names it; undefined when there is none. */
   readonly distrust: string | undefined;
+  /** When it began, by `performance.now()`. */
+  readonly acceptedMs: number;
+  /** Makes the client open another one. Answers under way are still sent. */
+  close(): void;
 }
 
 export interface Credentials {
@@ -36,6 +41,7 @@ export class Callers {
   constructor(
     private readonly front: Front,
     private readonly identities: () => Identities | undefined,
+    private readonly authorities: ClientAuthorities | undefined,
   ) {}
 
   /** What remains of the caller of an earlier call, for a job that outlasts it. Undefined when it has been revoked. */
@@ -61,6 +67,11 @@ export class Callers {
     if (!certificate) throw missing();
     // The connection may be older than the end of its certificate.
     if (Date.parse(certificate.valid_to) <= Date.now()) throw distrusted("CERT_HAS_EXPIRED");
+    if (this.authorities?.stillVouch(certificate.raw, connection.acceptedMs) === false) {
+      // The handshake of the next connection decides.
+      connection.close();
+      throw new CredentialsEndedError();
+    }
     return this.certified(certificate, identities);
   }
 

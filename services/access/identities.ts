@@ -3,10 +3,12 @@ import path from "node:path";
 import { decodeJwt, type JWTVerifyGetKey } from "jose";
 import { LRUCache } from "lru-cache";
 import { NamedFileError, type ReadNamed } from "../config/named-files.js";
+import { readAuthorities } from "../config/pem.js";
 import { UnauthenticatedError } from "../errors/index.js";
 import type { Caller } from "./caller.js";
 import { type IdentityFile, type IssuerEntry, parseIdentityFile, type TokenEntry } from "./identity-file.js";
-import { Issuer, type KeyServers, keysInFile, type VerifiedToken } from "./jwt-issuer.js";
+import { Issuer, type VerifiedToken } from "./jwt-issuer.js";
+import { type KeyServers, keysIn } from "./key-servers.js";
 
 /** How many verified tokens are remembered, and for how long: to verify one takes half a millisecond. */
 const KEPT_MAX = 10_000;
@@ -21,6 +23,9 @@ export class Identities {
   private readonly groups = new Map<string, string[]>();
   private readonly verified = new LRUCache<string, VerifiedToken>({ max: KEPT_MAX, ttl: KEPT_MS });
 
+  /** The addresses from which keys are read. */
+  readonly keyUrls: readonly string[];
+
   private constructor(
     { tokens, groups, issuers: listed }: IdentityFile,
     /** By the value of `iss` in their tokens. */
@@ -28,6 +33,7 @@ export class Identities {
   ) {
     this.tokensByIdentity = Map.groupBy(tokens, ({ name }) => `token:${name}`);
     this.issuerNames = new Set(listed.map(({ name }) => name));
+    this.keyUrls = listed.map(({ keys }) => keys);
     for (const { name, identities } of groups)
       for (const identity of identities) this.groups.set(identity, [...(this.groups.get(identity) ?? []), name]);
     for (const entry of tokens) {
@@ -115,24 +121,25 @@ const expired = (what: string): UnauthenticatedError =>
   });
 
 async function keysOf(
-  { name, keys }: IssuerEntry,
+  { name, keys, keysCaFile, keysTokenFile }: IssuerEntry,
   directory: string,
   read: ReadNamed,
   servers: KeyServers,
 ): Promise<JWTVerifyGetKey> {
-  const refuse = (problem: string, cause: unknown) =>
+  const refuse = (problem: string, cause?: unknown) =>
     new NamedFileError("identityFile", `the keys of issuer ${name}: ${keys} ${problem}`, cause);
   if (/^https:/i.test(keys)) {
-    try {
-      return servers.keysAt(new URL(keys).href, name);
-    } catch (error) {
-      throw refuse("is no address", error);
-    }
+    if (!URL.canParse(keys)) throw refuse("is no address");
+    const ca = keysCaFile && (await readAuthorities(read, ["identityFile", path.resolve(directory, keysCaFile)]));
+    const token =
+      keysTokenFile && (await read("identityFile", path.resolve(directory, keysTokenFile))).toString().trim();
+    if (token !== undefined && !/^[!-~]+$/.test(token)) throw refuse(`has no token in ${keysTokenFile}`);
+    return servers.keysAt({ issuer: name, url: keys, ca: ca || undefined, token });
   }
   const bytes = await read("identityFile", path.resolve(directory, keys));
   try {
-    return keysInFile(bytes);
+    return keysIn(bytes.toString());
   } catch (error) {
-    throw refuse("is no JSON Web Key Set", error);
+    throw refuse((error as Error).message, error);
   }
 }

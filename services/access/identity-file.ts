@@ -19,7 +19,10 @@ const issuer = z.strictObject({
     (keys) => !/^http:/i.test(keys),
     "must be a file or an https address: over http anybody could answer",
   ),
+  keysCaFile: text.optional(),
+  keysTokenFile: text.optional(),
   groupsClaim: text.optional(),
+  missingGroups: z.enum(["unknown", "none"], "must be unknown or none").optional(),
 });
 export type IssuerEntry = z.infer<typeof issuer>;
 
@@ -60,6 +63,15 @@ const schema = z
       context.addIssue({ code: "custom", path: [key], message: `has the same ${field} twice` });
     if (isRepeated(issuers.map((each) => each.name))) refuse("issuers", "name");
     if (isRepeated(issuers.map((each) => each.issuer))) refuse("issuers", "issuer");
+    for (const [at, each] of issuers.entries()) {
+      const withoutEffect = (field: keyof IssuerEntry, without: string): void => {
+        if (each[field] === undefined) return;
+        context.addIssue({ code: "custom", path: ["issuers", at, field], message: `has no effect without ${without}` });
+      };
+      if (each.groupsClaim === undefined) withoutEffect("missingGroups", "groupsClaim");
+      if (/^https:/i.test(each.keys)) continue;
+      for (const field of ["keysCaFile", "keysTokenFile"] as const) withoutEffect(field, "an https address in keys");
+    }
     // Two tokens of one name are fine: one replaces the other.
     if (isRepeated(tokens.map(({ sha256 }) => sha256))) refuse("tokens", "sha256");
     if (isRepeated(groups.map((each) => each.name))) refuse("groups", "name");

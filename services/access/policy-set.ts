@@ -1,6 +1,7 @@
+import { hash } from "node:crypto";
 import { preparsePolicySet, statefulIsAuthorized } from "@cedar-policy/cedar-wasm/nodejs";
 import { ancestorsOf, isBelow } from "../model/path.js";
-import type { Caller } from "./caller.js";
+import { type Caller, isDoubtful, mayStandFor } from "./caller.js";
 import { type Rules, readRules } from "./policy-rules.js";
 import { type Action, ANONYMOUS, ANYBODY, typeOf } from "./policy-schema.js";
 
@@ -24,7 +25,7 @@ interface Resource {
 
 /** How many decisions are kept. There are a few for each path that a rule names. */
 const KEPT_MAX = 10_000;
-/** Longer keys have long labels, which callers choose. Keeping them could fill the memory. */
+/** Longer keys have long labels, which callers choose. Only their digests are kept. */
 const KEY_LENGTH_MAX = 1_024;
 /** No path, identity or group that a rule may name is called this. It stands for all that no rule names. */
 const UNNAMED = "";
@@ -36,6 +37,9 @@ export class Policies {
   private readonly cedarName = `policies-${++Policies.made}`;
   private readonly kept = new Map<string, Decision>();
   private namesKnown = new WeakMap<Caller, readonly [identity: string, ...groups: string[]]>();
+
+  /** Grows when the rules are replaced, so that a long call knows when to ask again. */
+  version = 0;
 
   constructor(private rules: Rules) {
     this.replace(rules);
@@ -51,6 +55,7 @@ export class Policies {
     const answer = preparsePolicySet(this.cedarName, { staticPolicies: rules.texts });
     if (answer.type === "failure") throw new Error(`Cedar refuses checked rules: ${answer.errors[0]?.message}`);
     this.rules = rules;
+    this.version += 1;
     this.kept.clear();
     this.namesKnown = new WeakMap();
     // The first decision takes many times as long as later ones, so no caller should wait for it.
@@ -119,12 +124,13 @@ export class Policies {
   private at(caller: Caller, action: Action, place: Resource, labels: Labels): Decision {
     const names = this.namesOf(caller);
     const said = this.rules.readLabels ? Object.entries(labels).sort() : [];
-    const key = JSON.stringify([action, place.named, place.isItself, names, said]);
+    const text = JSON.stringify([action, place.named, place.isItself, names, said]);
+    const key = text.length <= KEY_LENGTH_MAX ? text : hash("sha256", text);
     const known = this.kept.get(key);
     if (known) return known;
-    const decision = this.ask(names, action, place, this.rules.readLabels ? labels : {});
+    const decision = this.askInDoubt(names, action, place, this.rules.readLabels ? labels : {});
     if (this.kept.size >= KEPT_MAX) this.kept.clear();
-    if (key.length <= KEY_LENGTH_MAX) this.kept.set(key, decision);
+    this.kept.set(key, decision);
     return decision;
   }
 
@@ -133,10 +139,29 @@ export class Policies {
     const known = this.namesKnown.get(caller);
     if (known) return known;
     const identity = caller.identity || ANONYMOUS;
-    const groups = caller.groups.filter((group) => this.rules.groups.has(group)).sort();
+    const groups = caller.groups.filter((group) => this.rules.groups.has(group) || isDoubtful(group)).sort();
     const names = [this.rules.identities.has(identity) ? identity : UNNAMED, ...groups] as const;
     this.namesKnown.set(caller, names);
     return names;
+  }
+
+  /** Allows only what is allowed without the doubtful groups, with each of them, and with all of them. */
+  private askInDoubt(
+    [identity, ...groups]: readonly [identity: string, ...groups: string[]],
+    action: Action,
+    place: Resource,
+    labels: Labels,
+  ): Decision {
+    const certain = groups.filter((group) => !isDoubtful(group));
+    const doubtful = groups.filter(isDoubtful);
+    const decision = this.ask([identity, ...certain], action, place, labels);
+    if (!decision.isAllowed || doubtful.length === 0) return decision;
+    const possible = [...this.rules.groups].filter((group) => doubtful.some((each) => mayStandFor(each, group)));
+    for (const more of [...possible.map((group) => [group]), possible]) {
+      const other = this.ask([identity, ...certain, ...more], action, place, labels);
+      if (!other.isAllowed) return other;
+    }
+    return decision;
   }
 
   private ask(

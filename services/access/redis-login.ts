@@ -20,7 +20,7 @@ export interface RedisLogin {
 /** Reads the secrets for Redis. Throws NamedFileError. */
 export function openRedisLogin(settings: RedisLoginSettings, files: NamedFiles): Promise<Reloaded<RedisLogin>> {
   const { redisUser: user, redisPasswordFile, redisCaFile, redisCertFile, redisKeyFile = "" } = settings;
-  return files.open<RedisLogin>("redisPasswordFile", async (read) => {
+  return files.open<RedisLogin>("redisPasswordFile", async (read, inUse) => {
     const password = redisPasswordFile && (await read("redisPasswordFile", redisPasswordFile)).toString().trimEnd();
     if (password === "") throw new NamedFileError("redisPasswordFile", `${redisPasswordFile} is empty`);
     return {
@@ -30,7 +30,7 @@ export function openRedisLogin(settings: RedisLoginSettings, files: NamedFiles):
       pair:
         redisCertFile === undefined
           ? undefined
-          : await readPair(read, ["redisCertFile", redisCertFile], ["redisKeyFile", redisKeyFile]),
+          : await readPair(read, ["redisCertFile", redisCertFile], ["redisKeyFile", redisKeyFile], inUse?.pair),
     };
   });
 }

@@ -199,6 +199,7 @@ export const RPC_TABLE = {
         ),
       { request_id: "own" },
     ),
+    // The handler asks for `lock` on the paths of the lock. A caller may always release its own.
     renewLock: row(nothing, { lock_id: "own" }),
     releaseLock: row(nothing, { lock_id: "own" }),
     listLocks: row(nothing, { path: "filter", page_token: "place" }),

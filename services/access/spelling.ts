@@ -10,3 +10,7 @@ const CHARS_MAX = 255;
  */
 export const isInOneSpelling = (name: string): boolean =>
   name.length <= CHARS_MAX && name === name.normalize("NFC") && VISIBLE.test(name) && !INVISIBLE.test(name);
+
+/** The name as a person would type it who sees it. */
+export const tidied = (name: string): string =>
+  name.replace(new RegExp(INVISIBLE, "gu"), "").replace(/\s+/gu, " ").trim().normalize("NFC");

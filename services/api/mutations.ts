@@ -39,6 +39,9 @@ export const UNCONDITIONAL: Precondition = { etag: undefined, ifRevision: undefi
 /** The fields of an intent that has no content, attributes or conditions. */
 export const plain = { source: undefined, mode: undefined, precondition: UNCONDITIONAL };
 
+/** For these changes, the caller has sent the whole content or has the right to read it at its source. */
+const KNOWN_CONTENT: ReadonlySet<Intent["kind"]> = new Set(["WRITE", "COPY", "MOVE"]);
+
 /** What all handlers that change files share. */
 export class Mutations {
   constructor(
@@ -107,9 +110,8 @@ export class Mutations {
       return await this.carryOut(change, options, context);
     } catch (error) {
       if (!(error instanceof ContentRejectedError) || context.rights.mayRead(error.details.path)) throw error;
-      // For every other change, the caller has sent the whole content or has the right to read it.
-      const isAppend = change.intents.some(({ path, kind }) => path === error.details.path && kind === "APPEND");
-      throw isAppend ? error.withoutDetails() : error;
+      const isKnown = change.intents.every(({ path, kind }) => path !== error.details.path || KNOWN_CONTENT.has(kind));
+      throw isKnown ? error : error.withoutDetails();
     }
   }
 

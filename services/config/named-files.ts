@@ -34,6 +34,9 @@ export const readNamed: ReadNamed = async (setting, file) => {
   }
 };
 
+/** Makes a value of files, which it reads with `read`. `inUse` is the value before; undefined at the start. */
+export type Make<T> = (read: ReadNamed, inUse: T | undefined) => Promise<T>;
+
 interface Seen {
   readonly setting: string;
   readonly bytes: Buffer;
@@ -45,13 +48,13 @@ export class Reloaded<T> {
   onRenewed: (value: T) => void = () => undefined;
 
   private constructor(
-    private readonly make: (read: ReadNamed) => Promise<T>,
+    private readonly make: Make<T>,
     private current: T,
     private seen: ReadonlyMap<string, Seen>,
   ) {}
 
-  /** `make` reads its files with the function that it is given. Throws what `make` throws. */
-  static async of<T>(make: (read: ReadNamed) => Promise<T>): Promise<Reloaded<T>> {
+  /** Throws what `make` throws. */
+  static async of<T>(make: Make<T>): Promise<Reloaded<T>> {
     const { value, seen } = await made(make);
     return new Reloaded(make, value, seen);
   }
@@ -66,7 +69,7 @@ export class Reloaded<T> {
    */
   async look(): Promise<boolean> {
     if (await isSame(this.seen)) return false;
-    const { value, seen } = await made(this.make);
+    const { value, seen } = await made(this.make, this.current);
     await sleep(SETTLE_MS);
     if (!(await isSame(seen))) return false; // the next look takes what is there then
     this.current = value;
@@ -76,13 +79,13 @@ export class Reloaded<T> {
   }
 }
 
-async function made<T>(make: (read: ReadNamed) => Promise<T>): Promise<{ value: T; seen: Map<string, Seen> }> {
+async function made<T>(make: Make<T>, inUse?: T): Promise<{ value: T; seen: Map<string, Seen> }> {
   const seen = new Map<string, Seen>();
   const value = await make(async (setting, file) => {
     const bytes = await readNamed(setting, file);
     seen.set(file, { setting, bytes });
     return bytes;
-  });
+  }, inUse);
   return { value, seen };
 }
 
@@ -109,7 +112,7 @@ export class NamedFiles {
   constructor(private readonly outside: NamedFilesOutside) {}
 
   /** Reads files at the start. `what` names them in logs and incidents, such as "identityFile". */
-  async open<T>(what: string, make: (read: ReadNamed) => Promise<T>): Promise<Reloaded<T>> {
+  async open<T>(what: string, make: Make<T>): Promise<Reloaded<T>> {
     const reloaded = await Reloaded.of(make);
     this.all.set(what, reloaded as Reloaded<unknown>);
     return reloaded;
@@ -121,10 +124,11 @@ export class NamedFiles {
         if (await reloaded.look()) this.outside.renewed(what);
         if (this.messages.delete(what)) this.outside.accepted(what);
       } catch (error) {
-        if (!(error instanceof NamedFileError)) throw error;
-        if (this.messages.get(what) === error.message) continue;
-        this.messages.set(what, error.message);
-        this.outside.refused(what, error.message);
+        // Whatever fails here must not keep the other files from being read: one of them may take a caller out.
+        const message = error instanceof NamedFileError ? error.message : `${what}: ${String(error)}`;
+        if (this.messages.get(what) === message) continue;
+        this.messages.set(what, message);
+        this.outside.refused(what, message);
       }
     }
   }

@@ -13,12 +13,22 @@ export interface KeyPair {
 /** A file and the setting that names it. */
 export type SettingFile = readonly [setting: string, file: string];
 
-/** Reads a certificate and its key. A pair that does not match would fail for every new connection. */
-export async function readPair(read: ReadNamed, certificate: SettingFile, privateKey: SettingFile): Promise<KeyPair> {
+/**
+ * Reads a certificate and its key. A pair that does not match would fail for every new connection, and so would one
+ * that is not valid at present. That never takes the place of the pair `inUse`.
+ */
+export async function readPair(
+  read: ReadNamed,
+  certificate: SettingFile,
+  privateKey: SettingFile,
+  inUse?: KeyPair,
+): Promise<KeyPair> {
   const [cert, key] = [await read(...certificate), await read(...privateKey)];
   const [own] = certificatesIn(certificate, cert);
   if (!own?.checkPrivateKey(keyIn(privateKey, key)))
     throw new NamedFileError(privateKey[0], `${privateKey[1]} does not belong to the certificate in ${certificate[1]}`);
+  const problem = inUse && !cert.equals(inUse.cert) && problemOfTime(own);
+  if (problem) throw new NamedFileError(certificate[0], `the certificate in ${certificate[1]} ${problem}`);
   try {
     createSecureContext({ cert, key });
   } catch (error) {
@@ -34,9 +44,40 @@ export async function readAuthorities(read: ReadNamed, authorities: SettingFile)
   return bytes;
 }
 
+const parsed = new WeakMap<Buffer, readonly X509Certificate[]>();
+
+/** The certificates in a text of PEM. Throws for a damaged one. */
+export function certificatesOf(bytes: Buffer): readonly X509Certificate[] {
+  const found =
+    parsed.get(bytes) ?? (bytes.toString("latin1").match(CERTIFICATE) ?? []).map((each) => new X509Certificate(each));
+  parsed.set(bytes, found);
+  return found;
+}
+
+/** Says why a certificate is not valid at present; undefined when it is. */
+export function problemOfTime({ validFromDate, validToDate }: X509Certificate): string | undefined {
+  if (validToDate.getTime() <= Date.now()) return `expired at ${validToDate.toISOString()}`;
+  return validFromDate.getTime() > Date.now() ? `is not valid before ${validFromDate.toISOString()}` : undefined;
+}
+
+/** OpenSSL's trust settings behind a certificate, in DER: it is trusted for serverAuth and for clientAuth. */
+const TRUSTED = Buffer.from("3016301406082b0601050507030106082b06010505070302", "hex");
+
+/**
+ * The authorities for the option `ca`, marked so that each is trusted by itself. Otherwise an intermediate one would need
+ * its root, and with it all others below that. Node's servers ignore `allowPartialTrustChain`, which would say the same.
+ */
+export const trusting = (authorities: Buffer): string[] =>
+  certificatesOf(authorities).map(({ raw }) => {
+    const lines = Buffer.concat([raw, TRUSTED])
+      .toString("base64")
+      .replace(/.{1,64}/g, "$&\n");
+    return `-----BEGIN TRUSTED CERTIFICATE-----\n${lines}-----END TRUSTED CERTIFICATE-----\n`;
+  });
+
 function certificatesIn([setting, file]: SettingFile, bytes: Buffer): X509Certificate[] {
   try {
-    const found = (bytes.toString("latin1").match(CERTIFICATE) ?? []).map((each) => new X509Certificate(each));
+    const found = [...certificatesOf(bytes)];
     if (found.length > 0) return found;
   } catch (error) {
     throw new NamedFileError(setting, `${file} holds a damaged certificate`, error);

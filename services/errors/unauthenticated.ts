@@ -36,3 +36,19 @@ export class WatchRenewedError extends SafeOperationError {
     );
   }
 }
+
+/**
+ * The credentials of a call expired or were revoked while it lasted. The status lets clients go on by themselves with
+ * renewed ones. Without those, the repeated call is refused for good.
+ */
+export class CredentialsEndedError extends SafeOperationError {
+  constructor(problem = "unknown") {
+    const what = problem === "expired" ? "have expired" : "are no longer accepted";
+    super(
+      "UNAUTHENTICATED",
+      "UNAVAILABLE",
+      `The credentials with which this call began ${what}, so it was ended. Nothing more was changed; call again with valid ones.`,
+      { metadata: { problem }, retryAfterMs: 0 },
+    );
+  }
+}

@@ -1,5 +1,8 @@
+import { isIP } from "node:net";
+import type { ConnectionOptions } from "node:tls";
 import { Redis, type RedisOptions } from "ioredis";
 import type { RedisLogin } from "../access/redis-login.js";
+import { trusting } from "../config/pem.js";
 
 export type Connect = (url: string, options: RedisOptions) => Redis;
 
@@ -13,10 +16,17 @@ export function connectAs(login: () => RedisLogin): Connect {
 }
 
 /** Only what is set: an undefined option would hide that of the URL. */
-function credentialsFor(url: string, { user, password, ca, pair }: RedisLogin): RedisOptions {
+function credentialsFor(url: string, login: RedisLogin): RedisOptions {
+  const { user, password } = login;
   return {
     ...(user === undefined ? {} : { username: user }),
     ...(password === undefined ? {} : { password }),
-    ...(url.startsWith("rediss:") && (ca || pair) ? { tls: { ...(ca ? { ca } : {}), ...pair } } : {}),
+    ...(url.startsWith("rediss:") ? { tls: tlsFor(url, login) } : {}),
   };
+}
+
+/** Node sends no server name (SNI) by itself, and a router in front of Redis may need it. An address is no such name. */
+function tlsFor(url: string, { ca, pair }: RedisLogin): ConnectionOptions {
+  const host = URL.parse(url)?.hostname.replace(/^\[|\]$/g, "");
+  return { ...(host && !isIP(host) && { servername: host }), ...(ca && { ca: trusting(ca) }), ...pair };
 }

@@ -4,19 +4,27 @@ import {
   IndexUnavailableError,
   LockUnavailableError,
   RedisFailure,
+  redisFailure,
   redisServer,
   type SafeOperationError,
 } from "../errors/index.js";
+import type { DependencyReport } from "../model/dependency-report.js";
 import type { Connect } from "./connecting.js";
 import { examine, isEvicting, RedisSettingError, settingsOf } from "./examination.js";
 
 const RETRY_MS = 500;
+/** One late answer is no incident. */
+const SILENCES_MAX = 3;
 
 /** A server, and a connection that only reads its settings. */
 interface Watched {
   readonly url: string;
   readonly client: Redis;
   isEvicting: boolean;
+  /** Why the connection failed last. */
+  error?: unknown;
+  /** How many looks in a row it has not answered. */
+  silences: number;
 }
 
 export interface ServersLimits {
@@ -38,6 +46,7 @@ export class Servers {
     private readonly volumeId: string,
     private readonly onError: (error: Error) => void,
     private readonly connect: Connect,
+    private readonly report: DependencyReport,
   ) {
     const { redisUrls, indexUrl, timeoutMs } = limits;
     for (const url of new Set([indexUrl, ...redisUrls])) {
@@ -48,8 +57,10 @@ export class Servers {
         autoResendUnfulfilledCommands: false,
         retryStrategy: (attempt) => Math.min(50 * attempt, 1000),
       });
-      client.on("error", () => undefined); // the connections that do the work report errors
-      this.watched.set(url, { url, client, isEvicting: false });
+      const each: Watched = { url, client, isEvicting: false, silences: 0 };
+      client.on("error", (error) => Object.assign(each, { error }));
+      client.on("ready", () => Object.assign(each, { error: undefined }));
+      this.watched.set(url, each);
     }
   }
 
@@ -91,8 +102,18 @@ export class Servers {
   }
 
   private async lookAt(each: Watched): Promise<void> {
-    const info = await each.client.info().catch(() => undefined);
+    const server = redisServer(each.url);
+    const info = await each.client.info().catch((error: unknown) => {
+      // The heartbeat tells of the server of the index. Any other one can be away without a failed call.
+      if (++each.silences < SILENCES_MAX || each.url === this.limits.indexUrl) return;
+      this.report.failed(
+        `Redis ${server}`,
+        `A lock server gives no vote. ${redisFailure(server, each.error ?? error).message}.`,
+      );
+    });
     if (info === undefined) return; // a server that does not answer cannot give wrong answers
+    each.silences = 0;
+    this.report.works(`Redis ${server}`);
     const { policy, isReplica } = settingsOf(info);
     // After a failover the address leads to another server, whose settings count.
     if (isReplica) {
@@ -101,8 +122,10 @@ export class Servers {
     }
     const wasEvicting = each.isEvicting;
     each.isEvicting = isEvicting(policy);
-    if (!each.isEvicting) return;
-    if (!wasEvicting) this.onError(new RedisFailure(redisServer(each.url), "EVICTS"));
+    if (!each.isEvicting) return this.report.works(`settings of Redis ${server}`);
+    const failure = new RedisFailure(server, "EVICTS");
+    if (!wasEvicting) this.onError(failure);
+    this.report.failed(`settings of Redis ${server}`, `${failure.message}.`);
     await this.takeVote(each.client).catch(() => undefined); // the next look tries again
   }
 

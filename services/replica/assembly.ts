@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Logger } from "pino";
 import { type Access, openAccess } from "../access/access.js";
+import { CertificateEnds } from "../access/certificate-ends.js";
 import { openRedisLogin } from "../access/redis-login.js";
 import type { Drains } from "../api/admin/drain-replica.js";
 import { adminService } from "../api/admin/service.js";
@@ -51,6 +52,7 @@ import { codeOf, type DurabilityError } from "../volume/volume.js";
 import { ContentRules } from "../write/content-rules/content-rules.js";
 import { notPublished } from "../write/pipeline/published.js";
 import { clockNotices } from "./clock-notices.js";
+import { Dependencies } from "./dependencies.js";
 import { buildEngine, type Engine } from "./engine.js";
 import { Monitoring } from "./monitoring.js";
 import { Notices } from "./notices.js";
@@ -113,15 +115,20 @@ async function openVolume(config: Config, log: Logger, onDurabilityError: OnDura
 export async function assemble(config: Config, log: Logger, state: ReplicaState): Promise<Components> {
   let parts: Components | undefined;
   const files = new NamedFiles({
-    renewed: (what) => log.info({ what }, "changed files are in use"),
+    renewed: (what) => {
+      log.info({ what }, "changed files are in use");
+      parts?.server.calls.recheck();
+    },
     refused: (what, error) => {
       log.error({ error }, "changed files cannot be used; the replica keeps what it had");
       parts?.notices.fileRefused(what, error);
     },
     accepted: (what) => parts?.notices.fileAccepted(what),
   });
+  const failures = new Dependencies(log);
+  const dependencies = failures.reportAs("ACCESS");
   // Before anything is begun, because a replica with a wrong file must not start.
-  const access = await openAccess(config, files);
+  const access = await openAccess(config, files, dependencies);
   const redisLogin = await openRedisLogin(config, files);
   const contentRules = await ContentRules.open(config, files);
   const endpoint = await Endpoint.open(config, files);
@@ -149,7 +156,13 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
   const indexUrl = config.indexUrl ?? (config.redisUrls[0] as string);
   const indexLimits = { ...config, commandTimeoutMs: config.indexTimeoutMs };
   const index = new Index(indexUrl, volumeId, indexLimits, onRedisError, connect);
-  const redis = new Servers({ ...config, indexUrl, timeoutMs: config.redisTimeoutMs }, volumeId, onRedisError, connect);
+  const redis = new Servers(
+    { ...config, indexUrl, timeoutMs: config.redisTimeoutMs },
+    volumeId,
+    onRedisError,
+    connect,
+    failures.reportAs("INDEX"),
+  );
   const lockRecords = new LockRecords(volume);
   const leases = new Leases(
     config.redisUrls,
@@ -197,7 +210,17 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
   engine.submit = measuring(engine.submit);
   const underWay = () => ({ streams: parts?.server.calls.streams ?? 0, restores: parts?.restores.active ?? 0 });
   const { incidents } = notices;
-  const monitoring = new Monitoring({ engine, incidents, redis, state, endpoint, underWay }, config, log);
+  const certificateFiles = () => ({
+    tlsCertFile: access.tls?.value.cert,
+    tlsClientCaFile: access.tls?.value.ca,
+    redisCertFile: redisLogin.value.pair?.cert,
+    redisCaFile: redisLogin.value.ca,
+  });
+  const certificates = new CertificateEnds(certificateFiles, dependencies);
+  const outer = { endpoint, certificates, dependencies, lookAtIssuers: access.lookAtIssuers };
+  const monitoring = new Monitoring({ engine, incidents, redis, state, underWay, ...outer }, config, log);
+  // After the webhook listens for conditions.
+  failures.recordIn(incidents);
   parts = {
     engine,
     volume,

@@ -1,13 +1,16 @@
 import type { Logger } from "pino";
+import type { CertificateEnds } from "../access/certificate-ends.js";
 import type { Config } from "../config/config.js";
 import { DrainingError, redisServer } from "../errors/index.js";
 import { everyone } from "../locks/client-locks/seen.js";
+import type { DependencyReport } from "../model/dependency-report.js";
 import type { Incidents } from "../monitoring/incidents/incidents.js";
 import { exportState } from "../monitoring/report/exported.js";
 import { Probe } from "../monitoring/report/probe.js";
 import { type Gauges, ReportRecorder } from "../monitoring/report/recorder.js";
 import { type RedisState, Reports, type Sources } from "../monitoring/report/reports.js";
 import { Windows } from "../monitoring/report/windows.js";
+import { exportFailures } from "../monitoring/telemetry/export-failures.js";
 import { onExport } from "../monitoring/telemetry/gauges.js";
 import type { Endpoint } from "../monitoring/webhook/endpoint.js";
 import { Webhook } from "../monitoring/webhook/webhook.js";
@@ -31,6 +34,9 @@ export interface Monitored {
   readonly redis: Servers;
   readonly state: ReplicaState;
   readonly endpoint: Endpoint | undefined;
+  readonly certificates: CertificateEnds;
+  readonly dependencies: DependencyReport;
+  lookAtIssuers(): Promise<void>;
   underWay(): Pick<Gauges, "streams" | "restores">;
 }
 
@@ -70,7 +76,11 @@ export class Monitoring {
       incarnations,
     };
     this.reports = new Reports(sources, new Windows(pages), 2 * config.reportMs + config.incarnationDeadMs);
-    const outside = { incarnations, warn: (what: string, facts: object) => log.warn(facts, what) };
+    const outside = {
+      ...parts.dependencies,
+      incarnations,
+      warn: (what: string, facts: object) => log.warn(facts, what),
+    };
     this.webhook =
       endpoint && new Webhook(endpoint, incidents, new ExpendableFiles(volume, "notified"), config, outside);
     exportState(sources);
@@ -78,6 +88,8 @@ export class Monitoring {
       observe("serving", Number(this.state === "SERVING" && state.volumeAnswers));
       observe("backlog", engine.announcer.backlog);
       observe("webhook", this.webhook?.size ?? 0);
+      for (const { setting, remainingMs } of parts.certificates.all)
+        observe("certificate", remainingMs / 1_000, { setting });
     });
   }
 
@@ -85,6 +97,8 @@ export class Monitoring {
   start(): void {
     const { recorder, webhook, config } = this;
     this.repeat("writing the figures of the report", config.reportMs, () => recorder.tick());
+    this.parts.certificates.look();
+    this.repeat("the check of certificates, issuers and exports", config.reportMs, () => this.lookAtDependencies());
     if (webhook) this.repeat("the search for events of the webhook", config.watchPollMs, () => webhook.tick());
   }
 
@@ -100,6 +114,12 @@ export class Monitoring {
     if (!hasRecovered || !volumeAnswers) return;
     const last = Promise.allSettled([this.recorder.publish(), this.webhook?.close()]);
     await within(this.config.drainGraceMs / 2, last).catch(() => undefined);
+  }
+
+  private async lookAtDependencies(): Promise<void> {
+    this.parts.certificates.look();
+    exportFailures.tell(this.parts.dependencies);
+    await this.parts.lookAtIssuers();
   }
 
   /** Runs at multiples of `everyMs` by the clock, so that an interval does not straddle two minutes. */

@@ -1,8 +1,9 @@
-import { SafeOperationError } from "../errors/index.js";
+import { redisFailureIn, SafeOperationError } from "../errors/index.js";
 import type { Rebuilt } from "../index/feed/rebuild.js";
 import type { Broken } from "../locks/client-locks/broken.js";
 import type { Operation } from "../model/operation-request.js";
 import type { Receipt, StageName } from "../model/receipt.js";
+import { andMore } from "../monitoring/incidents/incident.js";
 import { type IncidentLimits, Incidents } from "../monitoring/incidents/incidents.js";
 import type { Ledger } from "../monitoring/incidents/ledger.js";
 import { volumeError } from "../storage/protocol/client-error.js";
@@ -58,8 +59,10 @@ export class Notices {
     const { path = "", revision = "0", where = "" } = failure.metadata;
     const volume = VOLUME_REASONS[failure.reason];
     if (volume) this.incidents.open(failure.reason, { kind: "VOLUME", message: volume, traceId });
-    if (failure.reason === "LOCK_UNAVAILABLE")
-      this.incidents.open("lock", { kind: "INDEX", message: "No majority of the lock servers answers.", traceId });
+    if (failure.reason === "LOCK_UNAVAILABLE") {
+      const message = `No majority of the lock servers answers.${causeIn(failure)}`;
+      this.incidents.open("lock", { kind: "INDEX", message, traceId });
+    }
     if (failure.reason !== "REVISION_CORRUPT") return;
     const key = `${path}@${revision} ${where}`;
     if (this.damages.has(key) || this.damages.size >= DAMAGES_MAX) return;
@@ -88,8 +91,7 @@ export class Notices {
   replayed({ paths, republished, leftOut, refused = [] }: Replayed): void {
     const message = `Recovered after a restart of the host: ${paths} paths checked, ${republished} files published again, ${leftOut} changes left out that were never acknowledged.`;
     const [path = ""] = refused;
-    const more = refused.length > 1 ? ` and ${refused.length - 1} more` : "";
-    const left = ` The file system refuses to change ${path}${more}, so the acknowledged content is missing there. Correct the permission, flag or mount, then write the file again.`;
+    const left = ` The file system refuses to change ${path}${andMore(refused.length)}, so the acknowledged content is missing there. Correct the permission, flag or mount, then write the file again.`;
     this.incidents.report({ kind: "REPLAY", message: path ? message + left : message, path });
   }
 
@@ -104,8 +106,7 @@ export class Notices {
     const { id, targets, owner } = line.entry;
     const whose = owner.isClientLock ? owner.name || "a client" : `operation ${owner.operation}`;
     const [first] = targets;
-    const more = targets.length > 1 ? ` and ${targets.length - 1} more` : "";
-    const message = `The lock ${id} of ${whose} on ${first?.path || "/"}${more} was broken: ${reason}`;
+    const message = `The lock ${id} of ${whose} on ${first?.path || "/"}${andMore(targets.length)} was broken: ${reason}`;
     const about = { subject: owner.incarnation, operation: owner.operation, path: first?.path ?? "", traceId };
     const token = record?.tokens[0] ?? 0;
     await this.incidents.record({
@@ -117,6 +118,8 @@ export class Notices {
   /** Records that a file which a setting names was changed and cannot be used. `what` names the file. */
   fileRefused(what: string, problem: string): void {
     const message = `A changed file cannot be used, so the replica keeps what it had read before. ${problem}`;
+    // An incident about an earlier problem of the file would mislead.
+    this.fileAccepted(what);
     this.incidents.open(`file ${what}`, { kind: "ACCESS", message });
   }
 
@@ -134,8 +137,9 @@ export class Notices {
     this.incidents.close("audit");
   }
 
-  indexAway(): void {
-    this.incidents.open("index", { kind: "INDEX", message: "The Redis that holds the index does not answer." });
+  indexAway(error: unknown): void {
+    const message = `The Redis that holds the index does not answer.${causeIn(error)}`;
+    this.incidents.open("index", { kind: "INDEX", message });
   }
 
   indexAnswers(): void {
@@ -181,4 +185,10 @@ export class Notices {
       });
     }
   }
+}
+
+/** A further sentence with what a Redis server has answered, or why it cannot be reached. */
+function causeIn(error: unknown): string {
+  const failure = redisFailureIn(error);
+  return failure ? ` ${failure.message}.` : "";
 }

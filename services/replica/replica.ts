@@ -262,7 +262,7 @@ export class Replica implements ReplicaState {
     try {
       await index.beat(incarnation.id, this.beats, 2 * this.config.incarnationDeadMs);
     } catch (error) {
-      this.components.notices.indexAway();
+      this.components.notices.indexAway(error);
       throw error;
     }
     this.components.notices.indexAnswers();

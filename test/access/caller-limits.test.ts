@@ -2,10 +2,11 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { status } from "@grpc/grpc-js";
-import { LockService, type SafefileClient, SafefileError } from "@safefile/client";
+import { LockService, RecoveryService, type SafefileClient, SafefileError } from "@safefile/client";
 import { until } from "../locks/leases/servers.js";
 import { clientOf } from "../monitoring/audit/events.js";
 import { Cleanup } from "../support/cleanup.js";
+import { ask, RawClient } from "../support/raw.js";
 import { Guarded } from "../system/guarded.js";
 
 const KIB = 1024;
@@ -15,10 +16,14 @@ const { acquireLock, renewLock, releaseLock } = LockService.method;
 
 async function start(t: TestContext, settings: Readonly<Record<string, number>>) {
   const cleanup = Cleanup.of(t);
-  const guarded = await Guarded.prepare(cleanup, "permit (principal, action, resource);", { greedy: [], modest: [] });
+  const guarded = await Guarded.prepare(cleanup, "permit (principal, action, resource);", {
+    greedy: [],
+    modest: [],
+    third: [],
+  });
   const replica = await guarded.start(settings);
   const as = (token?: string) => clientOf(cleanup, replica, token);
-  return { as, greedy: as("greedy"), modest: as("modest") };
+  return { as, address: replica.address, greedy: as("greedy"), modest: as("modest") };
 }
 
 /** The setting for which a call is refused; undefined when it ends otherwise. */
@@ -71,6 +76,20 @@ test("transfers are slowed to the rate of bytes, and a caller in debt begins no 
   assert.equal(await limitOf(greedy.append("b", DATA)), "callerBytesPerSecondMax");
   assert.equal(await limitOf(greedy.read("b")), "callerBytesPerSecondMax");
   await Promise.all([greedy.stat("b"), modest.write("c", DATA)]);
+});
+
+test("diffs count as content, and no caller gets all threads for them or all imports", async (t) => {
+  const { address, greedy, modest } = await start(t, { callerBytesPerSecondMax: 256 * KIB });
+  await modest.write("a", Buffer.alloc(1000 * KIB, "a line\n"));
+  const diff = () => limitOf(greedy.call(RecoveryService.method.diffRevisions, { path: "a" }));
+  assert((await Promise.all(times(4, diff))).some((limit) => limit !== undefined));
+  assert.equal(await diff(), "callerBytesPerSecondMax");
+
+  const raw = new RawClient(address, "third");
+  t.after(() => raw.close());
+  const header = ask(RecoveryService.method.importTree, { part: { case: "header", value: { path: "b" } } });
+  const { message } = await Promise.race(times(5, () => raw.send(header, { end: false })));
+  assert.match(message, /limit of 4 archives being received for one caller/);
 });
 
 /** Opens a watch, and returns what ends it. */

@@ -6,9 +6,10 @@ import path from "node:path";
 import { after, test } from "node:test";
 import { exportJWK, generateKeyPair, type JWTPayload, SignJWT } from "jose";
 import { Identities } from "../../services/access/identities.js";
-import { KeyServers } from "../../services/access/jwt-issuer.js";
+import { KeyServers } from "../../services/access/key-servers.js";
 import { NamedFileError, Reloaded, readNamed } from "../../services/config/named-files.js";
-import { type SafeOperationError, UnauthenticatedError } from "../../services/errors/index.js";
+import { UnauthenticatedError } from "../../services/errors/index.js";
+import { DependencyLog } from "../support/dependency-log.js";
 
 const directory = mkdtempSync(path.join(tmpdir(), "safefile-identities-"));
 after(() => rmSync(directory, { recursive: true }));
@@ -41,7 +42,7 @@ groups:
   - { name: ops, identities: [jwt:corp/42, token:backup, "dns:web.example"] }
 `;
 
-const opened = (text: string, servers = new KeyServers()): Promise<Identities> => {
+const opened = (text: string, servers = new KeyServers(new DependencyLog())): Promise<Identities> => {
   write(text);
   return Identities.read(file, readNamed, servers);
 };
@@ -101,29 +102,6 @@ for (const [what, [problem, token]] of Object.entries(REFUSED))
     assert.equal(await problemOf(() => identities.callerOf(token)), problem);
   });
 
-test("keys at an address: a new one is found, and a server that is away makes clients repeat the call", async (t) => {
-  const published = [own.jwk];
-  let isAway = true;
-  const servers = new KeyServers(async (url) => {
-    assert.equal(String(url), "https://login.acme.example/keys");
-    return isAway ? new Response("", { status: 503 }) : Response.json({ keys: published });
-  });
-  const identities = await opened(FILE.replace("keys.json", `${ISSUER}/keys`), servers);
-  const unchecked = { reason: "UNAUTHENTICATED", status: "UNAVAILABLE" };
-  const token = await sign(GOOD);
-  await assert.rejects(async () => identities.callerOf(token), unchecked);
-  isAway = false;
-  assert.equal((await identities.callerOf(token)).identity, "jwt:corp/42");
-  published.push(later.jwk);
-  const next = await sign({ ...GOOD, sub: "43" }, later);
-  await assert.rejects(
-    async () => identities.callerOf(next),
-    (error: SafeOperationError) => error.status === "UNAVAILABLE" && error.facts.retryAfterMs === 30_000,
-  );
-  t.mock.timers.enable({ apis: ["Date"], now: Date.now() + 31_000 });
-  assert.equal((await identities.callerOf(next)).identity, "jwt:corp/43");
-});
-
 const WRONG: Readonly<Record<string, readonly [text: string, message: RegExp]>> = {
   "no YAML": ["tokens: [", /identityFile: .+identities\.yaml: .+ line 1/],
   "a field that does not exist": ["token: []", /Unrecognized key: "token"/],
@@ -143,6 +121,10 @@ const WRONG: Readonly<Record<string, readonly [text: string, message: RegExp]>> 
   ],
   "keys that are missing": [FILE.replace("keys.json", "none.json"), /none\.json does not exist/],
   "keys that are none": [FILE.replace("keys.json", "identities.yaml"), /is no JSON Web Key Set/],
+  "a token for keys that lie in a file": [
+    FILE.replace("keys:", "keysTokenFile: t, keys:"),
+    /keysTokenFile has no effect/,
+  ],
   "a secret as algorithm": [FILE.replace("keys:", "algorithms: [HS256], keys:"), /algorithms\[1\]/],
 };
 for (const [what, [text, message]] of Object.entries(WRONG))
@@ -152,7 +134,7 @@ for (const [what, [text, message]] of Object.entries(WRONG))
 
 test("changed files are read again, and the old ones count while the new ones are wrong", async () => {
   write(FILE);
-  const reloaded = await Reloaded.of((read) => Identities.read(file, read, new KeyServers()));
+  const reloaded = await Reloaded.of((read) => Identities.read(file, read, new KeyServers(new DependencyLog())));
   const before = reloaded.value;
   assert.equal(await reloaded.look(), false);
   assert.equal(reloaded.value, before);

@@ -16,6 +16,7 @@ import { Mutations } from "../../services/api/mutations.js";
 import {
   AccessDeniedError,
   AlreadyExistsError,
+  ContentRejectedError,
   EntryNotNamedError,
   LockTimeoutError,
   type SafeOperationError,
@@ -49,6 +50,21 @@ test("a change whose right was taken away while its bytes arrived is not submitt
   policies.replace(readRules(permit("write", "b"), "main"));
   await assert.rejects(finish(), AccessDeniedError);
   assert.equal(submitted.length, 1);
+});
+
+test("a content rule quotes no content that its caller has neither sent nor may read", async () => {
+  const { rights } = rightsBy(permit("write", "a"), "writeFile");
+  const submit = () =>
+    Promise.reject(new ContentRejectedError({ path: "a", rule: "r", check: "schema", problem: "zebra" }));
+  const none = {} as never;
+  const mutations = new Mutations("main", none, submit, none, none, { refusal: () => undefined }, none, none);
+  for (const kind of ["WRITE", "APPEND", "ROLLBACK", "ATTRIBUTES"]) {
+    const change = { intents: [{ path: "a", kind }] } as never;
+    await assert.rejects(
+      mutations.finish(change, none, { caller: NO_NAME, rights } as never),
+      kind === "WRITE" ? /zebra/ : /details need the right to read/,
+    );
+  }
 });
 
 test("labels of a request count where a rule asks for them", () => {

@@ -101,6 +101,10 @@ test("the console's port", async (t) => {
       assert.equal(await statusOf(post({ origin })), 403);
     assert.equal(await statusOf(post({ origin: new URL(url).origin })), 200);
     assert.equal(await statusOf(post({ "content-type": "text/plain" })), 415);
+    assert.equal(await statusOf(post({ "content-type": "application/grpc-web-text" })), 415);
+    assert.equal(await statusOf(post({ "content-type": "application/grpc-web" })), 200);
+    const { headers } = (await post({ connection: "keep-alive" })).resume();
+    assert.equal(headers["keep-alive"], "timeout=75");
     assert.equal(await statusOf(send(GET_VERSION, { method: "OPTIONS" })), 404);
   });
 

@@ -27,10 +27,11 @@ export class Authority {
   readonly #own: Pair;
   #count = 0;
 
-  constructor(cleanup: Cleanup, name = "Test authority") {
+  constructor(cleanup: Cleanup, name = "Test authority", above?: Pair) {
     cleanup.defer(async () => rmSync(this.#directory, { recursive: true, force: true }));
     this.#own = this.#next();
     const usage = ["-addext", "basicConstraints=critical,CA:TRUE", "-addext", "keyUsage=keyCertSign"];
+    if (above) usage.push("-CA", above.cert, "-CAkey", above.key);
     this.#openssl("req", "-x509", ...NEW_KEY, "-subj", `/CN=${name}`, ...usage, "-days", "2", ...this.#into(this.#own));
   }
 
@@ -52,6 +53,11 @@ export class Authority {
     const signer = ["-CA", this.#own.cert, "-CAkey", this.#own.key, "-days", String(days), "-extfile", extensions];
     this.#openssl("x509", "-req", "-in", request, ...signer, "-out", pair.cert);
     return pair;
+  }
+
+  /** An authority whose certificate this one has signed. */
+  intermediate(cleanup: Cleanup, name: string): Authority {
+    return new Authority(cleanup, name, this.#own);
   }
 
   /** The certificate of a server at 127.0.0.1 and localhost. */

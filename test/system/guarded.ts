@@ -64,6 +64,12 @@ export class Guarded {
     return writeFile(this.config.policyFile, rules);
   }
 
+  /** Replaces the tokens. Each is its name, and has the further fields that are given for it. */
+  writeTokens(callers: Readonly<Record<string, object>>): Promise<void> {
+    const tokens = Object.entries(callers).map(([name, fields]) => ({ name, sha256: sha256Of(name), ...fields }));
+    return writeFile(this.config.identityFile, JSON.stringify({ tokens }));
+  }
+
   start(more: Readonly<Record<string, unknown>> = {}): Promise<Replica> {
     const { cleanup, volume, redis, config } = this;
     return startReplica({ cleanup, volume, redis: [redis.url], config: { ...config, ...more } });

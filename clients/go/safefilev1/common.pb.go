@@ -345,8 +345,8 @@ const (
 	IncidentKind_INCIDENT_KIND_LOCK_BROKEN IncidentKind = 9
 	// The clock of a replica is wrong, or dated a revision in the future.
 	IncidentKind_INCIDENT_KIND_CLOCK IncidentKind = 10
-	// A changed file with certificates, identities, policies or a password cannot be used. The replica keeps what it had
-	// read before.
+	// Something on which the replica depends fails: a changed file of its settings, a certificate, an issuer of tokens,
+	// the receiver of the webhook, or the collector of telemetry.
 	IncidentKind_INCIDENT_KIND_ACCESS IncidentKind = 11
 )
 

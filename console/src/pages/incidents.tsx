@@ -21,7 +21,7 @@ const ADVICE: Partial<Record<IncidentKind, string>> = {
   [IncidentKind.LOCK_BROKEN]: "Nothing. The holder has to acquire its lock again.",
   [IncidentKind.CLOCK]: "Check the time synchronization (NTP) of the hosts.",
   [IncidentKind.ACCESS]:
-    "Correct the file that the message names. Until then, the replica uses what it had read before.",
+    "Correct the file, certificate or service that the message names. The incident then ends by itself.",
 };
 
 export function Incidents({ args: { only } }: { args: Arguments }) {

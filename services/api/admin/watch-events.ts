@@ -10,7 +10,7 @@ import { OverloadedError } from "../../errors/index.js";
 import { merged } from "../../model/merged.js";
 import type { Audit } from "../../monitoring/audit/audit.js";
 import { type FollowedEvent, Follower } from "../../monitoring/audit/follower.js";
-import type { IncidentKind } from "../../monitoring/incidents/incident.js";
+import type { Incident, IncidentKind } from "../../monitoring/incidents/incident.js";
 import type { Incidents } from "../../monitoring/incidents/incidents.js";
 import {
   type IncidentWatchLimits,
@@ -69,15 +69,16 @@ export class WatchEvents {
       throw new OverloadedError({ what: "watches of events", limit: eventWatchesMax });
     this.watches += 1;
     try {
-      const incidents = watchIncidents(this.incidents, from, this.limits, signal);
+      // Heartbeats and gaps are sent with any `severity_min`. Their tokens bound what a resumed watch has to search.
+      const isWanted = ({ kind }: Incident): boolean => SEVERITIES[kind] >= request.severityMin;
+      const incidents = watchIncidents(this.incidents, from, this.limits, signal, isWanted);
       const follower = request.includeAudit ? (resumed ?? (await this.followFromNow())) : undefined;
       const positions = follower ? [from, follower.position] : [from];
       for await (const told of follower ? this.withTrail(incidents, follower, from === "", signal) : incidents) {
         positions["followed" in told ? 1 : 0] = told.position;
         const message = "followed" in told ? this.fromTrail(told.followed) : this.toEvent(told.event);
         message.resumeToken = toPageToken(positions.join("|"));
-        // Heartbeats and gaps are sent with any `severity_min`. Their tokens bound what a resumed watch has to search.
-        if (message.event.case !== "incident" || message.severity >= request.severityMin) yield message;
+        yield message;
       }
     } finally {
       this.watches -= 1;

@@ -14,7 +14,9 @@ export const watchFiles = ({ mutations: { volumeName }, watches }: FileOpsParts)
     const path = canonicalDirectory(request.path);
     const from = request.resumeToken === "" ? undefined : fromResumeToken(request.resumeToken);
     if (request.resumeToken !== "" && !from) refuse("resume_token", "must come from an earlier event");
-    for await (const event of watches.watch({ path, recursive: request.recursive }, from, signal))
+    const scope = { path, recursive: request.recursive, isShown: (changed: string) => rights.mayRead(changed) };
+    // The rights may have changed while a change waited to be sent.
+    for await (const event of watches.watch(scope, from, signal))
       if (event.kind !== "change" || rights.mayRead(event.revision.path)) yield messageOf(volumeName, event);
   };
 

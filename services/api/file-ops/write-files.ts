@@ -43,20 +43,29 @@ export class WriteFiles {
   ) {}
 
   async *run(requests: AsyncIterable<WriteFilesRequest>, context: CallContext): AsyncGenerator<WriteFilesResponse> {
-    const inFlight = new Set<string>();
+    /** By request id. A write whose right can be lost has a signal of its own. */
+    const inFlight = new Map<string, AbortController | undefined>();
     const answers: WriteFilesResponse[] = [];
     let wake = Promise.withResolvers<void>();
     let freed = Promise.withResolvers<void>();
     let failure: unknown;
     let isOpen = true;
     let isGrouped = false;
-    const { caller, traceId, spanId } = context;
+    const { caller, admission, traceId, spanId } = context;
     const signal = AbortSignal.any([context.signal, this.aborting]);
+    const stopAll = (): void => {
+      for (const stopped of inFlight.values()) stopped?.abort(signal.reason);
+    };
+    signal.addEventListener("abort", stopAll, { once: true });
 
     const answer = async (write: WriteFileRequest, requestId: string, isShort: boolean): Promise<void> => {
       const rights = context.rights.forOneOfMany();
       const audit = context.audit?.forOneOfMany(rights);
-      answers.push(await this.answer(write, requestId, { caller, rights, audit, traceId, spanId, signal }, isShort));
+      const stopped = admission && !signal.aborted ? new AbortController() : undefined;
+      inFlight.set(requestId, stopped);
+      const call = { caller, rights, admission, audit, traceId, spanId, signal: stopped?.signal ?? signal };
+      answers.push(await this.answer(write, requestId, call, isShort, (reason) => stopped?.abort(reason)));
+      admission?.release(rights);
       inFlight.delete(requestId);
       wake.resolve();
     };
@@ -64,7 +73,6 @@ export class WriteFiles {
       const requestId = write?.options?.requestId ?? "";
       if (!write || requestId === "") refuse("write.options.request_id", "must be set: the answer names it");
       if (inFlight.has(requestId)) refuse("write.options.request_id", `${requestId} is in flight already`);
-      inFlight.add(requestId);
       answer(write, requestId, isShort).catch((error: unknown) => {
         failure = error;
         wake.resolve();
@@ -106,6 +114,7 @@ export class WriteFiles {
       // Checked again, because an answer may have come before this promise was there.
       if (answers.length === 0 && (isOpen || inFlight.size > 0)) await wake.promise;
     }
+    signal.removeEventListener("abort", stopAll);
     if (failure) throw failure;
   }
 
@@ -114,10 +123,12 @@ export class WriteFiles {
     requestId: string,
     call: Omit<CallContext, "facts">,
     isShort: boolean,
+    stop: (reason: unknown) => void,
   ): Promise<WriteFilesResponse> {
     const facts = new Map([["trace_id", call.traceId]]);
     try {
       call.audit?.note({ write });
+      call.admission?.hold(call.rights, stop);
       call.rights.admit({ write });
       const { result } = withoutUnread(await this.write(write, { ...call, facts }), call.rights);
       call.audit?.succeeded({ result });

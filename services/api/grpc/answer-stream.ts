@@ -1,4 +1,5 @@
 import { LimitExceededError } from "../../errors/index.js";
+import type { Admission } from "./admission.js";
 import type { Allowance } from "./caller-limits.js";
 import type { Ended } from "./ended.js";
 import type { Wire } from "./wire.js";
@@ -12,8 +13,7 @@ const isComplete = <T>(messages: Several<T>): messages is readonly [T, ...T[]] =
 export async function sendStream(
   output: Several<object>,
   call: Wire,
-  ended: Ended,
-  idleMs: number | undefined,
+  { ended, admission, idleMs }: { ended: Ended; admission: Admission | undefined; idleMs: number | undefined },
 ): Promise<void> {
   if (isComplete(output)) {
     if (ended.reason !== undefined) throw ended.reason;
@@ -41,7 +41,11 @@ export async function sendStream(
         });
       }
     });
-  for await (const message of output) await send(message);
+  for await (const message of output) {
+    const verifying = admission?.check();
+    if (verifying) await verifying;
+    await send(message);
+  }
 }
 
 export async function* paced(messages: Several<object>, pace: NonNullable<Allowance["pace"]>, signal: AbortSignal) {

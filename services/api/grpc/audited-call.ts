@@ -1,7 +1,12 @@
 import type { DescMethod } from "@bufbuild/protobuf";
 import type { MutationResult } from "#gen/common_pb.js";
 import type { Lock } from "#gen/lock_service_pb.js";
-import { AccessDeniedError, AuditUnavailableError, type SafeOperationError } from "../../errors/index.js";
+import {
+  AccessDeniedError,
+  AuditUnavailableError,
+  type SafeOperationError,
+  WatchRenewedError,
+} from "../../errors/index.js";
 import { recording } from "../../monitoring/audit/changes.js";
 import type { CallEntry } from "../../monitoring/audit/entry.js";
 import type { Trail } from "../../monitoring/audit/trail.js";
@@ -26,6 +31,10 @@ const FLUSH_MS_MAX = 1_000;
 
 /** The fields of requests and answers that an entry has. */
 interface Said {
+  readonly path?: string;
+  readonly targetPath?: string;
+  readonly policies?: readonly Said[];
+  readonly restore?: { readonly request?: Said };
   readonly requestId?: string;
   readonly lockId?: string;
   readonly reason?: string;
@@ -39,8 +48,15 @@ interface Said {
 const cut = (text: string | undefined, lengthMax = TEXT_LENGTH_MAX): string | undefined =>
   text?.slice(0, lengthMax).toWellFormed() || undefined;
 
-const isRefusal = ({ status, reason }: SafeOperationError): boolean =>
-  status === "UNAUTHENTICATED" || status === "PERMISSION_DENIED" || reason === "LIMIT_EXCEEDED";
+function isRefusal(failure: SafeOperationError): boolean {
+  const { status, reason } = failure;
+  if (reason === "UNAUTHENTICATED") return !(failure instanceof WatchRenewedError);
+  return status === "PERMISSION_DENIED" || reason === "LIMIT_EXCEEDED";
+}
+
+/** The paths of a request that needs no right for them, or only `administer`. */
+const pathsIn = ({ path, targetPath, policies = [] }: Said): string[] =>
+  [path, targetPath, ...policies.map((policy) => policy.path)].flatMap((each) => each || []);
 
 /** Collects what the audit trail says of one call, and decides whether it gets an entry. */
 export class AuditedCall {
@@ -50,6 +66,7 @@ export class AuditedCall {
   private said: Pick<CallEntry, "requestId" | "lockId" | "note"> | undefined;
   private isAdministration = false;
   private isAdmitted = false;
+  private isConcealed = false;
   private hasBegun = false;
   private hasCommitted = false;
 
@@ -71,11 +88,22 @@ export class AuditedCall {
     if (this.said) return;
     const needs = rowOf(this.method).needs(request);
     this.isAdministration = needs[0]?.action === "administer";
-    if (!this.isAdministration) this.paths = needs.map(({ path }) => path);
+    const named = needs.flatMap(({ action, path }) => (action === "administer" ? [] : path));
+    this.paths = named.length > 0 ? named : pathsIn(request);
     const { write, part, reason } = request as Said;
     const inner: Said = write ?? part?.value ?? request;
     const { requestId, lockId } = inner.options ?? inner;
     this.said = { requestId: cut(requestId), lockId: cut(lockId), note: cut(reason) };
+  }
+
+  /** Notes the paths of a lock or job that the request names by its id. */
+  concerns(paths: readonly string[]): void {
+    this.paths = paths;
+  }
+
+  /** Notes that the request names another's lock or job. Its caller is told that there is none, which is a refusal. */
+  conceals(): void {
+    this.isConcealed = true;
   }
 
   private get isRecorded(): boolean {
@@ -113,9 +141,10 @@ export class AuditedCall {
   /** A stream has no `answer`. */
   succeeded(answer?: object): void {
     if (this.hasCommitted || !this.isRecorded || (hasManyChanges(this.method) && !answer)) return;
-    const { result, lock, requestId = result?.requestId }: Said = answer ?? {};
+    const { result, lock, restore, requestId = result?.requestId }: Said = answer ?? {};
     if (result?.validatedOnly && !this.auditing.auditReads) return;
     if (lock) this.paths = lock.targets.map(({ target }) => target?.path ?? "");
+    if (restore?.request && this.paths.length === 0) this.paths = pathsIn(restore.request);
     const entry = this.shortEntry();
     entry.requestId ??= requestId;
     entry.lockId ??= lock?.lockId;
@@ -125,17 +154,26 @@ export class AuditedCall {
   }
 
   failed(failure: SafeOperationError, facts: ReadonlyMap<string, string>): void {
-    if (!this.isRecorded && !isRefusal(failure)) return;
-    const { status, reason, outcome } = failure;
-    const entry: CallEntry = { ...this.shortEntry(), status, reason, operation: facts.get("operation_id") };
+    if (!this.isRecorded && !this.isConcealed && !isRefusal(failure)) return;
+    const { status, reason, outcome, metadata } = failure;
+    if (this.paths.length === 0) this.paths = pathsIn(metadata);
+    // Any stranger can make a call whose credentials are refused.
+    const isStranger = reason === "UNAUTHENTICATED" && this.identity === "";
+    const short = this.shortEntry(isStranger ? TEXT_LENGTH_MAX : PATH_LENGTHS_MAX);
+    const entry: CallEntry = { ...short, status, reason, operation: facts.get("operation_id") };
     entry.requestId ??= facts.get("request_id");
     if (failure instanceof AccessDeniedError) entry.rule = failure.rules.join(",") || undefined;
     if (!READ.test(this.method.name) && !this.isAdministration && !this.hasCommitted) entry.outcome = outcome;
     const { trail } = this.auditing;
     // A download that was broken off has shown content, so it must not vanish in a count.
-    const mayHaveRead = this.isAdmitted && READ.test(this.method.name);
+    const mayHaveRead = this.isAdmitted && READ.test(this.method.name) && !this.isAboutOwn;
     if (this.hasBegun || mayHaveRead || outcome !== "NOT_COMMITTED") trail.record(entry);
     else trail.failures.add(entry, this.peer.host);
+  }
+
+  /** These calls are refused only by their handlers, and show no content. */
+  private get isAboutOwn(): boolean {
+    return this.isConcealed || this.method.name === "RenewLock";
   }
 
   private entry(): CallEntry {
@@ -151,10 +189,10 @@ export class AuditedCall {
     };
   }
 
-  private shortEntry(): CallEntry {
+  private shortEntry(lengthsMax = PATH_LENGTHS_MAX): CallEntry {
     const entry = this.entry();
     const paths: string[] = [];
-    let left = PATH_LENGTHS_MAX;
+    let left = lengthsMax;
     for (const path of entry.paths.slice(0, PATHS_MAX)) {
       if (paths.length > 0 && path.length > left) break;
       paths.push(cut(path, left) ?? "");

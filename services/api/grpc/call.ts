@@ -15,6 +15,7 @@ import {
 } from "../../errors/index.js";
 import { type RpcSpan, traced } from "../../monitoring/telemetry/rpc.js";
 import { toClientError } from "../../storage/protocol/client-error.js";
+import { Admission } from "./admission.js";
 import { paced, type Several, sendStream } from "./answer-stream.js";
 import { AuditedCall, type Auditing } from "./audited-call.js";
 import { type Allowance, type CallerLimitSettings, CallerLimits } from "./caller-limits.js";
@@ -35,7 +36,9 @@ export interface CallContext {
   readonly rights: Rights;
   /** Undefined when the replica keeps no audit trail. */
   readonly audit?: AuditedCall | undefined;
-  /** Aborted when the caller has gone or its deadline has passed. */
+  /** Checks the rights again while the call lasts. Undefined when they cannot change. */
+  readonly admission?: Admission | undefined;
+  /** Aborted when the caller has gone or lost its rights, or its deadline has passed. */
   readonly signal: AbortSignal;
   /** 32 hex digits. */
   readonly traceId: string;
@@ -103,20 +106,27 @@ interface OpenCall {
   readonly facts: Map<string, string>;
   readonly ended: Ended;
   /**
-   * Aborted when the replica drains. It ends watches, and streams of requests that still arrive; a change that was
-   * received goes on. Undefined for all other calls.
+   * Aborted when the replica drains, or the caller loses its rights. It ends watches, and streams of requests that
+   * still arrive; a change that was received goes on. Undefined for all other calls.
    */
   readonly drained: AbortController | undefined;
   caller: Caller;
   allowance: Allowance | undefined;
   rights: Rights;
+  admission: Admission | undefined;
+  /** Why the caller may no longer make the call. */
+  withdrawal: unknown;
 }
+
+/** How often silent calls are checked for credentials that have expired. Other streams are checked at each message. */
+const RECHECK_MS = 250;
 
 /** Runs the handler of each call with a span and a signal for its end, and sends errors as google.rpc.Status. */
 export class Calls {
   private underWay = 0;
   private readonly open = new Set<OpenCall>();
   private readonly callerLimits: CallerLimits;
+  private rechecking: NodeJS.Timeout | undefined;
 
   constructor(
     private readonly limits: CallLimits,
@@ -136,6 +146,11 @@ export class Calls {
       each.drained?.abort(new DrainingError());
       if (isWatch(each.method)) each.ended.abort(new DrainingError());
     }
+  }
+
+  /** Ends the calls that their callers may no longer make. Called at once when a file of the settings has changed. */
+  recheck(): void {
+    for (const { admission } of this.open) void admission?.check();
   }
 
   /** Called when the time for draining is over. Stops all changes that have not reached the journal. */
@@ -187,16 +202,20 @@ export class Calls {
 
   /** The life of a call. */
   private async handle(call: OpenCall, handler: AnyHandler | undefined): Promise<void> {
-    const { method, ended, drained } = call;
+    const { method, ended } = call;
     const { callers } = this.outside;
     let renewal: NodeJS.Timeout | undefined;
     try {
       const host = this.callerLimits.isSet ? peerOf(call.wire).host : "";
-      if (callers) call.caller = await this.callerLimits.identify(callers, credentialsOf(call.wire), host);
-      this.admit(call, host);
+      const request = requestOf(call);
+      if (request) call.audit?.note(request);
+      const credentials = callers && credentialsOf(call.wire);
+      if (credentials) call.caller = await this.callerLimits.identify(callers, credentials, host);
+      this.admit(call, host, request);
       if (!handler) throw new NotImplementedError({ what: `${method.parent.typeName}/${method.name}` });
       this.checkLoad();
       this.authorize(call);
+      this.keepAuthorized(call, credentials && (() => callers.callerOf(credentials)));
       this.checkVolume(call);
       const recorded = call.audit?.begin();
       if (recorded) await recorded.then(() => ended.signal.throwIfAborted());
@@ -205,8 +224,7 @@ export class Calls {
       if (streamsAnswers(method)) await this.answerWithStream(call, output as Several<object>);
       else this.answer(call, output);
     } catch (error) {
-      // A watch that was ended throws an error of its own. Its caller needs the reason, such as that the replica drains.
-      this.fail(call, isWatch(method) && drained?.signal.aborted ? drained.signal.reason : error);
+      this.fail(call, reasonOf(call) ?? error);
     } finally {
       clearTimeout(renewal);
       call.allowance?.[Symbol.dispose]();
@@ -227,6 +245,8 @@ export class Calls {
       caller: NO_NAME,
       allowance: undefined,
       rights: ALL_RIGHTS,
+      admission: undefined,
+      withdrawal: undefined,
     };
     this.open.add(call);
     // grpc-js emits this at the end of every call, also when it was answered.
@@ -234,12 +254,10 @@ export class Calls {
     return call;
   }
 
-  /** Notes the caller and its request for the audit trail, and counts the call against the caller's limits. */
-  private admit(call: OpenCall, host: string): void {
-    const { method, wire, audit, caller, ended } = call;
+  /** Notes the caller for the audit trail, and counts the call against the caller's limits. */
+  private admit(call: OpenCall, host: string, request: object | undefined): void {
+    const { method, audit, caller, ended } = call;
     if (audit) audit.identity = caller.identity;
-    const request = streamsRequests(method) || wire.request instanceof Unreadable ? undefined : wire.request;
-    if (request) audit?.note(request);
     // The call may have been answered meanwhile. A change that began after that would contradict the answer.
     if (ended.reason !== undefined) throw ended.reason;
     if (caller !== NO_NAME || this.callerLimits.isSet)
@@ -260,6 +278,20 @@ export class Calls {
     if (!streamsRequests(call.method)) call.rights.admit(readableOne(call.wire.request));
   }
 
+  /** From here on the call ends when its caller may no longer make it. */
+  private keepAuthorized(call: OpenCall, identify: (() => Caller | Promise<Caller>) | undefined): void {
+    const { policies } = this.outside;
+    if (!identify && !policies) return;
+    call.admission = new Admission(call.caller, identify, policies);
+    call.admission.hold(call.rights, (reason) => {
+      call.withdrawal = reason;
+      call.drained?.abort(reason);
+      // Each of many changes is stopped by itself, and its answer must still be sent.
+      if (!hasManyChanges(call.method)) call.ended.abort(reason);
+    });
+    this.rechecking ??= setInterval(() => this.recheck(), RECHECK_MS).unref();
+  }
+
   private checkVolume({ method, wire }: OpenCall): void {
     const refusal = this.outside.refusalOf(method.name, wire.request);
     if (refusal) throw refusal;
@@ -277,16 +309,17 @@ export class Calls {
   }
 
   private answer(call: OpenCall, message: object): void {
+    call.allowance?.charge(message);
     call.audit?.succeeded(message);
     if (this.open.delete(call)) call.callback?.(null, withoutUnread(message, call.rights));
   }
 
   private async answerWithStream(call: OpenCall, messages: Several<object>): Promise<void> {
-    const { method, wire, ended } = call;
+    const { method, wire, ended, admission } = call;
     const isDownload = !streamsRequests(method) && !isWatch(method);
     const pace = isDownload ? call.allowance?.pace : undefined;
     const idleMs = isDownload ? this.limits.readIdleMs : undefined;
-    await sendStream(pace ? paced(messages, pace, ended.signal) : messages, wire, ended, idleMs);
+    await sendStream(pace ? paced(messages, pace, ended.signal) : messages, wire, { ended, admission, idleMs });
     if (isWatch(method)) call.drained?.signal.throwIfAborted();
     call.audit?.succeeded();
     if (this.open.delete(call)) wire.end();
@@ -309,9 +342,10 @@ export class Calls {
   }
 }
 
-const contextOf = ({ caller, rights, audit, span, facts, ended }: OpenCall): CallContext => ({
+const contextOf = ({ caller, rights, admission, audit, span, facts, ended }: OpenCall): CallContext => ({
   caller,
   rights,
+  admission,
   audit,
   get traceId() {
     return span.traceId;
@@ -323,8 +357,21 @@ const contextOf = ({ caller, rights, audit, span, facts, ended }: OpenCall): Cal
   },
 });
 
+/** Undefined for a stream of requests, and for a request that cannot be decoded. */
+const requestOf = ({ method, wire }: OpenCall): object | undefined =>
+  streamsRequests(method) || wire.request instanceof Unreadable ? undefined : wire.request;
+
+/**
+ * Why the replica has ended the call, if it has. A handler that is stopped may throw an error of its own, but the caller
+ * needs this one. Only the error of a change stands, since it has the outcome.
+ */
+function reasonOf(call: OpenCall): unknown {
+  if (isWatch(call.method) && call.drained?.signal.aborted) return call.drained.signal.reason;
+  return isChange(call) ? undefined : call.withdrawal;
+}
+
 /** The one request of the call, or its stream of requests. Each message of a stream is admitted as it arrives. */
-function inputOf({ method, wire, audit, rights, allowance, ended, drained }: OpenCall): unknown {
+function inputOf({ method, wire, audit, rights, admission, allowance, ended, drained }: OpenCall): unknown {
   if (!drained || !streamsRequests(method)) return readableOne(wire.request);
   return readable(wire as RequestStream, drained.signal, (message) => {
     // Each of many changes is refused and recorded by itself, by the handler.
@@ -332,7 +379,8 @@ function inputOf({ method, wire, audit, rights, allowance, ended, drained }: Ope
       audit?.note(message);
       rights.admit(message);
     }
-    return allowance?.pace?.(message, AbortSignal.any([ended.signal, drained.signal]));
+    const pace = () => allowance?.pace?.(message, AbortSignal.any([ended.signal, drained.signal]));
+    return admission?.check()?.then(pace) ?? pace();
   });
 }
 

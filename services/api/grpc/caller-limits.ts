@@ -23,6 +23,8 @@ export interface CallerLimitSettings {
 export interface Allowance extends Disposable {
   /** Waits until a message of a stream is within the rates. Undefined when the call is not slowed. */
   readonly pace: ((message: object, signal: AbortSignal) => Promise<void>) | undefined;
+  /** Counts the content in the one answer of a call. */
+  charge(answer: object): void;
 }
 
 /** A limit of calls that one caller has under way. */
@@ -37,6 +39,9 @@ const slotsOf = (what: string, limit: number, setting: string): Slots => ({
 });
 const rateOf = (what: string, limit: number, setting: string): Rate | undefined =>
   limit > 0 ? new Rate({ what, limit, setting }) : undefined;
+
+/** How many exports a replica runs at once, and how many imports it receives. Each keeps its paths in memory. */
+export const ARCHIVES_MAX = 8;
 
 /** These have limits apart from all other calls, so that a busy caller does not lose its locks. */
 const KEEPING_LOCKS: ReadonlySet<string> = new Set(["RenewLock", "ReleaseLock"]);
@@ -57,6 +62,10 @@ export class CallerLimits {
   private readonly bytes: Rate | undefined;
   private readonly streams: Slots | undefined;
   private readonly underWay: Slots;
+  private readonly archives: Readonly<Record<string, Slots>> = {
+    ExportTree: slotsOf("exports under way", shareOf(ARCHIVES_MAX), ""),
+    ImportTree: slotsOf("archives being received", shareOf(ARCHIVES_MAX), ""),
+  };
   private readonly shares: Readonly<Record<string, Slots>>;
 
   constructor(settings: CallerLimitSettings) {
@@ -92,13 +101,13 @@ export class CallerLimits {
     const key = `${KEEPING_LOCKS.has(method.name) ? "locks" : "calls"} ${identity || `address ${host}`}`;
     const slots = [
       method.methodKind === "unary" ? undefined : this.streams,
-      ...(identity ? [this.underWay, this.shares[method.name]] : []),
+      ...(identity ? [this.underWay, this.shares[method.name], this.archives[method.name]] : []),
     ].filter((each) => each !== undefined);
     for (const { about, used } of slots) if (used.of(key) >= about.limit) throw new CallerLimitError(about);
     this.calls?.take(key, 1);
     const isTransfer = TRANSFERS.has(method.name);
     const sizeBytes = this.bytes ? contentBytesOf(request) : 0;
-    if (isTransfer || sizeBytes > 0) this.bytes?.take(key, sizeBytes);
+    if (isTransfer || sizeBytes > 0 || method.name === "DiffRevisions") this.bytes?.take(key, sizeBytes);
     const held = slots.map(({ used }) => used.add(key));
     const calls = hasManyChanges(method) ? this.calls : undefined;
     // To end a transfer halfway would waste what it has sent, so it is slowed down instead.
@@ -106,9 +115,14 @@ export class CallerLimits {
       await calls?.pace(key, writesIn(message), signal);
       const amount = contentBytesOf(message);
       if (amount > 0) await this.bytes?.pace(key, amount, signal);
+      // Otherwise a stream of empty chunks would pass both rates.
+      else if (isEmptyChunk(message)) await this.calls?.pace(key, 1, signal);
     };
     return {
-      pace: isTransfer && (calls || this.bytes) ? pace : undefined,
+      pace: isTransfer && (this.calls || this.bytes) ? pace : undefined,
+      charge: ({ diff }: { readonly diff?: string }) => {
+        if (diff) this.bytes?.charge(key, Buffer.byteLength(diff));
+      },
       [Symbol.dispose]: () => {
         for (const each of held) each[Symbol.dispose]();
       },
@@ -118,6 +132,8 @@ export class CallerLimits {
 
 const writesIn = ({ write, writes = [] }: { write?: object; writes?: readonly object[] }): number =>
   writes.length + (write ? 1 : 0);
+
+const isEmptyChunk = ({ part }: { part?: { case?: string } }): boolean => part?.case === "chunk";
 
 /** The bytes of file content in a message: the protos call each such field `data`. */
 function contentBytesOf(value: unknown): number {

@@ -1,12 +1,16 @@
+import { subscribe } from "node:diagnostics_channel";
 import type { TLSSocket } from "node:tls";
 import type { Connection, Credentials } from "../../access/callers.js";
-import type { Certificate } from "../../access/certificate.js";
 import { FORWARDED_HEADER } from "../../access/forwarded.js";
 import { CallEndedError } from "../../errors/index.js";
 import type { Session, Wire } from "./wire.js";
 
 /** By session, because Node takes 60 µs to read a certificate. */
 const known = new WeakMap<Session, Connection>();
+
+/** When each socket was accepted. Neither grpc-js nor TLS keeps that, and the first call may come much later. */
+const accepted = new WeakMap<object, number>();
+subscribe("net.server.socket", (message) => accepted.set((message as { socket: object }).socket, performance.now()));
 
 /** What a call shows of its caller. */
 export function credentialsOf(call: Wire): Credentials {
@@ -53,12 +57,17 @@ function connectionOf(call: Wire): Connection {
 }
 
 function read(session: Session): Connection {
-  if (!session.encrypted) return { isTls: false, certificate: undefined, distrust: undefined };
-  const socket = session.socket as TLSSocket;
-  const certificate = socket.getPeerCertificate();
+  const socket = session.socket as TLSSocket & { readonly _parent?: object };
+  const plain = {
+    isTls: Boolean(session.encrypted),
+    certificate: undefined,
+    distrust: undefined,
+    // A socket of TLS wraps the one that was accepted.
+    acceptedMs: accepted.get(socket._parent ?? socket) ?? 0,
+    close: () => session.close(),
+  };
+  const certificate = plain.isTls ? socket.getPeerCertificate() : undefined;
   // Without a certificate, this is an object without fields.
-  if (!certificate?.raw) return { isTls: true, certificate: undefined, distrust: undefined };
-  return socket.authorized
-    ? { isTls: true, certificate: certificate as Certificate, distrust: undefined }
-    : { isTls: true, certificate: undefined, distrust: String(socket.authorizationError) };
+  if (!certificate?.raw) return plain;
+  return socket.authorized ? { ...plain, certificate } : { ...plain, distrust: String(socket.authorizationError) };
 }

@@ -11,8 +11,10 @@ import {
   toBinary,
 } from "@bufbuild/protobuf";
 import type * as grpc from "@grpc/grpc-js";
+import { LimitExceededError } from "../../errors/index.js";
 import { encoderOf } from "./chunk-frame.js";
 import { Frames } from "./frames.js";
+import { FIELDS_MAX, hasTooManyFields } from "./request-fields.js";
 
 export type Request<M extends DescMethod> = MessageShape<M["input"]>;
 
@@ -26,6 +28,8 @@ export class Unreadable {
 
 export function readRequest(schema: DescMessage, bytes: Uint8Array): Message | Unreadable {
   try {
+    if (hasTooManyFields(schema, bytes))
+      return new Unreadable(new LimitExceededError({ field: "request", limit: `${FIELDS_MAX} fields` }));
     return fromBinary(schema, bytes);
   } catch (error) {
     return new Unreadable(error);

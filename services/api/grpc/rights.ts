@@ -4,6 +4,11 @@ import type { Labels, Policies } from "../../access/policy-set.js";
 import { type Need, type Row, RPC_TABLE } from "../../access/rpc-table.js";
 import { AccessDeniedError } from "../../errors/index.js";
 import { canonicalDirectory } from "./canonical-path.js";
+import { checkLabels, refuse } from "./fields.js";
+
+/** A request has at most 1,000 operations or targets, with three needs each. More would only cost decisions. */
+const ENTRIES_MAX = 1_000;
+const NEEDS_MAX = 3 * ENTRIES_MAX;
 
 /**
  * What the caller of one call may do, and what the answer may show. This class is for a replica without policies, where
@@ -18,15 +23,18 @@ export class Rights {
   /** Throws unless the caller may do what a request asks for. Called before anything is looked at. */
   admit(_request: object): void {}
 
-  /** Throws unless it still may. Called before a change is submitted, since its content may have taken long to arrive. */
-  confirm(): void {}
+  /** The same for what only a handler finds out, such as the paths of the lock that a request names. */
+  admitNeeds(_needs: readonly Need[], _labels: Labels): void {}
+
+  /** Throws unless it still may. `caller` has its present groups, which then count for the rest of the call. */
+  confirm(_caller?: Caller): void {}
 
   /** Throws unless it may do the same to all that is below the paths. Called when one of them is a directory. */
   confirmTrees(): void {}
 
   /** The rights for one of several independent changes that a call makes. */
   forOneOfMany(): Rights {
-    return this;
+    return new Rights();
   }
 
   mayRead(_path: string): boolean {
@@ -49,6 +57,11 @@ export class Rights {
   }
 
   mayAdminister(): boolean {
+    return true;
+  }
+
+  /** Whether it may read whatever is at and below the paths that it has sent. */
+  mayReadAllSent(): boolean {
     return true;
   }
 
@@ -77,7 +90,7 @@ export class CallerRights extends Rights {
 
   constructor(
     private readonly policies: Policies,
-    private readonly caller: Caller,
+    private caller: Caller,
     private readonly method: DescMethod,
   ) {
     super();
@@ -86,13 +99,20 @@ export class CallerRights extends Rights {
   override admit(request: object): void {
     const needs = rowOf(this.method).needs(request);
     if (needs.length === 0) return;
-    this.labels = labelsOf(request);
+    if (needs.length > NEEDS_MAX)
+      refuse(needs[0]?.field.split("[")[0] ?? "request", `must have at most ${ENTRIES_MAX} entries`);
+    this.admitNeeds(needs, labelsOf(request));
+  }
+
+  override admitNeeds(needs: readonly Need[], labels: Labels): void {
+    this.labels = labels;
     const spelled = needs.map((need) => ({ ...need, path: canonicalDirectory(need.path, need.field) }));
     this.needs = [...this.needs, ...spelled];
     this.confirm();
   }
 
-  override confirm(): void {
+  override confirm(caller = this.caller): void {
+    this.caller = caller;
     for (const need of this.needs) this.demand(need);
   }
 
@@ -134,6 +154,10 @@ export class CallerRights extends Rights {
     return this.policies.decide(this.caller, "administer", "").isAllowed;
   }
 
+  override mayReadAllSent(): boolean {
+    return this.needs.every(({ path }) => this.mayReadAll(path));
+  }
+
   override hasSent(path: string): boolean {
     return this.needs.some((need) => need.path === path);
   }
@@ -149,5 +173,6 @@ interface Labelled {
 /** The labels that a request gives its change, lock or restore. */
 function labelsOf(request: Labelled): Labels {
   const { labels, options } = request.write ?? request.part?.value ?? request;
-  return options?.labels ?? labels ?? {};
+  if (options?.labels) return checkLabels(options.labels, "options.labels");
+  return checkLabels(labels ?? {}, request.part ? "header.labels" : "labels");
 }

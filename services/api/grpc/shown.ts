@@ -60,7 +60,8 @@ function withoutHidden(error: SafeOperationError, rights: Rights): SafeOperation
   const isHidden = (each: string): boolean => !rights.mayRead(each);
   if (error instanceof LockDeadlockError) return rights.mayReadAll("") ? error : error.without(isHidden);
   if (path !== "" && !rights.hasSent(path) && isHidden(path)) return hidden(error);
-  if (error instanceof LockTimeoutError && holder !== undefined && isHidden(path))
+  // The holder may have another path of the request, or one below it.
+  if (error instanceof LockTimeoutError && holder !== undefined && (isHidden(path) || !rights.mayReadAllSent()))
     return new LockTimeoutError({ path: named, waitedMs: Number(waitedMs) });
   // The name of an entry that no request can carry, in a tree that was to be moved or deleted.
   if (error.metadata.name !== undefined && !rights.mayReadUnnamed(path)) return hidden(error);

@@ -3,6 +3,7 @@ import type { SecureContextOptions } from "node:tls";
 import * as grpc from "@grpc/grpc-js";
 import type { TlsFiles } from "../../access/access.js";
 import type { Reloaded } from "../../config/named-files.js";
+import { trusting } from "../../config/pem.js";
 
 /** TLS with certificates that can be replaced while the server runs. Open connections keep the old ones. */
 export class TlsCredentials extends grpc.ServerCredentials {
@@ -34,7 +35,7 @@ export function followRenewals(files: Reloaded<TlsFiles>, renew: (context: Secur
 export const contextOf = ({ cert, key, ca }: TlsFiles): SecureContextOptions => ({
   cert,
   key,
-  ...(ca ? { ca } : {}),
+  ...(ca ? { ca: trusting(ca) } : {}),
   // A resumed session would keep the trust in a client whose authority was removed.
   // Node verifies a client at the first handshake only, so a second one could bring an unverified certificate.
   secureOptions: constants.SSL_OP_NO_TICKET | constants.SSL_OP_NO_RENEGOTIATION,

@@ -8,6 +8,8 @@ export interface Session {
   readonly destroyed: boolean;
   readonly encrypted?: boolean | undefined;
   readonly socket: Http2Session["socket"];
+  /** Takes no further calls, and lets those under way end. */
+  close(): void;
 }
 
 /** What `Calls` needs of a call's transport. A call of grpc-js has it, and so has one of the console. */

@@ -25,7 +25,10 @@ export const watchLocks = ({ volumeName, feed }: LocksParts): LocksHandler<"watc
       const seen = line && seenRow(line, rights);
       // The rights may have changed since the event was chosen.
       if (line && !seen) continue;
-      yield messageOf({ ...event, ...(seen && { line: seen }), record: seenRecord(record, rights) }, volumeName);
+      // The other parties of a deadlock may be known only from paths that the caller may not read.
+      const parties = event.parties && !rights.mayReadAll("") && { parties: event.parties.slice(0, 1) };
+      const shown = { ...event, ...(seen && { line: seen }), ...parties, record: seenRecord(record, rights) };
+      yield messageOf(shown, volumeName);
     }
   };
 

@@ -9,6 +9,7 @@ export const cancelRestore =
   ({ restores }: RecoveryParts): RecoveryHandler<"cancelRestore"> =>
   async ({ restoreId }, context) => {
     const view = await restores.find(restoreId, followedBy(context));
+    context.audit?.concerns([view.job.request.path]);
     if (hasEnded(view.status))
       throw new RestoreStateError(restoreId, "has ended already", "undo it to take its changes back");
     await restores.cancel(view.job);

@@ -2,13 +2,11 @@ import type { ExportTreeRequest } from "#gen/recovery_service_pb.js";
 import { OverloadedError } from "../../errors/index.js";
 import type { Point } from "../../read/query/timeline.js";
 import type { Restores } from "../../restore/restores.js";
+import { ARCHIVES_MAX } from "../grpc/caller-limits.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkVolume } from "../grpc/fields.js";
 import type { RecoveryHandler, RecoveryParts } from "./parts.js";
 import { checkGlobs, readTime } from "./start-restore.js";
-
-/** Each keeps the paths of its tree in memory. */
-const EXPORTS_MAX = 8;
 
 export function exportTree(parts: RecoveryParts): RecoveryHandler<"exportTree"> {
   const { mutations, restores, exports, reading, history, incarnation } = parts;
@@ -18,7 +16,7 @@ export function exportTree(parts: RecoveryParts): RecoveryHandler<"exportTree"> 
     const path = canonicalDirectory(request.path);
     const [include, exclude] = [checkGlobs(request.include, "include"), checkGlobs(request.exclude, "exclude")];
     const point = await readPoint(request, restores);
-    if (underWay >= EXPORTS_MAX) throw new OverloadedError({ what: "exports under way", limit: EXPORTS_MAX });
+    if (underWay >= ARCHIVES_MAX) throw new OverloadedError({ what: "exports under way", limit: ARCHIVES_MAX });
     underWay += 1;
     const hold = incarnation.nextOperation();
     try {

@@ -4,21 +4,19 @@ import { crc32c } from "@node-rs/crc32";
 import { type ImportHeader, type ImportTreeRequest, StartRestoreRequestSchema } from "#gen/recovery_service_pb.js";
 import { ChecksumMismatchError, LimitExceededError, OverloadedError } from "../../errors/index.js";
 import type { CallContext } from "../grpc/call.js";
+import { ARCHIVES_MAX } from "../grpc/caller-limits.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkLabels, checkPriority, checkRequestId, checkSha256, checkVolume, refuse } from "../grpc/fields.js";
 import { toRestore } from "./messages.js";
 import type { RecoveryHandler, RecoveryParts } from "./parts.js";
 import { readLockId, readOverwrite } from "./start-restore.js";
 
-/** Each keeps the paths of its archive in memory. */
-const IMPORTS_MAX = 8;
-
 export function importTree(parts: RecoveryParts): RecoveryHandler<"importTree"> {
   let underWay = 0;
   return async (requests, context) => {
     const stream = new ImportStream(requests[Symbol.asyncIterator](), parts.limits.uploadIdleMs);
     const header = await stream.header();
-    if (underWay >= IMPORTS_MAX) throw new OverloadedError({ what: "archives being received", limit: IMPORTS_MAX });
+    if (underWay >= ARCHIVES_MAX) throw new OverloadedError({ what: "archives being received", limit: ARCHIVES_MAX });
     underWay += 1;
     try {
       return await start(parts, header, stream, context);

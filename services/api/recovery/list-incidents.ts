@@ -1,6 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import { IncidentSchema } from "#gen/common_pb.js";
 import { ListIncidentsResponseSchema } from "#gen/recovery_service_pb.js";
+import { isOfOnePath, withoutMore } from "../../monitoring/incidents/incident.js";
 import { order } from "../../monitoring/incidents/ledger.js";
 import { fitting } from "../grpc/answer-size.js";
 import { checkPageSize, checkVolume, refuse } from "../grpc/fields.js";
@@ -20,15 +21,18 @@ export const listIncidents =
     const token = fromPageToken(request.pageToken);
     if (token !== "" && !PAGE.test(token)) refuse("page_token", "must be the next_page_token of an earlier answer");
     if (token !== "" && !token.startsWith(filter)) refuse("page_token", "belongs to another value of unresolved_only");
+    const isAdministrator = rights.mayAdminister();
     const all = (await incidents.ledger.all()).filter(
       (entry) =>
-        (entry.incident.path === "" ? rights.mayAdminister() : rights.mayRead(entry.incident.path)) &&
+        (isAdministrator || (isOfOnePath(entry.incident) && rights.mayRead(entry.incident.path))) &&
         (!request.unresolvedOnly || entry.incident.resolveTimeMs === undefined) &&
         (token === "" || order(entry) < token.slice(2)),
     );
     const messages = fitting(
       IncidentSchema,
-      all.slice(0, size).map(({ incident }) => toIncident(volumeName, incident)),
+      all
+        .slice(0, size)
+        .map(({ incident }) => toIncident(volumeName, isAdministrator ? incident : withoutMore(incident))),
     );
     const last = all[messages.length - 1];
     return create(ListIncidentsResponseSchema, {

@@ -20,9 +20,12 @@ import { toStatus } from "../grpc/status.js";
 
 /** A job is known to the caller that started it, and to the administrators that policies name. */
 export const followedBy =
-  ({ caller, rights }: Pick<CallContext, "caller" | "rights">): MayFollow =>
-  (identity) =>
-    identity === caller.identity || (rights.isLimited && rights.mayAdminister());
+  ({ caller, rights, audit }: Pick<CallContext, "caller" | "rights" | "audit">): MayFollow =>
+  (identity) => {
+    const mayFollow = identity === caller.identity || (rights.isLimited && rights.mayAdminister());
+    if (!mayFollow) audit?.conceals();
+    return mayFollow;
+  };
 
 export const askedOf = ({ asked }: Job): v1.StartRestoreRequest =>
   fromJson(StartRestoreRequestSchema, asked as JsonValue, { ignoreUnknownFields: true });

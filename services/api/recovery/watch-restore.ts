@@ -15,6 +15,7 @@ export const watchRestore = ({ restores }: RecoveryParts): RecoveryHandler<"watc
     if (!/^[0-9]{0,15}$/.test(cursor)) refuse("cursor", "must come from an earlier event");
     const { rights } = context;
     const { job, status } = await restores.find(restoreId, followedBy(context));
+    context.audit?.concerns([job.request.path]);
     const after = Number(cursor);
     const from = Math.floor(after / PLACES);
     if (hasEnded(status) && from > status.entry && !status.error)

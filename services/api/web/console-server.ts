@@ -39,6 +39,10 @@ const REQUEST_BYTES_MAX = 256 * 1024;
 const CONNECTIONS_MAX = 512;
 /** For the handshake, and for a request to arrive. Answers, such as watches, may take longer. */
 const REQUEST_MS_MAX = 30_000;
+/** Longer than the 60 s of common proxies. One that sends a request just as the server closes answers it with 502. */
+const IDLE_MS_MAX = 75_000;
+/** Without a suffix, the messages are protobuf, too. */
+const CALL_TYPE = /^application\/grpc-web(\+proto)?\s*(;|$)/i;
 
 /** Serves the console's files, and hands its calls to `Calls` as gRPC does. Does nothing without `consoleListen`. */
 export class ConsoleServer {
@@ -103,7 +107,12 @@ export class ConsoleServer {
   }
 
   private createServer(): http.Server {
-    const options = { requestTimeout: REQUEST_MS_MAX, keepAlive: true, keepAliveInitialDelay: REQUEST_MS_MAX };
+    const options = {
+      requestTimeout: REQUEST_MS_MAX,
+      keepAliveTimeout: IDLE_MS_MAX,
+      keepAlive: true,
+      keepAliveInitialDelay: REQUEST_MS_MAX,
+    };
     // An import of node:http would load all of its lazy exports, at every start of a replica.
     if (!this.tls) return process.getBuiltinModule("node:http").createServer(options);
     const { value } = this.tls;
@@ -133,7 +142,8 @@ export class ConsoleServer {
     if (!route || request.method !== "POST") return refuse(404, "The console has no such page or call.");
     if (!isSameOrigin(request)) return refuse(403, "Pages of other sites may not call the console.");
     // A form cannot send this type, and a script of another site has to ask first, which is refused above.
-    if (request.headers["content-type"] !== GRPC_WEB) return refuse(415, `A call must have the type ${GRPC_WEB}.`);
+    if (!CALL_TYPE.test(request.headers["content-type"] ?? ""))
+      return refuse(415, `A call must have the type ${GRPC_WEB}.`);
     const length = request.headers["content-length"];
     if (length === undefined) return refuse(411, "A call must have a Content-Length.");
     if (Number(length) > REQUEST_BYTES_MAX) return refuse(413, `A call may have at most ${REQUEST_BYTES_MAX} bytes.`);

@@ -14,6 +14,8 @@ export const GRPC_WEB = "application/grpc-web+proto";
 const HEAD_BYTES = 5;
 const MESSAGE = 0;
 const TRAILERS = 0x80;
+/** How long the answer on a connection gets that is to be closed. HTTP/1.1 has one at a time. */
+const CLOSING_MS = 100;
 
 /** One object for all calls of a socket, because certificates and decisions are remembered by it. */
 const sessions = new WeakMap<Socket, Session>();
@@ -22,6 +24,7 @@ function sessionOf(socket: Socket): Session {
   const session = sessions.get(socket) ?? {
     socket,
     encrypted: socket instanceof TLSSocket,
+    close: () => void setTimeout(() => socket.destroy(), CLOSING_MS).unref(),
     get destroyed() {
       return socket.destroyed;
     },

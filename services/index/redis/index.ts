@@ -276,7 +276,8 @@ export class Index {
    * some may be missing.
    */
   async paths(prefix: string, after: string, count: number): Promise<FilePath[]> {
-    const from = after > prefix || after === prefix ? `(${after}` : `[${prefix}`;
+    // Redis sorts by bytes. In the order of JavaScript, `after` could pass for a path of the tree and lie before it.
+    const from = Buffer.compare(Buffer.from(after), Buffer.from(prefix)) >= 0 ? `(${after}` : `[${prefix}`;
     const to = prefix === "" ? "+" : `[${prefix}\u{10ffff}`;
     const found = (await this.carryOut(PATHS, from, to, count)) as FilePath[] | null;
     if (found) return found;

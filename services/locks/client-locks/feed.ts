@@ -50,8 +50,6 @@ const RECORD_STEPS_MAX = 50;
 
 /** Reports changes of locks and leases to any number of watchers, each with a bounded queue. */
 export class LockFeed {
-  private readonly nonce = randomBytes(9).toString("base64url");
-  private told = 0;
   private readonly watchers = new Set<Queue>();
   private readonly tracker: Tracker;
 
@@ -78,17 +76,17 @@ export class LockFeed {
     const { lockWatchesMax, lockEventsMax, watchHeartbeatMs } = this.limits;
     if (this.watchers.size >= lockWatchesMax)
       throw new OverloadedError({ what: "watches of locks", limit: lockWatchesMax });
-    const queue = new Queue(lockEventsMax, () => this.tracker.held());
+    const nonce = randomBytes(9).toString("base64url");
+    const queue = new Queue(lockEventsMax, () => this.tracker.held(), isWanted);
     this.watchers.add(queue);
     try {
       await this.tracker.begin();
       queue.start(isResumed);
-      for (;;) {
+      // Each watch counts by itself, so that a token tells nothing of events that its caller does not see.
+      for (let told = 1; ; told++) {
         const event = await queue.next(watchHeartbeatMs, signal);
         if (event === undefined) return;
-        if (event.line && !isWanted(event.line)) continue;
-        this.told += 1;
-        yield { ...event, record: await this.recordOf(event), token: `v1.${this.nonce}.${this.told}` };
+        yield { ...event, record: await this.recordOf(event), token: `v1.${nonce}.${told}` };
       }
     } finally {
       this.watchers.delete(queue);
@@ -106,7 +104,7 @@ export class LockFeed {
   }
 }
 
-/** The events that one watcher has not read yet. */
+/** The events that one watcher has not read yet. Those that it does not want neither delay its heartbeats nor fill it. */
 class Queue {
   private events: LockEvent[] = [];
   private wake: (() => void) | undefined;
@@ -115,6 +113,7 @@ class Queue {
   constructor(
     private readonly sizeMax: number,
     private readonly held: () => Iterable<LockRow>,
+    private readonly isWanted: (line: LockRow) => boolean,
   ) {}
 
   start(isResumed: boolean): void {
@@ -123,11 +122,11 @@ class Queue {
   }
 
   private snapshot(): LockEvent[] {
-    return [...this.held()].map((line) => ({ kind: "HELD", line }));
+    return [...this.held()].filter(this.isWanted).map((line) => ({ kind: "HELD", line }));
   }
 
   push(event: LockEvent): void {
-    if (!this.isStarted) return;
+    if (!this.isStarted || (event.line && !this.isWanted(event.line))) return;
     this.events.push(event);
     if (event.kind === "GAP") this.events.push(...this.snapshot());
     // A watcher that is too far behind starts again with a GAP and all that is held. The limit allows for these events.

@@ -41,3 +41,17 @@ export type Incident = z.infer<typeof Incident>;
 
 /** What the part that noticed an incident reports. `Incidents` adds id, time and incarnation. */
 export type Noticed = Partial<Omit<Incident, "id" | "incarnation">> & Pick<Incident, "kind" | "message">;
+
+/** Whether a reader of the incident's path may see it. A replay is about the volume, although it may name a path. */
+export const isOfOnePath = ({ path, kind }: Incident): boolean => path !== "" && kind !== "REPLAY";
+
+/** Follows the path in a message about `count` paths. */
+export const andMore = (count: number): string => (count > 1 ? ` and ${count - 1} more` : "");
+
+/** The incident without the number of its other paths, which the reader of the first one need not be allowed to see. */
+export function withoutMore(incident: Incident): Incident {
+  const [before = "", ...after] = incident.message.split(` on ${incident.path} and `);
+  if (after.length === 0) return incident;
+  const rest = after.join(` on ${incident.path} and `).replace(/^\d+ more/, "");
+  return { ...incident, message: `${before} on ${incident.path}${rest}` };
+}

@@ -71,6 +71,7 @@ export async function* watchIncidents(
   from: string,
   limits: IncidentWatchLimits,
   signal: AbortSignal,
+  isWanted: (incident: Incident) => boolean = () => true,
 ): AsyncGenerator<WatchedEvent> {
   const { ledger } = incidents;
   const first = happened(await orAborted(ledger.all(), signal));
@@ -96,6 +97,7 @@ export async function* watchIncidents(
     for (const each of all) {
       if (before.has(each.name)) continue;
       position = position.after([each]);
+      if (!isWanted(each.incident)) continue;
       yield { position: position.toString(), event: { incident: each.incident } };
       quietSinceMs = performance.now();
     }

@@ -28,6 +28,7 @@ const INSTRUMENTS = {
   stored: gauge("safefile.backup.stored", "By", "What journals, objects and packs take on the volume."),
   incidentsOpen: gauge("safefile.incident.open", "{incident}", "Incidents of the volume that last, by kind."),
   incidentLast: gauge("safefile.incident.last", "s", "When the newest incident of a kind began, in Unix time; or 0."),
+  certificate: gauge("safefile.certificate.remaining", "s", "How long the certificate of a setting is still valid."),
   webhook: gauge("safefile.webhook.pending", "{event}", "Events that the webhook has not taken yet."),
 };
 

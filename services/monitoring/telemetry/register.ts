@@ -7,6 +7,7 @@
 import { register } from "node:module";
 import { setTimeout as sleep } from "node:timers/promises";
 import { isMainThread } from "node:worker_threads";
+import { exportFailures } from "./export-failures.js";
 import { spanBudget } from "./span-budget.js";
 
 const { env } = process;
@@ -41,6 +42,11 @@ function exports(signal: "TRACES" | "METRICS"): boolean {
   return Boolean(env.OTEL_EXPORTER_OTLP_ENDPOINT || env[`OTEL_EXPORTER_OTLP_${signal}_ENDPOINT`]);
 }
 
+/** To OpenTelemetry, an empty variable is not set. It would then take its own default. */
+function setDefault(name: string, value: string): void {
+  if (!env[name]?.trim()) env[name] = value;
+}
+
 async function start(): Promise<void> {
   const onConsole = env.SAFEFILE_TRACE_CONSOLE === "1" || env.SAFEFILE_TRACE_CONSOLE === "only";
   const traces = onConsole || exports("TRACES");
@@ -48,16 +54,18 @@ async function start(): Promise<void> {
   if (env.OTEL_SDK_DISABLED?.toLowerCase() === "true" || !(traces || metrics)) return;
 
   // The detector `process` is left out: it would export the command line, which may name paths (I15).
-  env.OTEL_NODE_RESOURCE_DETECTORS ??= "host,serviceinstance,env";
-  env.OTEL_EXPORTER_OTLP_TIMEOUT ??= String(EXPORT_MS_MAX);
+  setDefault("OTEL_NODE_RESOURCE_DETECTORS", "host,serviceinstance,env");
+  setDefault("OTEL_EXPORTER_OTLP_TIMEOUT", String(EXPORT_MS_MAX));
   // Loopback only, because there is no authentication. OpenTelemetry's default is every interface.
-  env.OTEL_EXPORTER_PROMETHEUS_HOST ??= "127.0.0.1";
+  setDefault("OTEL_EXPORTER_PROMETHEUS_HOST", "127.0.0.1");
   const named = env.OTEL_SERVICE_NAME || env.OTEL_RESOURCE_ATTRIBUTES?.includes("service.name=");
 
   // The hook must be registered before anything imports ioredis. It leaves all other modules alone.
   if (traces) register("@opentelemetry/instrumentation/hook.mjs", import.meta.url, { data: { include: ["ioredis"] } });
   const { NodeSDK } = await import("@opentelemetry/sdk-node");
-  if (metrics && !env.OTEL_LOG_LEVEL) await warnOfClosedPort();
+  const { setGlobalErrorHandler } = await import("@opentelemetry/core");
+  setGlobalErrorHandler((error) => exportFailures.failed(error));
+  if (metrics && !env.OTEL_LOG_LEVEL?.trim()) await warnOfClosedPort();
   const sdk = new NodeSDK({
     ...(named ? {} : { serviceName: "safefile" }),
     ...(onConsole ? { spanProcessors: [await consoleTraces()] } : traces ? {} : { spanProcessors: [] }),
@@ -82,12 +90,15 @@ async function defaultSampler() {
   return new ParentBasedSampler({ root: { shouldSample, toString: () => "SpanBudget" } });
 }
 
-/** OpenTelemetry tells only its own log, which is off, that it cannot open the Prometheus endpoint. */
+/** OpenTelemetry tells only its own log, which is off, that it cannot open the Prometheus endpoint or export in time. */
 async function warnOfClosedPort(): Promise<void> {
   const { diag, DiagLogLevel } = await import("@opentelemetry/api");
   const error = (problem: unknown): void => {
-    if (problem instanceof Error && "syscall" in problem && problem.syscall === "listen")
-      process.emitWarning(`Metrics are not served: ${problem.message}. Set OTEL_EXPORTER_PROMETHEUS_PORT or _HOST.`);
+    if (typeof problem === "string" && problem.includes("metrics export")) exportFailures.failed(problem);
+    if (!(problem instanceof Error && "syscall" in problem && problem.syscall === "listen")) return;
+    const message = `Metrics are not served: ${problem.message}. Set OTEL_EXPORTER_PROMETHEUS_PORT or _HOST.`;
+    process.emitWarning(message);
+    exportFailures.portClosed(message);
   };
   diag.setLogger({ error, warn: error, info: error, debug: error, verbose: error }, DiagLogLevel.ERROR);
 }

@@ -3,11 +3,27 @@ import { NamedFileError, type NamedFiles } from "../../config/named-files.js";
 import { VERSION } from "../../model/version.js";
 
 const REQUEST_MS_MAX = 15_000;
+/** A receiver that asks for a longer pause gets this one, so that a wrong date does not silence it for good. */
+const RETRY_AFTER_MS_MAX = 3_600_000;
 const SECRET = /^(?:whsec_)?([A-Za-z0-9+/]{32,86}={0,2})$/;
 
 export interface EndpointSettings {
   readonly webhookUrl?: string | undefined;
   readonly webhookSecretFile?: string | undefined;
+}
+
+/** Why the receiver has not taken an event. */
+export interface Refusal {
+  readonly error: string;
+  /** How long the receiver wants no further request: by `Retry-After`, or for ever after the status 410. */
+  readonly pauseMs?: number;
+}
+
+function pauseMsOf({ status, headers }: Response): number {
+  if (status === 410) return Number.POSITIVE_INFINITY;
+  const after = headers.get("retry-after") ?? "";
+  const pauseMs = /^\d+$/.test(after) ? 1_000 * Number(after) : Date.parse(after) - Date.now();
+  return pauseMs > 0 ? Math.min(pauseMs, RETRY_AFTER_MS_MAX) : 0;
 }
 
 /** The header `webhook-signature` of Standard Webhooks, with one signature for each key. */
@@ -45,7 +61,7 @@ export class Endpoint {
   }
 
   /** Sends one event. Returns why the receiver has not taken it, or undefined when it has. */
-  async send(id: string, body: string): Promise<string | undefined> {
+  async send(id: string, body: string): Promise<Refusal | undefined> {
     const timestamp = String(Math.floor(Date.now() / 1000));
     try {
       const response = await fetch(this.url, {
@@ -63,11 +79,11 @@ export class Endpoint {
         signal: AbortSignal.timeout(REQUEST_MS_MAX),
       });
       await response.body?.cancel();
-      return response.ok ? undefined : `HTTP status ${response.status}`;
+      return response.ok ? undefined : { error: `HTTP status ${response.status}`, pauseMs: pauseMsOf(response) };
     } catch (error) {
       const { name, cause } = error as Error & { cause?: NodeJS.ErrnoException };
-      if (name === "TimeoutError") return `no answer within ${REQUEST_MS_MAX} ms`;
-      return cause?.code ?? cause?.message ?? name;
+      if (name === "TimeoutError") return { error: `no answer within ${REQUEST_MS_MAX} ms` };
+      return { error: cause?.code ?? cause?.message ?? name };
     }
   }
 }

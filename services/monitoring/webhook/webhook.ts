@@ -1,7 +1,8 @@
 import { decodeTime } from "ulid";
+import type { DependencyReport } from "../../model/dependency-report.js";
 import type { ExpendableFiles } from "../../volume/expendable.js";
 import type { Incidents } from "../incidents/incidents.js";
-import type { Endpoint } from "./endpoint.js";
+import type { Endpoint, Refusal } from "./endpoint.js";
 import { bodyOf, eventOf, type WebhookEvent } from "./event.js";
 
 /** An older event is given up. */
@@ -11,8 +12,10 @@ const PAUSE_MS_MAX = 300_000;
 const PENDING_MAX = 1_000;
 /** Begins the name of the file that says when the volume first had a webhook. */
 const SINCE = "since.";
+/** Begins the message of the incident about the receiver itself. Sending that one could fail, and make the next one. */
+const OWN_INCIDENT = "The receiver of the webhook";
 
-export interface WebhookOutside {
+export interface WebhookOutside extends DependencyReport {
   /** The incarnations that are not closed. */
   incarnations(): Promise<readonly string[]>;
   warn(what: string, facts: object): void;
@@ -30,6 +33,7 @@ export class Webhook {
   private readonly pending = new Map<string, { readonly event: WebhookEvent; failures: number; dueMs: number }>();
   private readonly taken = new Set<string>();
   private readonly startMs = Math.floor(Date.now() - performance.now());
+  private pausedUntilMs = 0;
   private sending: Promise<void> | undefined;
   private looking: Promise<void> | undefined;
 
@@ -68,6 +72,7 @@ export class Webhook {
   }
 
   private add(event: WebhookEvent): void {
+    if (event.incident.message.startsWith(OWN_INCIDENT)) return;
     if (this.pending.has(event.id) || this.taken.has(event.id) || this.pending.size >= PENDING_MAX) return;
     this.pending.set(event.id, { event, failures: 0, dueMs: 0 });
   }
@@ -81,18 +86,28 @@ export class Webhook {
       if (Date.now() - event.timeMs > AGE_MS_MAX) {
         this.pending.delete(id);
         this.outside.warn("the webhook has not taken an event for a day; it is given up", { event: id });
-      } else if (each.dueMs <= performance.now() && !waiting.has(event.incident.id)) {
-        const error = await this.endpoint.send(id, bodyOf(event, volumeName));
-        if (error === undefined) {
+      } else if (Math.max(each.dueMs, this.pausedUntilMs) <= performance.now() && !waiting.has(event.incident.id)) {
+        const refusal = await this.endpoint.send(id, bodyOf(event, volumeName));
+        if (refusal === undefined) {
           this.pending.delete(id);
           if (this.taken.size < PENDING_MAX) this.taken.add(id);
         } else {
           each.dueMs = performance.now() + Math.min(PAUSE_MS_MAX, webhookRetryMs * 2 ** each.failures++);
-          this.outside.warn("the webhook has not taken an event; it is sent again", { event: id, error });
+          this.refused(id, refusal);
         }
       }
       if (this.pending.has(id)) waiting.add(event.incident.id);
     }
+    const isFailing =
+      this.pausedUntilMs > performance.now() || [...this.pending.values()].some(({ failures }) => failures > 0);
+    if (!isFailing) this.outside.works("webhook");
+  }
+
+  private refused(event: string, { error, pauseMs = 0 }: Refusal): void {
+    this.pausedUntilMs = performance.now() + pauseMs;
+    const next = Number.isFinite(pauseMs) ? "it is sent again" : "nothing more is sent until the replica starts again";
+    this.outside.warn(`the webhook has not taken an event; ${next}`, { event, error });
+    this.outside.failed("webhook", `${OWN_INCIDENT} has not taken an event (${error}); ${next}.`);
   }
 
   private async note(): Promise<void> {

@@ -51,8 +51,10 @@ export class Inbox implements FeedListener {
     const { promise, resolve } = Promise.withResolvers<void>();
     this.wake = resolve;
     const timer = setTimeout(resolve, ms);
-    signal.addEventListener("abort", () => resolve(), { once: true });
+    const leave = (): void => resolve();
+    signal.addEventListener("abort", leave, { once: true });
     await promise;
+    signal.removeEventListener("abort", leave);
     clearTimeout(timer);
     this.wake = undefined;
   }

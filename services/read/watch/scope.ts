@@ -4,9 +4,11 @@ import { type FilePath, isWithin, parentOf } from "../../model/path.js";
 export interface WatchScope {
   readonly path: FilePath | "";
   readonly recursive: boolean;
+  /** A change that is not shown is none for the watch: it neither delays a heartbeat nor causes a gap. */
+  readonly isShown?: (path: FilePath) => boolean;
 }
 
-export function covers({ path, recursive }: WatchScope, changed: FilePath): boolean {
-  if (changed === path || parentOf(changed) === path) return true;
-  return recursive && isWithin(changed, path);
+export function covers({ path, recursive, isShown }: WatchScope, changed: FilePath): boolean {
+  const isInside = recursive ? isWithin(changed, path) : changed === path || parentOf(changed) === path;
+  return isInside && (isShown?.(changed) ?? true);
 }

@@ -8,6 +8,7 @@ import test, { after, before } from "node:test";
 import { fileURLToPath } from "node:url";
 import { parse } from "yaml";
 import { collect } from "../../clients/fake-server.js";
+import { Authority } from "../../support/authority.js";
 import { Cleanup, endWithParent } from "../../support/cleanup.js";
 import { tempDir } from "../../support/cli.js";
 import { type OtlpSink, startOtlpSink } from "../../support/otlp.js";
@@ -37,8 +38,13 @@ const scrape = async (): Promise<string> => (await fetch(`http://127.0.0.1:${por
 
 before(async () => {
   [sink, port] = await Promise.all([startOtlpSink({ cleanup }), freePort()]);
+  // The replica has a certificate, for its metric. A Unix socket speaks no TLS.
+  const { cert, key } = new Authority(cleanup).issue({ subject: "/CN=safefile", days: 30 });
   world = await startWorld(cleanup, {
     ...sink.env,
+    SAFEFILE_LISTEN: `unix:${await tempDir(cleanup)}/api.sock`,
+    SAFEFILE_TLS_CERT_FILE: cert,
+    SAFEFILE_TLS_KEY_FILE: key,
     OTEL_TRACES_SAMPLER: "",
     OTEL_EXPORTER_OTLP_TIMEOUT: "30000",
     OTEL_METRICS_EXPORTER: "otlp,prometheus",

@@ -525,8 +525,8 @@ pub enum IncidentKind {
     LockBroken = 9,
     /// The clock of a replica is wrong, or dated a revision in the future.
     Clock = 10,
-    /// A changed file with certificates, identities, policies or a password cannot be used. The replica keeps what it had
-    /// read before.
+    /// Something on which the replica depends fails: a changed file of its settings, a certificate, an issuer of tokens,
+    /// the receiver of the webhook, or the collector of telemetry.
     Access = 11,
 }
 impl IncidentKind {

@@ -1060,8 +1060,8 @@ export enum IncidentKind {
   CLOCK = 10,
 
   /**
-   * A changed file with certificates, identities, policies or a password cannot be used. The replica keeps what it had
-   * read before.
+   * Something on which the replica depends fails: a changed file of its settings, a certificate, an issuer of tokens,
+   * the receiver of the webhook, or the collector of telemetry.
    *
    * @generated from enum value: INCIDENT_KIND_ACCESS = 11;
    */

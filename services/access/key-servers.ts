@@ -1,0 +1,167 @@
+import { once } from "node:events";
+import type { IncomingMessage } from "node:http";
+import { get } from "node:https";
+import { createLocalJWKSet, errors, type JSONWebKeySet, type JWTVerifyGetKey } from "jose";
+import { trusting } from "../config/pem.js";
+import { CredentialsUncheckedError } from "../errors/index.js";
+import type { DependencyReport } from "../model/dependency-report.js";
+
+/** Keys are read again after this time, so that one which the issuer has withdrawn stops counting. */
+const FRESH_MS = 600_000;
+/** An unknown key makes the server read the issuer's keys again, but not sooner than this. */
+const COOLDOWN_MS = 30_000;
+/** The pause after a failure. It doubles up to `COOLDOWN_MS`. */
+const RETRY_MS = 1_000;
+const REQUEST_MS_MAX = 5_000;
+const BYTES_MAX = 1024 * 1024;
+
+/** Where the keys of an issuer are, and what it takes to read them. */
+export interface KeySource {
+  readonly issuer: string;
+  readonly url: string;
+  /** Undefined for the authorities that Node trusts. */
+  readonly ca: Buffer | undefined;
+  readonly token: string | undefined;
+}
+
+/** The keys in the text of a JSON Web Key Set. Throws an error whose message says what the text is instead. */
+export function keysIn(text: string): JWTVerifyGetKey {
+  let set: Partial<JSONWebKeySet> & { jwks_uri?: unknown } = {};
+  try {
+    set = JSON.parse(text);
+    // A bundle of SPIFFE marks its keys for tokens so, and jose takes only `sig`.
+    const keys = set.keys?.map((key) => (key.use === "jwt-svid" ? { ...key, use: "sig" } : key));
+    return createLocalJWKSet({ keys } as JSONWebKeySet);
+  } catch (cause) {
+    const advice = typeof set?.jwks_uri === "string" ? ", but a discovery document: give its jwks_uri in keys" : "";
+    throw new Error(`is no JSON Web Key Set${advice}`, { cause });
+  }
+}
+
+/** Keys that are read from addresses. They outlive a change of `identityFile`, in case an issuer does not answer then. */
+export class KeyServers {
+  private readonly known = new Map<string, KeyServer>();
+
+  constructor(private readonly report: DependencyReport) {}
+
+  keysAt(source: KeySource): JWTVerifyGetKey {
+    const server = this.known.get(source.url) ?? new KeyServer(source, this.report);
+    server.source = source;
+    this.known.set(source.url, server);
+    return (header, token) => server.keyFor(header, token);
+  }
+
+  /** Tries failing servers again, so that their incidents end without a call. Forgets those that are not `inUse`. */
+  async look(inUse: readonly string[]): Promise<void> {
+    for (const [url, server] of this.known) {
+      if (inUse.includes(url)) await server.retry();
+      else if (this.known.delete(url)) server.forget();
+    }
+  }
+}
+
+class KeyServer {
+  private keys: { readonly find: JWTVerifyGetKey; readonly readMs: number } | undefined;
+  private reading: Promise<JWTVerifyGetKey> | undefined;
+  private failures = 0;
+  private pausedUntilMs = 0;
+  /** The path of the address is left out, since it may hold a secret. */
+  private readonly what: string;
+
+  constructor(
+    public source: KeySource,
+    private readonly report: DependencyReport,
+  ) {
+    this.what = `keys of issuer ${source.issuer} at ${new URL(source.url).host}`;
+  }
+
+  async keyFor(...token: Parameters<JWTVerifyGetKey>) {
+    const { keys } = this;
+    if (keys && Date.now() - keys.readMs < FRESH_MS) {
+      try {
+        return await keys.find(...token);
+      } catch (error) {
+        if (!(error instanceof errors.JWKSNoMatchingKey)) throw error;
+        // The key may be newer than what was read.
+        if (Date.now() - keys.readMs < COOLDOWN_MS) throw this.unchecked(COOLDOWN_MS, error);
+      }
+    }
+    return await (await this.read())(...token);
+  }
+
+  async retry(): Promise<void> {
+    if (this.failures > 0) await this.read().catch(() => undefined);
+  }
+
+  forget(): void {
+    this.report.works(this.what);
+  }
+
+  private async read(): Promise<JWTVerifyGetKey> {
+    if (Date.now() < this.pausedUntilMs) throw this.unchecked(this.pausedUntilMs - Date.now());
+    this.reading ??= this.fetch().finally(() => {
+      this.reading = undefined;
+    });
+    return await this.reading;
+  }
+
+  private async fetch(): Promise<JWTVerifyGetKey> {
+    try {
+      const find = keysIn(await download(this.source));
+      this.keys = { find, readMs: Date.now() };
+      this.failures = 0;
+      this.report.works(this.what);
+      return find;
+    } catch (error) {
+      const pauseMs = Math.min(COOLDOWN_MS, RETRY_MS * 2 ** this.failures++);
+      this.pausedUntilMs = Date.now() + pauseMs;
+      const message = `The ${this.what} cannot be read, so its tokens cannot be checked: the address ${causeOf(error)}.`;
+      this.report.failed(this.what, message);
+      throw this.unchecked(pauseMs, error);
+    }
+  }
+
+  private unchecked(retryAfterMs: number, cause?: unknown): CredentialsUncheckedError {
+    return new CredentialsUncheckedError({ issuer: this.source.issuer, retryAfterMs }, cause);
+  }
+}
+
+async function download({ url, ca, token }: KeySource): Promise<string> {
+  const headers = { accept: "application/jwk-set+json, application/json", "user-agent": "safefile" };
+  const request = get(url, {
+    headers: token === undefined ? headers : { ...headers, authorization: `Bearer ${token}` },
+    ...(ca && { ca: trusting(ca) }),
+    signal: AbortSignal.timeout(REQUEST_MS_MAX),
+  });
+  // Later errors also end the response.
+  request.on("error", () => undefined);
+  try {
+    const [response] = (await once(request, "response")) as [IncomingMessage];
+    if (response.statusCode !== 200) throw new Error(problemOfStatus(response.statusCode ?? 0));
+    const pieces: Buffer[] = [];
+    let sizeBytes = 0;
+    for await (const piece of response as AsyncIterable<Buffer>) {
+      sizeBytes += piece.length;
+      if (sizeBytes > BYTES_MAX) throw new Error(`answers with more than ${BYTES_MAX} bytes`);
+      pieces.push(piece);
+    }
+    return new TextDecoder().decode(Buffer.concat(pieces));
+  } finally {
+    request.destroy();
+  }
+}
+
+function problemOfStatus(status: number): string {
+  const problem = `answers with HTTP status ${status}`;
+  if (status === 401 || status === 403) return `${problem}: keysTokenFile names a token for it`;
+  return status >= 300 && status < 400 ? `${problem}: give the address to which it redirects in keys` : problem;
+}
+
+function causeOf(error: unknown): string {
+  const { code, message } = error as NodeJS.ErrnoException;
+  if (code === undefined) return message;
+  if (code === "ABORT_ERR") return `does not answer within ${REQUEST_MS_MAX} ms`;
+  if (/CERT|^UNABLE_TO_/.test(code))
+    return `has a certificate that is not trusted (${code}): keysCaFile names its authority`;
+  return `cannot be reached (${code})`;
+}

@@ -1,0 +1,39 @@
+import type { JWTPayload } from "jose";
+import { doubtful } from "./caller.js";
+import type { IssuerEntry } from "./identity-file.js";
+import { isInOneSpelling, tidied } from "./spelling.js";
+
+/**
+ * The groups that a token gives its subject, or why they cannot be told. A group that went missing here could be one to
+ * which a policy forbids something, so what is not certain becomes `doubtful`.
+ */
+export function groupsOf(payload: JWTPayload, entry: IssuerEntry): { groups: string[] } | { problem: string } {
+  const { name, groupsClaim, missingGroups } = entry;
+  if (groupsClaim === undefined) return { groups: [] };
+  const listed = claimAt(payload, groupsClaim);
+  if (listed === undefined) {
+    // OpenID Connect names claims that lie elsewhere in `_claim_names`. Entra ID does that for over 200 groups.
+    if (claimAt(payload._claim_names, groupsClaim) !== undefined || (groupsClaim === "groups" && payload.hasgroups))
+      return { problem: `leaves its groups (${groupsClaim}) out, as issuers do when they are too many` };
+    return { groups: missingGroups === "none" ? [] : [doubtful(`${name}/`)] };
+  }
+  const all: unknown[] = Array.isArray(listed) ? listed : [listed];
+  if (!all.every((group) => typeof group === "string"))
+    return { problem: `has groups (${groupsClaim}) that are no texts` };
+  const groups = all.flatMap((group) => {
+    if (isInOneSpelling(group)) return `${name}/${group}`;
+    // No policy can name this group, but one may mean it by the name that looks the same.
+    return isInOneSpelling(tidied(group)) ? doubtful(`${name}/${tidied(group)}`) : [];
+  });
+  return { groups: [...new Set(groups)] };
+}
+
+/** The claim with this name. Without one, dots lead into nested claims, whose names may have dots, too. */
+function claimAt(claims: unknown, name: string): unknown {
+  if (typeof claims !== "object" || claims === null) return undefined;
+  const own = (key: string): unknown => (Object.hasOwn(claims, key) ? Reflect.get(claims, key) : undefined);
+  let found: unknown = own(name) ?? undefined;
+  for (let dot = name.indexOf("."); found === undefined && dot >= 0; dot = name.indexOf(".", dot + 1))
+    found = claimAt(own(name.slice(0, dot)), name.slice(dot + 1));
+  return found;
+}

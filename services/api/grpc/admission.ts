@@ -1,0 +1,82 @@
+import type { Caller } from "../../access/caller.js";
+import type { Policies } from "../../access/policy-set.js";
+import { CredentialsEndedError, SafeOperationError } from "../../errors/index.js";
+import type { Rights } from "./rights.js";
+
+/** Ends a call, or one of its changes, for a reason. */
+type Stop = (reason: unknown) => void;
+
+/**
+ * Keeps a call within its caller's rights for as long as it lasts. Credentials that no longer count end the whole call.
+ * Changed policies or groups end each part of it that they no longer allow.
+ */
+export class Admission {
+  private readonly parts = new Map<Rights, Stop>();
+  private policiesVersion: number | undefined;
+  private verifying: Promise<void> | undefined;
+  /** Set once the credentials no longer count. */
+  private ending: unknown;
+
+  constructor(
+    private caller: Caller,
+    /** Finds the caller anew, by the credentials with which the call began. Undefined when no caller has a name. */
+    private readonly identify: (() => Caller | Promise<Caller>) | undefined,
+    private readonly policies: Policies | undefined,
+  ) {
+    this.policiesVersion = policies?.version;
+  }
+
+  /** Calls `stop` when `rights` are lost before their `release`. Throws when the credentials have ended already. */
+  hold(rights: Rights, stop: Stop): void {
+    if (this.ending !== undefined) throw this.ending;
+    this.parts.set(rights, stop);
+  }
+
+  release(rights: Rights): void {
+    this.parts.delete(rights);
+  }
+
+  /** Stops what is no longer allowed, and never fails. Returns a promise only while a signature is verified again. */
+  check(): Promise<void> | undefined {
+    if (this.ending !== undefined || this.verifying) return this.verifying;
+    try {
+      const caller = this.identify?.() ?? this.caller;
+      if (caller instanceof Promise)
+        this.verifying = caller
+          .then((verified) => this.confirm(verified))
+          .catch((error: unknown) => this.end(error))
+          .finally(() => {
+            this.verifying = undefined;
+          });
+      else this.confirm(caller);
+    } catch (error) {
+      this.end(error);
+    }
+    return this.verifying;
+  }
+
+  private confirm(caller: Caller): void {
+    if (caller.identity !== this.caller.identity) throw new CredentialsEndedError("unknown");
+    if (this.policies?.version === this.policiesVersion && haveSameGroups(caller, this.caller)) return;
+    this.caller = caller;
+    this.policiesVersion = this.policies?.version;
+    for (const [rights, stop] of this.parts) {
+      try {
+        rights.confirm(caller);
+      } catch (error) {
+        this.parts.delete(rights);
+        stop(error);
+      }
+    }
+  }
+
+  private end(error: unknown): void {
+    const isRefused = error instanceof SafeOperationError && error.status === "UNAUTHENTICATED";
+    this.ending = isRefused ? new CredentialsEndedError(error.metadata.problem) : error;
+    for (const stop of this.parts.values()) stop(this.ending);
+    this.parts.clear();
+  }
+}
+
+const haveSameGroups = ({ groups: left }: Caller, { groups: right }: Caller): boolean =>
+  left === right || (left.length === right.length && left.every((group, at) => group === right[at]));

@@ -1,0 +1,28 @@
+import type { DependencyReport } from "../../model/dependency-report.js";
+
+/** OpenTelemetry tells of no export that succeeds. So a failure counts as over when there was none for three of its intervals. */
+const QUIET_MS = 3 * Math.max(60_000, Number(process.env.OTEL_METRIC_EXPORT_INTERVAL) || 0);
+
+/** What OpenTelemetry could not export. It starts before the replica, which asks here from time to time. */
+class ExportFailures {
+  private closedPort: string | undefined;
+  private last: { readonly cause: string; readonly atMs: number } | undefined;
+
+  portClosed(message: string): void {
+    this.closedPort = message;
+  }
+
+  failed(error: unknown): void {
+    const { code, message = String(error) } = error as { code?: unknown; message?: string };
+    const cause = code === undefined || message.includes(String(code)) ? message : `${message} (${code})`;
+    this.last = { cause: cause.trim().slice(0, 500), atMs: performance.now() };
+  }
+
+  tell(report: DependencyReport): void {
+    if (this.closedPort) report.failed("port of the metrics", this.closedPort);
+    if (!this.last || performance.now() - this.last.atMs > QUIET_MS) report.works("collector");
+    else report.failed("collector", `The collector does not take traces or metrics: ${this.last.cause}.`);
+  }
+}
+
+export const exportFailures = new ExportFailures();

@@ -1,0 +1,45 @@
+import assert from "node:assert/strict";
+import { hash } from "node:crypto";
+import { test } from "node:test";
+import { exportJWK, generateKeyPair, SignJWT } from "jose";
+import { Identities } from "../../services/access/identities.js";
+import { KeyServers } from "../../services/access/key-servers.js";
+import { Admission } from "../../services/api/grpc/admission.js";
+import { Rights } from "../../services/api/grpc/rights.js";
+import type { SafeOperationError } from "../../services/errors/index.js";
+import { DependencyLog } from "../support/dependency-log.js";
+
+const endMs = Date.now() + 3_600_000;
+const { publicKey, privateKey } = await generateKeyPair("ES256", { extractable: true });
+const FILES: Readonly<Record<string, object>> = {
+  "/identities": {
+    tokens: [{ name: "ci", sha256: hash("sha256", "listed"), expires: new Date(endMs).toISOString() }],
+    issuers: [{ name: "corp", issuer: "corp", audience: "safefile", keys: "keys" }],
+  },
+  "/keys": { keys: [await exportJWK(publicKey)] },
+};
+const claims = { iss: "corp", aud: "safefile", sub: "42", exp: Math.floor(endMs / 1000) };
+const TOKENS = {
+  listed: "listed",
+  signed: await new SignJWT(claims).setProtectedHeader({ alg: "ES256" }).sign(privateKey),
+};
+
+for (const [kind, token] of Object.entries(TOKENS))
+  test(`a call lasts as long as its ${kind} token, and no longer`, async (t) => {
+    const read = async (_: string, file: string) => Buffer.from(JSON.stringify(FILES[file]));
+    const identities = await Identities.read("/identities", read, new KeyServers(new DependencyLog()));
+    const admission = new Admission(await identities.callerOf(token), () => identities.callerOf(token), undefined);
+    const stops: SafeOperationError[] = [];
+    admission.hold(new Rights(), (reason) => stops.push(reason as SafeOperationError));
+    t.mock.timers.enable({ apis: ["Date"], now: endMs - 1_000 });
+    await admission.check();
+    assert.equal(stops.length, 0);
+    t.mock.timers.tick(6_000);
+    await admission.check();
+    await admission.check();
+    assert.deepEqual(
+      stops.map(({ status, metadata }) => [status, metadata.problem]),
+      [["UNAVAILABLE", "expired"]],
+    );
+    assert.throws(() => admission.hold(new Rights(), assert.fail as never), /have expired/);
+  });

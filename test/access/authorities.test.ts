@@ -1,0 +1,138 @@
+/** Which certificates count, over real connections. */
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
+import type { AddressInfo } from "node:net";
+import path from "node:path";
+import { after, type TestContext, test } from "node:test";
+import { connect, createServer, type TLSSocket, type TlsOptions } from "node:tls";
+import { openAccess } from "../../services/access/access.js";
+import { CertificateEnds } from "../../services/access/certificate-ends.js";
+import { credentialsOf } from "../../services/api/grpc/connection.js";
+import { clientCertificates, contextOf } from "../../services/api/grpc/tls-credentials.js";
+import type { Wire } from "../../services/api/grpc/wire.js";
+import { NamedFiles } from "../../services/config/named-files.js";
+import { connectAs } from "../../services/redis/connecting.js";
+import { Authority, type Pair } from "../support/authority.js";
+import { Cleanup } from "../support/cleanup.js";
+import { tempDir } from "../support/cli.js";
+import { DependencyLog } from "../support/dependency-log.js";
+
+const cleanup = new Cleanup();
+after(() => cleanup.end());
+const root = new Authority(cleanup);
+const [issuing, sibling] = [root.intermediate(cleanup, "Issuing"), root.intermediate(cleanup, "Sibling")];
+const joined = (...files: string[]): Buffer => Buffer.concat(files.map((file) => readFileSync(file)));
+
+async function listen(t: TestContext, options: TlsOptions) {
+  const server = createServer(options, (socket) => t.after(() => socket.on("error", () => undefined).destroy()));
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  t.after(() => server.close());
+  const accepted = async () => (await once(server, "secureConnection"))[0] as TLSSocket;
+  return { port: (server.address() as AddressInfo).port, accepted };
+}
+
+async function start(t: TestContext, ...authorities: string[]) {
+  const directory = await tempDir(cleanup);
+  const [tlsCertFile = "", tlsKeyFile = "", tlsClientCaFile = ""] = ["cert", "key", "ca"].map((name) =>
+    path.join(directory, name),
+  );
+  const install = ({ cert, key }: Pair): void => {
+    copyFileSync(cert, tlsCertFile);
+    copyFileSync(key, tlsKeyFile);
+  };
+  const trust = (...files: string[]): void => writeFileSync(tlsClientCaFile, joined(...files));
+  install(root.issueForServer());
+  trust(...authorities);
+  const refusals: string[] = [];
+  const ignore = (): void => undefined;
+  const files = new NamedFiles({ renewed: ignore, accepted: ignore, refused: (_, why) => refusals.push(why) });
+  const settings = { tlsCertFile, tlsKeyFile, tlsClientCaFile, front: "none", volumeName: "main" } as const;
+  const { tls, callers } = await openAccess(settings, files, new DependencyLog());
+  assert(tls && callers);
+  const { port, accepted } = await listen(t, { ...clientCertificates(tls.value), ...contextOf(tls.value) });
+
+  const closed = t.mock.fn();
+  /** Opens a connection, and returns what names the caller of a call on it. */
+  const clientOf = async (authority: Authority, ...further: string[]) => {
+    const { cert, key } = authority.issue({ subject: "/CN=alice" });
+    const shown = { cert: joined(cert, ...further), key: joined(key) };
+    const client = connect({ host: "127.0.0.1", port, ca: joined(root.ca), ...shown }).on("error", ignore);
+    t.after(() => client.destroy());
+    const session = { socket: await accepted(), encrypted: true, destroyed: false, close: closed };
+    const wire = { session, metadata: { get: () => [] } } as unknown as Wire;
+    return async () => (await callers.callerOf(credentialsOf(wire))).identity;
+  };
+  return { tls, files, refusals, install, trust, clientOf, closed };
+}
+
+test("an intermediate authority names callers by itself, and others below its root do not", async (t) => {
+  const { clientOf } = await start(t, issuing.ca);
+  assert.equal(await (await clientOf(issuing))(), "cn:alice");
+  assert.equal(await (await clientOf(issuing, issuing.ca, root.ca))(), "cn:alice");
+  await assert.rejects(await clientOf(sibling, sibling.ca, root.ca), /no authority that this server knows/);
+});
+
+test("an open connection names its caller only as long as its authority is certain to be in the file", async (t) => {
+  const other = new Authority(cleanup, "Other");
+  const { files, trust, clientOf, closed } = await start(t, root.ca, other.ca);
+  const [direct, indirect] = [await clientOf(root), await clientOf(issuing, issuing.ca)];
+  const [used, unused] = [await clientOf(other), await clientOf(other)];
+  trust(root.ca, other.ca, sibling.ca);
+  await files.look();
+  assert.deepEqual([await direct(), await indirect(), await used()], ["cn:alice", "cn:alice", "cn:alice"]);
+  trust(root.ca);
+  await files.look();
+  assert.equal(await direct(), "cn:alice");
+  for (const each of [used, unused, indirect]) await assert.rejects(each, { status: "UNAVAILABLE" });
+  assert.equal(closed.mock.callCount(), 3);
+  assert.equal(await (await clientOf(issuing, issuing.ca))(), "cn:alice");
+});
+
+test("an expired certificate does not replace the one in use", async (t) => {
+  const { tls, files, refusals, install } = await start(t, root.ca);
+  const before = tls.value;
+  install(root.issue({ subject: "/CN=safefile", days: 0 }));
+  await files.look();
+  assert.equal(tls.value, before);
+  assert.match(refusals.join(), /^tlsCertFile: the certificate in .+ expired at 20/);
+});
+
+test("the end of a certificate is told before it comes, and until the file is replaced", (t) => {
+  const log = new DependencyLog();
+  const pemOf = (days: number): Buffer => joined(root.issue({ subject: "/CN=a", days }).cert);
+  const [short, long] = [pemOf(1), pemOf(365)];
+  const files = {
+    tlsCertFile: short,
+    redisCertFile: long,
+    tlsClientCaFile: Buffer.concat([short, long]),
+    redisCaFile: undefined,
+  };
+  const ends = new CertificateEnds(() => files, log);
+  t.mock.timers.enable({ apis: ["Date"], now: Date.now() });
+  const toldAfter = (hours: number): string => {
+    t.mock.timers.tick(hours * 3_600_000);
+    ends.look();
+    return log.messages.join("\n");
+  };
+  assert.equal(toldAfter(20), "");
+  assert.match(toldAfter(3), /^The certificate in tlsCertFile expires at \S+ Replace the file\.$/);
+  assert.match(toldAfter(2), /^The certificate in tlsCertFile expired at .+$/);
+  files.tlsCertFile = long;
+  assert.equal(toldAfter(0), "");
+  assert.equal(toldAfter(351 * 24).match(/expires at/g)?.length, 3);
+});
+
+test("Redis is called by its name, and may be vouched for by an intermediate authority", async (t) => {
+  const { cert, key } = issuing.issueForServer();
+  const { port, accepted } = await listen(t, { cert: joined(cert), key: joined(key) });
+  for (const [host, name] of [
+    ["localhost", "localhost"],
+    ["127.0.0.1", false],
+  ]) {
+    const client = connectAs(() => ({ ca: joined(issuing.ca) }))(`rediss://${host}:${port}`, { family: 4 });
+    t.after(() => client.on("error", () => undefined).disconnect());
+    const [socket] = await Promise.all([accepted(), once(client, "connect")]);
+    assert.equal(socket.servername, name);
+  }
+});
