@@ -10,7 +10,10 @@ import { NODE_ARGUMENTS, REPLICA_MAIN } from "../../services/node-arguments.js";
 import { type Cleanup, endWithParent } from "./cleanup.js";
 
 /** Source maps take a tenth of a start. NODE_OPTIONS=--enable-source-maps brings them back. */
-const ARGUMENTS = NODE_ARGUMENTS.filter((each) => each !== "--enable-source-maps");
+const LEFT_OUT = ["--enable-source-maps"];
+// Large pages take as much, and only benchmarks run long enough to gain from them.
+if (process.env.NODE_TEST_CONTEXT) LEFT_OUT.push("--use-largepages=silent");
+const ARGUMENTS = NODE_ARGUMENTS.filter((each) => !LEFT_OUT.includes(each));
 
 export interface ReplicaOptions {
   readonly cleanup: Cleanup;
