@@ -79,6 +79,7 @@ export const SLOW: readonly Slow[] = [
 
   // These need root.
   { path: "test/system/hung" },
+  { path: "test/clients/cli-start" },
   { path: "test/system/refused-for-good" },
   { path: "test/system/by-hand" },
   { path: "test/system/not-root" },
@@ -95,6 +96,7 @@ export const SLOW: readonly Slow[] = [
   { path: "test/locks/leases/chaos" },
   { path: "test/monitoring/telemetry/metrics", only: /^Prometheus has data/ },
   { path: "test/clients/completion" },
+  { path: "test/clients/cli-lock-run" },
   { path: "test/regress/017-foreign-xattrs" },
   { path: "test/restore/tar/import", only: /unpacks xz/ },
   { path: "test/volume/kind", only: /the kernel's header/ },
