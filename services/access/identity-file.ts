@@ -10,6 +10,15 @@ const ALGORITHMS = ["RS256", "RS384", "RS512", "PS256", "PS384", "PS512", "ES256
 
 const text = z.string("must be a text").min(1, "must not be empty");
 
+/** In YAML, a key whose last item was removed has the value null. That must take the item out, not be a mistake. */
+const listOf = <Item extends z.ZodType>(item: Item) => z.preprocess((value) => value ?? [], z.array(item));
+
+/** Date.parse takes the 31st of a shorter month for a day of the next one. */
+function isTime(time: string): boolean {
+  const [, day] = /^(\d{4}-\d\d-\d\d)(T.+(Z|[+-]\d\d:\d\d))?$/.exec(time) ?? [];
+  return day !== undefined && !Number.isNaN(Date.parse(time)) && new Date(day).toISOString().startsWith(day);
+}
+
 const issuer = z.strictObject({
   name,
   issuer: text,
@@ -32,12 +41,10 @@ const token = z.strictObject({
     .string("must be a text")
     .regex(/^[0-9a-f]{64}$/i, "must be the SHA-256 of the token, 64 hexadecimal digits")
     .toLowerCase(),
-  groups: z.array(name).default([]),
+  groups: listOf(name),
   expires: z
     .string("must be a time such as 2027-01-31T00:00:00Z")
-    .refine((time) => /^\d{4}-\d\d-\d\d(T.+(Z|[+-]\d\d:\d\d))?$/.test(time) && !Number.isNaN(Date.parse(time)), {
-      message: "must be a day, or a time with its zone, such as 2027-01-31T00:00:00Z",
-    })
+    .refine(isTime, "must be a day that exists, or a time with its zone, such as 2027-01-31T00:00:00Z")
     .transform((time) => Date.parse(time))
     .optional(),
 });
@@ -45,7 +52,7 @@ export type TokenEntry = z.infer<typeof token>;
 
 const group = z.strictObject({
   name,
-  identities: z.array(
+  identities: listOf(
     z.string("must be a text").refine(isIdentity, "must be an identity as the server writes it, such as token:backup"),
   ),
 });
@@ -54,9 +61,9 @@ const isRepeated = (values: readonly string[]): boolean => new Set(values).size 
 
 const schema = z
   .strictObject({
-    issuers: z.array(issuer).default([]),
-    tokens: z.array(token).default([]),
-    groups: z.array(group).default([]),
+    issuers: listOf(issuer),
+    tokens: listOf(token),
+    groups: listOf(group),
   })
   .superRefine(({ issuers, tokens, groups }, context) => {
     const refuse = (key: string, field: string): void =>
@@ -85,9 +92,9 @@ export function parseIdentityFile(file: string, bytes: Buffer): IdentityFile {
   };
   let content: unknown;
   try {
-    content = parse(new TextDecoder("utf-8", { fatal: true }).decode(bytes)) ?? {};
+    content = parse(String(bytes)) ?? {};
   } catch (error) {
-    if (!(error instanceof YAMLParseError)) return refuse("is no text in UTF-8", error);
+    if (!(error instanceof YAMLParseError)) return refuse(String(error), error);
     // The lines behind the first quote the file.
     return refuse((error.message.split("\n")[0] ?? "").replace(/:$/, ""), error);
   }

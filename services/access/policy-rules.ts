@@ -154,6 +154,9 @@ function problemOfEntity({ type, id }: Entity, volume: string): string | undefin
     return "is no group: one is written as ops, corp/web or spiffe://acme.example/ns/ci";
   const problem = type === typeOf("Path") ? problemOfPath(id) : undefined;
   if (problem) return `can never match: the path ${problem}`;
+  if (type === typeOf("Path") && /(^|\/)\*|\*(\/|$)/.test(id))
+    return "is no glob: a rule names one path, and `resource in` covers everything below it";
+  if (type === typeOf("Path") && /(^|\/)\s|\s(\/|$)/u.test(id)) return "has a space at the edge of a name";
   if (LOOKALIKE.test(id)) return "has letters of two scripts in one word, which look alike";
   return undefined;
 }

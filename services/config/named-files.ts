@@ -1,5 +1,6 @@
 import { readFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
+import { TextError, textOf } from "./text.js";
 
 /** How long changed files must stay the same before they count: a writer may be in the middle of one. */
 const SETTLE_MS = 100;
@@ -15,10 +16,26 @@ export class NamedFileError extends Error {
   }
 }
 
-/** Reads a file for a setting. Throws NamedFileError. */
-export type ReadNamed = (setting: string, file: string) => Promise<Buffer>;
+/**
+ * Reads a file for a setting, as editors save it, and returns it in UTF-8 with line feeds and without a byte-order mark.
+ * With `isAscii`, only its ASCII counts, so bytes that are no text stay as they are. Throws NamedFileError.
+ */
+export type ReadNamed = (setting: string, file: string, isAscii?: boolean) => Promise<Buffer>;
 
-export const readNamed: ReadNamed = async (setting, file) => {
+export const readNamed: ReadNamed = async (setting, file, isAscii) =>
+  asText(setting, file, await readBytes(setting, file), isAscii);
+
+function asText(setting: string, file: string, bytes: Buffer, isAscii = false): Buffer {
+  try {
+    return Buffer.from(textOf(bytes));
+  } catch (error) {
+    if (!(error instanceof TextError)) throw error;
+    if (isAscii) return bytes;
+    throw new NamedFileError(setting, `${file}: ${error.placed}`, error);
+  }
+}
+
+async function readBytes(setting: string, file: string): Promise<Buffer> {
   try {
     return await readFile(file);
   } catch (error) {
@@ -32,7 +49,7 @@ export const readNamed: ReadNamed = async (setting, file) => {
           : `cannot be read (${code ?? message})`;
     throw new NamedFileError(setting, `${file} ${why}`, error);
   }
-};
+}
 
 /** Makes a value of files, which it reads with `read`. `inUse` is the value before; undefined at the start. */
 export type Make<T> = (read: ReadNamed, inUse: T | undefined) => Promise<T>;
@@ -81,16 +98,16 @@ export class Reloaded<T> {
 
 async function made<T>(make: Make<T>, inUse?: T): Promise<{ value: T; seen: Map<string, Seen> }> {
   const seen = new Map<string, Seen>();
-  const value = await make(async (setting, file) => {
-    const bytes = await readNamed(setting, file);
+  const value = await make(async (setting, file, isAscii) => {
+    const bytes = await readBytes(setting, file);
     seen.set(file, { setting, bytes });
-    return bytes;
+    return asText(setting, file, bytes, isAscii);
   }, inUse);
   return { value, seen };
 }
 
 async function isSame(seen: ReadonlyMap<string, Seen>): Promise<boolean> {
-  for (const [file, { setting, bytes }] of seen) if (!(await readNamed(setting, file)).equals(bytes)) return false;
+  for (const [file, { setting, bytes }] of seen) if (!(await readBytes(setting, file)).equals(bytes)) return false;
   return true;
 }
 

@@ -23,7 +23,7 @@ export async function readPair(
   privateKey: SettingFile,
   inUse?: KeyPair,
 ): Promise<KeyPair> {
-  const [cert, key] = [await read(...certificate), await read(...privateKey)];
+  const [cert, key] = [await read(...certificate, true), await read(...privateKey, true)];
   const [own] = certificatesIn(certificate, cert);
   if (!own?.checkPrivateKey(keyIn(privateKey, key)))
     throw new NamedFileError(privateKey[0], `${privateKey[1]} does not belong to the certificate in ${certificate[1]}`);
@@ -39,7 +39,7 @@ export async function readPair(
 
 /** Reads the certificates of authorities. */
 export async function readAuthorities(read: ReadNamed, authorities: SettingFile): Promise<Buffer> {
-  const bytes = await read(...authorities);
+  const bytes = await read(...authorities, true);
   certificatesIn(authorities, bytes);
   return bytes;
 }

@@ -9,6 +9,11 @@ export class TextError extends Error {
   ) {
     super(message);
   }
+
+  /** The message with its line. */
+  get placed(): string {
+    return this.line > 0 ? `line ${this.line}: ${this.message}` : this.message;
+  }
 }
 
 const UTF8 = "save the file as UTF-8";

@@ -5,7 +5,7 @@ import { type PackKey, parseKeys } from "../history/packs/keys.js";
 /** The keys in `packKeyFile`; none without that setting. Throws NamedFileError. */
 export async function readPackKeys({ packKeyFile }: Pick<Config, "packKeyFile">): Promise<PackKey[]> {
   if (packKeyFile === undefined) return [];
-  const bytes = await readNamed("packKeyFile", packKeyFile);
+  const bytes = await readNamed("packKeyFile", packKeyFile, true);
   try {
     return parseKeys(bytes.toString());
   } catch (error) {

@@ -115,6 +115,10 @@ const WRONG: Readonly<Record<string, readonly [text: string, message: RegExp]>> 
     "groups: [{ name: a, identities: [alice] }]",
     /groups\[1\]\.identities\[1\] must/,
   ],
+  "a day that does not exist": [
+    FILE.replace("2026-01-01", "2026-02-29T12:00:00Z"),
+    /expires must be a day that exists/,
+  ],
   "keys over http": [
     FILE.replace("keys.json", "http://127.0.0.1/keys"),
     /issuers\[1\]\.keys must be a file or an https/,
@@ -131,6 +135,13 @@ for (const [what, [text, message]] of Object.entries(WRONG))
   test(`a file with ${what} is refused`, async () => {
     await assert.rejects(opened(text), (error) => error instanceof NamedFileError && message.test(error.message));
   });
+
+test("lists without items are empty, in a file with the line ends of old Macs", async () => {
+  const identities = await opened(
+    `\ufeffissuers:\rgroups:\r- name: ops\r  identities:\rtokens:\r- name: a\r  groups:\r  sha256: ${sha256("a")}\r`,
+  );
+  assert.equal((await identities.callerOf("a")).identity, "token:a");
+});
 
 test("changed files are read again, and the old ones count while the new ones are wrong", async () => {
   write(FILE);

@@ -52,6 +52,8 @@ const REFUSED: readonly [text: string, problem: RegExp][] = [
   [permit("", "when { false }"), /impossible/],
   [permit(`== Safefile::Volume::"other"`), /volume is called main/],
   [permit(`in ${PATH}"team/"`), /can never match: the path has an empty component/],
+  [permit(`in ${PATH}"team/*"`), /is no glob/],
+  [permit(`in ${PATH}"team\u00a0"`), /space at the edge/],
   [permit(`in ${PATH}"/team"`), /is absolute/],
   [permit(`in ${PATH}"./team"`), /component \./],
   [permit(`in ${PATH}"cafe\u0301"`), /NFC/],

@@ -3,6 +3,7 @@ import type { ClientOptions } from "@safefile/client";
 import { type Command, Option } from "commander";
 import { refuseEmpty } from "./commands/command-line.js";
 import { type Access, type Environment, Profiles } from "./profile.js";
+import { textOf } from "./text.js";
 import { TokenCommand } from "./token-command.js";
 
 export const ADDRESS = "127.0.0.1:7420";
@@ -82,7 +83,8 @@ export async function clientOptions(access: Access, signal: AbortSignal): Promis
   const { addresses = [ADDRESS], serverName, ca, certificate, key, tokenFile, tokenCommand } = access;
   const options = { addresses, serverName, ca, certificate, key };
   // Read for each call, because such files are replaced while a command runs.
-  if (tokenFile !== undefined) return { ...options, token: async () => (await readFile(tokenFile, "utf8")).trim() };
+  if (tokenFile !== undefined)
+    return { ...options, token: async () => textOf(await readFile(tokenFile), tokenFile).trim() };
   if (tokenCommand === undefined) return options;
   const command = new TokenCommand(tokenCommand, signal);
   await command.token(false);

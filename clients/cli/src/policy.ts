@@ -7,6 +7,7 @@ import { volumePath } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
 import { shownName } from "./names.js";
 import type { Output } from "./output.js";
+import { textOf } from "./text.js";
 
 export interface PolicyFlags {
   readonly identity?: string;
@@ -58,7 +59,7 @@ export async function policy(file: string, volume = VOLUME, flags: PolicyFlags, 
 }
 
 async function read(file: string, volume: string): Promise<Policies> {
-  const text = await readFile(file, "utf8");
+  const text = textOf(await readFile(file), file);
   // Cedar takes a moment to load, which no other command should wait for.
   const { Policies } = await import("#services/access/policy-set.js");
   const { PolicyError } = await import("#services/access/policy-rules.js");

@@ -4,6 +4,7 @@ import path from "node:path";
 import { CliError, EXIT } from "./failure.js";
 import { yaml } from "./late-packages.js";
 import { shownName } from "./names.js";
+import { textOf } from "./text.js";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -55,7 +56,7 @@ export class Profiles {
   #read(): { readonly profile: string | undefined; readonly profiles: Readonly<Record<string, unknown>> } | undefined {
     let document: unknown;
     try {
-      const text = readFileSync(this.#file, "utf8");
+      const text = textOf(readFileSync(this.#file), "the file");
       document = yaml().parse(text);
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;

@@ -17,17 +17,17 @@ test("a document saved by an editor of Windows or by PowerShell is read correctl
     ["UTF-16LE", utf16le(TEXT)],
     ["UTF-16BE", utf16be(TEXT)],
   ] as const) {
-    assert.equal(textOf(bytes, "a"), TEXT, name);
+    assert.equal(textOf(bytes, "a"), TEXT.replace("\r\n", "\n"), name);
     assert.deepEqual(parseJson(textOf(bytes, "a"), "a"), [{ action: "write", text: "größer 😀" }], name);
   }
 });
 
 test("an unsupported encoding is refused by name and never read as wrong letters", () => {
   for (const [bytes, says] of [
-    [Buffer.from('[\n "gr\xf6\xdfer"]', "latin1"), /a is not UTF-8 at line 2, column 5; it may be in Windows-1252/],
-    [Buffer.from([0xff, 0xfe, 0, 0, 0x5b, 0, 0, 0]), /a is in UTF-32/],
-    [Buffer.from([0x5b, 0, 0, 0, 0x5d, 0, 0, 0]), /a is in UTF-32/],
-    [Buffer.from([0xff, 0xfe, 0x5b, 0, 0x5d]), /a is damaged UTF-16LE/],
+    [Buffer.from('[\n "gr\xf6\xdfer"]', "latin1"), /a: line 2: column 5 .*no UTF-8 \(in Windows-1252/],
+    [Buffer.from([0xff, 0xfe, 0, 0, 0x5b, 0, 0, 0]), /a: it is in UTF-32/],
+    [Buffer.from([0x5b, 0, 0, 0, 0x5d, 0, 0, 0]), /a: it is in UTF-32/],
+    [Buffer.from([0xff, 0xfe, 0x5b, 0, 0x5d]), /a: it begins like UTF-16LE and does not go on like it/],
   ] as const) {
     assert.throws(() => textOf(bytes, "a"), isUsage(says));
   }
