@@ -38,8 +38,7 @@ export class UploadCheck {
 
   end(sha256: Uint8Array): Promise<void> {
     return this.step(async () => {
-      await this.scan.end();
-      this.rules.scanned(sha256);
+      if (await this.scan.end()) this.rules.scanned(sha256);
     });
   }
 

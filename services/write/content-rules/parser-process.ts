@@ -1,6 +1,6 @@
 import { type ChildProcess, fork } from "node:child_process";
 import type { Violation } from "../../errors/index.js";
-import type { ParseJob, ParseResult } from "./parser/job.js";
+import type { ContentView, Detected, ParseJob, ParseResult } from "./parser/job.js";
 import type { Schema, SchemaFile, Syntax } from "./rule.js";
 
 export interface ParserLimits {
@@ -31,9 +31,8 @@ export class ParserProcess implements Disposable {
     return this.ask({ kind: "compile", files });
   }
 
-  /** The media type that the first bytes of a content tell. */
-  async typeOf(head: Uint8Array): Promise<string | undefined> {
-    return (await this.ask({ kind: "detect", head })).type;
+  detect(view: ContentView): Promise<Detected> {
+    return this.ask({ kind: "detect", view });
   }
 
   /** Parses valid UTF-8, and compares it with the schema. Throws ParserLimitError. */

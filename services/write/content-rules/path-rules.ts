@@ -75,7 +75,7 @@ export class PathRules {
     const scan = this.beginScan(signal);
     if (scan.wantsBytes && !this.checkers.results.get(this.scanKey(sha256))) {
       await scan.read(read);
-      await scan.end();
+      if (!(await scan.end())) await scan.checkWhole(sizeBytes, read);
       if (isStable) this.scanned(sha256);
     }
     await allOf(this.rules.map((rule) => this.parse(rule, candidate, signal)));

@@ -9,7 +9,7 @@ import { problemOfPath } from "../../model/path.js";
 import { Globs } from "./globs.js";
 import type { ParserProcess } from "./parser-process.js";
 import { isOfType, type Rule, syntaxOf, UNKNOWN_TYPE } from "./rule.js";
-import { readSchema, readText, SETTING } from "./schema-files.js";
+import { readSchema, SETTING } from "./schema-files.js";
 
 const text = z.string("must be a text").min(1, "must not be empty");
 
@@ -24,9 +24,19 @@ const withoutEndSlashes = (glob: string): string => glob.replace(/^\/|\/$/g, "")
 /** In a rule these stand for themselves, as in "reports (old)". */
 const withPlainGroups = (glob: string): string => withoutEndSlashes(glob).replace(/(?<!\\)[()|"+]/g, "\\$&");
 
+/** What is left of a glob without its braces and brackets, in which commas have a meaning. */
+function outsideGroups(glob: string): string {
+  const rest = glob.replace(/\{[^{}]*\}|\[[^\]]*\]/g, "");
+  return rest === glob ? glob : outsideGroups(rest);
+}
+
 /** A glob that matches less than its author thinks leaves files unchecked, and nothing would show that. */
 function problemOfGlob(glob: string): string | undefined {
   if (glob.startsWith("!")) return "must not begin with !: list exceptions under except";
+  if (/(?<!\\)[,;]/.test(outsideGroups(glob)))
+    return "has a comma or semicolon: write several paths as a list, [conf, site], or put a backslash before one that is part of a name";
+  if (/(^|[/{,])[\s\p{Cf}]|[\s\p{Cf}]($|[/},])/u.test(glob.replace(/\\[, ]/g, "_")))
+    return "has a space or an invisible character at the edge of a name: remove it, or put a backslash before a space that is part of the name";
   if (/\\[\p{L}\p{N}*]/u.test(glob)) return "has a backslash: separate directories by /";
   if (/[^/]\*\*|\*\*[^/]/.test(glob)) return "has ** within a name: write it between slashes, as in conf/**/*.json";
   if (glob !== "**" && glob.includes("*") && !glob.includes("/"))
@@ -88,7 +98,7 @@ const fileOf = (types: readonly string[]) =>
 export async function readRules(file: string, read: ReadNamed, parser: ParserProcess): Promise<Rule[]> {
   // Loaded here, so that a replica without rules does not pay for it.
   const { supportedMimeTypes } = await import("file-type");
-  const written = parseRules(file, await readText(file, read), [...supportedMimeTypes, UNKNOWN_TYPE]);
+  const written = parseRules(file, String(await read(SETTING, file)), [...supportedMimeTypes, UNKNOWN_TYPE]);
   const rules: Rule[] = [];
   for (const { paths, except, schema: name, ...checks } of written) {
     const schema = name ? await readSchema(path.resolve(path.dirname(file), name), read, parser) : undefined;

@@ -1,10 +1,16 @@
 import { ContentRejectedError } from "../../errors/index.js";
+import type { ContentView, Detected } from "./parser/job.js";
 import type { Parsers } from "./parsers.js";
 import { isOfType, type Rule, UNKNOWN_TYPE } from "./rule.js";
 import { TextCheck } from "./text-check.js";
 
-/** How many bytes tell the media type. Formats within ZIP need more than their first few. */
+/** How many bytes tell the media type of most contents. */
 const HEAD_BYTES = 256 * 1024;
+/** The others need pieces from further on: this much before and behind each place that is asked for, at so many places. */
+const AROUND_BYTES = 1024 * 1024;
+const PIECES_MAX = 8;
+/** Stands for the size of a content whose end has not been seen. */
+const LARGE_BYTES = 2 ** 50;
 
 /** The checks that go along with the bytes of a content: its media type, and that it is text. */
 export class Scan {
@@ -13,6 +19,8 @@ export class Scan {
   /** The first bytes; undefined when the media type is checked, or need not be. */
   private head: Uint8Array[] | undefined;
   private sizeBytes = 0;
+  /** The first bytes, if they did not tell the media type. */
+  private undecided: Uint8Array | undefined;
 
   constructor(
     private readonly path: string,
@@ -36,7 +44,7 @@ export class Scan {
     this.sizeBytes += bytes.length;
     this.head?.push(bytes);
     this.checkText(bytes);
-    if (this.sizeBytes >= HEAD_BYTES) await this.checkType();
+    if (this.sizeBytes >= HEAD_BYTES) await this.checkHead(LARGE_BYTES);
   }
 
   /** Reads as much from the start of a content as the checks need. */
@@ -49,9 +57,35 @@ export class Scan {
     }
   }
 
-  async end(): Promise<void> {
+  /** Returns false if the media type needs other bytes than the first, which `checkWhole` then has to read. */
+  async end(): Promise<boolean> {
     this.checkText(undefined);
-    await this.checkType();
+    await this.checkHead(this.sizeBytes);
+    return this.undecided === undefined;
+  }
+
+  /** Checks the media type of a content for which `end` has returned false. */
+  async checkWhole(sizeBytes: number, chunks: () => AsyncIterable<Uint8Array>): Promise<void> {
+    const pieces = [{ offset: 0, bytes: this.undecided as Uint8Array }];
+    for (;;) {
+      const { type, needs } = await this.detect({ sizeBytes, pieces });
+      if (needs === undefined) return this.checkType(type);
+      if (pieces.length === PIECES_MAX) return this.checkType((await this.detect({ sizeBytes: 0, pieces })).type);
+      const offset = Math.max(0, needs - AROUND_BYTES);
+      pieces.push({ offset, bytes: await this.piece(chunks(), offset, needs + AROUND_BYTES) });
+    }
+  }
+
+  private async piece(chunks: AsyncIterable<Uint8Array>, start: number, end: number): Promise<Uint8Array> {
+    const kept: Uint8Array[] = [];
+    let at = 0;
+    for await (const chunk of chunks) {
+      this.signal.throwIfAborted();
+      if (at + chunk.length > start) kept.push(chunk.subarray(Math.max(0, start - at), end - at));
+      at += chunk.length;
+      if (at >= end) break;
+    }
+    return Buffer.concat(kept);
   }
 
   private checkText(bytes: Uint8Array | undefined): void {
@@ -60,11 +94,20 @@ export class Scan {
     if (violation) throw new ContentRejectedError({ path: this.path, rule: this.textRule.name, ...violation });
   }
 
-  private async checkType(): Promise<void> {
+  private async checkHead(sizeBytes: number): Promise<void> {
     if (!this.head) return;
     const head = Buffer.concat(this.head, Math.min(this.sizeBytes, HEAD_BYTES));
     this.head = undefined;
-    const type = await this.parsers.use((parser) => parser.typeOf(head), this.signal);
+    const { type, needs } = await this.detect({ sizeBytes, pieces: [{ offset: 0, bytes: head }] });
+    if (needs === undefined) this.checkType(type);
+    else this.undecided = head;
+  }
+
+  private detect(view: ContentView): Promise<Detected> {
+    return this.parsers.use((parser) => parser.detect(view), this.signal);
+  }
+
+  private checkType(type: string | undefined): void {
     for (const { name, mediaTypes } of this.rules) {
       if (!mediaTypes || mediaTypes.some((wanted) => isOfType(type ?? UNKNOWN_TYPE, wanted))) continue;
       const problem = `its first bytes are those of ${type ?? "no known type"}, not of ${mediaTypes.join(" or ")}`;

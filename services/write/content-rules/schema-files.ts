@@ -2,7 +2,6 @@ import { hash } from "node:crypto";
 import path from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { NamedFileError, type ReadNamed } from "../../config/named-files.js";
-import { TextError, textOf } from "../../config/text.js";
 import type { ParserProcess } from "./parser-process.js";
 import type { Schema, SchemaFile } from "./rule.js";
 
@@ -11,23 +10,12 @@ export const SETTING = "contentRulesFile";
 /** How many files one schema may consist of. */
 const FILES_MAX = 100;
 
-/** Reads a file of the rules as editors save it. Throws NamedFileError. */
-export async function readText(file: string, read: ReadNamed): Promise<string> {
-  const bytes = await read(SETTING, file);
-  try {
-    return textOf(bytes);
-  } catch (error) {
-    if (!(error instanceof TextError)) throw error;
-    throw new NamedFileError(SETTING, `${file}: ${error.line > 0 ? `line ${error.line}: ` : ""}${error.message}`);
-  }
-}
-
 /** Reads a schema and the files that it refers to, and makes sure that it compiles. Throws NamedFileError. */
 export async function readSchema(root: string, read: ReadNamed, parser: ParserProcess): Promise<Schema> {
   const files: SchemaFile[] = [];
   let [file, uri] = [root, pathToFileURL(root).href];
   while (files.length < FILES_MAX) {
-    files.push({ uri, syntax: /\.ya?ml$/i.test(file) ? "yaml" : "json", text: await readText(file, read) });
+    files.push({ uri, syntax: /\.ya?ml$/i.test(file) ? "yaml" : "json", text: String(await read(SETTING, file)) });
     const { problem, missing } = await parser
       .compile(files)
       .catch((error: Error) => ({ problem: error.message, missing: undefined }));

@@ -42,6 +42,14 @@ const { verdict, seen } = await openRules(cleanup, FILES);
 
 const PASSED = /^passed$/;
 const multiplying = Array.from({ length: 9 }, (_, at) => `- &a${at + 1} [${`*a${at},`.repeat(9)}]\n`).join("");
+/** Its directory, without entries, lies behind 3 MB of pixels. */
+const tiff = Buffer.alloc(3_000_006).fill("49492a00c0c62d00", 0, 8, "hex");
+/** The sound begins behind a tag of 2 MiB, as a cover picture makes it. */
+const taggedFlac = Buffer.concat([
+  Buffer.from("49443304000001000000", "hex"),
+  Buffer.alloc(2 ** 21),
+  Buffer.from("fLaC\0"),
+]);
 const CASES: readonly [path: string, content: string | Buffer, verdict: RegExp][] = [
   ["text", "", PASSED],
   ["text", "\ufeffgrüß 😀\r\n", PASSED],
@@ -96,6 +104,14 @@ const CASES: readonly [path: string, content: string | Buffer, verdict: RegExp][
   ["image", gzipSync(PNG), /^mediaTypes - .*application\/gzip, not of image\/\* or/],
   ["image", "", /^mediaTypes - .*no known type/],
   ["blob", "anything", PASSED],
+  ["blob", "MZ is a postal code\n", PASSED],
+  ["blob", "solid advice\n", PASSED],
+  ["blob", Buffer.from("GIF größer\n", "latin1"), PASSED],
+  ["blob", Buffer.from("\ufeffname,age\r\n", "utf16le"), PASSED],
+  ["blob", '<?xml version="1.0"?><a/>', /application\/xml/],
+  ["image", "BMW,Audi\n", /^mediaTypes - .*no known type/],
+  ["image", tiff, PASSED],
+  ["blob", taggedFlac, /audio\/flac/],
   ["blob", PNG, /^mediaTypes - .*image\/png/],
 ];
 

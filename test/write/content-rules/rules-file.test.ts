@@ -2,6 +2,8 @@ import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { after, test } from "node:test";
 import { NamedFileError } from "../../../services/config/named-files.js";
+import { parseJson } from "../../../services/write/content-rules/parser/json.js";
+import { Validator } from "../../../services/write/content-rules/parser/validator.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { openRules, type RuleFiles } from "./ruled.js";
 
@@ -33,9 +35,13 @@ const REFUSED: readonly [RuleFiles, RegExp][] = [
   [at("cafe\u0301"), /can never match.*NFC/],
   [at("conf\\app"), /backslash/],
   [at("conf\\*.json"), /backslash/],
+  [at("conf, site"), /write several paths as a list/],
+  [at("conf;site"), /write several paths as a list/],
+  [at("[conf,\u00a0site]"), /invisible character/],
+  [at('"conf/*.{yml, yaml}"'), /a space/],
   [withSchema("{\n,}"), /s.json: line 2/],
   [withSchema({ type: "text" }), /s.json: schema is invalid/],
-  [withSchema({ $schema: "http://json-schema.org/draft-04/schema#" }), /only the drafts/],
+  [withSchema({ $schema: "http://json-schema.org/draft-03/schema#" }), /only the drafts/],
   [withSchema({ $ref: "#/$defs/none" }), /can't resolve reference/],
   [withSchema({ $ref: "other.json" }), /other.json does not exist/],
   [withSchema({ $ref: "https://schemas.invalid/a.json" }), /is not fetched/],
@@ -45,7 +51,7 @@ for (const [files, says] of REFUSED)
     assert.rejects(openRules(cleanup, files), (error) => error instanceof NamedFileError && says.test(error.message)));
 
 test("globs select what they say, in a file as Windows saves it", async () => {
-  const globs = '["**/*.{yml,yaml}", /*.json, conf/, reports (old)/*.txt, c++, 007, grüße]';
+  const globs = "[\"**/*.{yml,yaml}\", /*.json, conf/, reports (old)/*.txt, c++, 007, grüße, 'a\\, b']";
   const text = rule(`paths: ${globs}`, "except: conf/tmp", "format: UTF-8")["rules.yaml"].replaceAll("\n", "\r\n");
   const { rules } = await openRules(cleanup, { "rules.yaml": Buffer.from(`\ufeff${text}`, "utf16le") });
   const ruled = [
@@ -57,6 +63,7 @@ test("globs select what they say, in a file as Windows saves it", async () => {
     "reports (old)/a.txt",
     "c++/a",
     "007/a",
+    "a, b/c",
     "grüße",
   ];
   for (const path of ruled) assert.ok(rules.at(path), path);
@@ -75,6 +82,57 @@ for (const head of [
     });
     assert.equal(await verdict("a", "[1]"), "passed");
     assert.equal(await verdict("a", "[1.5]"), "schema 1 /0 must be integer");
+  });
+
+const draft = (name: string) => ({ $schema: `http://json-schema.org/${name}/schema#` });
+const SCHEMAS: Readonly<Record<string, readonly [schema: object, fits: string, fails: string, problem: RegExp]>> = {
+  "draft 4": [{ ...draft("draft-04"), id: "app", minimum: 0, exclusiveMinimum: true }, "1", "0", /must be > 0/],
+  "an id in a default": [
+    { ...draft("draft-04"), default: { id: "a b", $ref: "c" }, type: "null" },
+    "null",
+    "1",
+    /null/,
+  ],
+  "a reference at the top": [
+    { ...draft("draft-07"), $ref: "#/definitions/a", type: "null", definitions: { a: { format: "uuid" } } },
+    "1",
+    '"a"',
+    /format "uuid"/,
+  ],
+  "large and small divisors": [
+    { items: [{ multipleOf: 2 ** 30 }, { multipleOf: 1e-9 }], ...draft("draft-07") },
+    "[0, 0.07]",
+    "[0, 1e-10]",
+    /\/1 must be multiple/,
+  ],
+  "patterns without Unicode": [
+    { patternProperties: { "^[\\w-.]+\\:{$": {} }, additionalProperties: false },
+    '{"a-b:{": 1}',
+    '{"a": 1}',
+    /\/a is not allowed/,
+  ],
+  "dependencies without a draft": [
+    { dependencies: { a: ["b"] } },
+    '{"b": 1}',
+    '{"a": 1}',
+    /property b when property a/,
+  ],
+  "unevaluated items": [
+    { contains: { const: 1 }, unevaluatedItems: { type: "null" } },
+    "[1, null]",
+    "[1, 2]",
+    /\/1 must be null/,
+  ],
+  "two of oneOf": [{ oneOf: [{ type: "null" }, { minimum: 1 }, { maximum: 3 }] }, "5", "2", /exactly one/],
+};
+for (const [name, [schema, fits, fails, problem]] of Object.entries(SCHEMAS))
+  test(`a schema means what its draft says: ${name}`, async () => {
+    const validator = await Validator.compile([
+      { uri: "file:///s.json", syntax: "json", text: JSON.stringify(schema) },
+    ]);
+    const [passed, failed] = [fits, fails].map((text) => validator.violationOf(parseJson(text)[0]!)?.problem);
+    assert.equal(passed, undefined);
+    assert.match(failed ?? "passed", problem);
   });
 
 test("a changed schema is in force, also for a content that was checked before, and a broken one is not", async () => {

@@ -1,10 +1,22 @@
 import type { Violation } from "../../../errors/index.js";
 import type { SchemaFile, Syntax } from "../rule.js";
 
+/** Parts of a content. The first begins at offset 0. */
+export interface ContentView {
+  readonly sizeBytes: number;
+  readonly pieces: readonly { readonly offset: number; readonly bytes: Uint8Array }[];
+}
+
+export interface Detected {
+  readonly type?: string | undefined;
+  /** The offset of bytes that the view lacks, and without which the type is not known. */
+  readonly needs?: number | undefined;
+}
+
 /** What a replica asks of a parser process. */
 export type ParseJob =
   | { readonly kind: "compile"; readonly files: readonly SchemaFile[] }
-  | { readonly kind: "detect"; readonly head: Uint8Array }
+  | { readonly kind: "detect"; readonly view: ContentView }
   | {
       readonly kind: "parse";
       readonly bytes: Uint8Array;
@@ -16,12 +28,11 @@ export type ParseJob =
     };
 
 /** The answer to a job; empty when there is nothing to object to. */
-export interface ParseResult {
+export interface ParseResult extends Detected {
   /** Why the schema does not compile. */
   readonly problem?: string;
   /** A file that the schema refers to, and the URI of the schema itself. */
   readonly missing?: { readonly uri: string; readonly base: string };
-  readonly type?: string | undefined;
   readonly needsSchema?: boolean;
   readonly violation?: Violation;
   readonly exceeds?: "parseMsMax" | "parserHeapBytesMax";

@@ -1,10 +1,10 @@
 /** A parser process: answers the jobs of its replica one by one, and ends when the replica is gone. */
 import { createContext, Script } from "node:vm";
-import { fileTypeFromBuffer } from "file-type";
 import { LRUCache } from "lru-cache";
 import type { Violation } from "../../../errors/index.js";
 import type { Syntax } from "../rule.js";
 import type { ParseJob, ParseResult } from "./job.js";
+import { detect } from "./media-type.js";
 import { MalformedError } from "./parsed.js";
 import { SYNTAXES } from "./syntaxes.js";
 import { Validator } from "./validator.js";
@@ -19,10 +19,9 @@ const context = createContext();
 
 async function answer(job: ParseJob): Promise<ParseResult> {
   if (job.kind === "compile") return Validator.examine(job.files);
-  // The library throws for some damaged archives.
-  if (job.kind === "detect") return { type: (await fileTypeFromBuffer(job.head).catch(() => undefined))?.mime };
+  if (job.kind === "detect") return detect(job.view);
   const { bytes, syntax, schemaKey, files, timeMsMax } = job;
-  if (schemaKey && files) validators.set(schemaKey, new Validator(files));
+  if (schemaKey && files) validators.set(schemaKey, await Validator.compile(files));
   const validator = schemaKey ? validators.get(schemaKey) : undefined;
   if (schemaKey && !validator) return { needsSchema: true };
   context.work = () => violationOf(new TextDecoder("utf-8", { ignoreBOM: true }).decode(bytes), syntax, validator);

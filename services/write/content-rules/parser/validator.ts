@@ -1,120 +1,87 @@
-import { Ajv, type ErrorObject, MissingRefError, type Options, type SchemaObject, type ValidateFunction } from "ajv";
-import { Ajv2019 } from "ajv/dist/2019.js";
-import { Ajv2020 } from "ajv/dist/2020.js";
-import formats from "ajv-formats";
+import { InvalidSchemaError } from "@hyperjump/json-schema/draft-2020-12";
+import { type CompiledSchema, interpret } from "@hyperjump/json-schema/experimental";
+import { fromJs } from "@hyperjump/json-schema/instance/experimental";
 import type { Violation } from "../../../errors/index.js";
 import type { SchemaFile } from "../rule.js";
+import { Failures } from "./failures.js";
 import type { ParseResult } from "./job.js";
 import { MalformedError, type Parsed } from "./parsed.js";
+import { DEFAULT_DIALECT, dialectOf, isObject, portable } from "./portable-schema.js";
+import { compileSchema, MissingSchemaError } from "./schema-library.js";
 import { SYNTAXES } from "./syntaxes.js";
-
-const DRAFTS = new Map([
-  // Draft 7 only adds keywords to draft 6.
-  ["draft-06", Ajv],
-  ["draft-07", Ajv],
-  ["draft/2019-09", Ajv2019],
-  ["draft/2020-12", Ajv2020],
-]);
-
-/** Many published patterns have escapes such as `\_`, which are valid only without the flag for Unicode. */
-function regExp(pattern: string, flags: string): RegExp {
-  try {
-    return new RegExp(pattern, flags);
-  } catch {
-    return new RegExp(pattern);
-  }
-}
-
-const OPTIONS: Options = {
-  // The standard says to ignore unknown keywords, and published schemas have many.
-  strict: false,
-  strictNumbers: true,
-  logger: false,
-  // Otherwise every object has a "constructor".
-  ownProperties: true,
-  // Otherwise 0.07 is no multiple of 0.01.
-  multipleOfPrecision: 6,
-  code: { regExp: Object.assign(regExp, { code: "regExp" }) },
-};
 
 /** A compiled JSON Schema. */
 export class Validator {
-  private readonly validate: ValidateFunction;
+  private constructor(private readonly compiled: CompiledSchema) {}
 
-  constructor(files: readonly SchemaFile[]) {
+  /** The first file is the schema, and the others are those that it refers to. Calls must not overlap. */
+  static async compile(files: readonly SchemaFile[]): Promise<Validator> {
     const root = files[0] as SchemaFile;
-    const Draft = draftOf(schemaIn(root)) ?? Ajv2020;
-    const ajv = new Draft(OPTIONS);
-    formats.default(ajv);
+    const inherited = dialectOf(schemaIn(root), DEFAULT_DIALECT);
+    const schemas = new Map<string, unknown>();
     for (const file of files) {
       const written = schemaIn(file);
-      if ((draftOf(written) ?? Draft) !== Draft) throw new Error("has another draft than the schema that refers to it");
-      // With `$async`, Ajv would answer with a promise, which counts as true.
-      const { $schema, $async, ...schema } = written;
-      ajv.addSchema(schema, file.uri);
+      const schema = portable({ ...written, $schema: dialectOf(written, inherited) }, inherited);
+      schemas.set(file.uri, schema).set(idOf(file), schema);
     }
-    this.validate = ajv.getSchema(root.uri) as ValidateFunction;
+    return new Validator(await compileSchema(root.uri, schemas));
   }
 
   /** Says why the files do not compile, if they do not. */
-  static examine(files: readonly SchemaFile[]): ParseResult {
+  static async examine(files: readonly SchemaFile[]): Promise<ParseResult> {
     try {
-      new Validator(files);
+      await Validator.compile(files);
       return {};
     } catch (error) {
-      if (error instanceof MalformedError) return { problem: `line ${error.place.line}: ${error.message}` };
-      if (!(error instanceof MissingRefError)) return { problem: (error as Error).message };
-      const known = files.flatMap((file) => [schemaIn(file).$id?.replace(/#$/, "") ?? file.uri, file.uri]);
-      const uri = error.missingSchema;
-      return !uri || known.includes(uri) ? { problem: error.message } : { missing: { uri, base: known[0] as string } };
+      if (error instanceof MissingSchemaError)
+        return { missing: { uri: error.uri, base: idOf(files[0] as SchemaFile) } };
+      return { problem: problemOf(error as Error) };
     }
   }
 
   violationOf(document: Parsed): Violation | undefined {
-    if (this.validate(document.value())) return undefined;
+    const instance = fromJs(document.value() as Parameters<typeof fromJs>[0]);
+    if (interpret(this.compiled, instance).valid) return undefined;
+    const failures = new Failures();
+    interpret(this.compiled, instance, { plugins: [failures] });
     // Of the alternatives of an anyOf, the one that got deepest is most likely the one that was meant.
-    const errors = this.validate.errors as ErrorObject[];
-    const deepest = errors.reduce((best, each) => (keysOf(each).length > keysOf(best).length ? each : best));
-    const keys = keysOf(deepest);
-    const pointer = pointerOf(keys);
-    const here = errors.filter((each) => pointerOf(keysOf(each)) === pointer);
-    const demands = [...new Set(here.filter(({ keyword }) => !SUMMARY.test(keyword)).map(demandOf))];
-    const problem = `${pointer || "the document"} ${demands.join(", or ") || demandOf(deepest)}`;
-    return { check: "schema", problem, pointer, ...document.placeOf(keys) };
+    const [pointer = ""] = failures.found
+      .map((each) => each.pointer)
+      .sort((a, b) => keysOf(b).length - keysOf(a).length);
+    const demands = new Set(failures.found.flatMap((each) => (each.pointer === pointer ? each.demand : [])));
+    const problem = `${pointer || "the document"} ${[...demands].join(", or ") || "does not fit the schema"}`;
+    return { check: "schema", problem, pointer, ...document.placeOf(keysOf(pointer)) };
   }
 }
 
-/** The errors of these keywords only sum up others. */
-const SUMMARY = /^(anyOf|oneOf|if|propertyNames)$/;
-
-function schemaIn({ syntax, text }: SchemaFile): SchemaObject {
+function schemaIn({ syntax, text }: SchemaFile): Record<string, unknown> {
   const [value, ...more] = SYNTAXES[syntax](text).map((document) => document.value());
-  if (typeof value !== "object" || value === null || Array.isArray(value) || more.length > 0)
-    throw new Error("must hold one JSON Schema, which is an object");
-  return value;
+  if (more.length === 0 && typeof value === "boolean") return value ? {} : { not: {} };
+  if (more.length === 0 && isObject(value)) return value;
+  throw new Error("must hold one JSON Schema, which is an object");
 }
 
-function draftOf({ $schema }: SchemaObject) {
-  if ($schema === undefined) return undefined;
-  const draft = DRAFTS.get(/^https?:\/\/json-schema\.org\/(.+)\/schema#?$/.exec($schema)?.[1] ?? "");
-  if (!draft) throw new Error(`$schema is ${$schema}, but only the drafts 6, 7, 2019-09 and 2020-12 are known`);
-  return draft;
+/** The URI that a schema gives itself; that of its file if it gives none. */
+function idOf(file: SchemaFile): string {
+  const { $id, id, $schema } = schemaIn(file);
+  const own = /draft-04/.test(String($schema)) ? id : $id;
+  return (typeof own === "string" && URL.parse(own, file.uri)?.href.replace(/#.*/, "")) || file.uri;
 }
 
-const extraKeyOf = ({ params, propertyName }: ErrorObject): string | undefined =>
-  params.additionalProperty ?? params.unevaluatedProperty ?? params.propertyName ?? propertyName;
-
-function keysOf(error: ErrorObject): string[] {
-  const keys = error.instancePath.split("/").slice(1);
-  return keys.map((key) => key.replaceAll("~1", "/").replaceAll("~0", "~")).concat(extraKeyOf(error) ?? []);
+function problemOf(error: Error): string {
+  if (error instanceof MalformedError) return `line ${error.place.line}: ${error.message}`;
+  if (error instanceof InvalidSchemaError) {
+    const places = error.output.errors?.map(({ instanceLocation }) =>
+      decodeURI(instanceLocation.replace(/^[^#]*#/, "")),
+    );
+    return `schema is invalid at ${places?.sort((a, b) => b.length - a.length)[0] || "its top"}`;
+  }
+  const isReference = /^(No such anchor|No schema found|Value at)/.test(error.message);
+  return isReference ? `can't resolve reference: ${error.message}` : error.message;
 }
 
-const pointerOf = (keys: readonly string[]): string =>
-  keys.map((key) => `/${key.replaceAll("~", "~0").replaceAll("/", "~1")}`).join("");
-
-function demandOf(error: ErrorObject): string {
-  const { keyword, params, message = "does not fit the schema" } = error;
-  if (extraKeyOf(error) !== undefined || keyword === "false schema") return "is not allowed";
-  if (keyword === "enum") return `must be one of ${JSON.stringify(params.allowedValues)}`;
-  return keyword === "const" ? `must be ${JSON.stringify(params.allowedValue)}` : message;
-}
+const keysOf = (pointer: string): string[] =>
+  pointer
+    .split("/")
+    .slice(1)
+    .map((key) => key.replaceAll("~1", "/").replaceAll("~0", "~"));

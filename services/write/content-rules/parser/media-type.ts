@@ -1,0 +1,45 @@
+import { fileTypeFromBlob, fileTypeFromBuffer } from "file-type";
+import type { ContentView, Detected } from "./job.js";
+
+/** The types that text can have. The library takes other text for a picture or a program by its first letters. */
+const TEXT_TYPES =
+  /^(text\/.*|application\/(xml|rtf|pdf|postscript|eps|pgp-encrypted|x-ms-regedit|x-unix-archive)|model\/stl)$/;
+// biome-ignore lint/suspicious/noControlCharactersInRegex: control characters that text does not have
+const BINARY = /[\0-\x08\x0e-\x19\x1c-\x1f]/;
+
+/** Tells the media type of a content from the pieces in `view`, or asks for another piece. */
+export async function detect(view: ContentView): Promise<Detected> {
+  const head = view.pieces[0]?.bytes ?? new Uint8Array();
+  const text = textIn(head);
+  const detected = text === undefined && view.sizeBytes > head.length ? await detectIn(view) : undefined;
+  // The library throws for some damaged archives.
+  const { type, needs } = detected ?? { type: (await fileTypeFromBuffer(head).catch(() => undefined))?.mime };
+  if (text === undefined) return { type, needs };
+  const isText = TEXT_TYPES.test(type ?? "") && (type !== "model/stl" || /^\s*(facet|endsolid)\b/m.test(text));
+  return { type: isText ? type : undefined };
+}
+
+/** Text in UTF-16 with its byte-order mark, or in any encoding that extends ASCII. Undefined for other contents. */
+function textIn(head: Uint8Array): string | undefined {
+  const mark = Buffer.from(head.subarray(0, 2)).toString("hex");
+  const encoding = mark === "fffe" ? "utf-16le" : mark === "feff" ? "utf-16be" : "latin1";
+  try {
+    const text = new TextDecoder(encoding, { fatal: true }).decode(head, { stream: true });
+    return BINARY.test(text) ? undefined : text;
+  } catch {
+    return undefined;
+  }
+}
+
+/** TIFF and the formats within ZIP may have their directory anywhere. The library reads them through this part of a Blob. */
+async function detectIn({ sizeBytes, pieces }: ContentView): Promise<Detected> {
+  let needs: number | undefined;
+  const slice = (start: number, end: number): Blob => {
+    const piece = pieces.find(({ offset, bytes }) => offset <= start && end <= offset + bytes.length);
+    if (piece) return new Blob([piece.bytes.slice(start - piece.offset, end - piece.offset)]);
+    needs ??= start;
+    throw new Error("these bytes were not given");
+  };
+  const found = await fileTypeFromBlob({ size: sizeBytes, type: "", slice } as Blob).catch(() => undefined);
+  return needs === undefined ? { type: found?.mime } : { needs };
+}

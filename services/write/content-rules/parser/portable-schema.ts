@@ -1,0 +1,97 @@
+/** Rewrites a schema as people publish it into one with the same meaning that the validator takes. */
+
+/** The drafts by their names in `$schema`, with the dialect for each. */
+const DIALECTS: Readonly<Record<string, string>> = {
+  "draft-04": "http://json-schema.org/draft-04/schema",
+  // Draft 7 only adds keywords to draft 6.
+  "draft-06": "http://json-schema.org/draft-07/schema",
+  "draft-07": "http://json-schema.org/draft-07/schema",
+  "draft/2019-09": "https://json-schema.org/draft/2019-09/schema",
+  "draft/2020-12": "https://json-schema.org/draft/2020-12/schema",
+};
+export const DEFAULT_DIALECT = DIALECTS["draft/2020-12"] as string;
+
+const words = (text: string): ReadonlySet<string> => new Set(text.split(" "));
+const MAPS = words("$defs definitions dependencies dependentSchemas patternProperties properties");
+const SUBSCHEMAS = words(
+  "additionalItems additionalProperties allOf anyOf contains else if items not oneOf prefixItems propertyNames then unevaluatedItems unevaluatedProperties",
+);
+const VALUES = words("const dependentRequired enum required type");
+/** They assert nothing, and the validator would take an `id` or `$ref` in their values for its own. */
+const DROPPED = words("$vocabulary default examples");
+
+type Fields = Record<string, unknown>;
+export const isObject = (value: unknown): value is Fields =>
+  typeof value === "object" && value !== null && !Array.isArray(value);
+
+const mapped = (fields: Fields, change: (key: string, value: unknown) => [string, unknown]): Fields =>
+  Object.fromEntries(Object.entries(fields).map(([key, value]) => change(key, value)));
+
+/** The dialect of a schema; `inherited` if it names none. */
+export function dialectOf(schema: unknown, inherited: string): string {
+  if (!isObject(schema) || typeof schema.$schema !== "string") return inherited;
+  const dialect = DIALECTS[/^https?:\/\/json-schema\.org\/(.+)\/schema#?$/.exec(schema.$schema)?.[1] ?? ""];
+  if (dialect) return dialect;
+  throw new Error(`$schema is ${schema.$schema}, but only the drafts 4, 6, 7, 2019-09 and 2020-12 are known`);
+}
+
+/** Every place that a `$ref` may point to stays where it is. `place` is "unknown" below a keyword that no draft has. */
+export function portable(schema: unknown, inherited: string, place: "root" | "known" | "unknown" = "root"): unknown {
+  const below = place === "root" ? "known" : place;
+  if (Array.isArray(schema)) return schema.map((each) => portable(each, inherited, below));
+  if (!isObject(schema)) return schema;
+  const dialect = place === "unknown" ? inherited : dialectOf(schema, inherited);
+  const isOld = dialect.includes("/draft-0");
+  const kept = Object.entries(schema).filter(([key]) => place === "unknown" || !DROPPED.has(key));
+  const fields = mapped(Object.fromEntries(kept), (key, value) => {
+    if (key === "$schema" && typeof value === "string") return [key, dialect];
+    if (key === "pattern" && typeof value === "string") return [key, unicodePattern(value)];
+    if (VALUES.has(key)) return [key, value];
+    if (!MAPS.has(key) || !isObject(value))
+      return [key, portable(value, dialect, SUBSCHEMAS.has(key) ? below : "unknown")];
+    const nameOf = key === "patternProperties" ? unicodePattern : String;
+    return [key, mapped(value, (name, each) => [nameOf(name), portable(each, dialect, below)])];
+  });
+  if (!isOld) return withDependencies(fields);
+  const isBare = place === "known" && Object.keys(fields).length === 1;
+  return typeof fields.$ref === "string" && !isBare ? withoutSiblings(fields, place === "root") : fields;
+}
+
+/**
+ * Up to draft 7 the keywords beside `$ref` are ignored. The validator drops them whole, also the `definitions` that the
+ * reference points into. So the reference moves into an `allOf`, and only such containers stay.
+ */
+function withoutSiblings({ $ref, ...siblings }: Fields, isRoot: boolean): Fields {
+  const stays = ([key, value]: [string, unknown]): boolean =>
+    isObject(value)
+      ? /^(\$defs|definitions)$/.test(key) || ![MAPS, SUBSCHEMAS, VALUES].some((keys) => keys.has(key))
+      : isRoot && /^(\$schema|\$?id)$/.test(key);
+  return { ...Object.fromEntries(Object.entries(siblings).filter(stays)), allOf: [{ $ref }] };
+}
+
+/** Draft 2019-09 split `dependencies` in two. A schema without `$schema` may still have it. */
+function withDependencies(fields: Fields): Fields {
+  if (!isObject(fields.dependencies)) return fields;
+  const all = Object.entries(fields.dependencies);
+  const those = (areNames: boolean) => Object.fromEntries(all.filter(([, each]) => Array.isArray(each) === areNames));
+  return { dependentRequired: those(true), dependentSchemas: those(false), ...fields };
+}
+
+const TOKEN = /\[(?:\\.|[^\]\\])*\]|\\k<\w+>|\\(?:c[A-Za-z]|x[\da-fA-F]{2}|u[\da-fA-F]{4}|.)|\{\d+(?:,\d*)?\}|[{}\]]/gs;
+const ESCAPE = /\\(?:c[A-Za-z]|x[\da-fA-F]{2}|u[\da-fA-F]{4}|.)/gs;
+
+/** Many published patterns, such as `\_` or `[\w-.]`, are valid only without the flag for Unicode, which the validator sets. */
+function unicodePattern(pattern: string): string {
+  try {
+    return new RegExp(pattern, "u") && pattern;
+  } catch {
+    const strict = (each: string): string =>
+      each.length > 2 || /[\ddDwWsSbBfnrtv]/.test(each) ? each : `\\u{${each.charCodeAt(1).toString(16)}}`;
+    return pattern.replace(TOKEN, (token) => {
+      if (token.startsWith("["))
+        return token.replace(ESCAPE, strict).replace(/(?<=\\[dDwWsS])-|-(?=\\[dDwWsS])/g, "\\-");
+      if (token.startsWith("\\")) return strict(token);
+      return token.length === 1 ? `\\${token}` : token;
+    });
+  }
+}
