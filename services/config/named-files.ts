@@ -112,7 +112,7 @@ async function isSame(seen: ReadonlyMap<string, Seen>): Promise<boolean> {
 }
 
 /** What a replica learns of its files while it runs. */
-export interface NamedFilesOutside {
+export interface NamedFilesListener {
   /** Changed files are in use. */
   renewed(what: string): void;
   /** Files cannot be used, so the replica keeps what it has. Called once for each message. */
@@ -126,7 +126,7 @@ export class NamedFiles {
   private readonly all = new Map<string, Reloaded<unknown>>();
   private readonly messages = new Map<string, string>();
 
-  constructor(private readonly outside: NamedFilesOutside) {}
+  constructor(private readonly listener: NamedFilesListener) {}
 
   /** Reads files at the start. `what` names them in logs and incidents, such as "identityFile". */
   async open<T>(what: string, make: Make<T>): Promise<Reloaded<T>> {
@@ -138,14 +138,14 @@ export class NamedFiles {
   async look(): Promise<void> {
     for (const [what, reloaded] of this.all) {
       try {
-        if (await reloaded.look()) this.outside.renewed(what);
-        if (this.messages.delete(what)) this.outside.accepted(what);
+        if (await reloaded.look()) this.listener.renewed(what);
+        if (this.messages.delete(what)) this.listener.accepted(what);
       } catch (error) {
         // Whatever fails here must not keep the other files from being read: one of them may take a caller out.
         const message = error instanceof NamedFileError ? error.message : `${what}: ${String(error)}`;
         if (this.messages.get(what) === message) continue;
         this.messages.set(what, message);
-        this.outside.refused(what, message);
+        this.listener.refused(what, message);
       }
     }
   }

@@ -10,11 +10,11 @@ import { isDamage } from "../storage/protocol/heads.js";
 import { namesIn } from "../storage/protocol/names.js";
 import { unless } from "../volume/volume.js";
 import { changeIn } from "./archive.js";
+import type { HistoryDependencies } from "./dependencies.js";
 import type { Manifest, PackedJournal } from "./manifest.js";
 import { isClosed } from "./members.js";
 import { NewPack, OvertakenError, sizeOf, successorOf } from "./new-pack.js";
 import type { Throttle } from "./packs/throttle.js";
-import type { HistoryParts } from "./parts.js";
 import { Verdicts } from "./retention/verdicts.js";
 
 /** What goes into one new pack at most. Its records are in memory meanwhile. */
@@ -52,15 +52,15 @@ const isFull = ({ changes, recordBytes, contentBytes }: Batch): boolean =>
  */
 export class Compaction {
   private constructor(
-    private readonly parts: HistoryParts,
+    private readonly dependencies: HistoryDependencies,
     private readonly targets: Set<Target>,
     private readonly verdicts: Verdicts,
     private readonly throttle: Throttle,
     private readonly nowMs: number,
   ) {}
 
-  static async begin(parts: HistoryParts, throttle: Throttle, nowMs: number, signal?: AbortSignal) {
-    const { volume, checkpoints, archive, batons, heads } = parts;
+  static async begin(dependencies: HistoryDependencies, throttle: Throttle, nowMs: number, signal?: AbortSignal) {
+    const { volume, checkpoints, archive, batons, heads } = dependencies;
     const targets = new Set<Target>();
     for (const incarnation of (await namesIn(volume, "journal")).filter(isIncarnationId).sort()) {
       const isLast = await isClosed(volume, incarnation);
@@ -72,7 +72,7 @@ export class Compaction {
       const sequence = isUnbounded ? Number.POSITIVE_INFINITY : (checkpoint?.at.sequence ?? 0);
       if (isLast ? !mark?.isFinal : sequence > (mark?.at.sequence ?? 0)) targets.add({ incarnation, sequence, isLast });
     }
-    return new Compaction(parts, targets, new Verdicts(batons, heads, signal), throttle, nowMs);
+    return new Compaction(dependencies, targets, new Verdicts(batons, heads, signal), throttle, nowMs);
   }
 
   get isDone(): boolean {
@@ -89,7 +89,9 @@ export class Compaction {
     }
     if (batch.committed.length > 0) await this.write(manifest, batch);
     else if (Object.keys(batch.marks).length > 0)
-      await this.parts.archive.manifests.update((now) => marked(successorOf(now, manifest.generation), batch.marks));
+      await this.dependencies.archive.manifests.update((now) =>
+        marked(successorOf(now, manifest.generation), batch.marks),
+      );
   }
 
   /** Adds records of one journal to the batch. True if more of them can follow in the next one. */
@@ -97,7 +99,7 @@ export class Compaction {
     const { incarnation } = target;
     const stop = (error: unknown): undefined => {
       if (!isDamage(error)) throw error;
-      this.parts.warn(`the journal ${incarnation} is compacted only up to a damaged record`, error);
+      this.dependencies.warn(`the journal ${incarnation} is compacted only up to a damaged record`, error);
     };
     const read: Scanned[] = [];
     const end = await this.read(target, from, batch, read).catch(stop);
@@ -112,7 +114,7 @@ export class Compaction {
         const hasCommitted = await this.verdicts.hasCommitted(scanned.record, known).catch(stop);
         if (hasCommitted === undefined) {
           const why = new Error(`the batons do not tell whether ${scanned.record.operation} committed`);
-          this.parts.warn(`the rest of the journal ${incarnation} is compacted later`, why);
+          this.dependencies.warn(`the rest of the journal ${incarnation} is compacted later`, why);
           return false;
         }
         if (hasCommitted) batch.committed.push(scanned);
@@ -127,7 +129,11 @@ export class Compaction {
   private async read({ incarnation, sequence }: Target, from: PackedJournal, batch: Batch, into: Scanned[]) {
     let { at } = from;
     if (at.sequence >= sequence) return "target";
-    for await (const scanned of this.parts.journals.scan(incarnation, { at, isFinal: false, foreignAborts: [] })) {
+    for await (const scanned of this.dependencies.journals.scan(incarnation, {
+      at,
+      isFinal: false,
+      foreignAborts: [],
+    })) {
       into.push(scanned);
       const sizeBytes = scanned.next.offset - (scanned.next.segment === at.segment ? at.offset : 0);
       at = scanned.next;
@@ -139,7 +145,7 @@ export class Compaction {
       if (isFull(batch)) return "full";
     }
     // The scan has passed over what another replica packed meanwhile.
-    const mark = this.parts.archive.markOf(incarnation);
+    const mark = this.dependencies.archive.markOf(incarnation);
     if (mark && (mark.isFinal || mark.at.sequence !== from.at.sequence)) throw new OvertakenError();
     if (!Number.isFinite(sequence) && (await this.endsInOrder(incarnation, at))) return "target";
     throw new JournalCorruptError({ incarnation, ...at }, "the journal ends before its last record");
@@ -147,13 +153,13 @@ export class Compaction {
 
   /** Whether the frame that ends a journal lies at `at`. Without a checkpoint, nothing else proves that none is lost. */
   private async endsInOrder(incarnation: IncarnationId, at: Mark): Promise<boolean> {
-    const frame = await unless(["ENOENT"], readFrameAt(this.parts.volume, { incarnation, ...at }, 0));
+    const frame = await unless(["ENOENT"], readFrameAt(this.dependencies.volume, { incarnation, ...at }, 0));
     return frame?.type === FrameType.end;
   }
 
   private async write(manifest: Manifest, { committed, marks }: Batch): Promise<void> {
-    const { store, warn } = this.parts;
-    await using pack = await NewPack.begin(this.parts, manifest, 3, this.throttle, this.nowMs);
+    const { store, warn } = this.dependencies;
+    await using pack = await NewPack.begin(this.dependencies, manifest, 3, this.throttle, this.nowMs);
     const damaged: string[] = [];
     const changes = committed.flatMap(({ record }) =>
       record.changes.map((change) => ({ record: { ...record, changes: [change] } })),

@@ -6,11 +6,11 @@ import { gapAt } from "../storage/journal/packed.js";
 import { openFormat } from "../storage/protocol/format.js";
 import { incarnationName } from "../storage/protocol/names.js";
 import { unless } from "../volume/volume.js";
+import type { HistoryDependencies } from "./dependencies.js";
 import { Maintenance, NO_PLAN } from "./maintenance.js";
 import type { Manifests } from "./manifests.js";
 import { beatMs, isOldest, olderMember } from "./members.js";
 import type { Packs } from "./packs/packs.js";
-import type { HistoryParts } from "./parts.js";
 import type { Policy } from "./retention/policy.js";
 import { type Expired, revisionsIn } from "./retention/retention.js";
 import type { CopyOf } from "./rewrite.js";
@@ -53,18 +53,18 @@ export class History {
   private olderMs = performance.now();
   private planMs = 0;
 
-  constructor(private readonly parts: HistoryParts) {
-    ({ manifests: this.manifests, packs: this.packs } = parts.archive);
+  constructor(private readonly dependencies: HistoryDependencies) {
+    ({ manifests: this.manifests, packs: this.packs } = dependencies.archive);
   }
 
   async policies(): Promise<readonly Policy[]> {
     const { name, manifest } = await this.manifests.current();
-    return name ? manifest.policies : await firstPolicies(this.parts.volume);
+    return name ? manifest.policies : await firstPolicies(this.dependencies.volume);
   }
 
   /** Replaces the policies in one step. `change` may be called more than once. */
   async setPolicies(change: (now: readonly Policy[]) => readonly Policy[]): Promise<readonly Policy[]> {
-    await upgrade(this.parts);
+    await upgrade(this.dependencies);
     let policies: readonly Policy[] = [];
     await this.manifests.update((manifest) => {
       policies = change(manifest.policies);
@@ -83,12 +83,12 @@ export class History {
   /** Pins or unpins a revision that the path has had, durably (H4). False if it was so already. */
   async pin(path: FilePath, revision: number, isPinned: boolean): Promise<boolean> {
     if (!isPinned && !(await this.manifests.current()).name) return false;
-    await upgrade(this.parts);
+    await upgrade(this.dependencies);
     return await this.manifests.update(async (manifest) => {
       const others = manifest.pins.filter((pin) => pin.path !== path || pin.revision !== revision);
       if (isPinned === others.length < manifest.pins.length) return undefined;
       if (!isPinned) return { ...manifest, pins: others };
-      const gap = gapAt(await this.parts.archive.gapsOf(path), revision);
+      const gap = gapAt(await this.dependencies.archive.gapsOf(path), revision);
       if (gap) throw new RevisionRemovedError(path, gap, revision);
       if (others.length >= PINS_MAX)
         throw new LimitExceededError({ field: "pinned", limit: `${PINS_MAX} pinned revisions on one volume` });
@@ -99,9 +99,9 @@ export class History {
   /** Keeps all that a file or tree has held since `timeMs`, until `release`, or until this incarnation is long over. */
   async hold(id: string, path: FilePath | "", timeMs: number): Promise<void> {
     // Such a volume has no policy, and a restore must not upgrade it.
-    if (!(await this.manifests.current()).name && (await isFromFormat1(this.parts.volume))) return;
-    await upgrade(this.parts);
-    const hold = { id, path, timeMs, incarnation: this.parts.incarnation.id, takenMs: Date.now() };
+    if (!(await this.manifests.current()).name && (await isFromFormat1(this.dependencies.volume))) return;
+    await upgrade(this.dependencies);
+    const hold = { id, path, timeMs, incarnation: this.dependencies.incarnation.id, takenMs: Date.now() };
     await this.manifests.update((now) => ({ ...now, holds: [...now.holds.filter((each) => each.id !== id), hold] }));
   }
 
@@ -111,7 +111,7 @@ export class History {
   }
 
   usage(): Promise<Usage> {
-    return usageOf(this.parts);
+    return usageOf(this.dependencies);
   }
 
   /** Packs all that is resolved, and merges packs. Removes no revision. */
@@ -126,7 +126,7 @@ export class History {
   /** Packs all that is resolved, then removes what the policies do not keep, or only says what that is. */
   async applyRetention({ path, dryRun, policies, signal }: RetentionRequest): Promise<Retained> {
     // A look must not upgrade the volume, which cannot be undone.
-    if (dryRun && (await openFormat(this.parts.volume)).version === 1) {
+    if (dryRun && (await openFormat(this.dependencies.volume)).version === 1) {
       if (!policies) return retained(0, [], 0);
       const problem =
         "cannot be tried on a volume of format 1. `safefile prune` without a policy removes nothing and upgrades the volume, which version 0.1 then refuses";
@@ -158,17 +158,17 @@ export class History {
   async run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       try {
-        await sleep(this.parts.limits.compactMs, undefined, { signal, ref: false });
+        await sleep(this.dependencies.limits.compactMs, undefined, { signal, ref: false });
         await this.tend(signal);
       } catch (error) {
-        if (!signal.aborted) this.parts.warn("compaction failed; it is tried again", error);
+        if (!signal.aborted) this.dependencies.warn("compaction failed; it is tried again", error);
       }
     }
   }
 
   /** One run in the background. Every replica seals its segment, and the oldest does the rest. */
   async tend(signal?: AbortSignal): Promise<void> {
-    const { volume, incarnation, limits } = this.parts;
+    const { volume, incarnation, limits } = this.dependencies;
     if (!(await this.manifests.current()).name && !(await this.isUpgradeDue())) return;
     await this.seal();
     if (!(await isOldest(volume, incarnation.id, limits.incarnationDeadMs))) return;
@@ -187,7 +187,7 @@ export class History {
   }
 
   private async isUpgradeDue(): Promise<boolean> {
-    const { volume, limits } = this.parts;
+    const { volume, limits } = this.dependencies;
     if (await olderMember(volume)) {
       this.olderMs = performance.now();
       return false;
@@ -197,7 +197,7 @@ export class History {
 
   /** Lets compaction reach all that this replica has finished, and remove the segment that holds it. */
   private async seal(): Promise<void> {
-    const { batons, journals, incarnation, checkpoint } = this.parts;
+    const { batons, journals, incarnation, checkpoint } = this.dependencies;
     await batons.kept.passAllOn();
     await unless(["ENOSPC", "EDQUOT"], journals.seal(incarnation.nextOperation()));
     await checkpoint();
@@ -207,8 +207,8 @@ export class History {
   private maintain<T>(signal: AbortSignal | undefined, work: (run: Maintenance) => Promise<T>): Promise<T> {
     const done = this.working.then(async () => {
       signal?.throwIfAborted();
-      await upgrade(this.parts);
-      return await work(new Maintenance(this.parts, await this.nowMs(), this.damaged, signal));
+      await upgrade(this.dependencies);
+      return await work(new Maintenance(this.dependencies, await this.nowMs(), this.damaged, signal));
     });
     this.working = done.catch(() => undefined);
     return done;
@@ -216,7 +216,7 @@ export class History {
 
   /** The earlier of this host's time and the volume's: one clock that is ahead makes no revision look old. */
   private async nowMs(): Promise<number> {
-    const { volume, incarnation } = this.parts;
+    const { volume, incarnation } = this.dependencies;
     await volume.touch(volume.control(incarnationName(incarnation.id)));
     return Math.min(Date.now(), await beatMs(volume, incarnation.id));
   }

@@ -3,12 +3,12 @@ import { OverloadedError } from "../errors/index.js";
 import { DurabilityError } from "../volume/volume.js";
 import { fromPack } from "./archive.js";
 import { Compaction } from "./compaction.js";
+import type { HistoryDependencies } from "./dependencies.js";
 import type { ListedPack, Manifest } from "./manifest.js";
 import { mergesOf } from "./merges.js";
 import { hasExpired, OvertakenError } from "./new-pack.js";
 import { PackDamagedError, PackMissingError } from "./packs/pack.js";
 import { Throttle } from "./packs/throttle.js";
-import type { HistoryParts } from "./parts.js";
 import type { Policy } from "./retention/policy.js";
 import { type Expired, planRetention, type RetentionPlan } from "./retention/retention.js";
 import { type CopyOf, rewrite } from "./rewrite.js";
@@ -30,21 +30,21 @@ export class Maintenance {
   private readonly sweep: Sweep;
 
   constructor(
-    private readonly parts: HistoryParts,
+    private readonly dependencies: HistoryDependencies,
     private readonly nowMs: number,
     /** Packs that this replica has found damaged. The background does not try them again. */
     private readonly damaged: Set<string>,
     private readonly signal: AbortSignal | undefined,
   ) {
-    this.throttle = new Throttle(parts.limits.compactBytesPerSecond, signal);
-    this.sweep = new Sweep(parts);
+    this.throttle = new Throttle(dependencies.limits.compactBytesPerSecond, signal);
+    this.sweep = new Sweep(dependencies);
   }
 
   /** Moves all that is resolved into packs, and removes the sources. */
   compact(): Promise<void> {
     return this.withRetries(async () => {
       let manifest = await this.sweep.run(this.nowMs);
-      const compaction = await Compaction.begin(this.parts, this.throttle, this.nowMs, this.signal);
+      const compaction = await Compaction.begin(this.dependencies, this.throttle, this.nowMs, this.signal);
       while (!compaction.isDone) {
         await this.under(manifest, compaction.step(manifest));
         manifest = await this.sweep.run(this.nowMs);
@@ -55,7 +55,11 @@ export class Maintenance {
   async plan(tree: string, policies?: readonly Policy[]): Promise<RetentionPlan> {
     const { nowMs, throttle } = this;
     const manifest = await this.manifest();
-    return await planRetention(this.parts, { ...manifest, ...(policies && { policies }) }, { tree, nowMs, throttle });
+    return await planRetention(
+      this.dependencies,
+      { ...manifest, ...(policies && { policies }) },
+      { tree, nowMs, throttle },
+    );
   }
 
   /** Merges packs and leaves out what has expired: all of it if `isEager`, or else where it is worth the copying. */
@@ -76,7 +80,7 @@ export class Maintenance {
       const going = sources.flatMap(({ name }) => byPack.get(name) ?? []);
       const manifest = await this.manifest();
       try {
-        const rewriting = rewrite(this.parts, manifest, { sources, expired: going, policies, throttle, nowMs });
+        const rewriting = rewrite(this.dependencies, manifest, { sources, expired: going, policies, throttle, nowMs });
         this.bytesFreed += (await this.under(manifest, rewriting)).bytesFreed;
         for (const change of going) this.removed.push(change);
       } catch (error) {
@@ -94,7 +98,7 @@ export class Maintenance {
     const manifest = await this.manifest();
     const sources = manifest.packs.filter((pack) => pack.name === name);
     if (sources.length === 0) return { repaired: 0, lost: 0 };
-    const rewriting = rewrite(this.parts, manifest, { ...NO_PLAN, sources, copyOf, throttle, nowMs });
+    const rewriting = rewrite(this.dependencies, manifest, { ...NO_PLAN, sources, copyOf, throttle, nowMs });
     const { repaired, lost } = await this.under(manifest, rewriting);
     await this.removeSources();
     return { repaired, lost };
@@ -115,7 +119,7 @@ export class Maintenance {
   }
 
   private isDue(pack: ListedPack, expired: readonly Expired[]): boolean {
-    if (pack.requestMs > 0 && hasExpired(pack.requestMs, this.nowMs, this.parts)) return true;
+    if (pack.requestMs > 0 && hasExpired(pack.requestMs, this.nowMs, this.dependencies)) return true;
     if (expired.length === 0) return false;
     const sizeBytes = expired.reduce((sum, each) => sum + each.sizeBytes, 0);
     const share = Math.max(expired.length / pack.changes, sizeBytes / Math.max(1, pack.logicalBytes));
@@ -133,10 +137,10 @@ export class Maintenance {
   }
 
   private async removeSources(): Promise<void> {
-    await this.sweep.removePacks((await this.parts.archive.manifests.durable()).manifest);
+    await this.sweep.removePacks((await this.dependencies.archive.manifests.durable()).manifest);
   }
 
   private async manifest(): Promise<Manifest> {
-    return (await this.parts.archive.manifests.current()).manifest;
+    return (await this.dependencies.archive.manifests.current()).manifest;
   }
 }

@@ -7,11 +7,11 @@ import { ContentCorruptError } from "../storage/objects/store.js";
 import { openFormat } from "../storage/protocol/format.js";
 import { succeeded } from "../volume/volume.js";
 import { changeIn, externalOf, isPackDamage, joined } from "./archive.js";
+import type { HistoryDependencies } from "./dependencies.js";
 import type { ListedPack, Manifest, Span } from "./manifest.js";
 import { ContentMismatchError, type CoveredRange, PACKS_DIRECTORY } from "./packs/pack.js";
 import type { Throttle } from "./packs/throttle.js";
 import { type AddedContent, PackWriter } from "./packs/writer.js";
-import type { HistoryParts } from "./parts.js";
 import { outlineOf, toReceipt } from "./receipt.js";
 
 /** Another writer has changed packs, marks or what has to stay. The work begins again from the new manifest. */
@@ -39,7 +39,7 @@ export function sizeOf(record: OperationRecord): number {
 }
 
 /** Whether a request id of that time need not be answered any more. Twice the term leaves room for wrong clocks. */
-export const hasExpired = (timeMs: number, nowMs: number, { limits }: HistoryParts): boolean =>
+export const hasExpired = (timeMs: number, nowMs: number, { limits }: HistoryDependencies): boolean =>
   timeMs + 2 * limits.requestIdKeepMs < nowMs;
 
 /** A pack that is being written, and the manifest that makes it count. */
@@ -49,17 +49,23 @@ export class NewPack implements AsyncDisposable {
   private readonly operations = new Set<string>();
 
   private constructor(
-    private readonly parts: HistoryParts,
+    private readonly dependencies: HistoryDependencies,
     private readonly writer: PackWriter,
     private readonly generation: number,
     private readonly nowMs: number,
   ) {}
 
-  static async begin(parts: HistoryParts, { generation }: Manifest, level: 3 | 9, throttle: Throttle, nowMs: number) {
-    const { volumeId } = await openFormat(parts.volume);
-    const operation = parts.incarnation.nextOperation();
+  static async begin(
+    dependencies: HistoryDependencies,
+    { generation }: Manifest,
+    level: 3 | 9,
+    throttle: Throttle,
+    nowMs: number,
+  ) {
+    const { volumeId } = await openFormat(dependencies.volume);
+    const operation = dependencies.incarnation.nextOperation();
     const options = { name: `${generation}.${operation}`, volumeId, operation, level, throttle };
-    return new NewPack(parts, await PackWriter.create(parts.archive.packs, options), generation, nowMs);
+    return new NewPack(dependencies, await PackWriter.create(dependencies.archive.packs, options), generation, nowMs);
   }
 
   /** Returns the error if these bytes are damaged. Throws any other failure: that is no proof of a loss. */
@@ -102,7 +108,7 @@ export class NewPack implements AsyncDisposable {
 
   /** Call this after all paths. A receipt stays whole while its request id is valid, also without its revisions (I5). */
   addReceipt({ record, sequence }: Omit<PackedReceipt, "type">): void {
-    const isValid = record.requestId !== "" && !hasExpired(record.timeMs, this.nowMs, this.parts);
+    const isValid = record.requestId !== "" && !hasExpired(record.timeMs, this.nowMs, this.dependencies);
     if (!isValid && !this.operations.has(record.operation)) return;
     this.writer.addReceipt(toReceipt({ record: isValid ? record : outlineOf(record), sequence }));
     this.facts.receipts += 1;
@@ -120,7 +126,7 @@ export class NewPack implements AsyncDisposable {
 
   /** Makes the pack durable, reads it back, and adds it to what `change` makes of the manifest. Throws OvertakenError. */
   async publish(change: (manifest: Manifest) => Manifest): Promise<ListedPack> {
-    const { volume, archive } = this.parts;
+    const { volume, archive } = this.dependencies;
     const { ref } = await this.writer.finish();
     const pack = { ...ref, ...this.facts, spans: this.spans, writtenMs: this.nowMs };
     let isOffered = false;

@@ -1,11 +1,11 @@
 import type { Content } from "../model/content.js";
 import type { FilePath } from "../model/path.js";
 import { changeIn } from "./archive.js";
+import type { HistoryDependencies } from "./dependencies.js";
 import type { ListedPack, Manifest } from "./manifest.js";
 import { type Bytes, NewPack, OvertakenError, rangeOf } from "./new-pack.js";
 import { PACKS_DIRECTORY, type PackedChange, type PackedPath } from "./packs/pack.js";
 import type { Throttle } from "./packs/throttle.js";
-import type { HistoryParts } from "./parts.js";
 import { fromReceipt } from "./receipt.js";
 import type { Policy } from "./retention/policy.js";
 import { type Expired, protectionOf } from "./retention/retention.js";
@@ -25,9 +25,9 @@ export interface Rewrite {
 }
 
 /** Replaces packs by one: that is how packs are merged, revisions removed and damage repaired. Throws OvertakenError. */
-export async function rewrite(parts: HistoryParts, manifest: Manifest, wanted: Rewrite) {
+export async function rewrite(dependencies: HistoryDependencies, manifest: Manifest, wanted: Rewrite) {
   const { sources, expired, copyOf, throttle } = wanted;
-  const { packs } = parts.archive;
+  const { packs } = dependencies.archive;
   const names = new Set(sources.map(({ name }) => name));
   if (manifest.packs.filter(({ name }) => names.has(name)).length < names.size) throw new OvertakenError();
   const read: PackedPath[] = [];
@@ -37,7 +37,7 @@ export async function rewrite(parts: HistoryParts, manifest: Manifest, wanted: R
   const found = { repaired: 0, lost: 0 };
   let isNewlyLost = false;
 
-  await using pack = await NewPack.begin(parts, manifest, 9, throttle, wanted.nowMs);
+  await using pack = await NewPack.begin(dependencies, manifest, 9, throttle, wanted.nowMs);
   const add = async (content: Content, of: PackedChange, which: "body" | "externalBody") => {
     const body = of[which];
     const own = typeof body === "string" ? undefined : await pack.addContent(content, () => packs.read(content, body));
@@ -60,7 +60,7 @@ export async function rewrite(parts: HistoryParts, manifest: Manifest, wanted: R
     const gaps = held.flatMap(({ ranges }) => ranges.filter(({ isRemoved }) => isRemoved));
     await pack.addPath(path, kept, [...gaps, ...gone.map(({ record }) => rangeOf(record))], add);
     // Before the pack counts, so that a crash leaves nothing in Redis. Readers find a packed revision without it.
-    if (revisions.size > 0) await parts.forget(path, [...revisions]);
+    if (revisions.size > 0) await dependencies.forget(path, [...revisions]);
   }
   for (const source of sources) {
     for await (const stored of packs.receipts(source, { throttle })) pack.addReceipt(fromReceipt(stored));

@@ -3,11 +3,11 @@ import { journalDirectory, segmentOf } from "../storage/journal/position.js";
 import { ownerOf } from "../storage/objects/store.js";
 import { namesIn, removeTree } from "../storage/protocol/names.js";
 import { unless } from "../volume/volume.js";
+import type { HistoryDependencies } from "./dependencies.js";
 import type { Manifest } from "./manifest.js";
 import { MANIFESTS, numberOf } from "./manifests.js";
 import { isClosed } from "./members.js";
 import { PACKS_DIRECTORY } from "./packs/pack.js";
-import type { HistoryParts } from "./parts.js";
 
 /** How long the hold of a closed incarnation lasts, for the replica that takes its restore over. */
 const HOLD_MS = 3_600_000;
@@ -17,11 +17,11 @@ const HOLD_MS = 3_600_000;
  * a sweep may come late, break off, or run beside others. This replica must not be writing a pack meanwhile.
  */
 export class Sweep {
-  constructor(private readonly parts: HistoryParts) {}
+  constructor(private readonly dependencies: HistoryDependencies) {}
 
   /** Returns the manifest to go on with. */
   async run(nowMs: number): Promise<Manifest> {
-    const { manifests } = this.parts.archive;
+    const { manifests } = this.dependencies.archive;
     await this.abandonPacks();
     const { name, manifest } = await manifests.durable();
     await this.remove(MANIFESTS, (each) => numberOf(each) <= numberOf(name) && ![name, `${name}.copy`].includes(each));
@@ -44,7 +44,7 @@ export class Sweep {
 
   /** Begins a new generation if a writer has died or failed, so that what it has left can never count. */
   private async abandonPacks(): Promise<void> {
-    const { archive, incarnation } = this.parts;
+    const { archive, incarnation } = this.dependencies;
     const { name, manifest } = await archive.manifests.current();
     const { generation } = manifest;
     let isLeft = false;
@@ -62,7 +62,7 @@ export class Sweep {
 
   /** An object belongs to the operation in its name (H10). It goes when that is packed, or can have no record. */
   private async removeObjects(manifest: Manifest): Promise<void> {
-    const { volume, archive } = this.parts;
+    const { volume, archive } = this.dependencies;
     const kept = new Set(manifest.keptForRepair);
     for (const shard of (await namesIn(volume, "objects")).filter((name) => /^[0-9]{2}$/.test(name)))
       await this.remove(`objects/${shard}`, async (object) => {
@@ -85,7 +85,7 @@ export class Sweep {
 
   /** Drops lapsed holds, and the marks of removed journals from which nothing was packed. */
   private async forget(manifest: Manifest, nowMs: number): Promise<void> {
-    const { volume, archive, checkpoints } = this.parts;
+    const { volume, archive, checkpoints } = this.dependencies;
     const lapsed = new Set<string>();
     for (const { id, incarnation, takenMs } of manifest.holds)
       if (takenMs + HOLD_MS < nowMs && (await this.isOfClosed(incarnation))) lapsed.add(`${id} ${incarnation}`);
@@ -107,15 +107,15 @@ export class Sweep {
   }
 
   private async isOfClosed(incarnation = ""): Promise<boolean> {
-    return isIncarnationId(incarnation) && (await isClosed(this.parts.volume, incarnation));
+    return isIncarnationId(incarnation) && (await isClosed(this.dependencies.volume, incarnation));
   }
 
   private async list(directory: string): Promise<string[]> {
-    return (await this.parts.volume.list(this.parts.volume.control(directory))) ?? [];
+    return (await this.dependencies.volume.list(this.dependencies.volume.control(directory))) ?? [];
   }
 
   private async remove(directory: string, isGarbage: (name: string) => Promise<boolean> | boolean): Promise<void> {
-    const { volume } = this.parts;
+    const { volume } = this.dependencies;
     let isChanged = false;
     for (const name of await this.list(directory)) {
       if (!(await isGarbage(name))) continue;

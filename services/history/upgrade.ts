@@ -5,9 +5,9 @@ import { knowsPacks } from "../storage/protocol/incarnation.js";
 import { namesIn } from "../storage/protocol/names.js";
 import { Generations } from "../storage/recovery/generations.js";
 import type { Volume } from "../volume/volume.js";
+import type { HistoryDependencies } from "./dependencies.js";
 import { EMPTY } from "./manifest.js";
 import { olderMember } from "./members.js";
-import type { HistoryParts } from "./parts.js";
 import { DEFAULT_POLICY, type Policy } from "./retention/policy.js";
 
 /** Whether the volume was made with format 1. */
@@ -27,7 +27,7 @@ export const firstPolicies = async (volume: Volume): Promise<Policy[]> =>
  * registers in `incarnations/`, and then needs `generations/`. These steps go in the same order but for the last two:
  * so it refuses the format, or finds no `generations/`, or is seen by the last look.
  */
-export async function upgrade({ volume, incarnation, archive: { manifests } }: HistoryParts): Promise<void> {
+export async function upgrade({ volume, incarnation, archive: { manifests } }: HistoryDependencies): Promise<void> {
   if ((await manifests.current()).name) return;
   const sharing: string[] = [];
   if (await isFromFormat1(volume)) {

@@ -1,9 +1,9 @@
 import type { OperationId } from "../model/operation.js";
 import type { Volume } from "../volume/volume.js";
+import type { HistoryDependencies } from "./dependencies.js";
 import { HISTORY } from "./manifests.js";
 import { sizeOf } from "./new-pack.js";
 import { Throttle } from "./packs/throttle.js";
-import type { HistoryParts } from "./parts.js";
 import { packedPaths, revisionsIn } from "./retention/retention.js";
 
 export interface Usage {
@@ -17,8 +17,8 @@ export interface Usage {
 }
 
 /** Reads all records. Changes and compaction go on meanwhile, so the figures are close and not exact. */
-export async function usageOf(parts: HistoryParts): Promise<Usage> {
-  const { volume, journals, archive, limits } = parts;
+export async function usageOf(dependencies: HistoryDependencies): Promise<Usage> {
+  const { volume, journals, archive, limits } = dependencies;
   const throttle = new Throttle(limits.compactBytesPerSecond);
   await archive.refresh();
   return await archive.steadily(async (manifest) => {
@@ -41,7 +41,7 @@ export async function usageOf(parts: HistoryParts): Promise<Usage> {
       usage.revisions += revisions;
       usage.logicalBytes += sizeBytes;
     }
-    for await (const { path, stretches } of packedPaths(parts, manifest, throttle)) {
+    for await (const { path, stretches } of packedPaths(dependencies, manifest, throttle)) {
       if (!paths.has(path)) usage.paths += 1;
       usage.revisions += revisionsIn(stretches.filter(({ pack }) => pack));
     }

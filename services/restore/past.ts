@@ -17,7 +17,7 @@ import { stampOf } from "./live-file.js";
 import { MovedDirectories } from "./moved-directories.js";
 import type { SourceRevision } from "./selected.js";
 import { storedRights } from "./step.js";
-import { type Scope, TreeGlobs } from "./tree-globs.js";
+import { type PathScope, TreeGlobs } from "./tree-globs.js";
 
 const NO_HISTORY: Then = { revision: undefined, next: undefined, undated: undefined };
 const WRITTEN_LATER = "was written by another program later, so what it held and whether it existed then is not known";
@@ -46,7 +46,7 @@ export interface PastPath {
  *
  * Only the kernel sets a change time. A modification time proves nothing: `cp -p`, `tar` and `rsync` set it.
  */
-export class Past {
+export class PastTree {
   private readonly moved: MovedDirectories;
 
   constructor(
@@ -61,7 +61,7 @@ export class Past {
   }
 
   /** Yields each path of `scope` that exists or has revisions, in batches. `onPath` may throw to end the search. */
-  async *within(scope: Scope & { readonly path: FilePath | "" }, onPath?: () => void): AsyncGenerator<PastPath[]> {
+  async *within(scope: PathScope & { readonly path: FilePath | "" }, onPath?: () => void): AsyncGenerator<PastPath[]> {
     if (!scope.tree) return yield await this.of([scope.path as FilePath], false);
     const globs = new TreeGlobs(scope);
     const unnamed: PastPath[] = [];

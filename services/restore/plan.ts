@@ -10,7 +10,7 @@ import { withGroups } from "./groups.js";
 import { Intents } from "./intents.js";
 import type { Job } from "./job.js";
 import { type LayoutRules, TreeLayout } from "./layout.js";
-import { Past } from "./past.js";
+import { PastTree } from "./past.js";
 import type { Selected } from "./selected.js";
 import { Selection } from "./selection.js";
 import type { Step } from "./step.js";
@@ -82,7 +82,7 @@ export class Planner {
     const { request, createTimeMs } = job;
     const { path, target } = request;
     const point = await pointOf(dependencies, request, createTimeMs);
-    const past = new Past(dependencies, point, target === undefined, this.directories);
+    const past = new PastTree(dependencies, point, target === undefined, this.directories);
     const compared = withoutCovered(await this.compare(new Selection(past, request).run(this.onPath)));
     const parentOf = async (directory: FilePath) => {
       if (target === undefined) return await past.parentAt(directory);

@@ -1,6 +1,6 @@
 import { ArgumentInvalidError } from "../errors/index.js";
 import { ancestorsOf, type FilePath, parentOf, problemOfPath } from "../model/path.js";
-import type { Past, PastPath } from "./past.js";
+import type { PastPath, PastTree } from "./past.js";
 import type { RestoreRequest } from "./request.js";
 import type { Selected } from "./selected.js";
 
@@ -10,7 +10,7 @@ export class Selection {
   private readonly wanted = { directories: new Set<FilePath>(), files: new Set<FilePath>() };
 
   constructor(
-    private readonly past: Past,
+    private readonly past: PastTree,
     private readonly request: Omit<RestoreRequest, "overwrite">,
   ) {}
 

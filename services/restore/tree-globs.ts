@@ -41,7 +41,7 @@ const matchersOf = (globs: readonly string[], field: string): Matcher[] =>
   });
 
 /** The paths that a restore, an undo or an export is about. */
-export interface Scope {
+export interface PathScope {
   readonly path: string;
   readonly tree: boolean;
   /** Relative to `path`. */
@@ -56,7 +56,7 @@ export class TreeGlobs {
   private spentMs = 0;
 
   /** Throws ARGUMENT_INVALID for a glob that is refused. */
-  constructor(private readonly scope: Scope) {
+  constructor(private readonly scope: PathScope) {
     this.included = matchersOf(scope.include, "include");
     this.excluded = matchersOf(scope.exclude, "exclude");
   }

@@ -1,6 +1,6 @@
 import { Timeline } from "../../services/read/query/timeline.js";
 import { ManagedPaths } from "../../services/restore/managed-paths.js";
-import { Past } from "../../services/restore/past.js";
+import { PastTree } from "../../services/restore/past.js";
 import type { RestoreRequest } from "../../services/restore/request.js";
 import { Selection } from "../../services/restore/selection.js";
 import type { World } from "../support/core.js";
@@ -12,5 +12,5 @@ export function selectionOf(core: Core, request: Omit<RestoreRequest, "overwrite
   const { volume, files, listing, revisions } = core;
   const managed = new ManagedPaths(core.index, core.tails, revisions);
   const parts = { volume, files, listing, revisions, managed, timeline: new Timeline(revisions) };
-  return new Selection(new Past(parts, { timeMs: request.asOfMs, askedMs: Date.now() }, true), request);
+  return new Selection(new PastTree(parts, { timeMs: request.asOfMs, askedMs: Date.now() }, true), request);
 }

@@ -3,7 +3,7 @@ import { create } from "@bufbuild/protobuf";
 import { durationMs } from "@bufbuild/protobuf/wkt";
 import { DrainReplicaResponseSchema } from "#gen/admin_service_pb.js";
 import { checkRequestId, refuse } from "../grpc/fields.js";
-import type { AdminHandler, AdminParts } from "./parts.js";
+import type { AdminDependencies, AdminHandler } from "./dependencies.js";
 
 /** What became of the changes that were under way when a replica began to drain. */
 export interface Drained {
@@ -23,7 +23,7 @@ export interface Drains {
 const REASON_LENGTH_MAX = 512;
 
 export const drainReplica =
-  ({ replica, limits }: AdminParts): AdminHandler<"drainReplica"> =>
+  ({ replica, limits }: AdminDependencies): AdminHandler<"drainReplica"> =>
   async (request) => {
     const incarnation = replica.id;
     if (request.incarnation !== "" && request.incarnation !== incarnation)

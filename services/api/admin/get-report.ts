@@ -6,10 +6,10 @@ import type { ReportedReplica } from "../../monitoring/report/reports.js";
 import { checkVolume, refuse } from "../grpc/fields.js";
 import { toDuration } from "../grpc/messages.js";
 import { toActivity, toMembers } from "./activity.js";
-import type { AdminHandler, AdminParts } from "./parts.js";
+import type { AdminDependencies, AdminHandler } from "./dependencies.js";
 
 export const getReport =
-  ({ volumeName, reports }: AdminParts): AdminHandler<"getReport"> =>
+  ({ volumeName, reports }: AdminDependencies): AdminHandler<"getReport"> =>
   async (request, { signal }) => {
     checkVolume(request.volume, volumeName);
     const windowMs = request.window ? durationMs(request.window) : HOUR_MS;

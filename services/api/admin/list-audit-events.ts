@@ -11,7 +11,7 @@ import { shortNameOf } from "../grpc/method-kind.js";
 import { fromPageToken, toPageToken } from "../grpc/page-token.js";
 import { SERVICES } from "../grpc/server.js";
 import { toAuditEvent } from "./audit-event.js";
-import type { AdminHandler, AdminParts } from "./parts.js";
+import type { AdminDependencies, AdminHandler } from "./dependencies.js";
 
 /** How many entries one page searches, so that a rare match does not make a call take minutes. */
 const SEARCHED_MAX = 50_000;
@@ -20,7 +20,7 @@ const DAMAGED_MAX = 100;
 const PAGE = new RegExp(`^([0-9a-f]{8}) (\\d{1,15}) (${CHAIN}) (\\d{1,15})$`);
 
 export const listAuditEvents =
-  ({ volumeName, audit: { catalog, trail } }: AdminParts): AdminHandler<"listAuditEvents"> =>
+  ({ volumeName, audit: { catalog, trail } }: AdminDependencies): AdminHandler<"listAuditEvents"> =>
   async (request, { signal }) => {
     checkVolume(request.volume, volumeName);
     const { identity } = request;

@@ -3,11 +3,11 @@ import { OverloadedError } from "../../errors/index.js";
 import { fromAnchor } from "../../monitoring/audit/entry.js";
 import { verifyTrail } from "../../monitoring/audit/verifier.js";
 import { checkVolume, refuse } from "../grpc/fields.js";
-import type { AdminHandler, AdminParts } from "./parts.js";
+import type { AdminDependencies, AdminHandler } from "./dependencies.js";
 
 const ANCHORS_MAX = 1_000;
 
-export function verifyAudit({ volumeName, audit: { catalog, trail } }: AdminParts): AdminHandler<"verifyAudit"> {
+export function verifyAudit({ volumeName, audit: { catalog, trail } }: AdminDependencies): AdminHandler<"verifyAudit"> {
   let isRunning = false;
   return async ({ volume, anchors }, { signal }) => {
     checkVolume(volume, volumeName);

@@ -23,7 +23,7 @@ import { checkVolume, refuse } from "../grpc/fields.js";
 import { toIncident } from "../grpc/incident.js";
 import { toPageToken } from "../grpc/page-token.js";
 import { toAuditEvent } from "./audit-event.js";
-import type { AdminHandler, AdminParts } from "./parts.js";
+import type { AdminDependencies, AdminHandler } from "./dependencies.js";
 
 export interface WatchEventsLimits extends IncidentWatchLimits {
   readonly eventWatchesMax: number;
@@ -147,7 +147,12 @@ export class WatchEvents {
   }
 }
 
-export const watchEvents = ({ volumeName, incidents, audit, limits }: AdminParts): AdminHandler<"watchEvents"> => {
+export const watchEvents = ({
+  volumeName,
+  incidents,
+  audit,
+  limits,
+}: AdminDependencies): AdminHandler<"watchEvents"> => {
   const events = new WatchEvents(volumeName, incidents, audit, limits);
   return (request, context) => events.run(request, context);
 };

@@ -18,7 +18,7 @@ import { canonicalDirectory, canonicalPath } from "../grpc/canonical-path.js";
 import { checkVolume, fromOptions, type Options, refuse } from "../grpc/fields.js";
 import { toResult } from "../grpc/messages.js";
 import { type Mutations, UNCONDITIONAL } from "../mutations.js";
-import type { FileOpsHandler, FileOpsParts } from "./parts.js";
+import type { FileOpsDependencies, FileOpsHandler } from "./dependencies.js";
 
 const NAME_BYTES_MAX = 255;
 
@@ -225,7 +225,7 @@ function targetOf(directory: FilePath | "", { name, targetName }: AdoptFileReque
   return nfc as FilePath;
 }
 
-export const adoptFile = ({ mutations, revisions }: FileOpsParts): FileOpsHandler<"adoptFile"> => {
+export const adoptFile = ({ mutations, revisions }: FileOpsDependencies): FileOpsHandler<"adoptFile"> => {
   const adoptions = new AdoptFile(mutations, revisions);
   return (request, context) => adoptions.run(request, context);
 };

@@ -1,11 +1,11 @@
 import { create } from "@bufbuild/protobuf";
 import { AppendFileResponseSchema } from "#gen/file_ops_service_pb.js";
 import { checkMode, checkSha256, refuse, sha256Of } from "../grpc/fields.js";
+import type { FileOpsDependencies, FileOpsHandler } from "./dependencies.js";
 import { type Asked, checkDataSize, fromEdit } from "./edits.js";
-import type { FileOpsHandler, FileOpsParts } from "./parts.js";
 
 export const appendFile =
-  ({ mutations }: FileOpsParts): FileOpsHandler<"appendFile"> =>
+  ({ mutations }: FileOpsDependencies): FileOpsHandler<"appendFile"> =>
   async (request, context) => {
     const { path, options } = fromEdit(request, mutations);
     const { data } = request;

@@ -2,11 +2,11 @@ import { create } from "@bufbuild/protobuf";
 import { CopyFileResponseSchema } from "#gen/file_ops_service_pb.js";
 import { canonicalPath } from "../grpc/canonical-path.js";
 import { checkPosition, checkVolume, fromOptions, fromPrecondition } from "../grpc/fields.js";
+import type { FileOpsDependencies, FileOpsHandler } from "./dependencies.js";
 import { checkTarget } from "./move-file.js";
-import type { FileOpsHandler, FileOpsParts } from "./parts.js";
 
 export const copyFile =
-  ({ mutations, copies }: FileOpsParts): FileOpsHandler<"copyFile"> =>
+  ({ mutations, copies }: FileOpsDependencies): FileOpsHandler<"copyFile"> =>
   async (request, context) => {
     checkVolume(request.volume, mutations.volumeName);
     const source = canonicalPath(request.path);

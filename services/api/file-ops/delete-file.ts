@@ -5,11 +5,11 @@ import type { TreeEntry } from "../../read/query/tree.js";
 import { canonicalPath } from "../grpc/canonical-path.js";
 import { checkVolume, fromOptions, refuse, refuseConditions } from "../grpc/fields.js";
 import { plain } from "../mutations.js";
-import type { FileOpsHandler, FileOpsParts } from "./parts.js";
+import type { FileOpsDependencies, FileOpsHandler } from "./dependencies.js";
 
 /** Deletes a file; or a directory, by one operation for all that is in it, with the tree locked. */
 export const deleteFile =
-  ({ mutations, trees }: Pick<FileOpsParts, "mutations" | "trees">): FileOpsHandler<"deleteFile"> =>
+  ({ mutations, trees }: Pick<FileOpsDependencies, "mutations" | "trees">): FileOpsHandler<"deleteFile"> =>
   async (request, context) => {
     checkVolume(request.volume, mutations.volumeName);
     const path = canonicalPath(request.path);

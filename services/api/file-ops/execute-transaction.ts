@@ -30,8 +30,8 @@ import { toMade } from "../grpc/messages.js";
 import { type Mutations, UNCONDITIONAL } from "../mutations.js";
 import { fromAppend } from "./append-file.js";
 import type { Copies } from "./copies.js";
+import type { FileOpsDependencies, FileOpsHandler } from "./dependencies.js";
 import { checkTarget, moveOf } from "./move-file.js";
-import type { FileOpsHandler, FileOpsParts } from "./parts.js";
 import { fromEdits } from "./patch-file.js";
 import { fromAttributes } from "./set-attributes.js";
 
@@ -205,7 +205,7 @@ export const executeTransaction = ({
   mutations,
   revisions,
   copies,
-}: FileOpsParts): FileOpsHandler<"executeTransaction"> => {
+}: FileOpsDependencies): FileOpsHandler<"executeTransaction"> => {
   const transactions = new ExecuteTransaction(mutations, revisions, copies);
   return (request, context) => transactions.run(request, context);
 };

@@ -6,11 +6,11 @@ import type { EntryType } from "../../volume/volume.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkPageSize, checkVolume, refuse } from "../grpc/fields.js";
 import { toFileInfo } from "../grpc/messages.js";
-import type { FileOpsHandler, FileOpsParts } from "./parts.js";
+import type { FileOpsDependencies, FileOpsHandler } from "./dependencies.js";
 import { SeenListing } from "./seen-listing.js";
 
 export const listFiles =
-  ({ mutations: { volumeName, files: live }, listing }: FileOpsParts): FileOpsHandler<"listFiles"> =>
+  ({ mutations: { volumeName, files: live }, listing }: FileOpsDependencies): FileOpsHandler<"listFiles"> =>
   async (request, { rights }) => {
     checkVolume(request.volume, volumeName);
     const directory = canonicalDirectory(request.path);

@@ -5,11 +5,11 @@ import { canonicalPath } from "../grpc/canonical-path.js";
 import { checkMode, checkVolume, fromOptions, refuseConditions } from "../grpc/fields.js";
 import { toFileInfo } from "../grpc/messages.js";
 import { plain } from "../mutations.js";
-import type { FileOpsHandler, FileOpsParts } from "./parts.js";
+import type { FileOpsDependencies, FileOpsHandler } from "./dependencies.js";
 
 /** Makes a directory. `allow_existing` is decided after the attempt, so that no rival can come in between. */
 export const makeDirectory =
-  ({ mutations }: FileOpsParts): FileOpsHandler<"makeDirectory"> =>
+  ({ mutations }: FileOpsDependencies): FileOpsHandler<"makeDirectory"> =>
   async (request, context) => {
     checkVolume(request.volume, mutations.volumeName);
     const path = canonicalPath(request.path);

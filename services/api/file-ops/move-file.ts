@@ -9,13 +9,13 @@ import { canonicalPath } from "../grpc/canonical-path.js";
 import { checkVolume, fromOptions, fromPrecondition, refuse, refuseConditions } from "../grpc/fields.js";
 import { toMade } from "../grpc/messages.js";
 import { plain, UNCONDITIONAL } from "../mutations.js";
-import type { FileOpsHandler, FileOpsParts } from "./parts.js";
+import type { FileOpsDependencies, FileOpsHandler } from "./dependencies.js";
 
-type MoveDependencies = Pick<FileOpsParts, "mutations" | "trees">;
+type MoveDependencies = Pick<FileOpsDependencies, "mutations" | "trees">;
 
 /** Moves a file; or a directory, by one operation for all that is in it, with both trees locked. */
-export const moveFile = (parts: MoveDependencies): FileOpsHandler<"moveFile"> => {
-  const { mutations } = parts;
+export const moveFile = (dependencies: MoveDependencies): FileOpsHandler<"moveFile"> => {
+  const { mutations } = dependencies;
   return async (request, context) => {
     checkVolume(request.volume, mutations.volumeName);
     const source = canonicalPath(request.path);
@@ -28,7 +28,7 @@ export const moveFile = (parts: MoveDependencies): FileOpsHandler<"moveFile"> =>
     const { overwrite } = request;
     const asked = ["MOVE", source, target, precondition, targetPrecondition, overwrite];
     const moveAll = async (standing: Lease | undefined): Promise<Finished | undefined> => {
-      const entries = await treeToMove(parts, source, target);
+      const entries = await treeToMove(dependencies, source, target);
       if (!entries) return undefined;
       refuseConditions(precondition, "options.precondition");
       // Checked here, because paths below that file would fail with an error that tells less.
@@ -36,7 +36,7 @@ export const moveFile = (parts: MoveDependencies): FileOpsHandler<"moveFile"> =>
       const intents = moveTree(source, target, entries, targetPrecondition);
       return await mutations.finish({ intents, asked, standing }, options, context);
     };
-    const isTree = await isTreeToMove(parts, source, target);
+    const isTree = await isTreeToMove(dependencies, source, target);
     if (isTree) context.rights.confirmTrees();
     const moved = isTree ? await mutations.inTrees([source, target], options, context, moveAll) : undefined;
     const intents = moveOf(source, target, { precondition, targetPrecondition, overwrite });

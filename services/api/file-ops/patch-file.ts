@@ -3,13 +3,13 @@ import { type PatchFileRequest, PatchFileResponseSchema } from "#gen/file_ops_se
 import type { Edit } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/path.js";
 import { checkPosition, checkSha256, refuse } from "../grpc/fields.js";
+import type { FileOpsDependencies, FileOpsHandler } from "./dependencies.js";
 import { type Asked, checkDataSize, fromEdit } from "./edits.js";
-import type { FileOpsHandler, FileOpsParts } from "./parts.js";
 
 const EDITS_MAX = 1000;
 
 export const patchFile =
-  ({ mutations }: FileOpsParts): FileOpsHandler<"patchFile"> =>
+  ({ mutations }: FileOpsDependencies): FileOpsHandler<"patchFile"> =>
   async (request, context) => {
     const { path, options } = fromEdit(request, mutations);
     const asked = fromEdits(request, path);

@@ -1,9 +1,9 @@
 import { checkPosition, checkVolume } from "../grpc/fields.js";
 import { rangeOf } from "../reading.js";
-import type { FileOpsHandler, FileOpsParts } from "./parts.js";
+import type { FileOpsDependencies, FileOpsHandler } from "./dependencies.js";
 
 export const readFile =
-  ({ mutations: { volumeName }, reading }: FileOpsParts): FileOpsHandler<"readFile"> =>
+  ({ mutations: { volumeName }, reading }: FileOpsDependencies): FileOpsHandler<"readFile"> =>
   async (request) => {
     checkVolume(request.volume, volumeName);
     const range = rangeOf(request);

@@ -4,11 +4,11 @@ import { adoptFile } from "./adopt-file.js";
 import { appendFile } from "./append-file.js";
 import { copyFile } from "./copy-file.js";
 import { deleteFile } from "./delete-file.js";
+import type { FileOpsDependencies } from "./dependencies.js";
 import { executeTransaction } from "./execute-transaction.js";
 import { listFiles } from "./list-files.js";
 import { makeDirectory } from "./make-directory.js";
 import { moveFile } from "./move-file.js";
-import type { FileOpsParts } from "./parts.js";
 import { patchFile } from "./patch-file.js";
 import { readFile } from "./read-file.js";
 import { setAttributes } from "./set-attributes.js";
@@ -19,7 +19,7 @@ import { writeFile } from "./write-file.js";
 import { writeFiles } from "./write-files.js";
 
 /** The handlers of FileOpsService: one file each, named after the RPC. */
-export const fileOpsService = (on: FileOpsParts): Handlers<typeof FileOpsService> => ({
+export const fileOpsService = (on: FileOpsDependencies): Handlers<typeof FileOpsService> => ({
   statFile: statFile(on),
   listFiles: listFiles(on),
   readFile: readFile(on),

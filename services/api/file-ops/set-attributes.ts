@@ -1,15 +1,15 @@
 import { create } from "@bufbuild/protobuf";
 import { type SetAttributesRequest, SetAttributesResponseSchema } from "#gen/file_ops_service_pb.js";
 import { checkMode, checkUpdateTime, refuse } from "../grpc/fields.js";
+import type { FileOpsDependencies, FileOpsHandler } from "./dependencies.js";
 import { type Asked, fromEdit } from "./edits.js";
-import type { FileOpsHandler, FileOpsParts } from "./parts.js";
 
 const XATTR_BYTES_MAX = 64 * 1024;
 /** Linux: 255 bytes, with "user." in front. */
 const XATTR_NAME_BYTES_MAX = 250;
 
 export const setAttributes =
-  ({ mutations }: FileOpsParts): FileOpsHandler<"setAttributes"> =>
+  ({ mutations }: FileOpsDependencies): FileOpsHandler<"setAttributes"> =>
   async (request, context) => {
     const { path, options } = fromEdit(request, mutations);
     const asked = fromAttributes(request);

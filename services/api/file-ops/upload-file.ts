@@ -39,7 +39,7 @@ import {
 import { toResult } from "../grpc/messages.js";
 import type { Mutations } from "../mutations.js";
 import { free, spend } from "../spent-buffers.js";
-import type { FileOpsHandler, FileOpsParts } from "./parts.js";
+import type { FileOpsDependencies, FileOpsHandler } from "./dependencies.js";
 import { UploadCheck } from "./upload-check.js";
 
 export interface UploadCallLimits {
@@ -313,7 +313,7 @@ function fail(error: Error): never {
   throw error;
 }
 
-export const uploadFile = ({ mutations, outcomes, limits }: FileOpsParts): FileOpsHandler<"uploadFile"> => {
+export const uploadFile = ({ mutations, outcomes, limits }: FileOpsDependencies): FileOpsHandler<"uploadFile"> => {
   const uploads = new UploadFile(mutations, mutations.files, outcomes, limits);
   return (requests, context) => uploads.run(requests, context);
 };

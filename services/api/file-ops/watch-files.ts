@@ -6,9 +6,9 @@ import type { WatchEvent } from "../../read/watch/watcher.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkVolume, refuse } from "../grpc/fields.js";
 import { toRevision } from "../grpc/messages.js";
-import type { FileOpsHandler, FileOpsParts } from "./parts.js";
+import type { FileOpsDependencies, FileOpsHandler } from "./dependencies.js";
 
-export const watchFiles = ({ mutations: { volumeName }, watches }: FileOpsParts): FileOpsHandler<"watchFiles"> =>
+export const watchFiles = ({ mutations: { volumeName }, watches }: FileOpsDependencies): FileOpsHandler<"watchFiles"> =>
   async function* (request, { signal, rights }) {
     checkVolume(request.volume, volumeName);
     const path = canonicalDirectory(request.path);

@@ -3,11 +3,11 @@ import { create } from "@bufbuild/protobuf";
 import { WriteFileResponseSchema } from "#gen/file_ops_service_pb.js";
 import { canonicalPath } from "../grpc/canonical-path.js";
 import { checkMode, checkSha256, checkUpdateTime, checkVolume, fromOptions, refuse } from "../grpc/fields.js";
-import type { FileOpsHandler, FileOpsParts } from "./parts.js";
+import type { FileOpsDependencies, FileOpsHandler } from "./dependencies.js";
 
 /** Writes a file. Large contents go through `uploads/` like those of UploadFile, so that they do not stay in memory. */
 export const writeFile =
-  ({ mutations }: Pick<FileOpsParts, "mutations">): FileOpsHandler<"writeFile"> =>
+  ({ mutations }: Pick<FileOpsDependencies, "mutations">): FileOpsHandler<"writeFile"> =>
   async (request, context) => {
     checkVolume(request.volume, mutations.volumeName);
     const path = canonicalPath(request.path);

@@ -10,7 +10,7 @@ import type { CallContext } from "../grpc/call.js";
 import { refuse } from "../grpc/fields.js";
 import { shownError, withoutUnread } from "../grpc/shown.js";
 import { toSafeOperationError, toStatus } from "../grpc/status.js";
-import type { FileOpsHandler, FileOpsParts } from "./parts.js";
+import type { FileOpsDependencies, FileOpsHandler } from "./dependencies.js";
 import { writeFile } from "./write-file.js";
 
 export interface WriteFilesLimits {
@@ -145,7 +145,7 @@ export class WriteFiles {
   }
 }
 
-export const writeFiles = (on: FileOpsParts): FileOpsHandler<"writeFiles"> => {
+export const writeFiles = (on: FileOpsDependencies): FileOpsHandler<"writeFiles"> => {
   const writes = new WriteFiles(writeFile(on), on.limits, on.aborting);
   return (requests, context) => writes.run(requests, context);
 };

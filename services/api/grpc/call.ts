@@ -78,7 +78,7 @@ export interface CallLimits extends CallerLimitSettings {
 }
 
 /** The replica, as far as calls report to it and depend on its state. */
-export interface CallsOutside {
+export interface CallsDependencies {
   /** Called for a broken assumption of the code, which the caller sees as INTERNAL. */
   error(error: unknown, method: string): void;
   /** Called for every failed call. */
@@ -130,7 +130,7 @@ export class Calls {
 
   constructor(
     private readonly limits: CallLimits,
-    private readonly outside: CallsOutside,
+    private readonly dependencies: CallsDependencies,
   ) {
     this.callerLimits = new CallerLimits(limits);
   }
@@ -195,7 +195,7 @@ export class Calls {
       },
       (error: unknown) => {
         this.underWay -= 1;
-        this.outside.error(error, method.name);
+        this.dependencies.error(error, method.name);
       },
     );
   }
@@ -203,7 +203,7 @@ export class Calls {
   /** The life of a call. */
   private async handle(call: OpenCall, handler: AnyHandler | undefined): Promise<void> {
     const { method, ended } = call;
-    const { callers } = this.outside;
+    const { callers } = this.dependencies;
     let renewal: NodeJS.Timeout | undefined;
     try {
       const host = this.callerLimits.isSet ? peerOf(call.wire).host : "";
@@ -232,7 +232,7 @@ export class Calls {
   }
 
   private begin(method: DescMethod, wire: Wire, callback: UnaryCallback | undefined, span: RpcSpan): OpenCall {
-    const { auditing } = this.outside;
+    const { auditing } = this.dependencies;
     const call: OpenCall = {
       method,
       wire,
@@ -271,7 +271,7 @@ export class Calls {
 
   /** Asks the policies before anything is looked at, so that the answer does not depend on what is there. */
   private authorize(call: OpenCall): void {
-    const { policies } = this.outside;
+    const { policies } = this.dependencies;
     if (!policies) return;
     call.rights = new CallerRights(policies, call.caller, call.method);
     if (call.audit) call.audit.rights = call.rights;
@@ -280,7 +280,7 @@ export class Calls {
 
   /** From here on the call ends when its caller may no longer make it. */
   private keepAuthorized(call: OpenCall, identify: (() => Caller | Promise<Caller>) | undefined): void {
-    const { policies } = this.outside;
+    const { policies } = this.dependencies;
     if (!identify && !policies) return;
     call.admission = new Admission(call.caller, identify, policies);
     call.admission.hold(call.rights, (reason) => {
@@ -293,9 +293,9 @@ export class Calls {
   }
 
   private checkVolume({ method, wire }: OpenCall): void {
-    const refusal = this.outside.refusalOf(method.name, wire.request);
+    const refusal = this.dependencies.refusalOf(method.name, wire.request);
     if (refusal) throw refusal;
-    if (!this.outside.volumeAnswers && !worksWithoutVolume(method))
+    if (!this.dependencies.volumeAnswers && !worksWithoutVolume(method))
       throw new VolumeUnavailableError(new Error("the volume has answered no call for volumeSilentMs"));
   }
 
@@ -332,8 +332,8 @@ export class Calls {
     call.ended.abort(error);
     // A call that has begun no change has changed nothing, whatever went wrong.
     const failure = toSafeOperationError(isChange(call) ? error : toClientError(error));
-    if (failure.reason === "INTERNAL") this.outside.error(error, call.method.name);
-    this.outside.failed(failure, span.traceId);
+    if (failure.reason === "INTERNAL") this.dependencies.error(error, call.method.name);
+    this.dependencies.failed(failure, span.traceId);
     span.fail(failure);
     const status = toServiceError(shownError(failure, call.rights), facts.set("trace_id", span.traceId));
     if (call.callback) call.callback(status, null);

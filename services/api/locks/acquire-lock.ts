@@ -5,13 +5,13 @@ import { pathOf } from "../../locks/client-locks/client-locks.js";
 import { ownedId } from "../../model/owned-id.js";
 import { checkLabels, checkLockWait, checkPriority, checkRequestId, checkVolume } from "../grpc/fields.js";
 import { toDuration } from "../grpc/messages.js";
+import type { LocksDependencies, LocksHandler } from "./dependencies.js";
 import { checkName, fromTargets, fromTtl, toHeldLock } from "./messages.js";
-import type { LocksHandler, LocksParts } from "./parts.js";
 
 const NAME_LENGTH_MAX = 128;
 
 export const acquireLock =
-  ({ volumeName, limits, locks, gate }: LocksParts): LocksHandler<"acquireLock"> =>
+  ({ volumeName, limits, locks, gate }: LocksDependencies): LocksHandler<"acquireLock"> =>
   async (request, { caller, signal, traceId, facts }) => {
     checkVolume(request.volume, volumeName);
     const targets = fromTargets(request.targets, limits);

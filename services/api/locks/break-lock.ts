@@ -4,13 +4,13 @@ import { Outcome } from "#gen/common_pb.js";
 import { BreakLockResponseSchema } from "#gen/lock_service_pb.js";
 import { toClientError } from "../../storage/protocol/client-error.js";
 import { checkLockId, checkRequestId, refuse } from "../grpc/fields.js";
+import type { LocksDependencies, LocksHandler } from "./dependencies.js";
 import { checkName, toLock } from "./messages.js";
-import type { LocksHandler, LocksParts } from "./parts.js";
 
 const REASON_LENGTH_MAX = 512;
 
 export const breakLock =
-  ({ volumeName, breaking, onBroken }: LocksParts): LocksHandler<"breakLock"> =>
+  ({ volumeName, breaking, onBroken }: LocksDependencies): LocksHandler<"breakLock"> =>
   async (request, { traceId, facts }) => {
     const lockId = checkLockId(request.lockId);
     const reason = checkName(request.reason, REASON_LENGTH_MAX, "reason");

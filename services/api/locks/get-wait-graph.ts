@@ -12,12 +12,12 @@ import { everyone } from "../../locks/client-locks/seen.js";
 import { type Edge, type Party, type WaitGraph, waitGraph } from "../../locks/deadlocks/graph.js";
 import { fitting, Room } from "../grpc/answer-size.js";
 import { checkVolume } from "../grpc/fields.js";
+import type { LocksDependencies, LocksHandler } from "./dependencies.js";
 import { toOwner, toTarget } from "./messages.js";
-import type { LocksHandler, LocksParts } from "./parts.js";
 import { seenRows } from "./seen.js";
 
 export const getWaitGraph =
-  ({ volumeName, leases }: LocksParts): LocksHandler<"getWaitGraph"> =>
+  ({ volumeName, leases }: LocksDependencies): LocksHandler<"getWaitGraph"> =>
   async (request, { rights }) => {
     checkVolume(request.volume, volumeName);
     const graph = toGraph(waitGraph(seenRows(await everyone(leases.quorum), rights)));

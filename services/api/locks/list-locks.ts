@@ -7,8 +7,8 @@ import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkPageSize, checkVolume, refuse } from "../grpc/fields.js";
 import { fromPageToken, toPageToken } from "../grpc/page-token.js";
 import type { Rights } from "../grpc/rights.js";
+import type { LocksDependencies, LocksHandler } from "./dependencies.js";
 import { toLock, toWaiter } from "./messages.js";
-import type { LocksHandler, LocksParts } from "./parts.js";
 import { seenRecord, seenRows } from "./seen.js";
 import { isWanted } from "./wanted.js";
 
@@ -19,7 +19,7 @@ const WAITERS_BYTES_MAX = 1024 * 1024;
 const RECORDS_PARALLEL = 16;
 
 export const listLocks =
-  (on: LocksParts): LocksHandler<"listLocks"> =>
+  (on: LocksDependencies): LocksHandler<"listLocks"> =>
   async (request, { rights }) => {
     const { volumeName, leases } = on;
     checkVolume(request.volume, volumeName);
@@ -41,7 +41,7 @@ export const listLocks =
   };
 
 /** The first of `all`, as many as fit into one answer. */
-async function pageOf(all: readonly Listed[], on: LocksParts, rights: Rights): Promise<LockEntry[]> {
+async function pageOf(all: readonly Listed[], on: LocksDependencies, rights: Rights): Promise<LockEntry[]> {
   const room = new Room();
   const locks: LockEntry[] = [];
   for (let at = 0; locks.length === at && at < all.length; at += RECORDS_PARALLEL) {
@@ -51,7 +51,11 @@ async function pageOf(all: readonly Listed[], on: LocksParts, rights: Rights): P
   return locks;
 }
 
-async function entryOf({ line, waiters, operation }: Listed, { volumeName, records }: LocksParts, rights: Rights) {
+async function entryOf(
+  { line, waiters, operation }: Listed,
+  { volumeName, records }: LocksDependencies,
+  rights: Rights,
+) {
   const { id, owner } = line.entry;
   const record = owner.isClientLock ? seenRecord(await records.recordOf(id), rights) : undefined;
   return {

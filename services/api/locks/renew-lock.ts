@@ -3,9 +3,9 @@ import { RenewLockResponseSchema } from "#gen/lock_service_pb.js";
 import type { Need } from "../../access/rpc-table.js";
 import type { Target } from "../../locks/leases/target.js";
 import { checkLockId } from "../grpc/fields.js";
+import type { LocksDependencies, LocksHandler } from "./dependencies.js";
 import { fromTtl, toHeldLock } from "./messages.js";
 import { ownLock } from "./own-lock.js";
-import type { LocksHandler, LocksParts } from "./parts.js";
 
 const needOf = ({ path, scope }: Target): Need => ({
   action: "lock",
@@ -15,7 +15,7 @@ const needOf = ({ path, scope }: Target): Need => ({
 });
 
 export const renewLock =
-  ({ volumeName, limits, locks, records }: LocksParts): LocksHandler<"renewLock"> =>
+  ({ volumeName, limits, locks, records }: LocksDependencies): LocksHandler<"renewLock"> =>
   async (request, context) => {
     const lockId = checkLockId(request.lockId);
     const ttlMs = fromTtl(request.ttl, limits);

@@ -5,12 +5,12 @@ import { isLockToken, type ToldEvent } from "../../locks/client-locks/feed.js";
 import type { LockRow } from "../../locks/leases/server.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkVolume, refuse } from "../grpc/fields.js";
+import type { LocksDependencies, LocksHandler } from "./dependencies.js";
 import { toLock, toWaiter } from "./messages.js";
-import type { LocksHandler, LocksParts } from "./parts.js";
 import { seenRecord, seenRow } from "./seen.js";
 import { isWanted } from "./wanted.js";
 
-export const watchLocks = ({ volumeName, feed }: LocksParts): LocksHandler<"watchLocks"> =>
+export const watchLocks = ({ volumeName, feed }: LocksDependencies): LocksHandler<"watchLocks"> =>
   async function* (request, { signal, rights }) {
     checkVolume(request.volume, volumeName);
     const path = canonicalDirectory(request.path);

@@ -5,11 +5,11 @@ import { fitting } from "../grpc/answer-size.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkRequestId, checkVolume, refuse } from "../grpc/fields.js";
 import { toDuration } from "../grpc/messages.js";
-import type { RecoveryHandler, RecoveryParts } from "./parts.js";
+import type { RecoveryDependencies, RecoveryHandler } from "./dependencies.js";
 import { changedPolicies, fromPolicies, refuseGlob } from "./retention-policies.js";
 
 export const applyRetention =
-  ({ mutations, history, restores }: RecoveryParts): RecoveryHandler<"applyRetention"> =>
+  ({ mutations, history, restores }: RecoveryDependencies): RecoveryHandler<"applyRetention"> =>
   async (request, { signal, rights }) => {
     const startMs = performance.now();
     const { dryRun } = request;

@@ -2,11 +2,11 @@ import { create } from "@bufbuild/protobuf";
 import { CancelRestoreResponseSchema } from "#gen/recovery_service_pb.js";
 import { hasEnded } from "../../restore/job.js";
 import { RestoreStateError } from "../../restore/state-error.js";
+import type { RecoveryDependencies, RecoveryHandler } from "./dependencies.js";
 import { followedBy, toRestore } from "./messages.js";
-import type { RecoveryHandler, RecoveryParts } from "./parts.js";
 
 export const cancelRestore =
-  ({ restores }: RecoveryParts): RecoveryHandler<"cancelRestore"> =>
+  ({ restores }: RecoveryDependencies): RecoveryHandler<"cancelRestore"> =>
   async ({ restoreId }, context) => {
     const view = await restores.find(restoreId, followedBy(context));
     context.audit?.concerns([view.job.request.path]);

@@ -7,7 +7,7 @@ import { digestOf, readHandle } from "../../storage/objects/store.js";
 import { canonicalPath } from "../grpc/canonical-path.js";
 import { checkPosition, checkVolume, refuse } from "../grpc/fields.js";
 import { toRevision } from "../grpc/messages.js";
-import type { RecoveryHandler, RecoveryParts } from "./parts.js";
+import type { RecoveryDependencies, RecoveryHandler } from "./dependencies.js";
 import { markPinned } from "./pins.js";
 
 const CONTEXT_LINES = 3;
@@ -24,8 +24,8 @@ interface Side {
   };
 }
 
-export function diffRevisions(parts: RecoveryParts): RecoveryHandler<"diffRevisions"> {
-  const { mutations, revisions } = parts;
+export function diffRevisions(dependencies: RecoveryDependencies): RecoveryHandler<"diffRevisions"> {
+  const { mutations, revisions } = dependencies;
   const diffs = new Diffs();
   return async (request, { caller, signal }) => {
     checkVolume(request.volume, mutations.volumeName);
@@ -37,11 +37,11 @@ export function diffRevisions(parts: RecoveryParts): RecoveryHandler<"diffRevisi
 
     await using held = new AsyncDisposableStack();
     const baseNumber = baseWanted || (await revisions.find(path, targetWanted)).revision - 1;
-    const base = baseNumber > 0 ? await stored(parts, path, baseNumber) : {};
-    const target = await (targetWanted > 0 ? stored(parts, path, targetWanted) : live(parts, path, held));
+    const base = baseNumber > 0 ? await stored(dependencies, path, baseNumber) : {};
+    const target = await (targetWanted > 0 ? stored(dependencies, path, targetWanted) : live(dependencies, path, held));
     const shown = ({ revision }: Side) => revision && toRevision(mutations.volumeName, revision);
     const sides = { base: shown(base), target: shown(target) };
-    await markPinned(parts.history, [sides.base, sides.target]);
+    await markPinned(dependencies.history, [sides.base, sides.target]);
     if (await areIdentical(base, target)) return { ...sides, identical: true };
 
     const [baseBytes, targetBytes] = [base.file?.sizeBytes ?? 0, target.file?.sizeBytes ?? 0];
@@ -62,7 +62,7 @@ export function diffRevisions(parts: RecoveryParts): RecoveryHandler<"diffRevisi
   };
 }
 
-async function stored({ revisions, reading }: RecoveryParts, path: FilePath, number: number): Promise<Side> {
+async function stored({ revisions, reading }: RecoveryDependencies, path: FilePath, number: number): Promise<Side> {
   const revision = await revisions.find(path, number);
   const { content } = revision;
   if (!content) return { revision };
@@ -73,17 +73,17 @@ async function stored({ revisions, reading }: RecoveryParts, path: FilePath, num
   return { revision, file: { sizeBytes: content.sizeBytes, sha256: async () => content.sha256, chunks } };
 }
 
-async function live(parts: RecoveryParts, path: FilePath, held: AsyncDisposableStack): Promise<Side> {
-  const opened = await parts.mutations.files.open(path).catch((error: unknown) => {
+async function live(dependencies: RecoveryDependencies, path: FilePath, held: AsyncDisposableStack): Promise<Side> {
+  const opened = await dependencies.mutations.files.open(path).catch((error: unknown) => {
     if (!(error instanceof PathNotFoundError)) throw error;
   });
   if (!opened) {
-    const newest = await parts.revisions.find(path, 0);
+    const newest = await dependencies.revisions.find(path, 0);
     return newest.content ? {} : { revision: newest };
   }
   const handle = held.use(opened.handle);
   const { revision, sizeBytes } = opened.info;
-  if (revision > 0) return await stored(parts, path, revision);
+  if (revision > 0) return await stored(dependencies, path, revision);
   return {
     file: { sizeBytes, sha256: () => digestOf(handle, sizeBytes), chunks: () => readHandle(handle, 0, sizeBytes) },
   };

@@ -5,11 +5,11 @@ import type { Restores } from "../../restore/restores.js";
 import { ARCHIVES_MAX } from "../grpc/caller-limits.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkVolume } from "../grpc/fields.js";
-import type { RecoveryHandler, RecoveryParts } from "./parts.js";
+import type { RecoveryDependencies, RecoveryHandler } from "./dependencies.js";
 import { checkGlobs, readTime } from "./start-restore.js";
 
-export function exportTree(parts: RecoveryParts): RecoveryHandler<"exportTree"> {
-  const { mutations, restores, exports, reading, history, incarnation } = parts;
+export function exportTree(dependencies: RecoveryDependencies): RecoveryHandler<"exportTree"> {
+  const { mutations, restores, exports, reading, history, incarnation } = dependencies;
   let underWay = 0;
   return async function* (request, { signal }) {
     checkVolume(request.volume, mutations.volumeName);

@@ -1,11 +1,11 @@
 import { canonicalPath } from "../grpc/canonical-path.js";
 import { checkPosition, checkVolume } from "../grpc/fields.js";
 import { toRevision } from "../grpc/messages.js";
-import type { RecoveryHandler, RecoveryParts } from "./parts.js";
+import type { RecoveryDependencies, RecoveryHandler } from "./dependencies.js";
 import { markPinned } from "./pins.js";
 
 export const getRevision =
-  ({ mutations: { volumeName }, revisions, history }: RecoveryParts): RecoveryHandler<"getRevision"> =>
+  ({ mutations: { volumeName }, revisions, history }: RecoveryDependencies): RecoveryHandler<"getRevision"> =>
   async (request) => {
     checkVolume(request.volume, volumeName);
     const info = await revisions.find(canonicalPath(request.path), checkPosition(request.revision, "revision"));

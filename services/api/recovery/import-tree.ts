@@ -7,19 +7,19 @@ import type { CallContext } from "../grpc/call.js";
 import { ARCHIVES_MAX } from "../grpc/caller-limits.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkLabels, checkPriority, checkRequestId, checkSha256, checkVolume, refuse } from "../grpc/fields.js";
+import type { RecoveryDependencies, RecoveryHandler } from "./dependencies.js";
 import { toRestore } from "./messages.js";
-import type { RecoveryHandler, RecoveryParts } from "./parts.js";
 import { readLockId, readOverwrite } from "./start-restore.js";
 
-export function importTree(parts: RecoveryParts): RecoveryHandler<"importTree"> {
+export function importTree(dependencies: RecoveryDependencies): RecoveryHandler<"importTree"> {
   let underWay = 0;
   return async (requests, context) => {
-    const stream = new ImportStream(requests[Symbol.asyncIterator](), parts.limits.uploadIdleMs);
+    const stream = new ImportStream(requests[Symbol.asyncIterator](), dependencies.limits.uploadIdleMs);
     const header = await stream.header();
     if (underWay >= ARCHIVES_MAX) throw new OverloadedError({ what: "archives being received", limit: ARCHIVES_MAX });
     underWay += 1;
     try {
-      return await start(parts, header, stream, context);
+      return await start(dependencies, header, stream, context);
     } finally {
       underWay -= 1;
     }
@@ -27,7 +27,7 @@ export function importTree(parts: RecoveryParts): RecoveryHandler<"importTree"> 
 }
 
 async function start(
-  { mutations, imports, restores }: RecoveryParts,
+  { mutations, imports, restores }: RecoveryDependencies,
   header: ImportHeader,
   stream: ImportStream,
   context: CallContext,

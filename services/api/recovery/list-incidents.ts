@@ -7,13 +7,13 @@ import { fitting } from "../grpc/answer-size.js";
 import { checkPageSize, checkVolume, refuse } from "../grpc/fields.js";
 import { toIncident } from "../grpc/incident.js";
 import { fromPageToken, toPageToken } from "../grpc/page-token.js";
-import type { RecoveryHandler, RecoveryParts } from "./parts.js";
+import type { RecoveryDependencies, RecoveryHandler } from "./dependencies.js";
 
 /** Form of a page token: the filter, then time and id of the last incident of the page. */
 const PAGE = /^[01] \d{16}\.[0-9A-Z]{26}$/;
 
 export const listIncidents =
-  ({ mutations: { volumeName }, incidents }: RecoveryParts): RecoveryHandler<"listIncidents"> =>
+  ({ mutations: { volumeName }, incidents }: RecoveryDependencies): RecoveryHandler<"listIncidents"> =>
   async (request, { rights }) => {
     checkVolume(request.volume, volumeName);
     const size = checkPageSize(request.pageSize);

@@ -4,11 +4,11 @@ import { isJobId } from "../../restore/job-store.js";
 import { Room } from "../grpc/answer-size.js";
 import { checkPageSize, checkVolume, refuse } from "../grpc/fields.js";
 import { fromPageToken, toPageToken } from "../grpc/page-token.js";
+import type { RecoveryDependencies, RecoveryHandler } from "./dependencies.js";
 import { followedBy, toRestore } from "./messages.js";
-import type { RecoveryHandler, RecoveryParts } from "./parts.js";
 
 export const listRestores =
-  ({ mutations, restores }: RecoveryParts): RecoveryHandler<"listRestores"> =>
+  ({ mutations, restores }: RecoveryDependencies): RecoveryHandler<"listRestores"> =>
   async (request, context) => {
     checkVolume(request.volume, mutations.volumeName);
     const size = checkPageSize(request.pageSize);

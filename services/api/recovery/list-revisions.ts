@@ -8,18 +8,18 @@ import { canonicalDirectory, canonicalPath } from "../grpc/canonical-path.js";
 import { checkPageSize, checkVolume, refuse } from "../grpc/fields.js";
 import { toRevision } from "../grpc/messages.js";
 import { fromPageToken, toPageToken } from "../grpc/page-token.js";
-import type { RecoveryHandler, RecoveryParts } from "./parts.js";
+import type { RecoveryDependencies, RecoveryHandler } from "./dependencies.js";
 import { markPinned } from "./pins.js";
 
 /** How many records are read at the same time. Each may have a megabyte. */
 const READ_PARALLEL = 16;
 
 export const listRevisions =
-  (parts: RecoveryParts): RecoveryHandler<"listRevisions"> =>
+  (dependencies: RecoveryDependencies): RecoveryHandler<"listRevisions"> =>
   async (request) => {
-    const { mutations, revisions: history } = parts;
+    const { mutations, revisions: history } = dependencies;
     checkVolume(request.volume, mutations.volumeName);
-    if (request.tree) return await newestOfTree(parts, request);
+    if (request.tree) return await newestOfTree(dependencies, request);
     const path = canonicalPath(request.path);
     const token = fromPageToken(request.pageToken);
     if (!/^[0-9]{0,15}$/.test(token)) refuse("page_token", "must be the next_page_token of an earlier answer");
@@ -33,7 +33,10 @@ export const listRevisions =
       if (fit.length < some.length) break;
     }
     const last = revisions.at(-1)?.revision ?? 1n;
-    const [hasOlder] = await Promise.all([history.hasOlder(path, Number(last)), markPinned(parts.history, revisions)]);
+    const [hasOlder] = await Promise.all([
+      history.hasOlder(path, Number(last)),
+      markPinned(dependencies.history, revisions),
+    ]);
     return create(ListRevisionsResponseSchema, {
       revisions,
       nextPageToken: hasOlder ? toPageToken(String(last)) : "",
@@ -41,8 +44,8 @@ export const listRevisions =
   };
 
 /** One page with the newest revision of each path of a tree. Its token is the last path that it covers. */
-async function newestOfTree(parts: RecoveryParts, request: ListRevisionsRequest) {
-  const { mutations, revisions: history, restores } = parts;
+async function newestOfTree(dependencies: RecoveryDependencies, request: ListRevisionsRequest) {
+  const { mutations, revisions: history, restores } = dependencies;
   const size = checkPageSize(request.pageSize);
   const paths = await restores.managed.page(canonicalDirectory(request.path), fromPageToken(request.pageToken), size);
   const found: (Revision | undefined)[] = [];
@@ -53,7 +56,7 @@ async function newestOfTree(parts: RecoveryParts, request: ListRevisionsRequest)
   });
   const newest = found.filter((revision) => revision !== undefined);
   const revisions = fitting(RevisionSchema, newest);
-  await markPinned(parts.history, revisions);
+  await markPinned(dependencies.history, revisions);
   const last = revisions.length < newest.length ? revisions.at(-1)?.path : paths[size - 1];
   return create(ListRevisionsResponseSchema, { revisions, nextPageToken: toPageToken(last ?? "") });
 }

@@ -2,10 +2,10 @@ import { randomUUID } from "node:crypto";
 import { canonicalPath } from "../grpc/canonical-path.js";
 import { checkPosition, checkVolume, fromOptions, refuse } from "../grpc/fields.js";
 import { toRevision } from "../grpc/messages.js";
-import type { RecoveryHandler, RecoveryParts } from "./parts.js";
+import type { RecoveryDependencies, RecoveryHandler } from "./dependencies.js";
 
 export const pinRevision =
-  ({ mutations, revisions, history, incarnation }: RecoveryParts): RecoveryHandler<"pinRevision"> =>
+  ({ mutations, revisions, history, incarnation }: RecoveryDependencies): RecoveryHandler<"pinRevision"> =>
   async (request, { traceId, rights }) => {
     const { volumeName: volume } = mutations;
     checkVolume(request.volume, volume);

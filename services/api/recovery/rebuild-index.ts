@@ -2,10 +2,10 @@ import { create } from "@bufbuild/protobuf";
 import { RebuildIndexResponseSchema } from "#gen/recovery_service_pb.js";
 import { checkVolume } from "../grpc/fields.js";
 import { toDuration } from "../grpc/messages.js";
-import type { RecoveryHandler, RecoveryParts } from "./parts.js";
+import type { RecoveryDependencies, RecoveryHandler } from "./dependencies.js";
 
 export const rebuildIndex =
-  ({ mutations, rebuild }: RecoveryParts): RecoveryHandler<"rebuildIndex"> =>
+  ({ mutations, rebuild }: RecoveryDependencies): RecoveryHandler<"rebuildIndex"> =>
   async (request) => {
     checkVolume(request.volume, mutations.volumeName);
     const startMs = performance.now();

@@ -2,10 +2,10 @@ import { create } from "@bufbuild/protobuf";
 import { RollbackFileResponseSchema } from "#gen/recovery_service_pb.js";
 import { canonicalPath } from "../grpc/canonical-path.js";
 import { checkPosition, checkVolume, fromOptions, refuse } from "../grpc/fields.js";
-import type { RecoveryHandler, RecoveryParts } from "./parts.js";
+import type { RecoveryDependencies, RecoveryHandler } from "./dependencies.js";
 
 export const rollbackFile =
-  ({ mutations, revisions }: RecoveryParts): RecoveryHandler<"rollbackFile"> =>
+  ({ mutations, revisions }: RecoveryDependencies): RecoveryHandler<"rollbackFile"> =>
   async (request, context) => {
     checkVolume(request.volume, mutations.volumeName);
     const path = canonicalPath(request.path);

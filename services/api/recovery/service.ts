@@ -1,6 +1,7 @@
 import type { RecoveryService } from "#gen/recovery_service_pb.js";
 import type { Handlers } from "../grpc/call.js";
 import { applyRetention } from "./apply-retention.js";
+import type { RecoveryDependencies } from "./dependencies.js";
 import { diffRevisions } from "./diff-revisions.js";
 import { exportTree } from "./export-tree.js";
 import { getRetention } from "./get-retention.js";
@@ -8,7 +9,6 @@ import { getRevision } from "./get-revision.js";
 import { importTree } from "./import-tree.js";
 import { listIncidents } from "./list-incidents.js";
 import { listRevisions } from "./list-revisions.js";
-import type { RecoveryParts } from "./parts.js";
 import { pinRevision } from "./pin-revision.js";
 import { readRevision } from "./read-revision.js";
 import { rebuildIndex } from "./rebuild-index.js";
@@ -19,7 +19,7 @@ import { undeleteFile } from "./undelete-file.js";
 import { verifyStore } from "./verify-store.js";
 
 /** The handlers of RecoveryService: one file each, named after the RPC. An RPC without one answers UNIMPLEMENTED. */
-export const recoveryService = (on: RecoveryParts): Handlers<typeof RecoveryService> => ({
+export const recoveryService = (on: RecoveryDependencies): Handlers<typeof RecoveryService> => ({
   listRevisions: listRevisions(on),
   readRevision: readRevision(on),
   rollbackFile: rollbackFile(on),

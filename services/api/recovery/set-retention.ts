@@ -1,10 +1,10 @@
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkVolume, refuse } from "../grpc/fields.js";
-import type { RecoveryHandler, RecoveryParts } from "./parts.js";
+import type { RecoveryDependencies, RecoveryHandler } from "./dependencies.js";
 import { changedPolicies, fromPolicies, refuseGlob, toPolicies } from "./retention-policies.js";
 
 export const setRetention =
-  ({ mutations, history, restores }: RecoveryParts): RecoveryHandler<"setRetention"> =>
+  ({ mutations, history, restores }: RecoveryDependencies): RecoveryHandler<"setRetention"> =>
   async (request) => {
     checkVolume(request.volume, mutations.volumeName);
     const added = fromPolicies(request.policies);

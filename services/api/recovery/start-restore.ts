@@ -16,8 +16,8 @@ import { TreeGlobs } from "../../restore/tree-globs.js";
 import type { CallContext } from "../grpc/call.js";
 import { canonicalDirectory, canonicalPath } from "../grpc/canonical-path.js";
 import { checkLabels, checkLockId, checkPriority, checkRequestId, checkVolume, refuse } from "../grpc/fields.js";
+import type { RecoveryDependencies, RecoveryHandler } from "./dependencies.js";
 import { askedOf, followedBy, toRestore } from "./messages.js";
-import type { RecoveryHandler, RecoveryParts } from "./parts.js";
 
 /** The year 1, where timestamps begin. */
 const SECONDS_MIN = -62_135_596_800n;
@@ -40,7 +40,7 @@ export const readOverwrite = (policy: OverwritePolicy, field = "overwrite_policy
 export const readLockId = (lockId: string, field: string) => (lockId === "" ? undefined : checkLockId(lockId, field));
 
 export const startRestore =
-  ({ mutations, restores }: RecoveryParts): RecoveryHandler<"startRestore"> =>
+  ({ mutations, restores }: RecoveryDependencies): RecoveryHandler<"startRestore"> =>
   async (sent, context) => {
     const { caller, traceId, rights } = context;
     checkVolume(sent.volume, mutations.volumeName);

@@ -4,13 +4,13 @@ import type { FilePath } from "../../model/path.js";
 import type { Revisions } from "../../read/query/revisions.js";
 import { canonicalPath } from "../grpc/canonical-path.js";
 import { checkPosition, checkVolume, fromOptions, refuse } from "../grpc/fields.js";
-import type { RecoveryHandler, RecoveryParts } from "./parts.js";
+import type { RecoveryDependencies, RecoveryHandler } from "./dependencies.js";
 
 /** The content is nearly always in one of the two newest revisions. */
 const PAGE = 2;
 
 export const undeleteFile =
-  ({ mutations, revisions }: RecoveryParts): RecoveryHandler<"undeleteFile"> =>
+  ({ mutations, revisions }: RecoveryDependencies): RecoveryHandler<"undeleteFile"> =>
   async (request, context) => {
     checkVolume(request.volume, mutations.volumeName);
     const path = canonicalPath(request.path);

@@ -5,9 +5,9 @@ import type { VerifyEvent } from "../../history/verify/verifier.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkPosition, checkVolume, refuse } from "../grpc/fields.js";
 import { toDuration } from "../grpc/messages.js";
-import type { RecoveryHandler, RecoveryParts } from "./parts.js";
+import type { RecoveryDependencies, RecoveryHandler } from "./dependencies.js";
 
-export const verifyStore = ({ mutations, verifier }: RecoveryParts): RecoveryHandler<"verifyStore"> =>
+export const verifyStore = ({ mutations, verifier }: RecoveryDependencies): RecoveryHandler<"verifyStore"> =>
   async function* (request, { signal }) {
     const { dryRun, resume } = request;
     checkVolume(request.volume, mutations.volumeName);

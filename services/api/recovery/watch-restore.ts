@@ -4,13 +4,13 @@ import { RestoreError } from "../../errors/index.js";
 import { hasEnded, type JobLogEntry } from "../../restore/job.js";
 import { refuse } from "../grpc/fields.js";
 import type { Rights } from "../grpc/rights.js";
+import type { RecoveryDependencies, RecoveryHandler } from "./dependencies.js";
 import { followedBy, toItem, toProgress } from "./messages.js";
-import type { RecoveryHandler, RecoveryParts } from "./parts.js";
 
 /** A cursor is the number of an entry of the job's log times this, plus the place in it. The progress has the last place. */
 const PLACES = 10_000;
 
-export const watchRestore = ({ restores }: RecoveryParts): RecoveryHandler<"watchRestore"> =>
+export const watchRestore = ({ restores }: RecoveryDependencies): RecoveryHandler<"watchRestore"> =>
   async function* ({ restoreId, cursor }, context) {
     if (!/^[0-9]{0,15}$/.test(cursor)) refuse("cursor", "must come from an earlier event");
     const { rights } = context;

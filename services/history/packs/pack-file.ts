@@ -12,7 +12,7 @@ import { inline, type Work } from "./work.js";
 /** A block up to this size is decompressed in less time than the trip to a thread takes. */
 const INLINE_BYTES_MAX = 96 * 1024;
 
-export interface PackParts {
+export interface PackDependencies {
   readonly volume: Volume;
   /** The first encrypts new packs. */
   readonly keys: readonly PackKey[];
@@ -33,7 +33,7 @@ export class PackFile {
   private readonly byKind: Map<BlockKind, Block[]>;
 
   private constructor(
-    private readonly parts: PackParts,
+    private readonly dependencies: PackDependencies,
     readonly ref: PackRef,
     private readonly key: Uint8Array | undefined,
     directory: PackDirectory,
@@ -54,8 +54,8 @@ export class PackFile {
   }
 
   /** Follows the digests from `ref` over the trailer to header and directory. It trusts no byte before its digest. */
-  static open(parts: PackParts, ref: PackRef): Promise<PackFile> {
-    return withFile(parts.volume, ref, async (handle) => {
+  static open(dependencies: PackDependencies, ref: PackRef): Promise<PackFile> {
+    return withFile(dependencies.volume, ref, async (handle) => {
       const trailerAt = ref.sizeBytes - TRAILER_BYTES;
       const end = await readAt(handle, trailerAt, TRAILER_BYTES);
       if (!sha256Of(end).equals(ref.sha256))
@@ -65,10 +65,10 @@ export class PackFile {
       const stored = await readAt(handle, trailer.offset, trailer.length);
       if (!sha256Of(joined([header, stored])).equals(trailer.sha256))
         throw new PackDamagedError(ref.name, trailer.offset, "its header or directory does not match its digest");
-      const key = openHeader(ref.name, header, parts.keys);
+      const key = openHeader(ref.name, header, dependencies.keys);
       const raw = unseal({ stored, sha256: sha256Of(stored) }, { key, block: trailer.block });
       if (typeof raw === "string") throw newerPack(ref.name);
-      return new PackFile(parts, ref, key, fromBinary(PackDirectorySchema, raw));
+      return new PackFile(dependencies, ref, key, fromBinary(PackDirectorySchema, raw));
     });
   }
 
@@ -79,7 +79,7 @@ export class PackFile {
   /** The raw bytes of a block, from the volume. */
   async read(block: Block): Promise<Buffer> {
     const stored = await this.stored(block);
-    const work = rawBytesOf(stored) > INLINE_BYTES_MAX ? this.parts.work : inline;
+    const work = rawBytesOf(stored) > INLINE_BYTES_MAX ? this.dependencies.work : inline;
     const raw = await work(
       "unseal",
       { stored, sha256: joined([block.sha256]) },
@@ -96,7 +96,7 @@ export class PackFile {
   }
 
   private stored({ offset, length }: Block): Promise<Buffer> {
-    return withFile(this.parts.volume, this.ref, (handle) => readAt(handle, offset, length));
+    return withFile(this.dependencies.volume, this.ref, (handle) => readAt(handle, offset, length));
   }
 
   private damaged({ offset, kind }: Block): PackDamagedError {

@@ -18,7 +18,7 @@ import {
   type PackRef,
   type Piece,
 } from "./pack.js";
-import { type Block, PackFile, type PackParts } from "./pack-file.js";
+import { type Block, type PackDependencies, PackFile } from "./pack-file.js";
 import { asKey, blocksWith, entriesIn, type KeyRange, type TableEntry } from "./table.js";
 import type { Throttle } from "./throttle.js";
 import { inThread, type Work } from "./work.js";
@@ -43,7 +43,7 @@ export interface ScanOptions {
 }
 
 /** Reads packs. Each method may throw PackMissingError, PackDamagedError and PackRefusedError. */
-export class Packs implements PackParts {
+export class Packs implements PackDependencies {
   readonly keys: readonly PackKey[];
   readonly work: Work;
   private readonly files = new Cache<PackFile>(DIRECTORIES_BYTES_MAX, ({ blocks }) =>

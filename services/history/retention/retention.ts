@@ -1,11 +1,11 @@
 import { type FilePath, isWithin, pathHash } from "../../model/path.js";
 import { FIRST_MS } from "../../read/query/timeline.js";
 import { fromPack, isPackDamage, joined } from "../archive.js";
+import type { HistoryDependencies } from "../dependencies.js";
 import type { ListedPack, Manifest } from "../manifest.js";
 import { OvertakenError, rangeOf, sizeOf } from "../new-pack.js";
 import type { CoveredRange } from "../packs/pack.js";
 import type { Throttle } from "../packs/throttle.js";
-import type { HistoryParts } from "../parts.js";
 import { expiredOf, type Lifetime, type Policy, policyOf } from "./policy.js";
 
 /** A packed change, or a range of removed ones. */
@@ -38,7 +38,7 @@ export function protectionOf({ pins, holds }: Manifest): (change: Expired) => bo
 
 /** Finds the packed changes in `tree` that the policies, pins and holds of `manifest` do not keep. Changes nothing. */
 export async function planRetention(
-  parts: HistoryParts,
+  dependencies: HistoryDependencies,
   manifest: Manifest,
   { tree, nowMs, throttle }: { tree: string; nowMs: number; throttle: Throttle },
 ): Promise<RetentionPlan> {
@@ -46,7 +46,7 @@ export async function planRetention(
   const isProtected = protectionOf(manifest);
   const expired: Expired[] = [];
   let revisionsSeen = 0;
-  for await (const { path, stretches } of packedPaths(parts, manifest, throttle)) {
+  for await (const { path, stretches } of packedPaths(dependencies, manifest, throttle)) {
     if (!isWithin(path, tree)) continue;
     revisionsSeen += revisionsIn(stretches.filter(({ pack }) => pack));
     const policy = policyOf(policies, path);
@@ -93,10 +93,10 @@ function tenuresOf(path: FilePath, stretches: readonly Stretch[]): Expired[] {
 const LAST_MS = Date.UTC(9999, 0);
 
 /** Each path of the packs once, with what all of them have of it. What is damaged is reported and left out. */
-export async function* packedPaths(parts: HistoryParts, manifest: Manifest, throttle: Throttle) {
+export async function* packedPaths(dependencies: HistoryDependencies, manifest: Manifest, throttle: Throttle) {
   const readers = [];
   for (const pack of manifest.packs) {
-    const paths = pathsOf(parts, pack, throttle);
+    const paths = pathsOf(dependencies, pack, throttle);
     readers.push({ paths, at: (await paths.next()).value });
   }
   for (;;) {
@@ -120,11 +120,11 @@ interface PathOfPack {
 }
 
 async function* pathsOf(
-  parts: HistoryParts,
+  dependencies: HistoryDependencies,
   pack: ListedPack,
   throttle: Throttle,
 ): AsyncGenerator<PathOfPack, undefined> {
-  const { packs, manifests } = parts.archive;
+  const { packs, manifests } = dependencies.archive;
   try {
     for await (const { path, ranges, changes } of packs.paths(pack, { throttle })) {
       const kept = changes.map(({ record }) => ({ ...rangeOf(record), pack: pack.name, sizeBytes: sizeOf(record) }));
@@ -136,6 +136,6 @@ async function* pathsOf(
   } catch (error) {
     if (!(await manifests.current()).manifest.packs.some(({ name }) => name === pack.name)) throw new OvertakenError();
     if (!isPackDamage(error)) throw error;
-    parts.warn("retention passes over a damaged pack", fromPack(error));
+    dependencies.warn("retention passes over a damaged pack", fromPack(error));
   }
 }

@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { succeeded } from "../../volume/volume.js";
 import { Finding } from "./finding.js";
-import { bytesOf, type VerifyParts } from "./scope.js";
+import { bytesOf, type VerifyDependencies } from "./scope.js";
 
 const NAME = "verification";
 
@@ -23,7 +23,7 @@ const Bookmark = z.object({
 });
 export type Bookmark = z.infer<typeof Bookmark>;
 
-export async function readBookmark({ volume }: VerifyParts): Promise<Bookmark> {
+export async function readBookmark({ volume }: VerifyDependencies): Promise<Bookmark> {
   try {
     const parts: Uint8Array[] = [];
     for await (const part of bytesOf(volume, volume.control(NAME))) parts.push(part);
@@ -35,7 +35,7 @@ export async function readBookmark({ volume }: VerifyParts): Promise<Bookmark> {
   }
 }
 
-export async function writeBookmark({ volume, incarnation }: VerifyParts, bookmark: Bookmark): Promise<void> {
+export async function writeBookmark({ volume, incarnation }: VerifyDependencies, bookmark: Bookmark): Promise<void> {
   const draft = volume.control(`fenced/${incarnation.nextOperation()}.${NAME}`);
   try {
     await volume.createWith(draft, `${JSON.stringify(bookmark)}\n`, false);

@@ -7,7 +7,16 @@ import { PACKS_DIRECTORY, type PackRef } from "../packs/pack.js";
 import { refOf } from "../packs/pack-file.js";
 import { asKey } from "../packs/table.js";
 import { JournalScan, journalsOf } from "./journal-scan.js";
-import { bytesOf, GONE, type Held, heldBy, heldIn, isUnreadable, matches, type VerifyContext } from "./scope.js";
+import {
+  bytesOf,
+  GONE,
+  heldBy,
+  heldIn,
+  isUnreadable,
+  matches,
+  type RevisionContent,
+  type VerifyContext,
+} from "./scope.js";
 
 export type ContentReader = () => AsyncIterable<Uint8Array>;
 
@@ -27,13 +36,13 @@ export class IntactCopies {
 
   private constructor(
     private readonly scope: VerifyContext,
-    wanted: readonly Held[],
+    wanted: readonly RevisionContent[],
   ) {
     this.places = new Map(wanted.map(({ content }) => [asKey(content.sha256), new Map()]));
   }
 
   /** Reads all records of the store once, unless nothing is wanted. */
-  static async search(scope: VerifyContext, wanted: readonly Held[]): Promise<IntactCopies> {
+  static async search(scope: VerifyContext, wanted: readonly RevisionContent[]): Promise<IntactCopies> {
     const copies = new IntactCopies(scope, wanted);
     if (wanted.length === 0) return copies;
     await copies.searchJournals();
@@ -75,7 +84,7 @@ export class IntactCopies {
       }
   }
 
-  private async searchKept(name: string, wanted: readonly Held[]): Promise<void> {
+  private async searchKept(name: string, wanted: readonly RevisionContent[]): Promise<void> {
     const { volume } = this.scope;
     if (isBelow(name, PACKS_DIRECTORY))
       return await this.searchPack(await refOf(volume, name.slice(PACKS_DIRECTORY.length + 1)));

@@ -8,12 +8,12 @@ import { succeeded, unless } from "../../volume/volume.js";
 import { type ContentReader, IntactCopies } from "./copies.js";
 import { type Finding, FROM_BACKUP } from "./finding.js";
 import { type Hole, JournalScan } from "./journal-scan.js";
-import { bytesOf, GONE, type Held, heldBy, isUnreadable, matches, type VerifyContext } from "./scope.js";
+import { bytesOf, GONE, heldBy, isUnreadable, matches, type RevisionContent, type VerifyContext } from "./scope.js";
 
 /** How often a journal is read again until two passes agree. */
 const PASSES_MAX = 8;
 
-interface BadObject extends Held {
+interface BadObject extends RevisionContent {
   readonly problem: "CORRUPT" | "MISSING";
   readonly storeName: string;
 }
@@ -46,7 +46,7 @@ export async function* checkJournal(scope: VerifyContext, incarnation: Incarnati
 
 async function problemOf(
   scope: VerifyContext,
-  { content }: Held,
+  { content }: RevisionContent,
   name: string,
 ): Promise<BadObject["problem"] | undefined> {
   try {
@@ -62,7 +62,7 @@ async function problemOf(
 async function hasCommitted(
   { revisions }: VerifyContext,
   operation: OperationId,
-  { path, revision }: Held,
+  { path, revision }: RevisionContent,
 ): Promise<boolean> {
   try {
     return (await revisions.find(path, revision)).record.operation === operation;

@@ -5,15 +5,15 @@ import { BlockKind } from "../packs/block.js";
 import { PACKS_DIRECTORY, PackDamagedError, PackMissingError, type PackRef } from "../packs/pack.js";
 import { IntactCopies } from "./copies.js";
 import { type Finding, FROM_BACKUP } from "./finding.js";
-import { type Held, heldIn, isUnreadable, type VerifyContext } from "./scope.js";
+import { heldIn, isUnreadable, type RevisionContent, type VerifyContext } from "./scope.js";
 
 interface Damage {
   /** What is wrong with the file, by offset. */
   readonly places: Map<number, string>;
   /** Revisions with a piece in a damaged block. */
-  readonly hit: Held[];
+  readonly hit: RevisionContent[];
   /** Revisions whose bytes were damaged before they came to this pack. */
-  readonly lost: Held[];
+  readonly lost: RevisionContent[];
   isMissing: boolean;
 }
 
@@ -37,7 +37,7 @@ export async function* checkPack(scope: VerifyContext, pack: PackRef): AsyncGene
     const message = `${storeName} is damaged at byte ${offset}: ${what}.${next}`;
     yield { problem: "CORRUPT", storeName, offset, repaired, message };
   }
-  const findingOf = (held: Held, what: string, advice: string): Finding => {
+  const findingOf = (held: RevisionContent, what: string, advice: string): Finding => {
     const repaired = result?.saved.has(held) ?? false;
     const message = what + (repaired ? " It was stored again from another copy." : advice);
     return { problem: "CORRUPT", path: held.path, revision: held.revision, storeName, repaired, message };
@@ -83,7 +83,7 @@ async function inspect(scope: VerifyContext, pack: PackRef, damage: Damage): Pro
 
 interface Repair {
   /** The revisions that have their bytes again. */
-  readonly saved: ReadonlySet<Held>;
+  readonly saved: ReadonlySet<RevisionContent>;
   /** Whether this damage has cost no revision. */
   readonly isWhole: boolean;
 }
@@ -103,7 +103,7 @@ async function repair(scope: VerifyContext, pack: PackRef, { places, hit, lost }
       if (!isPackDamage(error) && !isUnreadable(error) && !isRefusal(codeOf(error))) throw error;
     });
   if (!written) return undefined;
-  const saved = new Set<Held>();
+  const saved = new Set<RevisionContent>();
   for (const held of wanted) if (await hasBytes(scope, held)) saved.add(held);
   // A damaged directory hides damaged contents from the check, while the repair may still have it in memory.
   const isWhole =
@@ -111,7 +111,7 @@ async function repair(scope: VerifyContext, pack: PackRef, { places, hit, lost }
   return { saved, isWhole };
 }
 
-async function hasBytes(scope: VerifyContext, { path, revision }: Held): Promise<boolean> {
+async function hasBytes(scope: VerifyContext, { path, revision }: RevisionContent): Promise<boolean> {
   for (const pack of (await scope.manifest()).packs.toReversed()) {
     const found = await scope.history.packs.find(pack, path, { revision }).catch((error: unknown) => {
       if (!isPackDamage(error)) throw error;

@@ -16,7 +16,7 @@ import type { PackedBody, PackedChange } from "../packs/pack.js";
 import type { Throttle } from "../packs/throttle.js";
 
 /** What a verification works on. */
-export interface VerifyParts {
+export interface VerifyDependencies {
   readonly volume: Volume;
   readonly incarnation: Incarnation;
   readonly writer: JournalWriter;
@@ -28,7 +28,7 @@ export interface VerifyParts {
 }
 
 /** What the checks of one verification share. */
-export interface VerifyContext extends VerifyParts {
+export interface VerifyContext extends VerifyDependencies {
   readonly recordBytesMax: number;
   /** A file or a tree; "" is the whole store. */
   readonly tree: FilePath | "";
@@ -43,18 +43,22 @@ export interface VerifyContext extends VerifyParts {
 }
 
 /** A revision that has a content. */
-export interface Held {
+export interface RevisionContent {
   readonly path: FilePath;
   readonly revision: number;
   readonly content: Content;
 }
 
-export const heldBy = ({ path, revision, content, external }: PathChange): Held[] => [
+export const heldBy = ({ path, revision, content, external }: PathChange): RevisionContent[] => [
   ...(external?.deleted === false ? [{ path, revision: revision - 1, content: external.content }] : []),
   ...(content ? [{ path, revision, content }] : []),
 ];
 
-export function heldIn({ record, body, externalBody }: PackedChange): (Held & { readonly body: PackedBody })[] {
+export function heldIn({
+  record,
+  body,
+  externalBody,
+}: PackedChange): (RevisionContent & { readonly body: PackedBody })[] {
   return record.changes.flatMap((change) =>
     heldBy(change).map((held) => ({ ...held, body: held.revision === change.revision ? body : externalBody })),
   );

@@ -11,7 +11,7 @@ import { journalsOf } from "./journal-scan.js";
 import { checkBatons, checkLive, shardsIn } from "./live-check.js";
 import { checkPack } from "./pack-check.js";
 import { checkPublished } from "./published-check.js";
-import type { VerifyContext, VerifyParts } from "./scope.js";
+import type { VerifyContext, VerifyDependencies } from "./scope.js";
 
 /** A place remembers this many findings. A step that would exceed them is made again after a resume. */
 const FINDINGS_KEPT_MAX = 1000;
@@ -36,7 +36,7 @@ export class Verification {
   private expectedBytes = 0;
 
   constructor(
-    parts: VerifyParts,
+    dependencies: VerifyDependencies,
     wanted: VerificationOptions,
     /** Where to go on. It moves with the run. */
     readonly place: Progress = { done: [], counts: { ...NO_COUNTS }, findings: [] },
@@ -45,10 +45,10 @@ export class Verification {
     const throttle = new Throttle(wanted.bytesPerSecond, wanted.signal);
     this.counts = { ...place.counts };
     this.scope = {
-      ...parts,
+      ...dependencies,
       ...wanted,
       throttle,
-      manifest: async () => (await parts.history.manifests.current()).manifest,
+      manifest: async () => (await dependencies.history.manifests.current()).manifest,
       read: (sizeBytes) => {
         this.counts.bytes += sizeBytes;
         return throttle.spend(sizeBytes);

@@ -2,7 +2,7 @@ import { OverloadedError } from "../../errors/index.js";
 import type { Incidents } from "../../monitoring/incidents/incidents.js";
 import { type Bookmark, type Counts, readBookmark, writeBookmark } from "./bookmark.js";
 import type { Finding } from "./finding.js";
-import type { VerifyParts } from "./scope.js";
+import type { VerifyDependencies } from "./scope.js";
 import { Verification, type VerificationOptions } from "./verification.js";
 
 const PROGRESS_MS = 250;
@@ -40,7 +40,7 @@ export class Verifier {
   private readonly startMs = performance.now();
 
   constructor(
-    private readonly parts: VerifyParts,
+    private readonly dependencies: VerifyDependencies,
     private readonly limits: VerifyLimits,
     private readonly incidents: Pick<Incidents, "report">,
     private readonly told: { verified(counts: Counts): void; warn(what: string, error: unknown): void },
@@ -55,7 +55,7 @@ export class Verifier {
     const { verifyMs } = this.limits;
     // A replica that has just started has enough to do.
     if (verifyMs === 0 || performance.now() - this.startMs < this.lookMs / 2) return;
-    const { endedMs, beatMs } = await readBookmark(this.parts);
+    const { endedMs, beatMs } = await readBookmark(this.dependencies);
     // A time far ahead comes from a wrong clock, and must not put off verification until then.
     const isRecent = (timeMs: number, spanMs: number): boolean => Math.abs(Date.now() - timeMs) < spanMs;
     if (this.running || isRecent(endedMs, verifyMs) || isRecent(this.endedMs, verifyMs) || isRecent(beatMs, LOOK_MS))
@@ -83,12 +83,12 @@ export class Verifier {
   }
 
   private async *run(request: VerifyRequest, stop: AbortController): AsyncGenerator<VerifyEvent> {
-    const { endedMs, unfinished } = await readBookmark(this.parts);
+    const { endedMs, unfinished } = await readBookmark(this.dependencies);
     const isWhole = request.tree === "" && !request.dryRun;
     const from = isWhole && request.resume ? unfinished : undefined;
     const { verifyBytesPerSecond, recordBytesMax } = this.limits;
     const bytesPerSecond = request.bytesPerSecond || verifyBytesPerSecond;
-    const run = new Verification(this.parts, { ...request, bytesPerSecond, recordBytesMax }, from);
+    const run = new Verification(this.dependencies, { ...request, bytesPerSecond, recordBytesMax }, from);
     let bookmark: Bookmark = { endedMs, beatMs: 0, unfinished: run.place };
     let savedMs = Number.NEGATIVE_INFINITY;
     for (const finding of from?.findings ?? []) yield { finding };
@@ -125,7 +125,7 @@ export class Verifier {
   }
 
   private save(bookmark: Bookmark): Promise<void> {
-    return writeBookmark(this.parts, bookmark).catch((error: unknown) =>
+    return writeBookmark(this.dependencies, bookmark).catch((error: unknown) =>
       this.told.warn("the place of the verification cannot be saved", error),
     );
   }

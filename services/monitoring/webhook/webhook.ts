@@ -15,7 +15,7 @@ const SINCE = "since.";
 /** Begins the message of the incident about the receiver itself. Sending that one could fail, and make the next one. */
 const OWN_INCIDENT = "The receiver of the webhook";
 
-export interface WebhookOutside extends DependencyReport {
+export interface WebhookDependencies extends DependencyReport {
   /** The incarnations that are not closed. */
   incarnations(): Promise<readonly string[]>;
   warn(what: string, facts: object): void;
@@ -42,7 +42,7 @@ export class Webhook {
     private readonly incidents: Incidents,
     private readonly notes: ExpendableFiles,
     private readonly settings: { readonly volumeName: string; readonly webhookRetryMs: number },
-    private readonly outside: WebhookOutside,
+    private readonly dependencies: WebhookDependencies,
   ) {
     incidents.onCondition = (incident) => this.add(eventOf(incident, true));
   }
@@ -85,7 +85,7 @@ export class Webhook {
       const { event } = each;
       if (Date.now() - event.timeMs > AGE_MS_MAX) {
         this.pending.delete(id);
-        this.outside.warn("the webhook has not taken an event for a day; it is given up", { event: id });
+        this.dependencies.warn("the webhook has not taken an event for a day; it is given up", { event: id });
       } else if (Math.max(each.dueMs, this.pausedUntilMs) <= performance.now() && !waiting.has(event.incident.id)) {
         const refusal = await this.endpoint.send(id, bodyOf(event, volumeName));
         if (refusal === undefined) {
@@ -100,14 +100,14 @@ export class Webhook {
     }
     const isFailing =
       this.pausedUntilMs > performance.now() || [...this.pending.values()].some(({ failures }) => failures > 0);
-    if (!isFailing) this.outside.works("webhook");
+    if (!isFailing) this.dependencies.works("webhook");
   }
 
   private refused(event: string, { error, pauseMs = 0 }: Refusal): void {
     this.pausedUntilMs = performance.now() + pauseMs;
     const next = Number.isFinite(pauseMs) ? "it is sent again" : "nothing more is sent until the replica starts again";
-    this.outside.warn(`the webhook has not taken an event; ${next}`, { event, error });
-    this.outside.failed("webhook", `${OWN_INCIDENT} has not taken an event (${error}); ${next}.`);
+    this.dependencies.warn(`the webhook has not taken an event; ${next}`, { event, error });
+    this.dependencies.failed("webhook", `${OWN_INCIDENT} has not taken an event (${error}); ${next}.`);
   }
 
   private async note(): Promise<void> {
@@ -120,7 +120,7 @@ export class Webhook {
   private async look(): Promise<void> {
     await this.note();
     const { incarnation, ledger } = this.incidents;
-    const open = await this.outside.incarnations();
+    const open = await this.dependencies.incarnations();
     const noted = new Set(await this.notes.list());
     const entries = await ledger.all();
     const starts = [...noted].filter((name) => name.startsWith(SINCE)).map((name) => Number(name.slice(SINCE.length)));

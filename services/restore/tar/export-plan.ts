@@ -2,7 +2,7 @@ import { LimitExceededError, PathNotFoundError } from "../../errors/index.js";
 import { eachOf } from "../../model/each.js";
 import { ancestorsOf, type FilePath } from "../../model/path.js";
 import type { Point } from "../../read/query/timeline.js";
-import { isUnknown, Past, type PastParts, type PastPath } from "../past.js";
+import { isUnknown, type PastParts, type PastPath, PastTree } from "../past.js";
 import type { SourceRevision } from "../selected.js";
 import { rightsOf } from "../step.js";
 import { withoutCovered } from "../waves.js";
@@ -32,14 +32,14 @@ export type Planned = { readonly path: FilePath } & (
 /** Selects the entries of one export. */
 export class ExportPlan {
   readonly warnings = new Warnings();
-  private readonly past: Past;
+  private readonly past: PastTree;
 
   constructor(
     parts: PastParts,
     private readonly request: ExportRequest,
     private readonly signal: AbortSignal,
   ) {
-    this.past = new Past(parts, request.point, false);
+    this.past = new PastTree(parts, request.point, false);
   }
 
   /** Returns the entries, each directory right before its content. */

@@ -1,6 +1,6 @@
 import { globSync, readFileSync, writeFileSync } from "node:fs";
 import type { Finding } from "../../../services/history/verify/finding.js";
-import type { VerifyParts } from "../../../services/history/verify/scope.js";
+import type { VerifyDependencies } from "../../../services/history/verify/scope.js";
 import { Verification, type VerificationOptions } from "../../../services/history/verify/verification.js";
 import type { FilePath } from "../../../services/model/path.js";
 import type { Core } from "../../support/core.js";
@@ -9,7 +9,7 @@ import { listOf } from "../packs/shelf.js";
 /** Settings with which a few kilobytes make objects, and journals are short. */
 export const SMALL = { inlineBytesMax: 1024, journalGrowBytes: 4096, journalReserveBytes: 512, recordBytesMax: 65_536 };
 
-export function findingsOf(parts: VerifyParts, wanted: Partial<VerificationOptions> = {}): Promise<Finding[]> {
+export function findingsOf(parts: VerifyDependencies, wanted: Partial<VerificationOptions> = {}): Promise<Finding[]> {
   const { signal } = new AbortController();
   return listOf(
     new Verification(parts, { ...SMALL, tree: "", dryRun: false, bytesPerSecond: 0, signal, ...wanted }).findings(),

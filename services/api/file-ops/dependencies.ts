@@ -12,7 +12,7 @@ import type { UploadCallLimits } from "./upload-file.js";
 import type { WriteFilesLimits } from "./write-files.js";
 
 /** What the handlers of FileOpsService work on. */
-export interface FileOpsParts {
+export interface FileOpsDependencies {
   readonly mutations: Mutations;
   readonly listing: Listing;
   readonly reading: Reading;

@@ -17,7 +17,7 @@ export interface LocksLimits extends TargetLimits {
 }
 
 /** What the handlers of LockService work on. */
-export interface LocksParts {
+export interface LocksDependencies {
   readonly volumeName: string;
   readonly limits: LocksLimits;
   readonly locks: ClientLocks;

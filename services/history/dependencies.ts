@@ -17,7 +17,7 @@ export interface HistoryLimits {
 }
 
 /** What compaction and retention work with. */
-export interface HistoryParts {
+export interface HistoryDependencies {
   readonly volume: Volume;
   readonly incarnation: Incarnation;
   readonly archive: Archive;

@@ -7,7 +7,7 @@ import type { Drains } from "./drain-replica.js";
 import type { WatchEventsLimits } from "./watch-events.js";
 
 /** What the handlers of AdminService work on. */
-export interface AdminParts {
+export interface AdminDependencies {
   readonly volumeName: string;
   readonly replica: Drains;
   readonly incidents: Incidents;

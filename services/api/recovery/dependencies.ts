@@ -13,7 +13,7 @@ import type { Mutations } from "../mutations.js";
 import type { Reading } from "../reading.js";
 
 /** What the handlers of RecoveryService work on. */
-export interface RecoveryParts {
+export interface RecoveryDependencies {
   readonly mutations: Mutations;
   readonly revisions: Revisions;
   readonly reading: Reading;
