@@ -248,7 +248,7 @@ test("H11: a replay leaves out a stopped record whose neighbours were removed", 
 
 atEachStep("H1: a sweep by another replica spares what is about to count", PRUNING, 3, async ({ site, resume }) => {
   const other = await site.start();
-  await new Sweep(Reflect.get(other.history, "parts")).run(Date.now());
+  await new Sweep(Reflect.get(other.history, "dependencies")).run(Date.now());
   assert.equal(await resume(), undefined);
   assert.deepEqual(await keptOf(other, "a"), [5, 6]);
 });
