@@ -1,15 +1,15 @@
 import { diffArrays } from "diff";
 
 /** Whole lines of a text, from one character up to another. */
-export interface Span {
+export interface LineSpan {
   readonly from: number;
   readonly to: number;
 }
 
 /** Lines of the older text that lines of the newer one replace. One of the two spans may be empty. */
-export interface Edit {
-  readonly base: Span;
-  readonly target: Span;
+export interface LineEdit {
+  readonly base: LineSpan;
+  readonly target: LineSpan;
 }
 
 /**
@@ -25,9 +25,9 @@ export const endOfLine = (text: string, from: number): number => text.indexOf("\
  * Finds the edits in their order, until they have more than `charsMax` characters. Returns undefined when that takes
  * longer than `searchMsMax`, since the time grows with the square of the differences.
  */
-export function editsOf(base: string, target: string, charsMax: number, searchMsMax: number): Edit[] | undefined {
+export function editsOf(base: string, target: string, charsMax: number, searchMsMax: number): LineEdit[] | undefined {
   const untilMs = performance.now() + searchMsMax;
-  const edits: Edit[] = [];
+  const edits: LineEdit[] = [];
   let [baseAt, targetAt, chars] = [0, 0, 0];
   while (chars <= charsMax) {
     const rest = withoutCommon(base.slice(baseAt), target.slice(targetAt));
@@ -49,7 +49,7 @@ export function editsOf(base: string, target: string, charsMax: number, searchMs
   return edits;
 }
 
-const joined = ({ from }: Span, { to }: Span): Span => ({ from, to });
+const joined = ({ from }: LineSpan, { to }: LineSpan): LineSpan => ({ from, to });
 
 /** The texts without the lines with which both begin and end. `skipped` is the length of the former. */
 function withoutCommon(base: string, target: string): { base: string; target: string; skipped: number } {

@@ -1,4 +1,4 @@
-import { type Edit, endOfLine, type Span } from "./edits.js";
+import { endOfLine, type LineEdit, type LineSpan } from "./edits.js";
 
 const NO_NEWLINE = "\n\\ No newline at end of file\n";
 
@@ -6,15 +6,15 @@ const NO_NEWLINE = "\n\\ No newline at end of file\n";
 export function* linesOfHunks(
   base: string,
   target: string,
-  edits: readonly Edit[],
+  edits: readonly LineEdit[],
   contextLines: number,
 ): Generator<string> {
   const [baseRanges, targetRanges] = [new Ranges(base), new Ranges(target)];
   for (const hunk of grouped(base, edits, contextLines)) {
-    const [first, last] = [hunk[0] as Edit, hunk.at(-1) as Edit];
+    const [first, last] = [hunk[0] as LineEdit, hunk.at(-1) as LineEdit];
     const before = first.base.from - linesBack(base, first.base.from, contextLines);
     const after = linesOn(base, last.base.to, contextLines) - last.base.to;
-    const around = (side: keyof Edit): Span => ({ from: first[side].from - before, to: last[side].to + after });
+    const around = (side: keyof LineEdit): LineSpan => ({ from: first[side].from - before, to: last[side].to + after });
     yield `@@ -${baseRanges.of(around("base"))} +${targetRanges.of(around("target"))} @@\n`;
     let from = first.base.from - before;
     for (const edit of hunk) {
@@ -28,8 +28,8 @@ export function* linesOfHunks(
 }
 
 /** Edits whose contexts touch share a hunk. */
-function* grouped(base: string, edits: readonly Edit[], contextLines: number): Generator<Edit[]> {
-  let hunk: Edit[] = [];
+function* grouped(base: string, edits: readonly LineEdit[], contextLines: number): Generator<LineEdit[]> {
+  let hunk: LineEdit[] = [];
   for (const edit of edits) {
     const last = hunk.at(-1);
     if (last && linesOn(base, last.base.to, 2 * contextLines, edit.base.from) < edit.base.from) {
@@ -53,7 +53,7 @@ function linesBack(text: string, from: number, count: number): number {
   return at;
 }
 
-function* signed(sign: string, text: string, { from, to }: Span): Generator<string> {
+function* signed(sign: string, text: string, { from, to }: LineSpan): Generator<string> {
   for (let at = from; at < to; ) {
     const line = text.slice(at, endOfLine(text, at));
     yield line.endsWith("\n") ? sign + line : sign + line + NO_NEWLINE;
@@ -68,7 +68,7 @@ class Ranges {
 
   constructor(private readonly text: string) {}
 
-  of({ from, to }: Span): string {
+  of({ from, to }: LineSpan): string {
     const before = this.linesUpTo(from);
     const count = this.linesUpTo(to) - before;
     // An empty range names the line before it.

@@ -19,7 +19,7 @@ interface Context extends ValidationContext {
 }
 
 /** Collects the first failure of an evaluation; of an `anyOf` or `oneOf`, those of all alternatives. */
-export class Failures implements EvaluationPlugin<Context> {
+export class SchemaFailures implements EvaluationPlugin<Context> {
   private outermost: Context | undefined;
 
   get found(): readonly Failure[] {

@@ -3,7 +3,7 @@ import { type CompiledSchema, interpret } from "@hyperjump/json-schema/experimen
 import { fromJs } from "@hyperjump/json-schema/instance/experimental";
 import type { Violation } from "../../../errors/index.js";
 import type { SchemaFile } from "../rule.js";
-import { Failures } from "./failures.js";
+import { SchemaFailures } from "./failures.js";
 import type { ParseResult } from "./job.js";
 import { MalformedError, type Parsed } from "./parsed.js";
 import { DEFAULT_DIALECT, dialectOf, isObject, portable } from "./portable-schema.js";
@@ -42,7 +42,7 @@ export class Validator {
   violationOf(document: Parsed): Violation | undefined {
     const instance = fromJs(document.value() as Parameters<typeof fromJs>[0]);
     if (interpret(this.compiled, instance).valid) return undefined;
-    const failures = new Failures();
+    const failures = new SchemaFailures();
     interpret(this.compiled, instance, { plugins: [failures] });
     // Of the alternatives of an anyOf, the one that got deepest is most likely the one that was meant.
     const [pointer = ""] = failures.found
