@@ -165,7 +165,12 @@ bench: build ## measure Safefile against what people would use instead; adds to 
 bench-headline: ## measure and record the overwrites that the README shows, in four minutes
 	@SAFEFILE_BENCH_CASES="overwrite of 4 KiB over" SAFEFILE_BENCH_ROUNDS=3 SAFEFILE_BENCH_MS=700 SAFEFILE_BENCH_WARM_MS=7000 SAFEFILE_BENCH_RECORD=1 $(MAKE) bench
 
-bench-quick: build ## the same in two minutes, printed only
+# COMMAND=PATH measures an installed `safefile`.
+.PHONY: bench-starts
+bench-starts: build ## processor time of `safefile stat` and of a replica's start, beside an empty Node program
+	@$(redis) && exec node dist/bench/starts.js
+
+bench-quick: build ## `make bench` in two minutes, printed only
 	@$(redis) && exec node dist/bench/main.js quick
 
 # Needs root and the programs of both; see docs/network-volumes.md.

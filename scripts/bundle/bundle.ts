@@ -9,6 +9,7 @@ import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync
 import path from "node:path";
 import { type BuildOptions, build, type Plugin } from "esbuild";
 import { ROOT } from "../packages/contents.js";
+import { nativeBase64 } from "./packages.js";
 
 export interface Folders {
   /** The compiled modules, relative to the repository. */
@@ -25,6 +26,8 @@ export interface Bundled {
 
 /** The URL of a module that a thread or a process runs. */
 const STARTED = /new URL\("(\.[^"]+\.js)", import\.meta\.url\)/g;
+/** Stands for the way from a file of the bundle to its top folder, until it is known in which file a module ends. */
+export const TOP = "TOP_OF_BUNDLE/";
 const ERROR_CLASS = /^(?:export )?class (\w+Error)\b/gm;
 
 /** The modules that `inputs` start by their URL. */
@@ -37,11 +40,10 @@ export const startedBy = (inputs: readonly string[], { from }: Folders): string[
       ),
     );
 
-/** Bundles `entries`, which are relative to `from`. `base` is code that gives the URL of a file directly in `to`. */
+/** Bundles `entries`, which are relative to `from`. */
 export async function bundle(
   entries: readonly string[],
   { from, to }: Folders,
-  base: string,
   options: BuildOptions,
 ): Promise<Bundled> {
   const ownModules: Plugin = {
@@ -50,14 +52,16 @@ export async function bundle(
       on.onLoad({ filter: /\.js$/ }, ({ path: file }) => {
         if (file.includes("/node_modules/")) return undefined;
         const mirrored = path.relative(path.join(ROOT, from), file);
-        const url = `new URL(${JSON.stringify(mirrored.startsWith("..") ? "main.js" : mirrored)}, ${base}).href`;
+        const url = `new URL("${TOP}${mirrored.startsWith("..") ? "main.js" : mirrored}", import.meta.url).href`;
         const code = readFileSync(file, "utf8");
         assert(!/import\.meta\.(?!url)/.test(code), `${file}: a bundle has only import.meta.url`);
         // The bundler renames classes, and errors show the name of theirs. Its option `keepNames` slows every closure.
         const names = [...code.matchAll(ERROR_CLASS)].map(
           ([, name]) => `\nObject.defineProperty(${name}, "name", { value: "${name}" });`,
         );
-        return { contents: code.replaceAll("import.meta.url", url) + names.join("") };
+        // Only with this spelling does the bundler leave out the unused parts of zod, such as its translations.
+        const shaken = code.replace('import { z } from "zod"', 'import * as z from "zod"');
+        return { contents: shaken.replaceAll("import.meta.url", url) + names.join("") };
       }),
   };
   const { outputFiles, metafile } = await build({
@@ -70,14 +74,16 @@ export async function bundle(
     legalComments: "none",
     logLevel: "error",
     ...options,
-    plugins: [...(options.plugins ?? []), ownModules],
+    plugins: [...(options.plugins ?? []), nativeBase64, ownModules],
     metafile: true,
     write: false,
   });
-  return {
-    files: new Map(outputFiles.map((file) => [path.relative(path.join(ROOT, to), file.path), file.text])),
-    inputs: Object.keys(metafile.inputs),
-  };
+  const files = new Map<string, string>();
+  for (const file of outputFiles) {
+    const name = path.relative(path.join(ROOT, to), file.path);
+    files.set(name, file.text.replaceAll(TOP, "../".repeat(name.split("/").length - 1) || "./"));
+  }
+  return { files, inputs: Object.keys(metafile.inputs) };
 }
 
 /** Makes `files` the content of the folder `to`. A program that starts meanwhile never reads half a file. */

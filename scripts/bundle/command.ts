@@ -14,7 +14,8 @@ export async function bundleCommand(): Promise<void> {
   // grpc-js loads proto-loader only to serve channelz and to read load reports, which the command never asks for.
   const external = [...Object.keys({ ...dependencies, ...optionalDependencies }), "@grpc/proto-loader"];
   // `safefile.cjs` runs this as a script, in which `import()` does not work.
-  const main = await bundle(["main.js"], FOLDERS, "bundleUrl", {
+  const main = await bundle(["main.js"], FOLDERS, {
+    define: { "import.meta.url": "bundleUrl" },
     external,
     format: "cjs",
     target: "node20.9",
@@ -28,7 +29,7 @@ export async function bundleCommand(): Promise<void> {
   ]);
   const inputs = [...main.inputs];
   for (const entry of startedBy(main.inputs, FOLDERS)) {
-    const worker = await bundle([entry], FOLDERS, "import.meta.url", { external, format: "esm", target: "node20.9" });
+    const worker = await bundle([entry], FOLDERS, { external, format: "esm", target: "node20.9" });
     files.set(entry, worker.files.get(entry)!);
     inputs.push(...worker.inputs);
   }

@@ -2,8 +2,9 @@ import assert from "node:assert/strict";
 import path from "node:path";
 import type { Plugin } from "esbuild";
 import { ROOT } from "../packages/contents.js";
-import { bundle, type Folders, replaceFiles, startedBy } from "./bundle.js";
+import { bundle, type Folders, replaceFiles, startedBy, TOP } from "./bundle.js";
 import { licensesOf } from "./licenses.js";
+import { COMMONJS, installedProtos } from "./packages.js";
 
 const FOLDERS: Folders = { from: "dist/services", to: "dist/bundle" };
 
@@ -17,53 +18,52 @@ const ENTRIES = [
   "write/content-rules/parser/main.js",
 ];
 
-/** `node --import` loads these before the bundle, for telemetry and for tests. Both sides must see one instance. */
-const SHARED = [
-  "monitoring/telemetry/register.js",
-  "monitoring/telemetry/span-budget.js",
-  "monitoring/telemetry/export-failures.js",
-  "storage/protocol/lane/counts.js",
-];
+/**
+ * `node --import` loads these before the bundle, for telemetry and for tests. They and all that they import stay outside
+ * it, so that both sides see one instance.
+ */
+export const PRELOADED = ["monitoring/telemetry/register.js", "storage/protocol/lane/counts.js"];
 
 const EXTERNAL = [
-  // These read native code, WebAssembly or protos from their own folders.
+  // These load native code or WebAssembly from their own folders.
   "koffi",
   "@node-rs/crc32",
   "@cedar-policy/cedar-wasm",
-  "grpc-health-check",
-  "@grpc/reflection",
-  // Reflection uses it, too.
-  "@grpc/grpc-js",
   // Telemetry instruments it when Node loads it.
   "ioredis",
   // Its main file hides its `require` calls from a bundler.
   "jsonc-parser",
   // It starts its threads from a file in its own folder.
   "tinypool",
+  // It starts its threads from a file in its own folder.
+  "tinypool",
 ];
 
-const shared: Plugin = {
-  name: "shared modules",
-  setup: (on) =>
-    on.onResolve({ filter: /\/(register|span-budget|export-failures|counts)\.js$/ }, ({ path: name, resolveDir }) => {
-      const file = path.relative(path.join(ROOT, FOLDERS.from), path.join(resolveDir, name));
-      return SHARED.includes(file) ? { path: `../services/${file}`, external: true } : undefined;
-    }),
-};
+async function keepPreloadedOutside(): Promise<Plugin> {
+  const { inputs } = await bundle(PRELOADED, FOLDERS, { format: "esm", packages: "external" });
+  const outside = new Set(inputs.map((file) => path.join(ROOT, file)));
+  const filter = new RegExp(`/(${inputs.map((file) => path.basename(file, ".js")).join("|")})\\.js$`);
+  return {
+    name: "preloaded modules",
+    setup: (on) =>
+      on.onResolve({ filter }, ({ path: name, resolveDir }) => {
+        const file = path.join(resolveDir, name);
+        return outside.has(file)
+          ? { path: TOP + path.relative(path.join(ROOT, FOLDERS.to), file), external: true }
+          : undefined;
+      }),
+  };
+}
 
 export async function bundleReplica(): Promise<void> {
-  const { files, inputs } = await bundle(ENTRIES, FOLDERS, "import.meta.url", {
+  const { files, inputs } = await bundle(ENTRIES, FOLDERS, {
     format: "esm",
     splitting: true,
     external: EXTERNAL,
-    plugins: [shared],
-    // The packages that are CommonJS call `require`, which a module lacks.
-    banner: { js: 'const require = process.getBuiltinModule("node:module").createRequire(import.meta.url);' },
+    plugins: [await keepPreloadedOutside(), installedProtos],
+    banner: { js: COMMONJS },
   });
   for (const entry of startedBy(inputs, FOLDERS))
-    assert(
-      ENTRIES.includes(entry),
-      `services/${entry} is started by its URL: add it to ENTRIES in scripts/bundle/replica.ts`,
-    );
+    assert(ENTRIES.includes(entry), `services/${entry} is started by its URL: add it to scripts/bundle/replica.ts`);
   replaceFiles(FOLDERS.to, files.set("licenses.txt", licensesOf("server", inputs)));
 }

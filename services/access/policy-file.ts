@@ -1,6 +1,6 @@
 import { NamedFileError, type NamedFiles } from "../config/named-files.js";
-import { PolicyError, type Rules, readRules } from "./policy-rules.js";
-import { Policies } from "./policy-set.js";
+import type { Rules } from "./policy-rules.js";
+import type { Policies } from "./policy-set.js";
 
 export interface PolicySettings {
   readonly policyFile?: string | undefined;
@@ -14,6 +14,8 @@ export interface PolicySettings {
 export async function openPolicies(settings: PolicySettings, files: NamedFiles): Promise<Policies | undefined> {
   const { policyFile, volumeName } = settings;
   if (policyFile === undefined) return undefined;
+  // Loaded here, so that a replica without policies starts without Cedar.
+  const { Policies } = await import("./policy-set.js");
   const rules = await files.open("policyFile", async (read) =>
     rulesOf(policyFile, await read("policyFile", policyFile), volumeName),
   );
@@ -22,7 +24,8 @@ export async function openPolicies(settings: PolicySettings, files: NamedFiles):
   return policies;
 }
 
-function rulesOf(file: string, bytes: Buffer, volume: string): Rules {
+async function rulesOf(file: string, bytes: Buffer, volume: string): Promise<Rules> {
+  const { PolicyError, readRules } = await import("./policy-rules.js");
   try {
     return readRules(bytes.toString(), volume);
   } catch (error) {

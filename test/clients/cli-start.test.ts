@@ -45,6 +45,9 @@ test("the start of the command", async (t) => {
 
   await t.test("stat runs from the cache and loads no package; other commands load theirs", async () => {
     assert.deepEqual(await observe(home), { cache: "used", packages: [] });
+    const large = path.join(await tempDir(cleanup), "large");
+    await writeFile(large, Buffer.alloc(4 << 20));
+    assert.ok((await observe(home, ["put", large, "large"])).packages.includes("@node-rs/crc32"));
     assert.ok((await observe(home, ["mcp", "--agent", "one"])).packages.includes("@modelcontextprotocol/server"));
   });
 

@@ -75,7 +75,9 @@ test("make packages", SLOW, async (t) => {
     const cwd = await unpack(archive, "safefile");
     const inside = globSync("**/node_modules/{*,@*/*}/package.json", { cwd })
       .map((file) => JSON.parse(read(cwd, file)))
-      .concat(librariesIn(read(cwd, "lib/console/licenses.txt")))
+      .concat(
+        ["console", "bundle", "cli/bundle"].flatMap((bundle) => librariesIn(read(cwd, "lib", bundle, "licenses.txt"))),
+      )
       .map(({ name, version }) => `pkg:npm/${name}@${version.replace(/^v/, "")}`);
     assert.deepEqual(new Set(listed(archive).map(decodeURIComponent)), new Set(inside));
   });

@@ -4,7 +4,7 @@ import { doctor } from "../doctor/doctor.js";
 import { EXIT } from "../failure.js";
 import { health } from "../health.js";
 import type { Invocation } from "../invocation.js";
-import { type PolicyFlags, policy } from "../policy.js";
+import type { PolicyFlags } from "../policy.js";
 import { version } from "../version.js";
 import { repeated } from "./options.js";
 
@@ -37,6 +37,8 @@ export function addSetup(program: Command, invocation: Invocation): void {
     .option("--group <name>", "only what a caller in this group may do; may be repeated", repeated)
     .option("--path <path>", "only at this path of the volume")
     .action(async (_check: string, file: string, flags: PolicyFlags) => {
+      // Loaded here, because its patterns for names take long to build.
+      const { policy } = await import("../policy.js");
       await policy(file, invocation.options.volume, flags, invocation.output);
     });
   program
