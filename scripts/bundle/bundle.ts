@@ -9,7 +9,7 @@ import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync
 import path from "node:path";
 import { type BuildOptions, build, type Plugin } from "esbuild";
 import { ROOT } from "../packages/contents.js";
-import { nativeBase64 } from "./packages.js";
+import { nativeBase64, prefixedBuiltins } from "./packages.js";
 
 export interface Folders {
   /** The compiled modules, relative to the repository. */
@@ -74,7 +74,7 @@ export async function bundle(
     legalComments: "none",
     logLevel: "error",
     ...options,
-    plugins: [...(options.plugins ?? []), nativeBase64, ownModules],
+    plugins: [...(options.plugins ?? []), nativeBase64, prefixedBuiltins, ownModules],
     metafile: true,
     write: false,
   });

@@ -1,6 +1,7 @@
 import { hash } from "node:crypto";
 import { readSource } from "../packages/contents.js";
 import { bundle, type Folders, replaceFiles, startedBy } from "./bundle.js";
+import { lateDescriptors } from "./late-descriptors.js";
 import { licensesOf } from "./licenses.js";
 
 const FOLDERS: Folders = { from: "clients/cli/dist", to: "clients/cli/bundle" };
@@ -17,6 +18,7 @@ export async function bundleCommand(): Promise<void> {
   const main = await bundle(["main.js"], FOLDERS, {
     define: { "import.meta.url": "bundleUrl" },
     external,
+    plugins: [lateDescriptors],
     format: "cjs",
     target: "node20.9",
     supported: { "dynamic-import": false },

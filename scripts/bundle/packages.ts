@@ -1,6 +1,6 @@
 /** Changes to libraries as they go into a bundle. None changes what a library does. */
 import { readFileSync } from "node:fs";
-import { createRequire } from "node:module";
+import { builtinModules, createRequire } from "node:module";
 import path from "node:path";
 import type { Plugin } from "esbuild";
 
@@ -38,3 +38,16 @@ export const installedProtos: Plugin = {
 /** Defines what CommonJS packages call in a bundle that is a module. */
 export const COMMONJS = `const require = process.getBuiltinModule("node:module").createRequire(import.meta.url);
 const __installed = (name, fromMain) => require("node:path").join(require.resolve(name), fromMain);`;
+
+/** Gives Node's own modules their prefix, so that each other name in a bundle is a dependency of its package. */
+export const prefixedBuiltins: Plugin = {
+  name: "prefixed builtins",
+  setup: (on) =>
+    on.onResolve(
+      { filter: new RegExp(`^(${builtinModules.filter((name) => !name.includes(":")).join("|")})$`) },
+      ({ path: name }) => ({
+        path: `node:${name}`,
+        external: true,
+      }),
+    ),
+};

@@ -6,9 +6,16 @@ import test from "node:test";
 import { safefile, tempDir } from "../support/cli.js";
 import { served } from "./served.js";
 
-/** Prints the packages that the process has loaded from files, and what became of the cache. */
+/** Prints the packages that the process has loaded from files, the services that it has decoded, and what became of the cache. */
 const OBSERVER = `const vm = require("node:vm");
 let cache;
+const services = [];
+const from = Buffer.from;
+Buffer.from = (...values) => {
+  const bytes = from.apply(Buffer, values);
+  if (values[1] === "base64") services.push(...(/(\\w+)_service.proto/.exec(bytes.latin1Slice(0, 60))?.slice(1) ?? []));
+  return bytes;
+};
 vm.Script = class extends vm.Script {
   constructor(source, options) {
     super(source, options);
@@ -17,7 +24,7 @@ vm.Script = class extends vm.Script {
 };
 process.on("exit", () => {
   const packages = Object.keys(require.cache).flatMap((file) => /.*node_modules.((?:@[^/]+.)?[^/]+)/.exec(file)?.[1] ?? []);
-  console.error(JSON.stringify({ cache, packages: [...new Set(packages)] }));
+  console.error(JSON.stringify({ cache, services, packages: [...new Set(packages)] }));
 });`;
 
 test("the start of the command", async (t) => {
@@ -29,7 +36,7 @@ test("the start of the command", async (t) => {
     const env = { HOME, XDG_CACHE_HOME, NODE_OPTIONS: `--require ${observer}` };
     const { code, stderr } = await safefile(args, { address, env });
     assert.equal(code, 0, stderr);
-    return JSON.parse(stderr) as { cache: string; packages: string[] };
+    return JSON.parse(stderr) as { cache: string; services: string[]; packages: string[] };
   };
   const home = await tempDir(cleanup);
   const directory = path.join(home, ".cache/safefile");
@@ -44,7 +51,8 @@ test("the start of the command", async (t) => {
   });
 
   await t.test("stat runs from the cache and loads no package; other commands load theirs", async () => {
-    assert.deepEqual(await observe(home), { cache: "used", packages: [] });
+    // A service is decoded at its first use, so a module must not use one while it loads.
+    assert.deepEqual(await observe(home), { cache: "used", services: ["file_ops"], packages: [] });
     const large = path.join(await tempDir(cleanup), "large");
     await writeFile(large, Buffer.alloc(4 << 20));
     assert.ok((await observe(home, ["put", large, "large"])).packages.includes("@node-rs/crc32"));

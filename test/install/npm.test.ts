@@ -118,8 +118,10 @@ async function quickStart(user: Place, address: string): Promise<void> {
   await loadsEverything(user);
 }
 
-/** These need the command's manifest, and what it shares with the server. */
+/** These need the command's manifest, its thread, and the packages outside its bundle. */
 async function loadsEverything(user: Place): Promise<void> {
   assert.ok((await shell("safefile --version", user)).includes(VERSION));
+  assert.match(await shell("mkdir -p probe; safefile doctor probe || true", user), /rename/);
+  await shell("safefile mcp --agent test", user);
   await shell('safefile policy check "$1/docs/policies.cedar"', user, ROOT);
 }

@@ -32,7 +32,8 @@ import {
   watchRestore,
 } from "./restore.js";
 
-const { method } = v1.RecoveryService;
+/** A function, so that the command builds this service only when it calls it. */
+const methods = () => v1.RecoveryService.method;
 /** Retention and a rebuild read the whole history before they answer. */
 const MAINTENANCE_DEADLINE_MS = 60 * 60_000;
 
@@ -55,7 +56,7 @@ export abstract class HistoryCalls {
   /** Describes one revision. Revision 0 is the newest. */
   async getRevision(path: string, revision: number | bigint, options: CallOptions = {}): Promise<Revision> {
     const request = { volume: this.calling(options).volume, path, revision: BigInt(revision) };
-    return present((await this.call(method.getRevision, request, options)).revision);
+    return present((await this.call(methods().getRevision, request, options)).revision);
   }
 
   /** Compares two revisions, or one with the live file, as a unified diff. By default it shows the last change. */
@@ -63,14 +64,14 @@ export abstract class HistoryCalls {
     const { base = 0, target = 0, contextLines } = options;
     const { volume } = this.calling(options);
     const request = { volume, path, baseRevision: BigInt(base), targetRevision: BigInt(target), contextLines };
-    return this.call(method.diffRevisions, request, options);
+    return this.call(methods().diffRevisions, request, options);
   }
 
   /** Brings a deleted file back, as a new revision. Fails with ALREADY_EXISTS when something is at the path. */
   async undelete(path: string, options: UndeleteOptions = {}): Promise<MutationResult> {
     const fields = { path, revision: BigInt(options.revision ?? 0) };
     const { change } = this.calling(options);
-    return present((await change(method.undeleteFile, options, (carried) => ({ ...carried, ...fields }))).result);
+    return present((await change(methods().undeleteFile, options, (carried) => ({ ...carried, ...fields }))).result);
   }
 
   /** Protects a revision from retention. */
@@ -85,12 +86,12 @@ export abstract class HistoryCalls {
 
   async #pin(fields: { path: string; revision: bigint; pinned: boolean }, options: PinOptions): Promise<Revision> {
     const { change } = this.calling(options);
-    return present((await change(method.pinRevision, options, (carried) => ({ ...carried, ...fields }))).revision);
+    return present((await change(methods().pinRevision, options, (carried) => ({ ...carried, ...fields }))).revision);
   }
 
   /** The retention policies of the volume, sorted by path. */
   async getRetention(options: CallOptions = {}): Promise<v1.RetentionPolicy[]> {
-    return (await this.call(method.getRetention, { volume: this.calling(options).volume }, options)).policies;
+    return (await this.call(methods().getRetention, { volume: this.calling(options).volume }, options)).policies;
   }
 
   /** Sets the retention policies of some paths, and returns all policies. */
@@ -100,7 +101,7 @@ export abstract class HistoryCalls {
   ): Promise<v1.RetentionPolicy[]> {
     const { volume } = this.calling(options);
     const request = { volume, policies: [...policies], removePaths: [...(options.removePaths ?? [])] };
-    return (await this.call(method.setRetention, request, options)).policies;
+    return (await this.call(methods().setRetention, request, options)).policies;
   }
 
   /** Removes the revisions that the policies do not keep, for good. The default deadline is an hour. */
@@ -108,7 +109,7 @@ export abstract class HistoryCalls {
     const { path, dryRun, policies = [], deadlineMs = MAINTENANCE_DEADLINE_MS } = options;
     const { volume } = this.calling(options);
     const request = { volume, path, dryRun, policies: [...policies], requestId: randomUUID() };
-    return this.call(method.applyRetention, request, { ...options, deadlineMs });
+    return this.call(methods().applyRetention, request, { ...options, deadlineMs });
   }
 
   /**
@@ -119,12 +120,12 @@ export abstract class HistoryCalls {
     const { path, dryRun, resume, bytesPerSecond = 0, signal } = options;
     const { channel, volume } = this.calling(options);
     const request = () => ({ volume, path, dryRun, resume, bytesPerSecond: BigInt(bytesPerSecond) });
-    return follow(channel, { method: method.verifyStore, from: "", request, positionOf: () => undefined }, signal);
+    return follow(channel, { method: methods().verifyStore, from: "", request, positionOf: () => undefined }, signal);
   }
 
   /** Makes the content of an earlier revision the live file, as a new revision. */
   async rollback(path: string, revision: number | bigint, options: ChangeOptions = {}): Promise<MutationResult> {
-    const { result } = await this.calling(options).change(method.rollbackFile, options, (carried) => ({
+    const { result } = await this.calling(options).change(methods().rollbackFile, options, (carried) => ({
       ...carried,
       path,
       revision: BigInt(revision),
@@ -158,7 +159,7 @@ export abstract class HistoryCalls {
     const { channel, volume, answerMsMax: deadlineMs } = this.calling(options);
     const request = restoreRequest(path, volume, point, options);
     const context = { deadlineMs, signal: options.signal, requestId: request.requestId };
-    return channel.unary(method.startRestore, request, context);
+    return channel.unary(methods().startRestore, request, context);
   }
 
   /** Yields the events of a restore until it ends. After a broken connection it resumes, at any replica. */
@@ -169,25 +170,25 @@ export abstract class HistoryCalls {
   /** Rebuilds the index in Redis from the volume. */
   rebuildIndex(options: CallOptions = {}): Promise<v1.RebuildIndexResponse> {
     const request = { volume: this.calling(options).volume };
-    return this.call(method.rebuildIndex, request, { deadlineMs: MAINTENANCE_DEADLINE_MS, ...options });
+    return this.call(methods().rebuildIndex, request, { deadlineMs: MAINTENANCE_DEADLINE_MS, ...options });
   }
 
   /** The present state of a restore, undo or import. */
   async getRestore(restoreId: string, options: CallOptions = {}): Promise<v1.Restore> {
-    return present((await this.call(method.getRestore, { restoreId }, options)).restore);
+    return present((await this.call(methods().getRestore, { restoreId }, options)).restore);
   }
 
   /** The caller's restores, newest first, over all pages. */
   async *restores(options: RestoresOptions = {}): AsyncGenerator<v1.Restore> {
     const { activeOnly, pageSize } = options;
     const request = { volume: this.calling(options).volume, activeOnly, pageSize };
-    const ask = (pageToken: string) => this.call(method.listRestores, { ...request, pageToken }, options);
+    const ask = (pageToken: string) => this.call(methods().listRestores, { ...request, pageToken }, options);
     for await (const page of pages(ask)) yield* page.restores;
   }
 
   /** Stops a restore once the files under way are done. Restored files stay restored. */
   async cancelRestore(restoreId: string, options: CallOptions = {}): Promise<v1.Restore> {
-    return present((await this.call(method.cancelRestore, { restoreId }, options)).restore);
+    return present((await this.call(methods().cancelRestore, { restoreId }, options)).restore);
   }
 
   /** Opens a file or a tree as a tar archive. It is complete only once the iteration has ended without an error. */
@@ -196,7 +197,7 @@ export abstract class HistoryCalls {
     const { channel, volume, open } = this.calling(options);
     const point = asOf && pointOf(asOf);
     const request = { volume, path, point, include: [...include], exclude: [...exclude], allowIncomplete };
-    return open(path || ".", () => channel.serverStream(method.exportTree, request));
+    return open(path || ".", () => channel.serverStream(methods().exportTree, request));
   }
 
   /**

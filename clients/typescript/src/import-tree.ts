@@ -5,7 +5,7 @@ import type { CallOptions } from "./call-options.js";
 import { type Channel, cancelled, failed, isServiceError } from "./channel.js";
 import { chunksOf, type UploadSource } from "./chunks.js";
 import {
-  type ImportTreeRequestSchema,
+  ImportTreeRequestSchema,
   type ImportTreeResponse,
   RecoveryService,
 } from "./gen/safefile/v1/recovery_service_pb.js";
@@ -36,8 +36,8 @@ export interface ImportSettings {
 
 type Part = NonNullable<MessageInitShape<typeof ImportTreeRequestSchema>["part"]>;
 
-const method = RecoveryService.method.importTree;
-const encode = (part: Part): Buffer => Buffer.from(toBinary(method.input, create(method.input, { part })));
+const encode = (part: Part): Buffer =>
+  Buffer.from(toBinary(ImportTreeRequestSchema, create(ImportTreeRequestSchema, { part })));
 
 /** Sends an archive no faster than the server takes it. Only the trailer can start the job. */
 export async function importTree(
@@ -59,7 +59,7 @@ export async function importTree(
   };
   const header = { volume, path, stripComponents, keepOwners, allowIncomplete, ...job };
 
-  const { call, response } = channel.clientStream(method, encode);
+  const { call, response } = channel.clientStream(RecoveryService.method.importTree, encode);
   const cancel = (): void => call.cancel();
   const idle = new IdleTimer(idleMsMax, cancel);
   let isAnswered = false;
