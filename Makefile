@@ -14,7 +14,7 @@ export PATH := $(bin):$(path_outside)
 # Set only for recipes, and looked up there: `make help` must work before `make setup`.
 redis = export REDIS_SERVER_BIN="$$(scripts/ensure-redis.sh)"
 
-.PHONY: help setup build console-pictures packages install-times generate docs vendor check check-lint check-layers check-types check-protos check-docs test test-quick test-slow test-all test-nfs conformance crash plants linear sim fuzz model coverage mutate run recover demo bench bench-quick bench-direct bench-locks bench-network bench-peers profile soak clean
+.PHONY: help setup build console-pictures packages install-times generate docs vendor check check-lint check-layers check-types check-protos check-docs test test-quick test-slow test-all test-nfs conformance crash plants linear sim fuzz model coverage mutate run recover demo bench bench-quick bench-paired bench-locks bench-network bench-peers profile soak clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
@@ -180,8 +180,8 @@ bench-network: build ## overwrites on GlusterFS and CephFS beside the loop by ha
 profile: build ## where a replica's processor time goes under durable overwrites; a flame graph in .tools/profile
 	@$(redis) && exec node dist/bench/profile/main.js
 
-bench-direct: build ## the direct gRPC path beside plain grpc-js, in ROUNDS (7) pairs
-	@$(redis) && exec node dist/bench/direct/main.js
+bench-paired: build ## this replica beside a released one, AGAINST=0.2.0, or one without the direct gRPC path, AGAINST=plain
+	@$(redis) && exec node dist/bench/paired/main.js
 
 # etcd is built from the Go module proxy where there is Go, and left out where there is none.
 bench-locks: build ## measure leases against npm redlock, etcd and a bare SET NX

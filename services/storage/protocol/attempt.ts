@@ -17,17 +17,17 @@ import type { Journals } from "../journal/journals.js";
 import { type Baton, type Batons, batonName } from "./batons.js";
 import { passCommitPoint } from "./commit-point.js";
 import { laneCounts } from "./lane/counts.js";
-import { LIKELY_MODE } from "./lane/enter.js";
-import { type Draft, type Entered, LANE_PATHS_MAX, type Target } from "./lane/jobs.js";
+import { type CommitTarget, type Draft, type Entered, LANE_PATHS_MAX } from "./lane/jobs.js";
 import { laneOf } from "./lane/lane.js";
-import { committedName, fencedName, removeTree, stagedName, uploadName } from "./names.js";
+import { committedName, fencedName, removeTree, stagedName } from "./names.js";
 import { leafOf, type Part } from "./part.js";
 import { directoryTarget } from "./publication.js";
 import type { Resolver } from "./resolver.js";
+import { stageParts } from "./staged-parts.js";
 import { fateOf } from "./staging.js";
 import type { Takeover } from "./takeover.js";
 
-/** Paths of one operation that are prepared at once. */
+/** Batons of one operation that are taken at once. */
 const PARALLEL = 16;
 const DIRECTORY_ATTEMPTS_MAX = 16;
 
@@ -149,34 +149,16 @@ export class Attempt implements AsyncDisposable {
   /** Creates the staged name. It must exist before a baton is taken: a rival stops this operation by renaming it (I3). */
   private async stage(): Promise<void> {
     try {
-      await this.makeNames();
+      if (this.asDirectory) await this.volume.makeDirectory(this.name);
+      this.reached = "staged";
+      await stageParts(this.volume, this.parts, (part, index) => this.nameOf(part, index), this.files);
     } catch (error) {
       throw notStaged(error);
     }
   }
 
-  private async makeNames(): Promise<void> {
-    if (this.asDirectory) await this.volume.makeDirectory(this.name);
-    this.reached = "staged";
-    await eachOf(this.parts, PARALLEL, async (part, index) => {
-      const leaf = this.volume.control(this.nameOf(part, index));
-      if (part.makes !== "file") await this.volume.makeDirectory(leaf, part.mode);
-      else if (part.uploadId) this.files[index] = await this.stageUpload(part.uploadId, leaf);
-      else this.files[index] = await this.volume.create(leaf, LIKELY_MODE);
-    });
-  }
-
   private nameOf(part: Part, index: number): string {
     return this.asDirectory ? `${this.stagedAt}/${leafOf(part, index)}` : this.stagedAt;
-  }
-
-  private async stageUpload(uploadId: string, leaf: Name): Promise<Handle> {
-    const upload = this.volume.control(uploadName(uploadId));
-    // Only this operation uses the name. If it exists, the link was made and its reply was lost.
-    await succeeded(this.volume.link(upload, leaf), ["EEXIST"]);
-    // Unlinked before a baton is taken: from then on a second link tells a replica that resolves this operation "published".
-    await this.volume.unlink(upload);
-    return this.volume.openWrite(leaf);
   }
 
   private get paths(): FilePath[] {
@@ -283,7 +265,7 @@ export class Attempt implements AsyncDisposable {
   }
 
   /** Commits and finishes in one trip. Where the lane ends after the commit point, `finish` does the rest. */
-  private async publishOnLane(target: Target<LiveName>, keepsBaton: boolean): Promise<void> {
+  private async publishOnLane(target: CommitTarget<LiveName>, keepsBaton: boolean): Promise<void> {
     const moves = keepsBaton ? [] : [...this.owned].map(([path, baton]) => [baton, this.passedOn(path)] as const);
     const { reached, stats, error } = await laneOf(this.volume).publish({
       staged: this.stagedAt,

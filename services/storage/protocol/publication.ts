@@ -1,9 +1,9 @@
 import type { OperationRecord } from "../../model/record.js";
-import { LANE_PATHS_MAX, type Target } from "./lane/jobs.js";
+import { type CommitTarget, LANE_PATHS_MAX } from "./lane/jobs.js";
 import { committedName, DELETED, deleteLeaf, writeLeaf } from "./names.js";
 
 /** How the lane publishes a staged directory. Undefined for many paths and for directories, which the resolver takes. */
-export function directoryTarget({ operation, changes }: OperationRecord): Target<never> | undefined {
+export function directoryTarget({ operation, changes }: OperationRecord): CommitTarget<never> | undefined {
   if (changes.length > LANE_PATHS_MAX || changes.some(({ kind }) => kind.endsWith("_DIRECTORY"))) return undefined;
   return {
     by: "directory",

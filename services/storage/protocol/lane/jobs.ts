@@ -55,7 +55,7 @@ export interface Entered<File = Handle, Live = LiveName> {
 }
 
 /** How an operation commits: its one file gets the live name, or its staged directory the name `committed`. */
-export type Target<Live> =
+export type CommitTarget<Live> =
   | { readonly by: "rename" | "link"; readonly live: Live }
   | {
       readonly by: "directory";
@@ -68,7 +68,7 @@ export type Target<Live> =
 export interface Publication<File = Handle, Live = LiveName> {
   readonly staged: string;
   readonly files: readonly File[];
-  readonly target: Target<Live>;
+  readonly target: CommitTarget<Live>;
   readonly batons: readonly (readonly [taken: string, finished: string])[];
 }
 

@@ -1,7 +1,7 @@
 import type { Disk, DiskFile, DiskLive } from "../../../volume/disk.js";
 import { type Name, NotPlainError } from "../../../volume/volume.js";
 import { passCommitPoint } from "../commit-point.js";
-import type { Publication, Published, Target } from "./jobs.js";
+import type { CommitTarget, Publication, Published } from "./jobs.js";
 
 /**
  * Passes the commit point, changes the live paths and passes the batons on. It ends at the first call that fails. What
@@ -30,7 +30,7 @@ export async function publish(disk: Disk, publication: Publication<DiskFile, Dis
 /** `Resolver.publishAll` where nothing is in the way. Deletions come last, so that a moved file is always at a path. */
 async function empty(
   disk: Disk,
-  { committed, writes, deletes }: Target<DiskLive> & { by: "directory" },
+  { committed, writes, deletes }: CommitTarget<DiskLive> & { by: "directory" },
 ): Promise<void> {
   const inside = (name: string): Name => disk.control(`${committed}/${name}`);
   for (const [leaf, path] of writes) {

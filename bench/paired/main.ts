@@ -1,5 +1,9 @@
-/** Compares the direct gRPC path with plain grpc-js: two replicas take the same load in turns, in ROUNDS (7) pairs. */
+/**
+ * Compares this replica with the one that AGAINST names: `plain`, which lacks the direct gRPC path, or a released version.
+ * Both take the same load in turns, in ROUNDS (7) pairs. WORKLOADS (write,read,stat) chooses the calls.
+ */
 import { SafefileClient } from "@safefile/client";
+import { releasedVersion } from "../../test/redis/first-version.js";
 import { Cleanup } from "../../test/support/cleanup.js";
 import { startRedis } from "../../test/support/redis.js";
 import { startReplica } from "../../test/support/replica.js";
@@ -33,24 +37,30 @@ async function start(cleanup: Cleanup, main?: string): Promise<(load: Load) => P
 }
 
 function summary(pairs: readonly (readonly [Round, Round])[], figure: keyof Round): string {
-  const [direct, plain] = [0, 1].map((side) => Math.round(median(pairs.map((pair) => pair[side]?.[figure] ?? 0))));
+  const [own, other] = [0, 1].map((side) => Math.round(median(pairs.map((pair) => pair[side]?.[figure] ?? 0))));
   const ratios = pairs.map(([left, right]) => left[figure] / right[figure]);
   const [middle, least, most] = [median(ratios), Math.min(...ratios), Math.max(...ratios)].map((x) => x.toFixed(2));
-  return `${direct} / ${plain} = ${middle} (${least} to ${most})`;
+  return `${own} / ${other} = ${middle} (${least} to ${most})`;
 }
 
 async function compare(cleanup: Cleanup): Promise<void> {
-  const [direct, plain] = await Promise.all([start(cleanup), start(cleanup, "bench/direct/plain-replica.js")]);
-  console.log("call, callers: direct / plain = median ratio of the pairs (range)");
-  for (const workload of ["write", "read", "stat"] as const) {
-    await Promise.all([direct, plain].map((run) => run({ ...FILES, workload, concurrency: 16, ms: WARM_UP_MS })));
+  const { AGAINST: against = "", WORKLOADS: workloads = "write,read,stat" } = process.env;
+  const isReleased = against === "0.1.0" || against === "0.2.0";
+  const main = isReleased
+    ? await releasedVersion(cleanup, against)
+    : against === "plain" && "bench/paired/plain-replica.js";
+  if (!main) throw new Error("AGAINST must be plain, 0.1.0 or 0.2.0. A version needs the git history.");
+  const [own, other] = await Promise.all([start(cleanup), start(cleanup, main)]);
+  console.log(`call, callers: this / ${against} = median ratio of the pairs (range)`);
+  for (const workload of workloads.split(",") as Load["workload"][]) {
+    await Promise.all([own, other].map((run) => run({ ...FILES, workload, concurrency: 16, ms: WARM_UP_MS })));
     for (const concurrency of [1, 16]) {
       const load = { ...FILES, workload, concurrency, ms: ROUND_MS };
       const pairs: [Round, Round][] = [];
       for (let round = 0; round < ROUNDS; round++) {
         // Each goes first in every other round, so that a drift of the machine favours neither.
-        const early = round % 2 === 0 ? undefined : await plain(load);
-        pairs.push([await direct(load), early ?? (await plain(load))]);
+        const early = round % 2 === 0 ? undefined : await other(load);
+        pairs.push([await own(load), early ?? (await other(load))]);
       }
       console.log(
         `${workload}, ${concurrency}: µs ${summary(pairs, "callUs")}; per second ${summary(pairs, "perSecond")}`,

@@ -1,0 +1,35 @@
+import { eachOf } from "../../model/each.js";
+import { type Handle, type Name, succeeded, type Volume } from "../../volume/volume.js";
+import { LIKELY_MODE } from "./lane/enter.js";
+import { uploadName } from "./names.js";
+import type { Part } from "./part.js";
+
+/** Parts of one operation that are staged at once. */
+const PARALLEL = 16;
+
+/**
+ * Creates the name of each part, call by call. The open files go into `files` by index of the part, also when a later
+ * call fails, so that the caller can close them.
+ */
+export function stageParts(
+  volume: Volume,
+  parts: readonly Part[],
+  nameOf: (part: Part, index: number) => string,
+  files: (Handle | undefined)[],
+): Promise<void> {
+  return eachOf(parts, PARALLEL, async (part, index) => {
+    const leaf = volume.control(nameOf(part, index));
+    if (part.makes !== "file") await volume.makeDirectory(leaf, part.mode);
+    else if (part.uploadId) files[index] = await stageUpload(volume, part.uploadId, leaf);
+    else files[index] = await volume.create(leaf, LIKELY_MODE);
+  });
+}
+
+async function stageUpload(volume: Volume, uploadId: string, leaf: Name): Promise<Handle> {
+  const upload = volume.control(uploadName(uploadId));
+  // Only this operation uses the name. If it exists, the link was made and its reply was lost.
+  await succeeded(volume.link(upload, leaf), ["EEXIST"]);
+  // Unlinked before a baton is taken: from then on a second link tells a replica that resolves this operation "published".
+  await volume.unlink(upload);
+  return volume.openWrite(leaf);
+}
