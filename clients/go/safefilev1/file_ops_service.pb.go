@@ -898,7 +898,13 @@ type UploadHeader struct {
 	// request_id of a committed one returns that one's result, whatever part of the content it sends.
 	UploadId string `protobuf:"bytes,7,opt,name=upload_id,json=uploadId,proto3" json:"upload_id,omitempty"`
 	// As in WriteFileRequest.
-	UpdateTime    *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=update_time,json=updateTime,proto3" json:"update_time,omitempty"`
+	UpdateTime *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=update_time,json=updateTime,proto3" json:"update_time,omitempty"`
+	// Announces that the last message is a chunk without data, at the offset where the content ends. A stream that ends
+	// without that chunk, or goes on after it, is INVALID_ARGUMENT and changes nothing. Version 0.2 of the server ignores
+	// this field and takes the empty chunk.
+	//
+	// With the setting uploadEndRequired, a header with none of explicit_end, size_bytes and sha256 is INVALID_ARGUMENT.
+	ExplicitEnd   bool `protobuf:"varint,9,opt,name=explicit_end,json=explicitEnd,proto3" json:"explicit_end,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -987,6 +993,13 @@ func (x *UploadHeader) GetUpdateTime() *timestamppb.Timestamp {
 		return x.UpdateTime
 	}
 	return nil
+}
+
+func (x *UploadHeader) GetExplicitEnd() bool {
+	if x != nil {
+		return x.ExplicitEnd
+	}
+	return false
 }
 
 // A part of an upload.
@@ -3527,7 +3540,7 @@ const file_safefile_v1_file_ops_service_proto_rawDesc = "" +
 	"\x06result\x18\x02 \x01(\v2\x1b.safefile.v1.MutationResultH\x00R\x06result\x12*\n" +
 	"\x05error\x18\x03 \x01(\v2\x12.google.rpc.StatusH\x00R\x05error\x129\n" +
 	"\aanswers\x18\x04 \x03(\v2\x1f.safefile.v1.WriteFilesResponseR\aanswersB\b\n" +
-	"\x06answer\"\xb9\x02\n" +
+	"\x06answer\"\xdc\x02\n" +
 	"\fUploadHeader\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x126\n" +
@@ -3538,7 +3551,8 @@ const file_safefile_v1_file_ops_service_proto_rawDesc = "" +
 	"\x06sha256\x18\x06 \x01(\fR\x06sha256\x12\x1b\n" +
 	"\tupload_id\x18\a \x01(\tR\buploadId\x12;\n" +
 	"\vupdate_time\x18\b \x01(\v2\x1a.google.protobuf.TimestampR\n" +
-	"updateTimeB\a\n" +
+	"updateTime\x12!\n" +
+	"\fexplicit_end\x18\t \x01(\bR\vexplicitEndB\a\n" +
 	"\x05_modeB\r\n" +
 	"\v_size_bytes\"\x83\x01\n" +
 	"\x11UploadFileRequest\x123\n" +

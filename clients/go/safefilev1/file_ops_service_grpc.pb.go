@@ -66,7 +66,8 @@ type FileOpsServiceClient interface {
 	WriteFiles(ctx context.Context, opts ...grpc.CallOption) (grpc.BidiStreamingClient[WriteFilesRequest, WriteFilesResponse], error)
 	// Creates or replaces a file of any size. The client sends one header, then chunks; the change is committed when it
 	// ends its side of the stream. The path is locked only when the server has all bytes. A broken or cancelled stream
-	// changes nothing, and can be resumed if it had an upload_id.
+	// changes nothing, and can be resumed if it had an upload_id. Set `explicit_end` in the header: behind a proxy, the
+	// server cannot otherwise tell a cancelled stream from one that has ended.
 	UploadFile(ctx context.Context, opts ...grpc.CallOption) (grpc.ClientStreamingClient[UploadFileRequest, UploadFileResponse], error)
 	// Adds bytes at the end of a file, and creates the file if it is missing. Readers see all new bytes or none.
 	AppendFile(ctx context.Context, in *AppendFileRequest, opts ...grpc.CallOption) (*AppendFileResponse, error)
@@ -314,7 +315,8 @@ type FileOpsServiceServer interface {
 	WriteFiles(grpc.BidiStreamingServer[WriteFilesRequest, WriteFilesResponse]) error
 	// Creates or replaces a file of any size. The client sends one header, then chunks; the change is committed when it
 	// ends its side of the stream. The path is locked only when the server has all bytes. A broken or cancelled stream
-	// changes nothing, and can be resumed if it had an upload_id.
+	// changes nothing, and can be resumed if it had an upload_id. Set `explicit_end` in the header: behind a proxy, the
+	// server cannot otherwise tell a cancelled stream from one that has ended.
 	UploadFile(grpc.ClientStreamingServer[UploadFileRequest, UploadFileResponse]) error
 	// Adds bytes at the end of a file, and creates the file if it is missing. Readers see all new bytes or none.
 	AppendFile(context.Context, *AppendFileRequest) (*AppendFileResponse, error)

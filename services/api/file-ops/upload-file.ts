@@ -41,9 +41,11 @@ import type { Mutations } from "../mutations.js";
 import { free, spend } from "../spent-buffers.js";
 import type { FileOpsDependencies, FileOpsHandler } from "./dependencies.js";
 import { UploadCheck } from "./upload-check.js";
+import { requireEnd, toExplicitEnd } from "./upload-end.js";
 
 export interface UploadCallLimits {
   readonly uploadIdleMs: number;
+  readonly uploadEndRequired: boolean;
 }
 
 type Messages = AsyncIterator<UploadFileRequest>;
@@ -77,7 +79,8 @@ export class UploadFile {
     const options = fromOptions(header.options, this.mutations.limits);
     const wanted = { header, path, options, context, check: this.checkOf(path, options, context) };
     await wanted.check?.header(header);
-    const result = await (header.uploadId ? this.kept(messages, wanted) : this.once(messages, wanted));
+    const chunks = header.explicitEnd ? toExplicitEnd(messages) : messages;
+    const result = await (header.uploadId ? this.kept(chunks, wanted) : this.once(chunks, wanted));
     return create(UploadFileResponseSchema, { result });
   }
 
@@ -88,6 +91,7 @@ export class UploadFile {
     checkSha256(header.sha256, undefined, header.path, "header.sha256");
     if (header.sizeBytes !== undefined) checkPosition(header.sizeBytes, "header.size_bytes");
     checkRequestId(header.uploadId, "header.upload_id");
+    if (this.limits.uploadEndRequired) requireEnd(header);
     return canonicalPath(header.path, "header.path");
   }
 

@@ -15,7 +15,8 @@ export function readableOne(request: object): object {
 /** Whether this begins an upload of which only the end of the stream says that it is complete. */
 function isOpenEnded(message: object): boolean {
   if (!isMessage(message, UploadFileRequestSchema) || message.part.case !== "header") return false;
-  return message.part.value.sizeBytes === undefined && message.part.value.sha256.length === 0;
+  const { explicitEnd, sizeBytes, sha256 } = message.part.value;
+  return !explicitEnd && sizeBytes === undefined && sha256.length === 0;
 }
 
 /** The requests of a stream, until the caller ends it. Throws when the call is cancelled or the replica drains. */

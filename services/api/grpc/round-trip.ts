@@ -1,11 +1,15 @@
 import type { Http2Session } from "node:http2";
+import { setTimeout as sleep } from "node:timers/promises";
+
+/** Longer than a packet takes that was lost once. */
+const WITHOUT_PING_MS = 1_000;
 
 /** The newest PING of each connection. One is under way at a time: Node refuses the eleventh, also for a keepalive. */
 const pings = new WeakMap<Http2Session, Promise<void>>();
 
 /**
- * Returns when the caller has answered a PING, so that all it had sent before has arrived; or when its connection takes
- * no more PINGs. The keepalive ends a connection that does not answer.
+ * Returns when the caller has answered a PING, so that all it had sent before has arrived. A connection that is being
+ * renewed takes no more PINGs, so there it waits for a fixed time. The keepalive ends a connection that does not answer.
  */
 export async function roundTrip(call: object): Promise<void> {
   // grpc-js does not show the connection of a call.
@@ -15,4 +19,5 @@ export async function roundTrip(call: object): Promise<void> {
   const answered = (pings.get(session) ?? Promise.resolve()).then(ping);
   pings.set(session, answered);
   await answered;
+  if (session.closed && !session.destroyed) await sleep(WITHOUT_PING_MS);
 }

@@ -58,7 +58,8 @@ class FileOpsServiceStub:
     UploadFile: _grpc.StreamUnaryMultiCallable[_file_ops_service_pb2.UploadFileRequest, _file_ops_service_pb2.UploadFileResponse]
     """Creates or replaces a file of any size. The client sends one header, then chunks; the change is committed when it
     ends its side of the stream. The path is locked only when the server has all bytes. A broken or cancelled stream
-    changes nothing, and can be resumed if it had an upload_id.
+    changes nothing, and can be resumed if it had an upload_id. Set `explicit_end` in the header: behind a proxy, the
+    server cannot otherwise tell a cancelled stream from one that has ended.
     """
     AppendFile: _grpc.UnaryUnaryMultiCallable[_file_ops_service_pb2.AppendFileRequest, _file_ops_service_pb2.AppendFileResponse]
     """Adds bytes at the end of a file, and creates the file if it is missing. Readers see all new bytes or none."""
@@ -120,7 +121,8 @@ class FileOpsServiceAsyncStub(FileOpsServiceStub):
     UploadFile: _aio.StreamUnaryMultiCallable[_file_ops_service_pb2.UploadFileRequest, _file_ops_service_pb2.UploadFileResponse]  # type: ignore[assignment]
     """Creates or replaces a file of any size. The client sends one header, then chunks; the change is committed when it
     ends its side of the stream. The path is locked only when the server has all bytes. A broken or cancelled stream
-    changes nothing, and can be resumed if it had an upload_id.
+    changes nothing, and can be resumed if it had an upload_id. Set `explicit_end` in the header: behind a proxy, the
+    server cannot otherwise tell a cancelled stream from one that has ended.
     """
     AppendFile: _aio.UnaryUnaryMultiCallable[_file_ops_service_pb2.AppendFileRequest, _file_ops_service_pb2.AppendFileResponse]  # type: ignore[assignment]
     """Adds bytes at the end of a file, and creates the file if it is missing. Readers see all new bytes or none."""
@@ -215,7 +217,8 @@ class FileOpsServiceServicer(metaclass=_abc_1.ABCMeta):
     ) -> _typing.Union[_file_ops_service_pb2.UploadFileResponse, _abc.Awaitable[_file_ops_service_pb2.UploadFileResponse]]:
         """Creates or replaces a file of any size. The client sends one header, then chunks; the change is committed when it
         ends its side of the stream. The path is locked only when the server has all bytes. A broken or cancelled stream
-        changes nothing, and can be resumed if it had an upload_id.
+        changes nothing, and can be resumed if it had an upload_id. Set `explicit_end` in the header: behind a proxy, the
+        server cannot otherwise tell a cancelled stream from one that has ended.
         """
 
     @_abc_1.abstractmethod

@@ -1654,6 +1654,13 @@ pub struct UploadHeader {
     /// As in WriteFileRequest.
     #[prost(message, optional, tag="8")]
     pub update_time: ::core::option::Option<::prost_types::Timestamp>,
+    /// Announces that the last message is a chunk without data, at the offset where the content ends. A stream that ends
+    /// without that chunk, or goes on after it, is INVALID_ARGUMENT and changes nothing. Version 0.2 of the server ignores
+    /// this field and takes the empty chunk.
+    ///
+    /// With the setting uploadEndRequired, a header with none of explicit_end, size_bytes and sha256 is INVALID_ARGUMENT.
+    #[prost(bool, tag="9")]
+    pub explicit_end: bool,
 }
 /// A part of an upload.
 #[derive(Clone, PartialEq, ::prost::Message)]

@@ -260,8 +260,10 @@ type PathChange struct {
 	// Owner and ACLs of that directory. Older records do not have this field; if their directory is created again, it
 	// inherits from its parent.
 	DirectoryRights *DirectoryRights `protobuf:"bytes,15,opt,name=directory_rights,json=directoryRights,proto3" json:"directory_rights,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	// How often 2^64 has to be added to `mtime_ns`, which by itself holds the years 1678 to 2261.
+	MtimeEra      int64 `protobuf:"zigzag64,16,opt,name=mtime_era,json=mtimeEra,proto3" json:"mtime_era,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *PathChange) Reset() {
@@ -397,6 +399,13 @@ func (x *PathChange) GetDirectoryRights() *DirectoryRights {
 		return x.DirectoryRights
 	}
 	return nil
+}
+
+func (x *PathChange) GetMtimeEra() int64 {
+	if x != nil {
+		return x.MtimeEra
+	}
+	return 0
 }
 
 // Owner and ACLs of a directory.
@@ -644,7 +653,9 @@ type ExternalChange struct {
 	// it had replaced a revision. 0 when that is not known, as in older records; then the time of the operation counts.
 	TimeMs int64 `protobuf:"varint,3,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
 	// Modification time of the file, in nanoseconds since the Unix epoch. Unset when `deleted`, and in older records.
-	MtimeNs       *int64 `protobuf:"varint,4,opt,name=mtime_ns,json=mtimeNs,proto3,oneof" json:"mtime_ns,omitempty"`
+	MtimeNs *int64 `protobuf:"varint,4,opt,name=mtime_ns,json=mtimeNs,proto3,oneof" json:"mtime_ns,omitempty"`
+	// As in PathChange.
+	MtimeEra      int64 `protobuf:"zigzag64,5,opt,name=mtime_era,json=mtimeEra,proto3" json:"mtime_era,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -703,6 +714,13 @@ func (x *ExternalChange) GetTimeMs() int64 {
 func (x *ExternalChange) GetMtimeNs() int64 {
 	if x != nil && x.MtimeNs != nil {
 		return *x.MtimeNs
+	}
+	return 0
+}
+
+func (x *ExternalChange) GetMtimeEra() int64 {
+	if x != nil {
+		return x.MtimeEra
 	}
 	return 0
 }
@@ -855,7 +873,7 @@ const file_safefile_storage_v1_storage_proto_rawDesc = "" +
 	"\bidentity\x18\b \x01(\tR\bidentity\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xed\x04\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x8a\x05\n" +
 	"\n" +
 	"PathChange\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x123\n" +
@@ -874,7 +892,8 @@ const file_safefile_storage_v1_storage_proto_rawDesc = "" +
 	"\x0fsource_revision\x18\f \x01(\x03R\x0esourceRevision\x12'\n" +
 	"\x0fbackup_revision\x18\r \x01(\x03R\x0ebackupRevision\x12%\n" +
 	"\x0edirectory_mode\x18\x0e \x01(\rR\rdirectoryMode\x12O\n" +
-	"\x10directory_rights\x18\x0f \x01(\v2$.safefile.storage.v1.DirectoryRightsR\x0fdirectoryRights\"\x80\x01\n" +
+	"\x10directory_rights\x18\x0f \x01(\v2$.safefile.storage.v1.DirectoryRightsR\x0fdirectoryRights\x12\x1b\n" +
+	"\tmtime_era\x18\x10 \x01(\x12R\bmtimeEra\"\x80\x01\n" +
 	"\x0fDirectoryRights\x12\x10\n" +
 	"\x03uid\x18\x01 \x01(\rR\x03uid\x12\x10\n" +
 	"\x03gid\x18\x02 \x01(\rR\x03gid\x12\x16\n" +
@@ -896,12 +915,13 @@ const file_safefile_storage_v1_storage_proto_rawDesc = "" +
 	"\vXattrsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01B\x06\n" +
-	"\x04body\"\xa8\x01\n" +
+	"\x04body\"\xc5\x01\n" +
 	"\x0eExternalChange\x12\x18\n" +
 	"\adeleted\x18\x01 \x01(\bR\adeleted\x126\n" +
 	"\acontent\x18\x02 \x01(\v2\x1c.safefile.storage.v1.ContentR\acontent\x12\x17\n" +
 	"\atime_ms\x18\x03 \x01(\x03R\x06timeMs\x12\x1e\n" +
-	"\bmtime_ns\x18\x04 \x01(\x03H\x00R\amtimeNs\x88\x01\x01B\v\n" +
+	"\bmtime_ns\x18\x04 \x01(\x03H\x00R\amtimeNs\x88\x01\x01\x12\x1b\n" +
+	"\tmtime_era\x18\x05 \x01(\x12R\bmtimeEraB\v\n" +
 	"\t_mtime_ns\"H\n" +
 	"\vAbortRecord\x12!\n" +
 	"\foperation_id\x18\x01 \x01(\tR\voperationId\x12\x16\n" +

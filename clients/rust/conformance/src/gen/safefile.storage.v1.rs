@@ -163,6 +163,9 @@ pub struct PathChange {
     /// inherits from its parent.
     #[prost(message, optional, tag="15")]
     pub directory_rights: ::core::option::Option<DirectoryRights>,
+    /// How often 2^64 has to be added to `mtime_ns`, which by itself holds the years 1678 to 2261.
+    #[prost(sint64, tag="16")]
+    pub mtime_era: i64,
 }
 /// Owner and ACLs of a directory.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -242,6 +245,9 @@ pub struct ExternalChange {
     /// Modification time of the file, in nanoseconds since the Unix epoch. Unset when `deleted`, and in older records.
     #[prost(int64, optional, tag="4")]
     pub mtime_ns: ::core::option::Option<i64>,
+    /// As in PathChange.
+    #[prost(sint64, tag="5")]
+    pub mtime_era: i64,
 }
 /// The payload of an ABORT frame. The operation did not commit, even if a journal has its OperationRecord.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
