@@ -20,7 +20,7 @@ type attempt struct {
 	began bool
 	// How far the source was handed to the connection, or was already held by the service.
 	sent int64
-	// Whether the requests were ended, which asks the server to commit. Until then a broken stream changes nothing.
+	// Whether the empty last chunk was sent, which asks for the commit. Until then a broken stream changes nothing.
 	ended  bool
 	stream grpc.ClientStreamingClient[safefilev1.UploadFileRequest, safefilev1.UploadFileResponse]
 	idle   idleTimer
@@ -32,8 +32,8 @@ const emptyReadsMax = 100
 // errAnswered ends the sending, because the server has answered or the stream is broken. The answer tells which.
 var errAnswered = errors.New("the server has answered")
 
-// run sends the source from start on. When it fails before the requests were ended, it cancels the stream: an orderly
-// end would be taken for the end of the file.
+// run sends the source from start on. When it fails before the requests were ended, it cancels the stream: a replica of
+// version 0.2 would take an orderly end for the end of the file.
 func (a *attempt) run(ctx context.Context, start int64) (*safefilev1.MutationResult, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -95,6 +95,7 @@ func (a *attempt) exchange(ctx context.Context, start int64) (*safefilev1.Mutati
 	return result, a.compare(result)
 }
 
+// send sends the header, the source, and the empty chunk that ends the upload.
 func (a *attempt) send(start int64) error {
 	header := &safefilev1.UploadFileRequest_Header{Header: a.header}
 	if err := a.write(&safefilev1.UploadFileRequest{Part: header}); err != nil {
@@ -110,11 +111,7 @@ func (a *attempt) send(start int64) error {
 			return err
 		}
 	}
-	if start > 0 && end == start {
-		// Without any chunk the server could take this for an empty file. An empty one says where the upload resumes.
-		return a.writeChunk(&safefilev1.ContentChunk{Offset: start})
-	}
-	return nil
+	return a.writeChunk(&safefilev1.ContentChunk{Offset: end})
 }
 
 // sendSource sends the chunks behind start. It returns where the last one ended, or start when there was none.

@@ -75,7 +75,7 @@ func WithDeadline(limit time.Duration) ClientOption {
 	return func(s *clientSettings) { s.deadline = limit }
 }
 
-// WithIdle is how long a stream of content may make no progress. Default 60 s.
+// WithIdle is how long a stream of content may make no progress, and a watch may be silent. Default 60 s.
 func WithIdle(limit time.Duration) ClientOption {
 	return func(s *clientSettings) { s.idle = limit }
 }
@@ -240,6 +240,9 @@ func (c *Client) Write(
 	ctx context.Context, path string, data []byte, options ...WriteOption,
 ) (*safefilev1.MutationResult, error) {
 	s := settingsOf(c, options)
+	if err := s.checkGuards(); err != nil {
+		return nil, err
+	}
 	sum := sha256.Sum256(data)
 	if len(data) > dataBytesMax {
 		return c.upload(ctx, path, inMemory(data), s)
@@ -257,6 +260,9 @@ func (c *Client) Remove(
 	ctx context.Context, path string, options ...RemoveOption,
 ) (*safefilev1.MutationResult, error) {
 	s := settingsOf(c, options)
+	if err := s.checkGuards(); err != nil {
+		return nil, err
+	}
 	request := &safefilev1.DeleteFileRequest{
 		Volume: s.volume, Path: path, Options: s.mutation(), Recursive: s.recursive,
 	}
@@ -278,7 +284,7 @@ func (c *Client) Watch(
 			Volume: s.volume, Path: path, Recursive: s.recursive, ResumeToken: token,
 		})
 	}
-	return follow(ctx, c.conn, s.resumeToken, start, (*safefilev1.WatchFilesResponse).GetResumeToken)
+	return follow(ctx, c.conn, s.resumeToken, start, (*safefilev1.WatchFilesResponse).GetResumeToken, true)
 }
 
 // withResult is the answer to a change.

@@ -30,7 +30,8 @@ type contentPart interface {
 }
 
 // Download is the content of one revision as a stream. It is complete only when Read has returned io.EOF, or WriteTo no
-// error: then every byte came, in order, and matches its CRC32C and the server's SHA-256. It must be closed.
+// error: then every byte came, in order, and matches its CRC32C and the server's SHA-256. After a broken
+// connection it goes on with the same content, at any replica. It must be closed.
 type Download struct {
 	header  *safefilev1.ContentHeader
 	path    string
@@ -38,6 +39,10 @@ type Download struct {
 	cancel  context.CancelFunc
 	idle    idleTimer
 	idleMax time.Duration
+	// Nil when the download cannot go on after its stream broke.
+	resumption *resumption
+	// Where the present stream began.
+	streamStart int64
 
 	at     int64
 	hash   hash.Hash
@@ -79,6 +84,7 @@ func openDownload[M contentPart](
 	}
 	d.header = first.GetHeader()
 	d.at = d.header.GetOffset()
+	d.streamStart = d.at
 	return d, nil
 }
 
@@ -165,7 +171,7 @@ func (d *Download) advance() {
 }
 
 func (d *Download) piece() ([]byte, error) {
-	part, err := d.next()
+	part, err := d.nextOfAnyStream()
 	if errors.Is(err, io.EOF) {
 		return nil, dataLoss(d.path, "was cut short")
 	}
@@ -199,12 +205,17 @@ func (d *Download) piece() ([]byte, error) {
 // end compares the content with the trailer. It returns io.EOF when both agree.
 func (d *Download) end(trailer *safefilev1.ContentTrailer) error {
 	sent := d.at - d.Offset()
-	if trailer.GetSizeBytes() != sent || sent != d.Size() {
+	if trailer.GetSizeBytes() != d.at-d.streamStart || sent != d.Size() {
 		return dataLoss(d.path, fmt.Sprintf("came with %d bytes of %d", sent, d.Size()))
 	}
-	if d.whole() && len(trailer.GetSha256()) > 0 {
+	expected := trailer.GetSha256()
+	if len(expected) == 0 {
+		// The trailer of a resumed stream has no digest.
+		expected = d.knownSHA256()
+	}
+	if d.whole() && len(expected) > 0 {
 		sum := d.hash.Sum(nil)
-		if !bytes.Equal(sum, trailer.GetSha256()) {
+		if !bytes.Equal(sum, expected) {
 			return dataLoss(d.path, "does not have the SHA-256 it came with")
 		}
 		d.sha256 = sum
@@ -214,6 +225,13 @@ func (d *Download) end(trailer *safefilev1.ContentTrailer) error {
 		return dataLoss(d.path, "went on after its end")
 	}
 	return err
+}
+
+func (d *Download) knownSHA256() []byte {
+	if file := d.File(); file != nil {
+		return file.GetSha256()
+	}
+	return d.Revision().GetSha256()
 }
 
 func (d *Download) whole() bool {

@@ -32,6 +32,9 @@ type Edit struct {
 // [Mode] applies only to a new file.
 func (c *Client) Append(ctx context.Context, path string, data []byte, options ...WriteOption) (*Appended, error) {
 	s := settingsOf(c, options)
+	if err := s.checkGuards(); err != nil {
+		return nil, err
+	}
 	sum := sha256.Sum256(data)
 	request := &safefilev1.AppendFileRequest{
 		Volume: s.volume, Path: path, Options: s.mutation(), Data: data, Mode: s.mode, Sha256: sum[:],
@@ -57,6 +60,9 @@ func (c *Client) Patch(
 	ctx context.Context, path string, edits []Edit, options ...PatchOption,
 ) (*safefilev1.MutationResult, error) {
 	s := settingsOf(c, options)
+	if err := s.checkGuards(); err != nil {
+		return nil, err
+	}
 	request := &safefilev1.PatchFileRequest{
 		Volume: s.volume, Path: path, Options: s.mutation(), Edits: editsOf(edits), Sha256: s.sha256,
 	}
@@ -72,6 +78,9 @@ func (c *Client) SetAttributes(
 	ctx context.Context, path string, options ...AttributesOption,
 ) (*safefilev1.MutationResult, error) {
 	s := settingsOf(c, options)
+	if err := s.checkGuards(); err != nil {
+		return nil, err
+	}
 	request := &safefilev1.SetAttributesRequest{
 		Volume: s.volume, Path: path, Options: s.mutation(), Mode: s.mode, UpdateTime: timestampOf(s.updateTime),
 		SetXattrs: s.setXattrs, RemoveXattrs: s.removeXattrs,

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"regexp"
 	"strings"
 	"time"
 
@@ -194,10 +195,31 @@ func errorFrom(ctx context.Context, err error) *Error {
 	held := status.Convert(err)
 	found = decoded(held.Proto())
 	found.cause = err
+	found.explainProxy()
 	if why := ctx.Err(); why != nil && found.Reason == "" && found.Code == status.FromContextError(why).Code() {
 		return endedBy(ctx)
 	}
 	return found
+}
+
+// How gRPC reports the answers of a proxy.
+var (
+	tooLarge    = regexp.MustCompile(`HTTP status code received from server: 413\b`)
+	streamBroke = regexp.MustCompile(`RST_STREAM with error code: (NO|PROTOCOL|INTERNAL)_ERROR`)
+)
+
+// explainProxy gives the error of a proxy the code that the service would use.
+func (e *Error) explainProxy() {
+	switch {
+	case e.Reason != "":
+	case tooLarge.MatchString(e.Message):
+		e.Code, e.Outcome = codes.ResourceExhausted, NotCommitted
+		e.Message = "A proxy refused the request as too large (HTTP 413). Nothing was changed. " +
+			"Raise the proxy's limit; in nginx it is client_max_body_size."
+	case e.Code == codes.Internal && streamBroke.MatchString(e.Message):
+		// A proxy resets the stream when it has lost its replica.
+		e.Code = codes.Unavailable
+	}
 }
 
 // endedBy is the error of a call that ctx ended.

@@ -3,21 +3,26 @@ package safefile
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"iter"
+	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
 )
 
 // follow yields the messages of a stream until it ends or ctx ends. When the service is UNAVAILABLE, for example
 // because its replica drains, the stream resumes after the last message seen, on another replica if the address names
-// several. Each message resets the count of attempts. Without positionOf, a stream that has begun is not repeated.
+// several. Without positionOf, a stream that has begun is not repeated. An endless stream has heartbeats, so it also
+// resumes when it falls silent, and it never gives up once it has begun.
 func follow[M any](
 	ctx context.Context,
 	conn *conn,
 	from string,
 	start func(ctx context.Context, position string) (grpc.ServerStreamingClient[M], error),
 	positionOf func(*M) string,
+	endless bool,
 ) iter.Seq2[*M, error] {
 	return func(yield func(*M, error) bool) {
 		retry := conn.newRetry()
@@ -26,12 +31,25 @@ func follow[M any](
 		attempt := func() (bool, error) {
 			ctx, cancel := context.WithCancel(ctx)
 			defer cancel()
+			idle := idleTimer{cancel: cancel}
 			stream, err := start(ctx, position)
 			if err != nil {
 				return false, err
 			}
 			for {
-				message, err := stream.Recv()
+				var message *M
+				receive := func() (err error) {
+					message, err = stream.Recv()
+					return err
+				}
+				if endless {
+					err = idle.during(conn.idle, receive)
+				} else {
+					err = receive()
+				}
+				if err != nil && idle.expired.Load() {
+					return false, silent(conn.idle)
+				}
 				if errors.Is(err, io.EOF) {
 					return true, nil
 				}
@@ -41,6 +59,7 @@ func follow[M any](
 				if canResume = positionOf != nil; canResume {
 					position = positionOf(message)
 				}
+				retry.persist(endless)
 				retry.reset()
 				if !yield(message, nil) {
 					return true, nil
@@ -62,4 +81,9 @@ func follow[M any](
 			}
 		}
 	}
+}
+
+func silent(idle time.Duration) *Error {
+	message := fmt.Sprintf("The replica sent nothing for %s, not even a heartbeat.", idle)
+	return &Error{Code: codes.Unavailable, Message: message, Metadata: map[string]string{}}
 }

@@ -45,6 +45,9 @@ func (c *Client) Undelete(
 	ctx context.Context, path string, revision int64, options ...ChangeOption,
 ) (*safefilev1.MutationResult, error) {
 	s := settingsOf(c, options)
+	if err := s.checkGuards(); err != nil {
+		return nil, err
+	}
 	request := &safefilev1.UndeleteFileRequest{Volume: s.volume, Path: path, Options: s.mutation(), Revision: revision}
 	answer, err := c.recovery.UndeleteFile(ctx, request)
 	return resultOf(answer, err, s)
@@ -105,5 +108,5 @@ func (c *Client) VerifyStore(
 	start := func(ctx context.Context, _ string) (grpc.ServerStreamingClient[safefilev1.VerifyStoreResponse], error) {
 		return c.recovery.VerifyStore(ctx, request)
 	}
-	return follow(ctx, c.conn, "", start, nil)
+	return follow(ctx, c.conn, "", start, nil, false)
 }

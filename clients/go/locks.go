@@ -40,6 +40,9 @@ func (l *Locks) Acquire(
 	ctx context.Context, targets []LockTarget, options ...LockOption,
 ) (*safefilev1.Lock, error) {
 	s := settingsOf(l.client, options)
+	if err := s.checkGuards(); err != nil {
+		return nil, err
+	}
 	request := &safefilev1.AcquireLockRequest{
 		Volume: s.volume, Ttl: durationOf(s.lock.ttl), LockWait: durationOf(s.lockWait), Priority: s.priority,
 		RequestId: s.mutation().GetRequestId(), OwnerName: s.lock.owner, Session: s.lock.session, Labels: s.labels,
@@ -82,6 +85,9 @@ func (l *Locks) Break(
 	ctx context.Context, lockID, reason string, options ...BreakOption,
 ) (*safefilev1.BreakLockResponse, error) {
 	s := settingsOf(l.client, options)
+	if err := s.checkGuards(); err != nil {
+		return nil, err
+	}
 	request := &safefilev1.BreakLockRequest{LockId: lockID, Reason: reason, RequestId: s.mutation().GetRequestId()}
 	return l.stub.BreakLock(ctx, request)
 }

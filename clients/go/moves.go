@@ -18,6 +18,9 @@ type Moved struct {
 // 1,000 files and directories, and nothing may be at its target. [IfETag] and [IfRevision] are about the source.
 func (c *Client) Move(ctx context.Context, source, target string, options ...MoveOption) (*Moved, error) {
 	s := settingsOf(c, options)
+	if err := s.checkGuards(); err != nil {
+		return nil, err
+	}
 	request := &safefilev1.MoveFileRequest{
 		Volume: s.volume, Path: source, Options: s.mutation(), TargetPath: target, Overwrite: s.overwrite,
 		TargetPrecondition: preconditionOf(s.targetETag, s.targetIfRevision),
@@ -35,6 +38,9 @@ func (c *Client) Copy(
 	ctx context.Context, source, target string, options ...CopyOption,
 ) (*safefilev1.MutationResult, error) {
 	s := settingsOf(c, options)
+	if err := s.checkGuards(); err != nil {
+		return nil, err
+	}
 	request := &safefilev1.CopyFileRequest{
 		Volume: s.volume, Path: source, Options: s.mutation(), TargetPath: target, Overwrite: s.overwrite,
 		TargetPrecondition: preconditionOf(s.targetETag, s.targetIfRevision), Revision: s.fromRevision,
@@ -48,6 +54,9 @@ func (c *Client) MakeDirectory(
 	ctx context.Context, path string, options ...MakeDirectoryOption,
 ) (*safefilev1.MutationResult, error) {
 	s := settingsOf(c, options)
+	if err := s.checkGuards(); err != nil {
+		return nil, err
+	}
 	request := &safefilev1.MakeDirectoryRequest{
 		Volume: s.volume, Path: path, Options: s.mutation(), Mode: s.mode, AllowExisting: s.allowExisting,
 	}

@@ -39,7 +39,7 @@ type RequestIDOption struct {
 // the first. Default: a new UUID.
 func RequestID(id string) RequestIDOption {
 	return RequestIDOption{option: func(s *settings) {
-		s.requestID = id
+		s.requestID = s.guard("request_id", id)
 		s.wholeOnly = append(s.wholeOnly, "RequestID")
 	}}
 }
@@ -62,7 +62,7 @@ func ValidateOnly() WholeChangeOption {
 // UnderLock makes the change under a client lock. It fails with LOCK_LOST when the lock has ended.
 func UnderLock(lockID string) WholeChangeOption {
 	return WholeChangeOption{option: func(s *settings) {
-		s.lockID = lockID
+		s.lockID = s.guard("lock_id", lockID)
 		s.wholeOnly = append(s.wholeOnly, "UnderLock")
 	}}
 }
@@ -123,7 +123,7 @@ type ConditionOption struct {
 
 // IfETag changes the file only if it has exactly this etag.
 func IfETag(etag string) ConditionOption {
-	return ConditionOption{option: func(s *settings) { s.etag = etag }}
+	return ConditionOption{option: func(s *settings) { s.etag = s.guard("etag", etag) }}
 }
 
 // IfRevision changes the file only if it is at exactly this revision. 0 means that nothing is there; otherwise the call
@@ -146,7 +146,7 @@ func Overwrite() TargetOption {
 
 // TargetIfETag replaces the target only if it has exactly this etag.
 func TargetIfETag(etag string) TargetOption {
-	return TargetOption{option: func(s *settings) { s.targetETag = etag }}
+	return TargetOption{option: func(s *settings) { s.targetETag = s.guard("etag", etag) }}
 }
 
 // TargetIfRevision replaces the target only if it is at exactly this revision. 0 means that nothing is there.

@@ -147,7 +147,7 @@ func KeepTimes() ScopeOption {
 
 // JobUnderLock lets a restore, an undo or a plan act under a client lock. The job fails if the lock ends first.
 func JobUnderLock(lockID string) ScopeOption {
-	return ScopeOption{option: func(s *settings) { s.lockID = lockID }}
+	return ScopeOption{option: func(s *settings) { s.lockID = s.guard("lock_id", lockID) }}
 }
 
 // AllowWriters lets other callers change the tree meanwhile. Files that they change are left alone and reported.
@@ -170,7 +170,7 @@ func DeleteExtra() ScopeOption {
 	return ScopeOption{option: func(s *settings) { s.restore.deleteExtra = true }}
 }
 
-// ToPath restores to this path and leaves the original one alone.
+// ToPath restores to this path and leaves the original one alone. An empty path restores in place.
 func ToPath(path string) ScopeOption {
 	return ScopeOption{option: func(s *settings) { s.restore.targetPath = path }}
 }

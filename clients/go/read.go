@@ -22,7 +22,8 @@ func (c *Client) Read(
 // Download opens a file of any size as a stream. Its content is complete only once it has ended without an error.
 func (c *Client) Download(ctx context.Context, path string, options ...DownloadOption) (*Download, error) {
 	s := settingsOf(c, options)
-	return c.openFile(ctx, path, s)
+	found, err := c.openFile(ctx, path, s)
+	return c.resumable(ctx, s, found, err)
 }
 
 // ReadRevision reads the content of a revision into memory. Revision 0 is the newest.
@@ -43,7 +44,8 @@ func (c *Client) DownloadRevision(
 	ctx context.Context, path string, revision int64, options ...DownloadOption,
 ) (*Download, error) {
 	s := settingsOf(c, options)
-	return c.openRevision(ctx, path, revision, s)
+	found, err := c.openRevision(ctx, path, revision, s)
+	return c.resumable(ctx, s, found, err)
 }
 
 func (c *Client) openFile(ctx context.Context, path string, s *settings) (*Download, error) {

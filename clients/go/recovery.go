@@ -50,6 +50,9 @@ func (c *Client) Rollback(
 	ctx context.Context, path string, revision int64, options ...ChangeOption,
 ) (*safefilev1.MutationResult, error) {
 	s := settingsOf(c, options)
+	if err := s.checkGuards(); err != nil {
+		return nil, err
+	}
 	request := &safefilev1.RollbackFileRequest{
 		Volume: s.volume, Path: path, Options: s.mutation(), Revision: revision,
 	}
@@ -63,6 +66,9 @@ func (c *Client) StartRestore(
 	ctx context.Context, path string, point Point, options ...RestoreOption,
 ) (*safefilev1.StartRestoreResponse, error) {
 	s := settingsOf(c, options)
+	if err := s.checkGuards(); err != nil {
+		return nil, err
+	}
 	request := &safefilev1.StartRestoreRequest{
 		Volume: s.volume, Path: path, Tree: s.restore.tree,
 		OverwritePolicy: cmp.Or(s.restore.overwrite, safefilev1.OverwritePolicy_OVERWRITE_POLICY_ALWAYS),
@@ -87,7 +93,7 @@ func (c *Client) WatchRestore(
 	) (grpc.ServerStreamingClient[safefilev1.WatchRestoreResponse], error) {
 		return c.recovery.WatchRestore(ctx, &safefilev1.WatchRestoreRequest{RestoreId: restoreID, Cursor: cursor})
 	}
-	return follow(ctx, c.conn, s.resumeToken, start, (*safefilev1.WatchRestoreResponse).GetCursor)
+	return follow(ctx, c.conn, s.resumeToken, start, (*safefilev1.WatchRestoreResponse).GetCursor, false)
 }
 
 // Undo starts a job that takes back a restore, an import, an operation, or all changes with some labels, at and below

@@ -2,6 +2,7 @@ package safefile
 
 import (
 	"context"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -113,6 +114,18 @@ func (r *retry) reset() {
 	r.attempts = 1
 	r.failed = time.Time{}
 	r.renewed = false
+}
+
+// persist is for a watch that has begun, which must outlive a restart: attempts are no longer counted, and for an
+// endless one their time is not either. A policy of one attempt still means no repeats.
+func (r *retry) persist(endless bool) {
+	if r.policy.AttemptsMax == 1 {
+		return
+	}
+	r.policy.AttemptsMax = math.MaxInt
+	if endless {
+		r.policy.TimeMax = math.MaxInt64
+	}
 }
 
 func (r *retry) backoff() time.Duration {

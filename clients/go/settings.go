@@ -11,6 +11,8 @@ import (
 // settings is the sum of the options of one call. A nil pointer means that the option was not given.
 type settings struct {
 	volume string
+	// The field of a guard that was given as an empty text.
+	emptyGuard string
 
 	// Options of a change as a whole.
 	requestID    string
@@ -85,6 +87,22 @@ func settingsOf[O interface{ apply(*settings) }](c *Client, options []O) *settin
 		option.apply(found)
 	}
 	return found
+}
+
+// guard returns the value of an option that guards a change. On the wire an empty text means no guard, so checkGuards
+// refuses it: it usually comes from a variable that was not set.
+func (s *settings) guard(field, value string) string {
+	if value == "" {
+		s.emptyGuard = field
+	}
+	return value
+}
+
+func (s *settings) checkGuards() error {
+	if s.emptyGuard == "" {
+		return nil
+	}
+	return refusal(s.emptyGuard, "must not be empty: give a value, or leave the option out", s.mutation().GetRequestId())
 }
 
 // mutation chooses the request id, once for all attempts of the call.

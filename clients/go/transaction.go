@@ -1,6 +1,7 @@
 package safefile
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -21,6 +22,8 @@ type Transaction struct {
 	steps   []*safefilev1.TransactionOperation
 	size    int
 	refused string
+	// As in settings, for any step.
+	emptyGuard string
 }
 
 // Transacted is what a transaction did.
@@ -120,6 +123,10 @@ func (t *Transaction) Check(path string, conditions ...ConditionOption) *Transac
 //	done, err := client.Transaction(ctx, &tx)
 func (c *Client) Transaction(ctx context.Context, tx *Transaction, options ...TransactionOption) (*Transacted, error) {
 	s := settingsOf(c, options)
+	s.emptyGuard = cmp.Or(s.emptyGuard, tx.emptyGuard)
+	if err := s.checkGuards(); err != nil {
+		return nil, err
+	}
 	request := &safefilev1.ExecuteTransactionRequest{Volume: s.volume, Options: s.mutation(), Operations: tx.steps}
 	if tx.refused != "" {
 		return nil, refusal("operations", tx.refused, s.requestID)
@@ -152,6 +159,7 @@ func stepSettings[O interface{ apply(*settings) }](t *Transaction, path string, 
 	for _, option := range options {
 		option.apply(s)
 	}
+	t.emptyGuard = cmp.Or(t.emptyGuard, s.emptyGuard)
 	if s.volume != "" {
 		s.wholeOnly = append(s.wholeOnly, "InVolume")
 	}

@@ -46,11 +46,15 @@ func (c *Client) UploadFrom(
 func (c *Client) upload(
 	ctx context.Context, path string, from source, s *settings,
 ) (*safefilev1.MutationResult, error) {
+	if err := s.checkGuards(); err != nil {
+		return nil, err
+	}
 	u := &upload{
 		conn: c.conn, files: c.files, path: path, source: from, told: s.upload, size: sizeUnknown,
 		answerMax: s.upload.answerWithin,
 		header: &safefilev1.UploadHeader{
 			Volume: s.volume, Path: path, Options: s.mutation(), Mode: s.mode, UpdateTime: timestampOf(s.updateTime),
+			ExplicitEnd: true,
 		},
 	}
 	u.requestID = s.requestID

@@ -8,6 +8,7 @@ import (
 	"hash/crc32"
 	"io"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -96,7 +97,8 @@ func TestUploadInChunks(t *testing.T) {
 	if err != nil || !bytes.Equal(k.held, data) {
 		t.Fatalf("%d bytes arrived, %v", len(k.held), err)
 	}
-	if len(k.chunks) != 3 || k.chunks[2] != [2]int64{2 * chunkBytes, 5} || len(progress) != 3 || progress[2] != int64(len(data)) {
+	want := [][2]int64{{0, chunkBytes}, {chunkBytes, chunkBytes}, {2 * chunkBytes, 5}, {int64(len(data)), 0}}
+	if !slices.Equal(k.chunks, want) || len(progress) != 3 || progress[2] != int64(len(data)) {
 		t.Errorf("chunks %v, progress %v", k.chunks, progress)
 	}
 	// The source cannot be read again, and its size and digest are not known.
@@ -215,8 +217,8 @@ func TestUploadIDOfTheCallerIsAskedFor(t *testing.T) {
 		if err != nil || !bytes.Equal(k.held, data) || resumed != chunkBytes {
 			t.Errorf("%s: %d bytes arrived, resumed at %d, %v", name, len(k.held), resumed, err)
 		}
-		want := [][2]int64{{c.ask, 0}, {chunkBytes, chunkBytes}, {2 * chunkBytes, chunkBytes}}
-		if len(k.chunks) != 3 || k.chunks[0] != want[0] || k.chunks[1] != want[1] || k.headers[0].UploadId != "mine" {
+		want := [][2]int64{{c.ask, 0}, {chunkBytes, chunkBytes}, {2 * chunkBytes, chunkBytes}, {3 * chunkBytes, 0}}
+		if !slices.Equal(k.chunks, want) || k.headers[0].UploadId != "mine" {
 			t.Errorf("%s: the chunks were %v", name, k.chunks)
 		}
 	}
@@ -246,7 +248,7 @@ func TestAskingIsRepeated(t *testing.T) {
 	if err != nil || !bytes.Equal(k.held, data) {
 		t.Fatalf("%d bytes arrived, %v", len(k.held), err)
 	}
-	if len(k.chunks) != 2 || k.chunks[0] != [2]int64{int64(len(data)), 0} {
+	if len(k.chunks) != 3 || k.chunks[0] != [2]int64{int64(len(data)), 0} || k.chunks[2] != k.chunks[0] {
 		t.Errorf("the chunks were %v", k.chunks)
 	}
 }

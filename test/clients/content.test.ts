@@ -75,6 +75,18 @@ test("a download is repeated until its header has come, and a read until all con
   assert.deepEqual(fake.unhit, []);
 });
 
+test("a download of a revision goes on with that revision, also when it was opened as the newest", async (t) => {
+  const { fake, client } = await start(t);
+  fake.put("a", "abcdef");
+  fake.put("a", "newer!");
+  fake.plant("ReadRevision", (call) => {
+    call.write({ part: { case: "header", value: { revision: { revision: 1n, sizeBytes: 6n }, sizeBytes: 6n } } });
+    call.write(chunk("abc", 0));
+    call.emit("error", UNAVAILABLE);
+  });
+  assert.equal(Buffer.concat(await collect(await client.downloadRevision("a", 0))).toString(), "abcdef");
+});
+
 test("a download that is left early is cancelled at the server", async (t) => {
   const { fake, client } = await start(t);
   fake.put("a", "abcdef");

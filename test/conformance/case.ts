@@ -43,7 +43,7 @@ const stepSchema = z.union([
       requestIds: z.number().optional(),
       /** The shortest pause between the answer to one call and the next call. */
       pauseMsAtLeast: z.number().optional(),
-      /** The first chunk of the last upload lies at or behind this offset. */
+      /** The first chunk of the last upload or download lies at or behind this offset. */
       goesOnFrom: z.number().optional(),
       /** The bytes of all messages of these calls together. */
       bytesAtMost: z.number().optional(),

@@ -33,6 +33,14 @@ export const faultSchema = z.strictObject({
   lose: statusSchema.optional(),
   /** Breaks the connection once this many bytes of messages have passed, in both directions together. */
   breakAfterBytes: z.number().optional(),
+  /** Passes on this many messages of the answer, and no more. When the server has ended it, it is UNAVAILABLE. */
+  failAfterMessages: z.number().optional(),
+  /** With `failAfterMessages`: resets the stream instead, as a proxy that has lost its replica. */
+  reset: z.boolean().optional(),
+  /** Answers with this status of HTTP and a page, as a proxy; the server never sees the call. */
+  httpStatus: z.number().optional(),
+  /** Ends the requests in order after this many messages, as a proxy may when its client cancels. */
+  endAfterMessages: z.number().optional(),
   /** Breaks the connection instead of passing on the answer. */
   breakInsteadOfAnswer: z.boolean().optional(),
   /** Sets fields in the messages of the answer, by dotted JSON names. A field that a message lacks is not added. */

@@ -1,13 +1,13 @@
 import type { EventEmitter } from "node:events";
+import type { ServerHttp2Stream } from "node:http2";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { DescMethod } from "@bufbuild/protobuf";
 import * as grpc from "@grpc/grpc-js";
-import { roundTrip } from "../../services/api/grpc/round-trip.js";
 import { SERVICES } from "../../services/api/grpc/server.js";
 import { alteredMessages, restated, statusOf } from "./altered.js";
 import { type Fault, faultSchema } from "./fault.js";
 import { Relay } from "./relay.js";
-import { chunkOffsetOf, requestIdOf } from "./request.js";
+import { offsetOf, requestIdOf } from "./request.js";
 
 const MESSAGE_BYTES_MAX = 16 * 1024 * 1024;
 
@@ -19,7 +19,7 @@ export interface Seen {
   endMs: number | undefined;
   requestId: string | undefined;
   readonly traceparent: string | undefined;
-  /** For an upload: the offset of its first chunk. */
+  /** For an upload or a download: the offset of its first chunk. */
   firstOffset: number | undefined;
   /** The size of its messages. */
   bytes: number;
@@ -34,6 +34,8 @@ export interface ProxyTls {
 }
 
 type Raw = grpc.ServerDuplexStream<Buffer, Buffer>;
+/** grpc-js does not show the stream of a call. */
+const streamOf = (call: object) => (call as { call: { stream: ServerHttp2Stream } }).call.stream;
 const same = (bytes: Buffer) => bytes;
 
 /** A proxy before a replica, for one run of one case. It records every call, and misbehaves as the case demands. */
@@ -150,6 +152,7 @@ export class FaultyProxy {
     try {
       const status = await this.#pass(method, path, call, seen);
       seen.endMs = performance.now();
+      if (status === undefined) return;
       if (status.code === grpc.status.OK) call.end(status.metadata);
       else call.emit("error", status);
     } catch (error) {
@@ -158,10 +161,16 @@ export class FaultyProxy {
     }
   }
 
-  /** Passes a call on, and returns the status with which it ends. */
-  async #pass(method: DescMethod, path: string, call: Raw, seen: Seen): Promise<grpc.StatusObject> {
+  /** Passes a call on, and returns the status with which it ends. Undefined when it has ended without one. */
+  async #pass(method: DescMethod, path: string, call: Raw, seen: Seen): Promise<grpc.StatusObject | undefined> {
     const fault = this.#faultOf(method);
     if (fault?.delayMs !== undefined) await sleep(fault.delayMs);
+    if (fault?.httpStatus !== undefined) {
+      call.resume();
+      streamOf(call).respond({ ":status": fault.httpStatus, "content-type": "text/html" });
+      streamOf(call).end("<html>refused</html>");
+      return undefined;
+    }
     if (fault?.refuse !== undefined) {
       // The first message has the request id.
       this.#note(method, await new Promise<Buffer>((resolve) => call.once("data", resolve)), seen);
@@ -175,11 +184,13 @@ export class FaultyProxy {
     const ended = new Promise<grpc.StatusObject>((resolve) => up.once("status", resolve));
     call.on("cancelled", () => up.cancel());
     const breaks = { leftBytes: fault?.breakAfterBytes ?? Number.POSITIVE_INFINITY };
-    const asking = this.#ask(method, call, up, seen, breaks);
+    const asking = this.#ask(method, call, up, seen, fault, breaks);
     const answering = this.#answer(method, call, up, fault, breaks);
     const status = await ended;
-    await answering;
+    const isCut = await answering;
     asking.catch(() => undefined);
+    if (isCut && fault?.reset) return void streamOf(call).destroy(new Error("planted"));
+    if (isCut) return { code: grpc.status.UNAVAILABLE, details: "planted", metadata: new grpc.Metadata() };
     if (fault?.breakInsteadOfAnswer) this.breakConnections();
     if (fault?.lose !== undefined) return statusOf(fault.lose);
     return fault?.restate !== undefined && status.code !== grpc.status.OK ? restated(status, fault.restate) : status;
@@ -190,46 +201,48 @@ export class FaultyProxy {
     call: Raw,
     up: grpc.ClientDuplexStream<Buffer, Buffer>,
     seen: Seen,
+    fault: Fault | undefined,
     breaks: { leftBytes: number },
   ): Promise<void> {
     for await (const message of call as AsyncIterable<Buffer>) {
       this.#note(method, message, seen);
       this.#count(message, breaks);
-      if (!up.write(message)) await either(up, "drain", "status");
+      if (up.writableEnded) continue;
+      if (seen.messages === fault?.endAfterMessages) up.end(message);
+      else if (!up.write(message)) await either(up, "drain", "status");
     }
-    // When the client cancels, grpc-js ends the messages as if they had ended in order, and reports the cancellation a
-    // moment later. Sending the headers makes it check. To pass that end on would ask the service for a commit.
-    if (method.name === "UploadFile") await roundTrip(call);
-    call.sendMetadata(new grpc.Metadata());
-    await new Promise((resolve) => setImmediate(resolve));
-    if (!call.cancelled) up.end();
+    // Like any proxy on grpc-js, this one also passes on the end that a cancellation brings.
+    up.end();
   }
 
+  /** Returns whether the fault has cut the answer short. */
   async #answer(
     method: DescMethod,
     call: Raw,
     up: grpc.ClientDuplexStream<Buffer, Buffer>,
     fault: Fault | undefined,
     breaks: { leftBytes: number },
-  ): Promise<void> {
+  ): Promise<boolean> {
+    let left = fault?.failAfterMessages ?? Number.POSITIVE_INFINITY;
     const isLost = fault?.lose !== undefined || fault?.breakInsteadOfAnswer === true;
     try {
       for await (const message of up as AsyncIterable<Buffer>) {
         this.#count(message, breaks);
-        if (isLost) continue;
+        if (isLost || left-- <= 0) continue;
         for (const altered of fault === undefined ? [message] : alteredMessages(method.output, message, fault))
           if (!call.write(altered) && !call.cancelled) await either(call, "drain", "cancelled");
       }
     } catch {
       // The status of the call says how it ended.
     }
+    return left < 0;
   }
 
   #note(method: DescMethod, message: Buffer, seen: Seen): void {
     seen.bytes += message.length;
     seen.messages++;
     if (seen.messages === 1) seen.requestId = requestIdOf(method, message);
-    if (seen.messages === 2) seen.firstOffset = chunkOffsetOf(method, message);
+    if (seen.messages <= 2) seen.firstOffset ??= offsetOf(method, message);
   }
 
   #count(message: Buffer, breaks: { leftBytes: number }): void {

@@ -70,7 +70,7 @@ const spelled = (name: string): string =>
 function lacking(client: string, paragraphs: readonly string[], { name, fields }: DescMessage): string[] {
   // The TypeScript client names the method, and leaves the type of the request to the compiler.
   const method = name.replace(/^./, (first) => first.toLowerCase()).replace(/Request$/, "");
-  const names = new RegExp(`\\b${name}(Schema)?\\b|\\bmethod\\.${method}\\b`);
+  const names = new RegExp(`\\b${name}(Schema)?\\b|\\bmethod(s\\(\\))?\\.${method}\\b`);
   const marks = builders[client]?.[name] ?? [];
   for (const mark of marks)
     assert.ok(

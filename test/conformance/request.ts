@@ -16,8 +16,9 @@ export function requestIdOf(method: DescMethod, bytes: Buffer): string | undefin
   return message.options?.requestId || undefined;
 }
 
-/** The offset of an upload chunk. Undefined for any other message. */
-export function chunkOffsetOf(method: DescMethod, bytes: Buffer): number | undefined {
+/** The offset of a read or of an upload chunk. Undefined for any other message. */
+export function offsetOf(method: DescMethod, bytes: Buffer): number | undefined {
+  if (method.name.startsWith("Read")) return Number((fromBinary(method.input, bytes) as { offset?: bigint }).offset);
   if (method.name !== "UploadFile") return undefined;
   const { part } = fromBinary(method.input, bytes) as { part?: { case?: string; value?: { offset?: bigint } } };
   return part?.case === "chunk" ? Number(part.value?.offset) : undefined;

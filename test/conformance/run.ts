@@ -243,6 +243,7 @@ class Run {
   /** Puts the paths in arguments into the directory of this run. */
   #placed(value: unknown, name = ""): unknown {
     if (typeof value === "string") {
+      if (name === "requestId" && value === "") return value;
       if (name === "file") return path.join(GOLDEN, this.#golden || value);
       // A driver runs several cases at once, and an id is valid for the whole volume, so each run has its own ids.
       if (["requestId", "uploadId", "handle"].includes(name)) return `${this.#id}:${value}`;

@@ -90,6 +90,16 @@ for (const { name, missing, cwd, build, driver: command } of languages()) {
       assert.equal(fake.seen.at(-1)?.caller, "second");
     });
 
+    test("an intermediate authority is trusted without its root, and its sibling is not", async () => {
+      const [issuing, sibling] = [authority.intermediate(cleanup, "Issuing"), authority.intermediate(cleanup, "Other")];
+      const server = await FakeServer.start(cleanup, serverCredentials(issuing, SERVER_NAME));
+      server.put("a", "1");
+      const trusting = await open("intermediate", { addresses: [server.address], ca: issuing.ca });
+      found(await trusting("stat", { path: "a" }));
+      const other = await open("sibling", { addresses: [server.address], ca: sibling.ca });
+      assert.equal(refused(await other("stat", { path: "a" })).code, "UNAVAILABLE");
+    });
+
     test("a replica knows the caller by certificate or token, and says who is missing", async () => {
       const { address, ca } = await replica;
       const known = { addresses: [address], ca, serverName: undefined };

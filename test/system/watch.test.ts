@@ -298,6 +298,7 @@ test("a replica that shuts down ends its watches, and the client continues at an
   await two.client.write("a", bytes("1"));
   await moving.until(() => moving.changes.length === 1);
   await one.replica.stop();
+  // This client makes one attempt only.
   const error = await alone.ended;
   assert(error instanceof SafefileError);
   assert.deepEqual([error.status, error.reason], ["UNAVAILABLE", "REPLICA_DRAINING"]);

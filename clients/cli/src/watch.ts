@@ -16,7 +16,13 @@ export async function watch(context: CommandContext, typed: string, flags: Watch
   const { recursive = false, resumeToken = "" } = flags;
   try {
     let isFirst = true;
-    for await (const { event, resumeToken: seen } of client.watch(path, { recursive, resumeToken, signal })) {
+    const onInterrupted = ({ message }: Error) => output.note(`the watch is interrupted and will go on: ${message}`);
+    for await (const { event, resumeToken: seen } of client.watch(path, {
+      recursive,
+      resumeToken,
+      signal,
+      onInterrupted,
+    })) {
       if (isFirst) output.note(`watching ${path || "."}; Ctrl-C ends it`);
       isFirst = false;
       if (event.case === "change" && event.value.revision) {

@@ -22,7 +22,7 @@ class Attempt(ABC, Generic[Q, A, R]):
         self.reads = True
         """Whether the source has to be read."""
         self.ended = False
-        """Whether the requests were ended, which asks the server to commit."""
+        """Whether the last message was sent, which asks the server to commit."""
 
     @abstractmethod
     def header(self) -> Q: ...
@@ -31,7 +31,8 @@ class Attempt(ABC, Generic[Q, A, R]):
     def chunk(self, data: bytes) -> Q | None: ...
 
     @abstractmethod
-    def last(self) -> Q | None: ...
+    def last(self) -> Q:
+        """The message that asks the server to commit. Sets `ended`."""
 
     @abstractmethod
     def result_of(self, response: A) -> R: ...
@@ -58,5 +59,5 @@ class Attempt(ABC, Generic[Q, A, R]):
 
     @property
     def _unanswered(self) -> Outcome:
-        # The end of the requests asks the server to commit. Until then a broken stream changes nothing.
+        # The last message asks the server to commit. Until then a broken stream changes nothing.
         return "UNKNOWN" if self.ended else "NOT_COMMITTED"

@@ -17,6 +17,8 @@ Data = bytes | bytearray | memoryview
 Part = ReadFileResponse | ReadRevisionResponse | ExportTreeResponse
 
 CHUNK_BYTES = 256 * 1024
+# Behind the end of any content: the largest integer that all languages hold exactly.
+OFFSET_MAX = 2**53 - 1
 
 
 def crc32c(data: bytes) -> int:
@@ -84,6 +86,7 @@ class ReceivedContent:
         self._header: ContentHeader | None = None
         self._hash = hashlib.sha256()
         self._at = 0
+        self._stream_start = 0
         self._complete = False
         self.sha256: bytes | None = None
         """SHA-256 of the whole content, checked against the server's. None before the end, and for a part of a file."""
@@ -98,7 +101,25 @@ class ReceivedContent:
         if part is None or part.WhichOneof("part") != "header":
             raise self._broken("did not begin with a header")
         self._header = part.header
-        self._at = part.header.offset
+        self._at = self._stream_start = part.header.offset
+
+    @property
+    def has_ended(self) -> bool:
+        return self._complete
+
+    def resume(self) -> tuple[int, int]:
+        """Returns offset and limit of what is missing. The next messages are the chunks and the trailer of that."""
+        self._stream_start = self._at
+        limit = self.header.offset + self.header.size_bytes - self._at
+        # A limit of zero would mean all the rest, so an offset behind every file asks for the trailer alone.
+        return self._at if limit else OFFSET_MAX, limit
+
+    def stored_revision(self) -> int:
+        """The revision that holds this content. Raises ABORTED for a live file that is none."""
+        if revision := self.header.file.revision or self.header.revision.revision:
+            return revision
+        message = f"{self._path} was changed by another program while the connection was broken. Read it again."
+        raise SafefileError(grpc.StatusCode.ABORTED, message, Details(metadata={"path": self._path}))
 
     def take(self, part: Part | None) -> bytes:
         """Checks the next message, or None at the end of the stream. Returns its bytes; the trailer has none."""
@@ -142,9 +163,11 @@ class ReceivedContent:
 
     def _trailer(self, size_bytes: int, sha256: bytes) -> None:
         sent_bytes = self._at - self.header.offset
-        if size_bytes != sent_bytes or sent_bytes != self.header.size_bytes:
+        if size_bytes != self._at - self._stream_start or sent_bytes != self.header.size_bytes:
             raise self._broken(f"came with {sent_bytes} bytes of {self.header.size_bytes}")
         self._complete = True
+        # The trailer of a resumed stream has no digest.
+        sha256 = sha256 or self.header.file.sha256 or self.header.revision.sha256
         if not self._is_whole or not sha256:
             return
         if self._hash.digest() != sha256:

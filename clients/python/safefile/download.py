@@ -9,7 +9,7 @@ from typing import Protocol, Self
 import grpc
 
 from safefile.cancellation import Cancellation
-from safefile.connection import Connection, Incoming
+from safefile.connection import Connection, Incoming, wait
 from safefile.content import Part, ReceivedContent
 from safefile.errors import Details, SafefileError, cancelled
 from safefile.v1.common_pb2 import FileInfo, Revision
@@ -25,7 +25,8 @@ class Download(Iterator[bytes]):
     """The content of one revision as a stream: iterate over it, `read` from it like a file, or write it to a file.
 
     It is complete only when it has ended without an error: then every byte came, in order, and matches the server's
-    digests. A slow reader slows the server down. `close`, or the end of a `with` block, ends it early.
+    digests. A slow reader slows the server down. `close`, or the end of a `with` block, ends it early. After a
+    broken connection it goes on with the same content, at any replica.
     """
 
     def __init__(
@@ -46,12 +47,19 @@ class Download(Iterator[bytes]):
         self._complete = False
         self._failure: SafefileError | None = None
         self._left = b""
+        self._retry = connection.retry()
+        self._reopen: Callable[[int, int, int], Download] | None = None
         self._content = ReceivedContent(path)
         try:
             self._content.begin(self._next_part())
         except BaseException:
             self.close()
             raise
+
+    def resuming_by(self, reopen: Callable[[int, int, int], Download] | None) -> Self:
+        """`reopen` opens the same path by revision, offset and limit. Revision 0 is the live file."""
+        self._reopen = reopen
+        return self
 
     @property
     def file(self) -> FileInfo:
@@ -96,7 +104,7 @@ class Download(Iterator[bytes]):
             raise self._failure or was_closed(self._path)
         try:
             while not self._complete:
-                part = self._next_part()
+                part = self._next_of_any_stream()
                 data = self._content.take(part)
                 if data:
                     return data
@@ -148,6 +156,39 @@ class Download(Iterator[bytes]):
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, at: TracebackType | None) -> None:
         self.close()
 
+    def _next_of_any_stream(self) -> Part | None:
+        while True:
+            try:
+                part = self._next_part()
+            except SafefileError as failure:
+                if self._reopen is None or self._content.has_ended:
+                    raise
+                if not wait(self._retry.pause_after(failure), self._cancel):
+                    raise cancelled(None, None) from failure
+            else:
+                self._retry.reset()
+                return part
+            rest = self._open_rest(self._reopen)
+            if self._ended:
+                rest.close()
+                raise was_closed(self._path)
+            self._forget()
+            self._call, self._idle, self._forget = rest._call, rest._idle, rest._forget
+
+    def _open_rest(self, reopen: Callable[[int, int, int], Download]) -> Download:
+        """Opens what is missing. The live file comes first, because the server reads a revision from its first byte."""
+        offset, limit = self._content.resume()
+        if self._content.header.HasField("file"):
+            try:
+                live = reopen(0, offset, limit)
+                if live.file.etag == self.file.etag:
+                    return live
+                live.close()
+            except SafefileError as failure:
+                if failure.code is not grpc.StatusCode.NOT_FOUND:
+                    raise
+        return reopen(self._content.stored_revision(), offset, limit)
+
     def _next_part(self) -> Part | None:
         """Waits for the next message. Returns None after the last one.
 
@@ -161,7 +202,6 @@ class Download(Iterator[bytes]):
             self._ended = True
             return None
         except grpc.RpcError as error:
-            self._ended = True
             if self._cancel is not None and self._cancel.cancelled:
                 raise cancelled(None, None) from error
             if self._idle.expired:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
+import re
 from collections.abc import Iterable, Mapping
 from typing import Any, Literal, NamedTuple, TypeVar, cast
 
@@ -33,6 +34,19 @@ _NEVER_SENT = (
     "DNS resolution failed",
     "Name resolution failure",
     "empty address list",
+)
+# How the gRPC library reports the answers of a proxy.
+_TOO_LARGE = re.compile(r"header with status: 413\b")
+# While the library is still sending, it reports its own failed write, and drops the status of such an answer.
+_ANSWERED_EARLY = "Pending writes failed due to stream closure (Data frame with END_STREAM flag received)"
+_STREAM_BROKE = re.compile(r"RST_STREAM with error code [012]\b")
+_TOO_LARGE_MESSAGE = (
+    "A proxy refused the request as too large (HTTP 413). Nothing was changed. "
+    "Raise the proxy's limit; in nginx it is client_max_body_size."
+)
+_ANSWERED_EARLY_MESSAGE = (
+    "A proxy refused the request before it had all of it. The proxy has no replica, or the request is above its limit; "
+    "in nginx that is client_max_body_size."
 )
 _CODES = {code.value[0]: code for code in grpc.StatusCode}
 
@@ -136,7 +150,16 @@ class SafefileError(Exception):
         code: grpc.StatusCode = failed.code() or grpc.StatusCode.UNKNOWN
         status = _decode(failed.trailing_metadata())
         message = (status.message if status else "") or failed.details() or code.name
-        found = cls(code, message, _details_of(status) if status else None)
+        details = _details_of(status) if status else None
+        if status is None and _TOO_LARGE.search(message):
+            code, message = grpc.StatusCode.RESOURCE_EXHAUSTED, _TOO_LARGE_MESSAGE
+            details = Details(outcome="NOT_COMMITTED")
+        elif status is None and _ANSWERED_EARLY in message:
+            code, message = grpc.StatusCode.UNAVAILABLE, _ANSWERED_EARLY_MESSAGE
+        elif status is None and _STREAM_BROKE.search(message):
+            # A proxy resets the stream when it has lost its replica.
+            code = grpc.StatusCode.UNAVAILABLE
+        found = cls(code, message, details)
         found.__cause__ = call
         return found
 
@@ -171,7 +194,7 @@ def cancelled(request_id: str | None, outcome: Outcome | None) -> SafefileError:
     return SafefileError(grpc.StatusCode.CANCELLED, "The call was cancelled.", details)
 
 
-def refused(field: str, problem: str, request_id: str) -> SafefileError:
+def refused(field: str, problem: str, request_id: str | None = None) -> SafefileError:
     """The error with which the service would refuse the request. Nothing was sent."""
     return SafefileError(
         grpc.StatusCode.INVALID_ARGUMENT,
@@ -179,7 +202,7 @@ def refused(field: str, problem: str, request_id: str) -> SafefileError:
         Details(
             reason="ARGUMENT_INVALID",
             outcome="NOT_COMMITTED",
-            metadata={"field": field, "problem": problem, "request_id": request_id},
+            metadata={"field": field, "problem": problem} | ({"request_id": request_id} if request_id else {}),
             field_violations=(FieldViolation(field, problem),),
         ),
     )

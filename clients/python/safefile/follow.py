@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Callable, Iterator
 from types import TracebackType
 from typing import Generic, Self, TypeVar
@@ -19,7 +20,7 @@ class Watch(Iterator[A], Generic[A]):
     """Yields the messages of a stream until it ends or is closed.
 
     When the service is UNAVAILABLE, for example because its replica drains, the stream resumes after the last message
-    seen, on another replica if the client has several addresses. Each message resets the count of attempts. `close`, or
+    seen, on another replica if the client has several addresses. `close`, or
     the end of a `with` block, ends it. Another thread may close it, too; the iteration then ends without an error.
     """
 
@@ -30,8 +31,16 @@ class Watch(Iterator[A], Generic[A]):
         position_of: Callable[[A], str | None],
         position: str,
         cancel: Cancellation | None,
+        *,
+        is_endless: bool = False,
     ) -> None:
-        """`start` opens the stream after a position; `position_of` returns that of a message, or None for none."""
+        """`start` opens the stream after a position; `position_of` returns that of a message, or None for none.
+
+        An endless stream has heartbeats, so it also resumes when it falls silent, and never gives up once it has begun.
+        """
+        self._is_endless = is_endless
+        self._idle_timeout = connection.settings.idle_timeout
+        self._watchdog = connection.watchdog
         self._start = start
         self._position_of = position_of
         self._position = position
@@ -39,6 +48,7 @@ class Watch(Iterator[A], Generic[A]):
         self._cancel = cancel
         self._retry = connection.retry()
         self._call: Incoming[A] | None = None
+        self._forget_call: Callable[[], object] = lambda: None
         self._ended = False
         # Ends a wait for messages, or a pause between attempts.
         self._stop = Cancellation()
@@ -72,15 +82,22 @@ class Watch(Iterator[A], Generic[A]):
         self.close()
 
     def _receive(self) -> A:
+        idle = None
         try:
             if self._call is None:
                 self._call = self._start(self._position)
-                self._stop.add(self._call.cancel)
-            message = next(self._call)
+                self._forget_call()
+                self._forget_call = self._stop.add(self._call.cancel)
+            idle = self._watchdog.timer(self._idle_timeout, self._call.cancel)
+            with idle.during() if self._is_endless else contextlib.nullcontext():
+                message = next(self._call)
         except grpc.RpcError as error:
+            if idle is not None and idle.expired:
+                raise silent(self._idle_timeout) from error
             raise SafefileError.from_call(error) from error
         position = self._position_of(message)
         self._position, self._can_resume = position or "", position is not None
+        self._retry.persist(self._is_endless)
         self._retry.reset()
         return message
 
@@ -97,3 +114,8 @@ class Watch(Iterator[A], Generic[A]):
             self._stop.wait(pause)
         if self._stop.cancelled:
             self._ended = True
+
+
+def silent(seconds: float) -> SafefileError:
+    message = f"The replica sent nothing for {seconds:g} s, not even a heartbeat."
+    return SafefileError(grpc.StatusCode.UNAVAILABLE, message)

@@ -1,4 +1,4 @@
-"""The calls of the synchronous client about single revisions, retention, restore jobs and archives."""
+"""The calls of the synchronous client about revisions, retention, restore jobs and archives."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from typing import TypeVar, Unpack
 import grpc
 
 from safefile import requests
+from safefile.cancellation import Cancellation
 from safefile.connection import Connection, Incoming
 from safefile.content import Part
 from safefile.download import Download
@@ -22,7 +23,7 @@ from safefile.options import (
     mutation_options,
     plan_of,
 )
-from safefile.settings import Settings
+from safefile.settings import PAGE_SIZE, Settings
 from safefile.source import Source, UploadSource
 from safefile.trace_context import trace_metadata
 from safefile.upload import send
@@ -44,6 +45,17 @@ class History:
         self._settings = settings
         self._connection = connection
         self._recovery = RecoveryServiceStub(connection.channel)
+
+    def revisions(
+        self, path: str, *, recursive: bool = False, page_size: int = PAGE_SIZE, **options: Unpack[CallOptions]
+    ) -> Iterator[Revision]:
+        """Yields the revisions of a path, newest first, over all pages.
+
+        With `recursive` it yields the newest revision of each path at and below it instead, deleted ones included.
+        """
+        request = v1.ListRevisionsRequest(volume=self._volume(options), path=path, tree=recursive, page_size=page_size)
+        for page in self._connection.pages(self._recovery.ListRevisions, request, options):
+            yield from page.revisions
 
     def get_revision(self, path: str, revision: int = 0, **options: Unpack[CallOptions]) -> Revision:
         """Describes one revision. Revision 0 is the newest."""
@@ -68,6 +80,11 @@ class History:
             context_lines=context_lines,
         )
         return self._ask(self._recovery.DiffRevisions, request, options)
+
+    def rollback(self, path: str, revision: int, **options: Unpack[ChangeOptions]) -> MutationResult:
+        """Makes the content of an earlier revision the live file, as a new revision."""
+        request = requests.rollback(self._volume(options), path, revision, options)
+        return self._connection.change(self._recovery.RollbackFile, request, options).result
 
     def undelete(self, path: str, revision: int = 0, **options: Unpack[ChangeOptions]) -> MutationResult:
         """Brings a deleted file back, and never replaces anything. Revision 0 is the newest with content."""
@@ -171,6 +188,17 @@ class History:
         request.plan_id = plan_id
         return self._start(request, options)
 
+    def watch_restore(
+        self, restore_id: str, *, cursor: str = "", cancel: Cancellation | None = None
+    ) -> Watch[v1.WatchRestoreResponse]:
+        """Yields the events of a restore until it ends, from `cursor` on. It resumes by itself, at any replica."""
+
+        def start(position: str) -> Incoming[v1.WatchRestoreResponse]:
+            request = v1.WatchRestoreRequest(restore_id=restore_id, cursor=position)
+            return self._recovery.WatchRestore(request, metadata=trace_metadata())
+
+        return Watch(self._connection, start, lambda event: event.cursor, cursor, cancel)
+
     def get_restore(self, restore_id: str, **options: Unpack[CallOptions]) -> v1.Restore:
         """The present state of a restore, undo or import."""
         request = v1.GetRestoreRequest(restore_id=restore_id)
@@ -218,3 +246,11 @@ class History:
         """Repeats the attempt until the header has come: before that the caller has received nothing."""
         cancel = options.get("cancel")
         return self._connection.repeated(lambda: Download(self._connection, start, path, cancel), cancel)
+
+    def _whole(self, start: Callable[[], Download], bytes_max: int, options: CallOptions) -> tuple[bytes, Download]:
+        def attempt() -> tuple[bytes, Download]:
+            # A read into memory begins again instead, which also works for a file that has changed.
+            download = start().resuming_by(None)
+            return download.whole(bytes_max), download
+
+        return self._connection.repeated(attempt, options.get("cancel"))

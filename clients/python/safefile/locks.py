@@ -12,7 +12,7 @@ from safefile.cancellation import Cancellation
 from safefile.connection import Connection, Incoming
 from safefile.follow import Watch
 from safefile.held_lock import HeldLock
-from safefile.options import CallOptions, LockOptions, new_id, plan_of
+from safefile.options import CallOptions, LockOptions, plan_of, request_id_of
 from safefile.renewal import Renewal
 from safefile.settings import PAGE_SIZE
 from safefile.trace_context import trace_metadata
@@ -116,7 +116,7 @@ class Locks:
         self, lock_id: str, reason: str, *, request_id: str | None = None, **options: Unpack[CallOptions]
     ) -> BreakLockResponse:
         """Ends the lock of another holder, and stops the change that uses it. `reason` is recorded."""
-        request = BreakLockRequest(lock_id=lock_id, reason=reason, request_id=request_id or new_id())
+        request = BreakLockRequest(lock_id=lock_id, reason=reason, request_id=request_id_of(request_id))
         return self._connection.unary(self._stub.BreakLock, request, plan_of(self._settings, options))
 
     def watch(
@@ -139,4 +139,4 @@ class Locks:
             request.resume_token = position
             return self._stub.WatchLocks(request, metadata=trace_metadata())
 
-        return Watch(self._connection, start, lambda event: event.resume_token, resume_token, cancel)
+        return Watch(self._connection, start, lambda event: event.resume_token, resume_token, cancel, is_endless=True)

@@ -13,6 +13,7 @@ from google.protobuf.duration_pb2 import Duration
 from google.protobuf.timestamp_pb2 import Timestamp
 
 from safefile.cancellation import Cancellation
+from safefile.errors import refused
 from safefile.settings import Settings
 from safefile.v1.common_pb2 import MutationOptions, Precondition
 
@@ -185,17 +186,31 @@ def new_id() -> str:
     return f"{stamp[:8]}-{stamp[8:]}-7{str(uuid.uuid4())[15:]}"
 
 
+def guard(field: str, value: str | None) -> str:
+    """Returns an option that guards a change; "" when it is not given.
+
+    On the wire an empty text means no guard, so it is refused: it usually comes from a variable that was not set.
+    """
+    if value == "":
+        raise refused(field, "must not be empty: give a value, or leave the option out")
+    return value or ""
+
+
+def request_id_of(given: str | None) -> str:
+    return guard("request_id", given) or new_id()
+
+
 def mutation_options(options: ChangeOptions | TransactionOptions) -> MutationOptions:
     condition = condition_of(options.get("etag"), options.get("if_revision"))  # type: ignore[arg-type]
     lock_wait = options.get("lock_wait")
     return MutationOptions(
-        request_id=options.get("request_id") or new_id(),
+        request_id=request_id_of(options.get("request_id")),
         validate_only=options.get("validate_only", False),
         precondition=condition,
         lock_wait=None if lock_wait is None else duration_of(lock_wait),
         priority=options.get("priority", 0),
         labels=options.get("labels", {}),
-        lock_id=options.get("lock_id", ""),
+        lock_id=guard("lock_id", options.get("lock_id")),
     )
 
 
@@ -203,7 +218,7 @@ def condition_of(etag: str | None, if_revision: int | None) -> Precondition | No
     """The condition as a message, or None when there is none."""
     if etag is None and if_revision is None:
         return None
-    return Precondition(etag=etag or "", if_revision=if_revision)
+    return Precondition(etag=guard("etag", etag), if_revision=if_revision)
 
 
 def duration_of(seconds: float) -> Duration:

@@ -19,8 +19,9 @@ from safefile.options import (
     TransactionOptions,
     condition_of,
     duration_of,
+    guard,
     mutation_options,
-    new_id,
+    request_id_of,
 )
 from safefile.transaction import Transaction, edits_bytes, timestamp_of
 from safefile.v1.file_ops_service_pb2 import (
@@ -93,6 +94,7 @@ def upload_header(
         update_time=None if update_time is None else timestamp_of(update_time),
         size_bytes=size_bytes,
         sha256=sha256 or b"",
+        explicit_end=True,
     )
 
 
@@ -214,9 +216,9 @@ def start_restore(volume: str, path: str, options: RestoreOptions) -> StartResto
         exclude=texts(options.get("exclude", ())),
         delete_extra=options.get("delete_extra", False),
         target_path=options.get("target_path", ""),
-        lock_id=options.get("lock_id") or "",
+        lock_id=guard("lock_id", options.get("lock_id")),
         dry_run=options.get("dry_run", False),
-        request_id=options.get("request_id") or new_id(),
+        request_id=request_id_of(options.get("request_id")),
         priority=options.get("priority", 0),
         labels=options.get("labels", {}),
     )
@@ -243,9 +245,9 @@ def import_header(volume: str, path: str, options: ImportOptions) -> ImportHeade
         strip_components=options.get("strip_components", 0),
         keep_owners=options.get("keep_owners", False),
         allow_incomplete=options.get("allow_incomplete", False),
-        lock_id=options.get("lock_id") or "",
+        lock_id=guard("lock_id", options.get("lock_id")),
         dry_run=options.get("dry_run", False),
-        request_id=options.get("request_id") or new_id(),
+        request_id=request_id_of(options.get("request_id")),
         priority=options.get("priority", 0),
         labels=options.get("labels", {}),
     )
@@ -273,7 +275,7 @@ def acquire(
         ttl=None if ttl is None else duration_of(ttl),
         lock_wait=None if lock_wait is None else duration_of(lock_wait),
         priority=options.get("priority", 0),
-        request_id=options.get("request_id") or new_id(),
+        request_id=request_id_of(options.get("request_id")),
         owner_name=options.get("owner", ""),
         session=options.get("session", ""),
         labels=options.get("labels", {}),

@@ -5,6 +5,7 @@ from __future__ import annotations
 import dataclasses
 import math
 import random
+import sys
 import time
 from collections.abc import Callable
 
@@ -19,6 +20,8 @@ _BEFORE_REQUEST_ID = (
     grpc.StatusCode.PERMISSION_DENIED,
     grpc.StatusCode.RESOURCE_EXHAUSTED,
 )
+# Keeps the power from overflowing in a watch that tries for hours.
+_DOUBLINGS_MAX = 64
 
 
 @dataclasses.dataclass(frozen=True)
@@ -81,6 +84,14 @@ class Retry:
         self._failed = None
         self._has_new_token = False
 
+    def persist(self, is_endless: bool) -> None:
+        """For a watch that has begun, which must outlive a restart: attempts are no longer counted, and with
+        `is_endless` their time is not either. A policy of one attempt still means no repeats.
+        """
+        if self._policy.attempts_max > 1:
+            time_max = math.inf if is_endless else self._policy.time_max
+            self._policy = dataclasses.replace(self._policy, attempts_max=sys.maxsize, time_max=time_max)
+
     def settle(self, failure: BaseException) -> BaseException:
         """Returns the error to report.
 
@@ -97,5 +108,7 @@ class Retry:
         return failure
 
     def _backoff(self) -> float:
-        longest = min(self._policy.backoff_max, self._policy.backoff_min * 2.0 ** (self._attempts - 1))
+        longest = min(
+            self._policy.backoff_max, self._policy.backoff_min * 2.0 ** min(self._attempts - 1, _DOUBLINGS_MAX)
+        )
         return longest * (1 - self._chance() / 2)

@@ -75,8 +75,6 @@ def send(
     try:
         with ending(cancel, call.cancel):
             _put_all(outbox, source, attempt)
-            # An answer before the last byte is final: the server has not been asked to commit.
-            attempt.ended |= not outbox.is_closed
             outbox.end()
             return attempt.result_of(call.result(timeout=answer_timeout))
     except (_Expired, grpc.FutureTimeoutError) as error:
@@ -86,7 +84,7 @@ def send(
     except grpc.RpcError as error:
         raise attempt.failed(SafefileError.from_call(error)) from error
     finally:
-        # Cancel first: an orderly end of the requests would ask the server to commit a part.
+        # Cancel first: an orderly end of the requests would ask a replica of version 0.2 to commit a part.
         call.cancel()
         outbox.close()
 
@@ -104,9 +102,9 @@ def _put_all(outbox: _Outbox[Q], source: Source, attempt: Attempt[Q, A, R]) -> N
             if not outbox.put(message):
                 return
             attempt.sent()
-    last = attempt.last()
-    if last is not None:
-        outbox.put(last)
+    # An answer before the last byte is final: the server has not been asked to commit.
+    if not outbox.is_closed:
+        outbox.put(attempt.last())
 
 
 def _next_of(chunks: Iterator[bytes], outbox: _Outbox[Q]) -> bytes | None:

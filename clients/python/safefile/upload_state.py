@@ -9,16 +9,13 @@ from collections.abc import Callable
 import grpc
 
 from safefile.attempt import Attempt
-from safefile.content import SentContent, crc32c
+from safefile.content import OFFSET_MAX, SentContent, crc32c
 from safefile.errors import SafefileError, cancelled
 from safefile.options import new_id
 from safefile.retry import Retry
 from safefile.v1.common_pb2 import ContentChunk, MutationResult
 from safefile.v1.file_ops_service_pb2 import UploadFileRequest, UploadFileResponse, UploadHeader
 
-# The offset at which an upload of unknown size asks how much the service holds: the largest integer that all languages
-# hold exactly.
-_OFFSET_MAX = 2**53 - 1
 # How often the service may name another offset without holding more bytes than before.
 _OFFSETS_WITHOUT_PROGRESS_MAX = 3
 
@@ -62,7 +59,7 @@ class UploadState:
 
     @property
     def _end(self) -> int:
-        return self._header.size_bytes if self._header.HasField("size_bytes") else _OFFSET_MAX
+        return self._header.size_bytes if self._header.HasField("size_bytes") else OFFSET_MAX
 
     def attempt(self) -> UploadAttempt:
         return UploadAttempt(self._header, self._offset, self._end, self._content, self._on_progress)
@@ -111,7 +108,6 @@ class UploadAttempt(Attempt[UploadFileRequest, UploadFileResponse, MutationResul
         self._content = content
         self._on_progress = on_progress
         super().__init__(header.options.request_id)
-        self._sent_chunk = False
         self._read_bytes = 0
         # The service may hold the whole content, so the source is not read yet.
         self.reads = not (start > 0 and start == end)
@@ -142,7 +138,6 @@ class UploadAttempt(Attempt[UploadFileRequest, UploadFileResponse, MutationResul
         if not rest:
             self.sent_bytes = max(self.sent_bytes, self._read_bytes)
             return None
-        self._sent_chunk = True
         at = offset + len(data) - len(rest)
         return UploadFileRequest(chunk=ContentChunk(data=rest, offset=at, crc32c=crc32c(rest)))
 
@@ -152,11 +147,10 @@ class UploadAttempt(Attempt[UploadFileRequest, UploadFileResponse, MutationResul
         if self._on_progress is not None:
             self._on_progress(self._read_bytes)
 
-    def last(self) -> UploadFileRequest | None:
-        """Without any chunk the server could take this for an empty file. An empty one says where it resumes."""
-        if self._start == 0 or self._sent_chunk:
-            return None
-        return UploadFileRequest(chunk=ContentChunk(offset=self._start))
+    def last(self) -> UploadFileRequest:
+        """The empty chunk that ends the upload."""
+        self.ended = True
+        return UploadFileRequest(chunk=ContentChunk(offset=max(self._start, self._read_bytes)))
 
     def result_of(self, response: UploadFileResponse) -> MutationResult:
         if not response.HasField("result"):

@@ -24,6 +24,14 @@ def failure(
     return SafefileError(code, "m", Details(outcome=outcome, reason=reason, retry_after=retry_after))
 
 
+def test_a_watch_that_has_begun_tries_for_days() -> None:
+    hours = iter(range(2000))
+    retry = Retry(RetryPolicy(), chance=lambda: 0.0, now=lambda: 3600.0 * next(hours))
+    retry.persist(is_endless=True)
+    pauses = [retry.pause_after(SafefileError(grpc.StatusCode.UNAVAILABLE, "away")) for _ in range(2000)]
+    assert pauses[-1] == RetryPolicy().backoff_max
+
+
 def test_pauses_double_to_the_longest_and_attempts_end() -> None:
     retry = Retry(POLICY, chance=lambda: 0.0, now=Clock())
     assert [retry.pause_after(failure()) for _ in range(4)] == [0.1, 0.2, 0.4, 0.5]

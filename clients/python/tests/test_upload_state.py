@@ -23,7 +23,9 @@ def state(
     return UploadState(header, can_repeat=can_repeat, retry=retry, **keywords)
 
 
-def send(attempt: UploadAttempt, chunk_bytes: int = 40, stop_at: int = len(DATA)) -> list[UploadFileRequest]:
+def send(
+    attempt: UploadAttempt, chunk_bytes: int = 40, stop_at: int = len(DATA), *, breaks: bool = False
+) -> list[UploadFileRequest]:
     """Sends all messages of an attempt from a source that cannot seek."""
     sent = [attempt.header()]
     if attempt.reads:
@@ -33,8 +35,7 @@ def send(attempt: UploadAttempt, chunk_bytes: int = 40, stop_at: int = len(DATA)
             if message is not None:
                 sent.append(message)
                 attempt.sent()
-    last = attempt.last()
-    return sent if last is None else [*sent, last]
+    return sent if breaks else [*sent, attempt.last()]
 
 
 def offsets(messages: list[UploadFileRequest]) -> list[tuple[int, int]]:
@@ -56,7 +57,7 @@ def answer(sha256: bytes) -> UploadFileResponse:
 def test_chunks_carry_their_checksums() -> None:
     messages = send(state().attempt())
     assert messages[0].header.upload_id != ""
-    assert offsets(messages) == [(0, 40), (40, 40), (80, 20)]
+    assert offsets(messages) == [(0, 40), (40, 40), (80, 20), (100, 0)]
     assert messages[2].chunk.crc32c == crc32c(DATA[40:80])
 
 
@@ -64,16 +65,15 @@ def test_it_goes_on_from_what_the_service_holds() -> None:
     resumed: list[int] = []
     upload = state(on_resumed=resumed.append)
     first = upload.attempt()
-    send(first, stop_at=80)
+    send(first, stop_at=80, breaks=True)
     assert upload.pause_after(broken(), first) > 0
     second = upload.attempt()
     # The guess is everything that was handed to the connection.
-    assert offsets(send(second)) == [(80, 20)]
+    assert offsets(send(second)) == [(80, 20), (100, 0)]
     assert upload.pause_after(holds(50), second) == 0
     third = upload.attempt()
-    assert offsets(send(third)) == [(50, 30), (80, 20)]
+    assert offsets(send(third)) == [(50, 30), (80, 20), (100, 0)]
     assert resumed == [50]
-    third.ended = True
     third.result_of(answer(hashlib.sha256(DATA).digest()))
     with pytest.raises(SafefileError) as raised:
         third.result_of(answer(bytes(32)))
@@ -83,7 +83,7 @@ def test_it_goes_on_from_what_the_service_holds() -> None:
 def test_a_source_that_can_seek_is_read_from_there() -> None:
     upload = state()
     first = upload.attempt()
-    send(first, stop_at=80)
+    send(first, stop_at=80, breaks=True)
     upload.pause_after(broken(), first)
     assert upload.attempt().read_from(can_seek=True) == 80
 
@@ -110,7 +110,6 @@ def test_with_a_given_id_the_service_is_asked_first(size_bytes: int | None, offs
     assert offsets(send(attempt)) == [(offset, 0)]
     assert not attempt.began
     # The service held everything and the source was not read, so there is nothing to compare.
-    attempt.ended = True
     attempt.result_of(answer(bytes(range(32))))
 
 
@@ -124,17 +123,17 @@ def test_a_source_that_cannot_be_read_again_is_sent_once_and_without_an_id() -> 
 
 def test_an_answer_before_the_end_is_that_of_an_earlier_attempt() -> None:
     attempt = state().attempt()
-    send(attempt, stop_at=40)
+    send(attempt, stop_at=40, breaks=True)
     attempt.result_of(answer(hashlib.sha256(DATA).digest()))
 
 
 def test_an_attempt_refused_before_any_chunk_does_not_begin_anew() -> None:
     upload = state()
     first = upload.attempt()
-    send(first, stop_at=80)
+    send(first, stop_at=80, breaks=True)
     upload.pause_after(broken(), first)
     upload.pause_after(broken(), upload.attempt())
-    assert offsets(send(upload.attempt())) == [(80, 20)]
+    assert offsets(send(upload.attempt())) == [(80, 20), (100, 0)]
 
 
 def test_a_source_that_is_empty_now_is_compared_with_what_is_there() -> None:
@@ -144,7 +143,6 @@ def test_a_source_that_is_empty_now_is_compared_with_what_is_there() -> None:
     upload.pause_after(holds(5), first)
     second = upload.attempt()
     assert offsets(send(second, stop_at=0)) == [(5, 0)]
-    second.ended = True
     with pytest.raises(SafefileError) as raised:
         second.result_of(answer(hashlib.sha256(DATA[:5]).digest()))
     assert (raised.value.code, raised.value.outcome) == (grpc.StatusCode.DATA_LOSS, "COMMITTED")

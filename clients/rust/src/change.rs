@@ -10,6 +10,23 @@ use crate::{Error, v1};
 /// The most content that WriteFile, AppendFile, PatchFile or a whole transaction may carry.
 pub(crate) const DATA_BYTES_MAX: usize = 1024 * 1024;
 
+/// Checks an option that guards a change. On the wire an empty text means no guard, so it is refused: it usually comes
+/// from a variable that was not set.
+pub(crate) fn check_guard(field: &str, value: Option<&String>) -> Result<(), Error> {
+    match value {
+        Some(text) if text.is_empty() => {
+            Err(refusal(field, "must not be empty: give a value, or leave the option out").into())
+        }
+        _ => Ok(()),
+    }
+}
+
+pub(crate) fn check_guards(options: &ChangeOptions) -> Result<(), Error> {
+    check_guard("etag", options.etag.as_ref())?;
+    check_guard("lock_id", options.lock_id.as_ref())?;
+    check_guard("request_id", options.request_id.as_ref())
+}
+
 pub(crate) fn request_id(given: Option<&String>) -> String {
     given.cloned().unwrap_or_else(|| Uuid::now_v7().to_string())
 }
@@ -65,14 +82,18 @@ pub(crate) fn check_size(size_bytes: usize, field: &str, request_id: &str) -> Re
     if size_bytes <= DATA_BYTES_MAX {
         return Ok(());
     }
-    let problem = format!("must be at most {DATA_BYTES_MAX} bytes");
+    Err(refusal(field, &format!("must be at most {DATA_BYTES_MAX} bytes")).with_request_id(request_id).into())
+}
+
+/// The error with which the service would refuse the request. Nothing was sent.
+pub(crate) fn refusal(field: &str, problem: &str) -> ServiceError {
     let message = format!("{field} {problem}. Nothing was changed.");
     let mut error = ServiceError::new(Code::InvalidArgument, message);
     error.reason = Some("ARGUMENT_INVALID".into());
     error.metadata.insert("field".into(), field.into());
-    error.metadata.insert("problem".into(), problem.clone());
-    error.field_violations = vec![FieldViolation { field: field.into(), description: problem }];
-    Err(error.with_outcome(Outcome::NotCommitted).with_request_id(request_id).into())
+    error.metadata.insert("problem".into(), problem.into());
+    error.field_violations = vec![FieldViolation { field: field.into(), description: problem.into() }];
+    error.with_outcome(Outcome::NotCommitted)
 }
 
 /// Returns a field that every answer of the service has.

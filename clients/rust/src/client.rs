@@ -4,31 +4,26 @@ use std::sync::Arc;
 use crate::channel::Channel;
 use bytes::Bytes;
 use futures_util::TryStreamExt;
-use tokio::time::sleep_until;
 use tonic::{Request, Response, Status};
 
-use crate::call::{CallContext, Caller, unless_cancelled};
+use crate::call::{CallContext, Caller};
 use crate::change::{
-    DATA_BYTES_MAX, attributes, check_size, condition, edits, edits_bytes, mutation_options, number, present,
-    request_id, result, timestamp,
+    DATA_BYTES_MAX, attributes, check_guard, check_guards, check_size, condition, edits, edits_bytes, mutation_options,
+    number, present, result, timestamp,
 };
 use crate::connection::{connect, files, recovery};
 use crate::digest::sha256;
-use crate::error::Outcome;
 use crate::follow::{Followed, follow};
 use crate::options::{
-    AppendOptions, AsOf, Attributes, CallOptions, ChangeOptions, ClientOptions, CopyOptions, Edit, ListOptions,
-    MakeDirectoryOptions, MoveOptions, Overwrite, PatchOptions, ReadOptions, RemoveOptions, RestoreOptions,
-    UploadOptions, WatchOptions, WatchRestoreOptions, WriteExtras, WriteOptions,
+    AppendOptions, Attributes, CallOptions, ChangeOptions, ClientOptions, CopyOptions, Edit, ListOptions,
+    MakeDirectoryOptions, MoveOptions, PatchOptions, RemoveOptions, UploadOptions, WatchOptions, WriteExtras,
+    WriteOptions,
 };
 use crate::pages::pages;
-use crate::part::{Parts, parts};
-use crate::retry::cancelled;
 use crate::upload::upload;
-use crate::{Access, BoxStream, Download, Error, Locks, Result, Source, Transaction, trace_context, v1};
+use crate::{Access, BoxStream, Locks, Result, Source, Transaction, v1};
 
-const PAGE_SIZE: i32 = 1_000;
-const WHOLE_BYTES_MAX: u64 = 64 * 1024 * 1024;
+pub(crate) const PAGE_SIZE: i32 = 1_000;
 
 /// A client of the Safefile service. It holds one connection, made at the first call, which any number of calls may
 /// share. Clones use the same connection.
@@ -159,27 +154,6 @@ impl Client {
         })
     }
 
-    /// Reads a small file into memory.
-    pub async fn read(&self, path: &str, options: &ReadOptions) -> Result<(Bytes, v1::FileInfo)> {
-        let (bytes, download) = self.whole(options, || self.download(path, options)).await?;
-        Ok((bytes, present(download.file().cloned())?))
-    }
-
-    /// Opens a file of any size as a stream. Its content is complete only once it has ended without an error.
-    pub async fn download(&self, path: &str, options: &ReadOptions) -> Result<Download> {
-        let request = v1::ReadFileRequest {
-            volume: self.caller.volume(&options.call),
-            path: path.into(),
-            revision: 0,
-            offset: number(options.offset),
-            limit: number(options.limit.unwrap_or_default()),
-        };
-        self.open(path, options, request, |channel, request| async move {
-            Ok(parts(files(channel).read_file(request).await?.into_inner()))
-        })
-        .await
-    }
-
     /// Creates or replaces a file. More than 1 MiB is sent as an upload.
     pub async fn write(&self, path: &str, data: impl Into<Bytes>, options: WriteOptions) -> Result<v1::MutationResult> {
         self.write_with(path, data, options, WriteExtras::default()).await
@@ -227,6 +201,7 @@ impl Client {
         options: UploadOptions,
         extras: WriteExtras,
     ) -> Result<v1::MutationResult> {
+        check_guards(&options.change)?;
         let source = source.into();
         let size_bytes = options.size_bytes.or(source.bytes().map(|bytes| bytes.len() as u64));
         let digest = options.sha256.clone().or_else(|| source.bytes().map(|bytes| sha256(bytes)));
@@ -238,6 +213,7 @@ impl Client {
             update_time: extras.modified_time.map(timestamp),
             size_bytes: size_bytes.map(number),
             sha256: digest.unwrap_or_default(),
+            explicit_end: true,
             ..Default::default()
         };
         upload(&self.caller, source, &options, header).await
@@ -295,6 +271,7 @@ impl Client {
     /// 1,000 files and directories, and nothing may be at its target.
     pub async fn move_file(&self, source: &str, target: &str, options: MoveOptions) -> Result<Moved> {
         let MoveOptions { change, target: at_target } = options;
+        check_guard("etag", at_target.condition.etag.as_ref())?;
         let Carried { volume, options, id } = Carried::new(self, &change);
         let request = v1::MoveFileRequest {
             volume,
@@ -312,6 +289,7 @@ impl Client {
     /// Copies a file, or one of its revisions, and makes missing parents of the target.
     pub async fn copy(&self, source: &str, target: &str, options: CopyOptions) -> Result<v1::MutationResult> {
         let CopyOptions { change, target: at_target, revision } = options;
+        check_guard("etag", at_target.condition.etag.as_ref())?;
         let Carried { volume, options, id } = Carried::new(self, &change);
         let request = v1::CopyFileRequest {
             volume,
@@ -348,6 +326,7 @@ impl Client {
     /// the steps; leave those of `change` unset.
     pub async fn transaction(&self, steps: Transaction, change: ChangeOptions) -> Result<Transacted> {
         let Carried { volume, options, id } = Carried::new(self, &change);
+        steps.check_guards()?;
         check_size(steps.data_bytes(), "operations", &id)?;
         let request = v1::ExecuteTransactionRequest { volume, options, operations: steps.operations };
         let stub = |channel, request| async move { files(channel).execute_transaction(request).await };
@@ -371,56 +350,10 @@ impl Client {
             request: Box::new(request),
             position_of: |it: &v1::WatchFilesResponse| Some(&it.resume_token),
             from: resume_token,
+            idle_max: Some(self.caller.options.idle_max),
         };
         let stub = |channel, request| async move { files(channel).watch_files(request).await };
         follow(&self.caller, cancel, followed, stub)
-    }
-
-    /// Yields the revisions of a path, newest first, over all pages.
-    pub fn revisions(&self, path: &str, options: ListOptions) -> BoxStream<v1::Revision> {
-        let (client, path) = (self.clone(), path.to_string());
-        pages(move |page_token| {
-            let (client, path, options) = (client.clone(), path.clone(), options.clone());
-            async move {
-                let request = v1::ListRevisionsRequest {
-                    volume: client.caller.volume(&options.call),
-                    path,
-                    page_size: options.page_size.unwrap_or(PAGE_SIZE),
-                    page_token,
-                    tree: options.recursive,
-                };
-                let stub = |channel, request| async move { recovery(channel).list_revisions(request).await };
-                let page = client.call(request, &options.call, stub).await?;
-                Ok((page.revisions, page.next_page_token))
-            }
-        })
-    }
-
-    /// Reads the content of a revision into memory. Revision 0 is the newest.
-    pub async fn read_revision(
-        &self,
-        path: &str,
-        revision: i64,
-        options: &ReadOptions,
-    ) -> Result<(Bytes, v1::Revision)> {
-        let open = || self.download_revision(path, revision, options);
-        let (bytes, download) = self.whole(options, open).await?;
-        Ok((bytes, present(download.revision().cloned())?))
-    }
-
-    /// Opens a revision of any size as a stream, also of a file that is deleted by now. Revision 0 is the newest.
-    pub async fn download_revision(&self, path: &str, revision: i64, options: &ReadOptions) -> Result<Download> {
-        let request = v1::ReadRevisionRequest {
-            volume: self.caller.volume(&options.call),
-            path: path.into(),
-            revision,
-            offset: number(options.offset),
-            limit: number(options.limit.unwrap_or_default()),
-        };
-        self.open(path, options, request, |channel, request| async move {
-            Ok(parts(recovery(channel).read_revision(request).await?.into_inner()))
-        })
-        .await
     }
 
     /// Makes the content of an earlier revision the live file, as a new revision.
@@ -431,113 +364,19 @@ impl Client {
         result(self.change(&change, &id, request, stub).await?.result, &id)
     }
 
-    /// Starts a restore of a file or a tree, and returns its id at once. [`start_job`](Self::start_job) has more
-    /// options.
-    pub async fn start_restore(
-        &self,
-        path: &str,
-        as_of: AsOf,
-        options: RestoreOptions,
-    ) -> Result<v1::StartRestoreResponse> {
-        use v1::start_restore_request::Point;
-        let id = request_id(options.request_id.as_ref());
-        let overwrite_policy = match options.overwrite {
-            Overwrite::Always => v1::OverwritePolicy::Always,
-            Overwrite::Never => v1::OverwritePolicy::Never,
-        };
-        let request = v1::StartRestoreRequest {
-            volume: self.caller.volume(&options.call),
-            path: path.into(),
-            tree: options.tree,
-            overwrite_policy: overwrite_policy.into(),
-            include: options.include,
-            exclude: options.exclude,
-            delete_extra: options.delete_extra,
-            target_path: options.target_path.unwrap_or_default(),
-            dry_run: options.dry_run,
-            request_id: id,
-            priority: options.priority,
-            labels: options.labels,
-            point: Some(match as_of {
-                AsOf::Time(time) => Point::AsOfTime(timestamp(time)),
-                AsOf::Operation(operation) => Point::AsOfOperation(operation),
-            }),
-            ..Default::default()
-        };
-        self.start_job(request, &options.call).await
-    }
-
-    /// Yields the events of a restore until it ends. After a broken connection it resumes, at any replica.
-    pub fn watch_restore(&self, restore_id: &str, options: WatchRestoreOptions) -> BoxStream<v1::WatchRestoreResponse> {
-        let WatchRestoreOptions { cancel, cursor } = options;
-        let restore_id = restore_id.to_string();
-        let request = move |cursor| v1::WatchRestoreRequest { restore_id: restore_id.clone(), cursor };
-        let followed = Followed {
-            request: Box::new(request),
-            position_of: |it: &v1::WatchRestoreResponse| Some(&it.cursor),
-            from: cursor,
-        };
-        let stub = |channel, request| async move { recovery(channel).watch_restore(request).await };
-        follow(&self.caller, cancel, followed, stub)
-    }
-
     pub(crate) async fn change<I, O, F, R>(&self, options: &ChangeOptions, id: &str, request: I, stub: F) -> Result<O>
     where
         I: Clone,
         F: Fn(Channel, Request<I>) -> R,
         R: Future<Output = Result<Response<O>, Status>>,
     {
+        check_guards(options)?;
         let context = CallContext {
             deadline: self.caller.deadline(&options.call, options.lock_wait),
             cancel: options.call.cancel.as_ref(),
             request_id: Some(id),
         };
         self.caller.unary(context, request, stub).await
-    }
-
-    /// Repeats the call until the header has come: before that the caller has received nothing.
-    pub(crate) async fn open<I, F, R>(&self, path: &str, options: &ReadOptions, request: I, stub: F) -> Result<Download>
-    where
-        I: Clone,
-        F: Fn(Channel, Request<I>) -> R,
-        R: Future<Output = Result<Parts, Status>>,
-    {
-        let cancel = options.call.cancel.as_ref();
-        let mut retry = self.caller.retry();
-        loop {
-            let mut request = Request::new(request.clone());
-            trace_context::inject(request.metadata_mut());
-            let start = stub(self.channel(), request);
-            let failure = match Download::open(path, self.caller.options.idle_max, cancel, start).await {
-                Ok(download) => return Ok(download),
-                Err(failure) => failure,
-            };
-            let resume = retry.next(failure, None)?;
-            if unless_cancelled(cancel, sleep_until(resume)).await.is_none() {
-                return Err(cancelled(None, Outcome::Unknown));
-            }
-        }
-    }
-
-    async fn whole<F, R>(&self, options: &ReadOptions, open: F) -> Result<(Bytes, Download)>
-    where
-        F: Fn() -> R,
-        R: Future<Output = Result<Download>>,
-    {
-        let bytes_max = options.bytes_max.unwrap_or(WHOLE_BYTES_MAX);
-        let cancel = options.call.cancel.as_ref();
-        let mut retry = self.caller.retry();
-        loop {
-            let mut download = open().await?;
-            let failure: Error = match download.bytes(bytes_max).await {
-                Ok(bytes) => return Ok((bytes, download)),
-                Err(failure) => failure,
-            };
-            let resume = retry.next(failure, None)?;
-            if unless_cancelled(cancel, sleep_until(resume)).await.is_none() {
-                return Err(cancelled(None, Outcome::Unknown));
-            }
-        }
     }
 }
 

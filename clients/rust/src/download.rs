@@ -16,19 +16,27 @@ use tonic::{Code, Status};
 use crate::call::{far, unless_cancelled};
 use crate::error::{Error, Outcome, ServiceError};
 use crate::part::{Part, Parts};
+use crate::resumption::{Opening, Resumption};
 use crate::retry::cancelled;
 use crate::transport_error::read_failed;
 use crate::{Result, v1};
 
 /// The content of one revision: a `Stream` of pieces, or an `AsyncRead`. It is complete only when it has ended without
 /// an error: then every byte came, in order, and matches its CRC32Cs and, for whole content, the server's SHA-256. A
-/// slow reader slows the server down. Dropping it ends the download early.
+/// slow reader slows the server down. Dropping it ends the download early. After a broken connection it goes on with
+/// the same content, at any replica.
 pub struct Download {
     header: v1::ContentHeader,
     parts: Parts,
     path: String,
     /// Where the next chunk begins.
     at: u64,
+    /// Where the present stream began.
+    stream_start: u64,
+    /// None when the download cannot go on after its stream broke.
+    resumption: Option<Resumption>,
+    /// The next stream, after one broke.
+    opening: Option<Opening>,
     hash: Sha256,
     sha256: Option<Bytes>,
     /// The trailer has come and agrees with the content.
@@ -75,6 +83,9 @@ impl Download {
             parts,
             path: path.into(),
             at: unsigned(header.offset),
+            stream_start: unsigned(header.offset),
+            resumption: None,
+            opening: None,
             header: *header,
             hash: Sha256::new(),
             sha256: None,
@@ -85,6 +96,10 @@ impl Download {
             cancel: cancel.map(|token| Box::pin(token.clone().cancelled_owned())),
             rest: Bytes::new(),
         })
+    }
+
+    pub(crate) fn resuming_by(self, resumption: Resumption) -> Self {
+        Download { resumption: Some(resumption), ..self }
     }
 
     /// The live file as it was when it was opened. None when a stored revision is read.
@@ -154,6 +169,7 @@ impl Download {
             };
             // Dropping the old stream ends its call.
             self.parts = Box::pin(stream::empty());
+            self.opening = None;
         }
     }
 
@@ -188,9 +204,24 @@ impl Download {
         {
             return Poll::Ready(Err(cancelled(None, Outcome::Unknown)));
         }
+        if let Some(opening) = &mut self.opening {
+            self.parts = ready!(opening.as_mut().poll(cx))?.parts;
+            (self.opening, self.stream_start) = (None, self.at);
+        }
         if let Poll::Ready(part) = self.parts.poll_next_unpin(cx) {
             self.idle = None;
-            return Poll::Ready(part.transpose().map_err(read_failed));
+            let part = part.transpose().map_err(read_failed);
+            let missing_bytes = self.offset() + self.size_bytes() - self.at;
+            let Some(resumption) = self.resumption.as_mut().filter(|_| !self.is_complete) else {
+                return Poll::Ready(part);
+            };
+            let Err(failure) = part else {
+                resumption.retry.reset();
+                return Poll::Ready(part);
+            };
+            self.opening = Some(resumption.after(failure, &self.header, self.at, missing_bytes)?);
+            cx.waker().wake_by_ref();
+            return Poll::Pending;
         }
         let idle_max = self.idle_max;
         let idle = self.idle.get_or_insert_with(|| Box::pin(sleep(far(idle_max) - Instant::now())));
@@ -217,16 +248,19 @@ impl Download {
 
     fn check_trailer(&mut self, trailer: &v1::ContentTrailer) -> Result<()> {
         let sent_bytes = self.at - self.offset();
-        if unsigned(trailer.size_bytes) != sent_bytes || sent_bytes != self.size_bytes() {
+        if unsigned(trailer.size_bytes) != self.at - self.stream_start || sent_bytes != self.size_bytes() {
             let size_bytes = self.size_bytes();
             return Err(self.broken(&format!("came with {sent_bytes} bytes of {size_bytes}")));
         }
-        if self.is_whole() && !trailer.sha256.is_empty() {
+        // The trailer of a resumed stream has no digest.
+        let digests = [Some(&trailer.sha256), self.file().map(|it| &it.sha256), self.revision().map(|it| &it.sha256)];
+        let expected = digests.into_iter().flatten().find(|it| !it.is_empty()).cloned();
+        if let Some(expected) = expected.filter(|_| self.is_whole()) {
             let sha256 = std::mem::take(&mut self.hash).finalize();
-            if sha256[..] != trailer.sha256[..] {
+            if sha256[..] != expected[..] {
                 return Err(self.broken("does not have the SHA-256 it came with"));
             }
-            self.sha256 = Some(trailer.sha256.clone());
+            self.sha256 = Some(expected);
         }
         self.is_complete = true;
         Ok(())
@@ -286,94 +320,4 @@ fn idle_for(path: &str, idle_max: Duration) -> Error {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use tokio::io::AsyncReadExt;
-
-    fn header(size_bytes: i64, of_bytes: i64) -> Part {
-        let file = v1::FileInfo { size_bytes: of_bytes, ..Default::default() };
-        Part::Header(Box::new(v1::ContentHeader { file: Some(file), size_bytes, ..Default::default() }))
-    }
-
-    fn chunk(offset: i64, data: &'static [u8]) -> Part {
-        Part::Chunk(v1::ContentChunk { data: Bytes::from_static(data), offset, crc32c: Some(crc32c::crc32c(data)) })
-    }
-
-    fn trailer(data: &[u8]) -> Part {
-        let sha256 = crate::digest::sha256(data);
-        Part::Trailer(v1::ContentTrailer { sha256, size_bytes: data.len() as i64 })
-    }
-
-    async fn read(parts: Vec<Part>) -> Result<Bytes> {
-        let parts: Parts = Box::pin(stream::iter(parts.into_iter().map(Ok)));
-        let idle_max = Duration::from_secs(60);
-        let mut download = Download::open("a", idle_max, None, async { Ok(parts) }).await?;
-        download.bytes(100).await
-    }
-
-    async fn refused(parts: Vec<Part>, why: &str) {
-        let error = read(parts).await.expect_err(why);
-        assert!(error.to_string().contains(why), "{error}");
-    }
-
-    #[tokio::test]
-    async fn what_is_whole_is_given() {
-        let parts = vec![header(6, 6), chunk(0, b"hel"), chunk(3, b""), chunk(3, b"lo\n"), trailer(b"hello\n")];
-        assert_eq!(read(parts).await.unwrap(), &b"hello\n"[..]);
-        assert_eq!(read(vec![header(0, 0), trailer(b"")]).await.unwrap(), &b""[..]);
-    }
-
-    #[tokio::test]
-    async fn what_is_not_whole_is_an_error() {
-        refused(vec![], "did not begin").await;
-        refused(vec![header(-1, -1), trailer(b"")], "negative").await;
-        refused(vec![header(3, 3)], "cut short").await;
-        refused(vec![header(3, 3), chunk(0, b"abc")], "cut short").await;
-        refused(vec![header(3, 3), chunk(1, b"abc")], "jumped").await;
-        refused(vec![header(2, 3), chunk(0, b"abc")], "more bytes").await;
-        refused(vec![header(3, 3), chunk(0, b"ab"), trailer(b"ab")], "2 bytes of 3").await;
-        refused(vec![header(3, 3), chunk(0, b"abc"), trailer(b"abd")], "SHA-256").await;
-        refused(vec![header(0, 0), trailer(b""), chunk(0, b"")], "after its end").await;
-        let damaged = Part::Chunk(v1::ContentChunk {
-            data: Bytes::from_static(b"abc"),
-            crc32c: Some(crc32c::crc32c(b"abd")),
-            ..Default::default()
-        });
-        refused(vec![header(3, 9), damaged], "damaged").await;
-    }
-
-    #[tokio::test]
-    async fn what_failed_is_never_whole_later() {
-        let parts = vec![header(6, 6), chunk(0, b"abc"), chunk(4, b"ef")];
-        let parts: Parts = Box::pin(stream::iter(parts.into_iter().map(Ok)));
-        let mut download = Download::open("a", Duration::from_secs(60), None, async { Ok(parts) }).await.unwrap();
-        assert_eq!(download.next().await.unwrap().unwrap(), &b"abc"[..]);
-        for _ in 0..2 {
-            let error = download.next().await.expect("no end").unwrap_err();
-            assert_eq!(error.service().unwrap().code, Code::DataLoss);
-        }
-        assert!(download.read_to_end(&mut Vec::new()).await.is_err());
-        let error = download.bytes(100).await.unwrap_err();
-        assert!(error.to_string().contains("jumped"), "{error}");
-    }
-
-    #[tokio::test]
-    async fn a_reader_gets_all_of_it() {
-        let parts = vec![header(6, 6), chunk(0, b"hello"), chunk(5, b"\n"), trailer(b"hello\n")];
-        let parts: Parts = Box::pin(stream::iter(parts.into_iter().map(Ok)));
-        let mut download = Download::open("a", Duration::from_secs(60), None, async { Ok(parts) }).await.unwrap();
-        let (mut two, mut text) = ([0; 2], String::new());
-        download.read_exact(&mut two).await.unwrap();
-        download.read_to_string(&mut text).await.unwrap();
-        assert_eq!((&two, text.as_str()), (b"he", "llo\n"));
-        assert!(download.sha256().is_some());
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn a_stream_that_stands_still_ends() {
-        let parts: Parts = Box::pin(stream::iter([Ok(header(3, 3))]).chain(stream::pending()));
-        let mut download = Download::open("a", Duration::from_secs(60), None, async { Ok(parts) }).await.unwrap();
-        let error = download.bytes(100).await.unwrap_err();
-        assert_eq!(error.service().unwrap().code, Code::DeadlineExceeded);
-    }
-}
+mod tests;

@@ -1,8 +1,9 @@
 use std::future::Future;
+use std::time::Duration;
 
 use crate::channel::Channel;
 use futures_util::stream::try_unfold;
-use tokio::time::sleep_until;
+use tokio::time::{sleep_until, timeout};
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status, Streaming};
 
@@ -20,6 +21,8 @@ pub(crate) struct Followed<I, M> {
     pub(crate) position_of: fn(&M) -> Option<&String>,
     /// The position to begin at.
     pub(crate) from: String,
+    /// How long an endless stream, which has heartbeats, may be silent. None for any other.
+    pub(crate) idle_max: Option<Duration>,
 }
 
 struct State<I, M, F> {
@@ -33,8 +36,8 @@ struct State<I, M, F> {
 }
 
 /// Yields the messages of a stream until it ends. When the service is UNAVAILABLE, for example because its replica
-/// drains, the stream resumes after the last message seen, at another address if there are several. Each message resets
-/// the count of attempts.
+/// drains, the stream resumes after the last message seen, at another address if there are several. An endless stream
+/// also resumes when it falls silent, and never gives up once it has begun.
 pub(crate) fn follow<I, M, F, R>(
     caller: &Caller,
     cancel: Option<CancellationToken>,
@@ -65,6 +68,7 @@ where
                         Some(position) => state.followed.from.clone_from(position),
                         None => state.can_resume = false,
                     }
+                    state.retry.persist(state.followed.idle_max.is_some());
                     state.retry.reset();
                     return Ok(Some((message, state)));
                 }
@@ -88,6 +92,14 @@ where
     R: Future<Output = Result<Response<Streaming<M>>, Status>>,
 {
     async fn next(&mut self) -> Result<Option<M>, Status> {
+        let Some(idle_max) = self.followed.idle_max else { return self.receive().await };
+        timeout(idle_max, self.receive()).await.unwrap_or_else(|_| {
+            let ms = idle_max.as_millis();
+            Err(Status::unavailable(format!("The replica sent nothing for {ms} ms, not even a heartbeat.")))
+        })
+    }
+
+    async fn receive(&mut self) -> Result<Option<M>, Status> {
         if self.stream.is_none() {
             let mut request = Request::new((self.followed.request)(self.followed.from.clone()));
             trace_context::inject(request.metadata_mut());

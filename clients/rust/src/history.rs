@@ -1,12 +1,13 @@
-//! Single revisions, retention, verification, and restore jobs.
+//! Revisions, retention, verification, and restore jobs.
 
 use std::time::Duration;
 
 use crate::call::CallContext;
-use crate::change::{mutation_options, present, request_id, result};
+use crate::change::{check_guard, mutation_options, present, request_id, result, timestamp};
+use crate::client::PAGE_SIZE;
 use crate::connection::recovery;
 use crate::follow::{Followed, follow};
-use crate::options::{CallOptions, ChangeOptions};
+use crate::options::{AsOf, CallOptions, ChangeOptions, ListOptions, Overwrite, RestoreOptions, WatchRestoreOptions};
 use crate::pages::pages;
 use crate::v1::start_restore_request::Point;
 use crate::{BoxStream, Client, Result, v1};
@@ -15,6 +16,77 @@ use crate::{BoxStream, Client, Result, v1};
 const RETENTION_DEADLINE: Duration = Duration::from_secs(60 * 60);
 
 impl Client {
+    /// Yields the revisions of a path, newest first, over all pages.
+    pub fn revisions(&self, path: &str, options: ListOptions) -> BoxStream<v1::Revision> {
+        let (client, path) = (self.clone(), path.to_string());
+        pages(move |page_token| {
+            let (client, path, options) = (client.clone(), path.clone(), options.clone());
+            async move {
+                let request = v1::ListRevisionsRequest {
+                    volume: client.caller.volume(&options.call),
+                    path,
+                    page_size: options.page_size.unwrap_or(PAGE_SIZE),
+                    page_token,
+                    tree: options.recursive,
+                };
+                let stub = |channel, request| async move { recovery(channel).list_revisions(request).await };
+                let page = client.call(request, &options.call, stub).await?;
+                Ok((page.revisions, page.next_page_token))
+            }
+        })
+    }
+
+    /// Starts a restore of a file or a tree, and returns its id at once. [`start_job`](Self::start_job) has more
+    /// options.
+    pub async fn start_restore(
+        &self,
+        path: &str,
+        as_of: AsOf,
+        options: RestoreOptions,
+    ) -> Result<v1::StartRestoreResponse> {
+        check_guard("request_id", options.request_id.as_ref())?;
+        let id = request_id(options.request_id.as_ref());
+        let overwrite_policy = match options.overwrite {
+            Overwrite::Always => v1::OverwritePolicy::Always,
+            Overwrite::Never => v1::OverwritePolicy::Never,
+        };
+        let request = v1::StartRestoreRequest {
+            volume: self.caller.volume(&options.call),
+            path: path.into(),
+            tree: options.tree,
+            overwrite_policy: overwrite_policy.into(),
+            include: options.include,
+            exclude: options.exclude,
+            delete_extra: options.delete_extra,
+            target_path: options.target_path.unwrap_or_default(),
+            dry_run: options.dry_run,
+            request_id: id,
+            priority: options.priority,
+            labels: options.labels,
+            point: Some(match as_of {
+                AsOf::Time(time) => Point::AsOfTime(timestamp(time)),
+                AsOf::Operation(operation) => Point::AsOfOperation(operation),
+            }),
+            ..Default::default()
+        };
+        self.start_job(request, &options.call).await
+    }
+
+    /// Yields the events of a restore until it ends. After a broken connection it resumes, at any replica.
+    pub fn watch_restore(&self, restore_id: &str, options: WatchRestoreOptions) -> BoxStream<v1::WatchRestoreResponse> {
+        let WatchRestoreOptions { cancel, cursor } = options;
+        let restore_id = restore_id.to_string();
+        let request = move |cursor| v1::WatchRestoreRequest { restore_id: restore_id.clone(), cursor };
+        let followed = Followed {
+            request: Box::new(request),
+            position_of: |it: &v1::WatchRestoreResponse| Some(&it.cursor),
+            from: cursor,
+            idle_max: None,
+        };
+        let stub = |channel, request| async move { recovery(channel).watch_restore(request).await };
+        follow(&self.caller, cancel, followed, stub)
+    }
+
     /// Describes one revision. Revision 0 is the newest.
     pub async fn get_revision(&self, path: &str, revision: i64, options: &CallOptions) -> Result<v1::Revision> {
         let request = v1::GetRevisionRequest { volume: self.caller.volume(options), path: path.into(), revision };
@@ -104,6 +176,7 @@ impl Client {
             request: Box::new(move |_| request.clone()),
             position_of: |_: &v1::VerifyStoreResponse| None,
             from: String::new(),
+            idle_max: None,
         };
         let stub = |channel, request| async move { recovery(channel).verify_store(request).await };
         follow(&self.caller, options.cancel.clone(), followed, stub)

@@ -23,6 +23,8 @@ mod locks;
 mod options;
 mod pages;
 mod part;
+mod reads;
+mod resumption;
 mod retry;
 #[cfg(test)]
 mod script;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::call::{CallContext, Caller};
-use crate::change::{duration, present, request_id};
+use crate::change::{check_guard, duration, present, request_id};
 use crate::connection::locks;
 use crate::held_lock::HeldLock;
 use crate::options::CallOptions;
@@ -81,6 +81,7 @@ impl Locks {
         targets: impl IntoIterator<Item = T>,
         options: &LockOptions,
     ) -> Result<v1::Lock> {
+        check_guard("request_id", options.request_id.as_ref())?;
         let request = v1::AcquireLockRequest {
             volume: self.caller.volume(&options.call),
             targets: targets.into_iter().map(|it| target(it.into())).collect(),

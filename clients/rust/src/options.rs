@@ -16,7 +16,7 @@ pub struct ClientOptions {
     pub addresses: Vec<String>,
     /// How long a call may take, repeats included. The time to wait for a lock is added. Default 30 s.
     pub deadline: Duration,
-    /// How long a stream of content may make no progress. Default 60 s.
+    /// How long a stream of content may make no progress, and a watch may be silent. Default 60 s.
     pub idle_max: Duration,
     /// The volume of all calls. Default: the replica's only volume.
     pub volume: Option<String>,

@@ -81,6 +81,17 @@ impl Retry {
         }
     }
 
+    /// For a watch that has begun, which must outlive a restart: attempts are no longer counted, and for an endless one
+    /// their time is not either. A policy of one attempt still means no repeats.
+    pub(crate) fn persist(&mut self, is_endless: bool) {
+        if self.policy.attempts_max > 1 {
+            self.policy.attempts_max = u32::MAX;
+        }
+        if is_endless {
+            self.policy.time_max = Duration::MAX;
+        }
+    }
+
     /// Counts from the first attempt again, because the call made progress.
     pub(crate) fn reset(&mut self) {
         self.attempts = 1;

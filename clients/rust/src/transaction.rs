@@ -1,10 +1,10 @@
 use bytes::Bytes;
 
-use crate::change::{attributes, condition, edits, timestamp};
+use crate::change::{attributes, check_guard, condition, edits, refusal, timestamp};
 use crate::digest::sha256;
 use crate::options::{Attributes, Condition, Edit, TargetOptions, WriteExtras};
-use crate::v1;
 use crate::v1::transaction_operation::Action;
+use crate::{Result, v1};
 
 /// Collects the steps of a transaction: 1 to 1,000, with at most 1 MiB of data together. Only one step may change a
 /// path. [`Client::transaction`](crate::Client::transaction) sends them. All conditions are about the state before.
@@ -17,6 +17,10 @@ use crate::v1::transaction_operation::Action;
 #[derive(Clone, Debug, Default)]
 pub struct Transaction {
     pub(crate) operations: Vec<v1::TransactionOperation>,
+    /// Every etag that was given. In a message, an empty one looks like none.
+    etags: Vec<String>,
+    /// A condition came before any step.
+    has_stray_condition: bool,
 }
 
 impl Transaction {
@@ -65,18 +69,19 @@ impl Transaction {
     }
 
     /// Moves a file. The target counts as a path of the transaction.
-    pub fn move_file(self, path: impl Into<String>, target: impl Into<String>, options: TargetOptions) -> Self {
+    pub fn move_file(mut self, path: impl Into<String>, target: impl Into<String>, options: TargetOptions) -> Self {
         let action = v1::TransactionMove {
             target_path: target.into(),
             overwrite: options.overwrite,
             target_precondition: condition(&options.condition),
         };
+        self.etags.extend(options.condition.etag);
         self.step(path, Action::Move(action))
     }
 
     /// Copies a file, or one of its revisions; 0 is the live file. The target counts as a path of the transaction.
     pub fn copy(
-        self,
+        mut self,
         path: impl Into<String>,
         target: impl Into<String>,
         revision: i64,
@@ -88,6 +93,7 @@ impl Transaction {
             target_precondition: condition(&options.condition),
             revision,
         };
+        self.etags.extend(options.condition.etag);
         self.step(path, Action::Copy(action))
     }
 
@@ -104,6 +110,7 @@ impl Transaction {
     /// Changes nothing. The transaction commits only if the condition holds.
     pub fn check(mut self, path: impl Into<String>, holds: Condition) -> Self {
         let precondition = condition(&holds);
+        self.etags.extend(holds.etag);
         let path = path.into();
         self.operations.push(v1::TransactionOperation { path, precondition, action: None });
         self
@@ -111,7 +118,9 @@ impl Transaction {
 
     /// A condition of the last step: the transaction commits only if its file has exactly this etag.
     pub fn if_etag(mut self, etag: impl Into<String>) -> Self {
-        self.last(|precondition| precondition.etag = etag.into());
+        let etag = etag.into();
+        self.etags.push(etag.clone());
+        self.last(|precondition| precondition.etag = etag);
         self
     }
 
@@ -120,6 +129,14 @@ impl Transaction {
     pub fn if_revision(mut self, revision: i64) -> Self {
         self.last(|precondition| precondition.if_revision = Some(revision));
         self
+    }
+
+    /// Refuses conditions that would guard nothing.
+    pub(crate) fn check_guards(&self) -> Result<()> {
+        if self.has_stray_condition {
+            return Err(refusal("operations", "must have a step before each condition").into());
+        }
+        self.etags.iter().try_for_each(|etag| check_guard("etag", Some(etag)))
     }
 
     /// How many bytes of data all steps hold together.
@@ -140,8 +157,9 @@ impl Transaction {
     }
 
     fn last(&mut self, set: impl FnOnce(&mut v1::Precondition)) {
-        if let Some(operation) = self.operations.last_mut() {
-            set(operation.precondition.get_or_insert_default());
+        match self.operations.last_mut() {
+            Some(operation) => set(operation.precondition.get_or_insert_default()),
+            None => self.has_stray_condition = true,
         }
     }
 }
@@ -159,5 +177,11 @@ mod tests {
         assert_eq!(a.precondition, Some(expected));
         assert_eq!(b.precondition, None);
         assert_eq!(transaction.data_bytes(), 7);
+        assert!(transaction.check_guards().is_ok());
+    }
+
+    #[test]
+    fn a_condition_before_any_step_is_refused() {
+        assert!(Transaction::new().if_revision(3).write("a", "one", None).check_guards().is_err());
     }
 }

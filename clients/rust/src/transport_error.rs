@@ -5,6 +5,9 @@ use tonic::{Code, ConnectError, Status, TimeoutExpired};
 
 use crate::error::{Error, Outcome, ServiceError};
 
+/// How tonic reports the answer of a proxy that limits the size of requests, with a body and without.
+const TOO_LARGE: [&str; 2] = ["with status: 413", "HTTP status code 413"];
+
 /// What went wrong with a call that got no answer. tonic's own code says little (a broken connection is UNKNOWN or
 /// CANCELLED), so this one is derived from the cause.
 struct Broken {
@@ -36,6 +39,11 @@ pub(crate) fn read_failed(status: Status) -> Error {
 }
 
 fn read(status: Status) -> (ServiceError, bool) {
+    if status.details().is_empty() && TOO_LARGE.iter().any(|words| status.message().contains(words)) {
+        let message = "A proxy refused the request as too large (HTTP 413). Nothing was changed. \
+                       Raise the proxy's limit; in nginx it is client_max_body_size.";
+        return (ServiceError::new(Code::ResourceExhausted, message), true);
+    }
     let Some(cause) = status.source() else {
         return (ServiceError::from_status(status), false);
     };
@@ -70,10 +78,12 @@ fn classify(cause: &(dyn StdError + 'static)) -> Broken {
     Broken { code: Code::Unavailable, never_sent: false }
 }
 
-/// Maps the reason of an HTTP/2 reset to a code, as the gRPC protocol does.
+/// Maps the reason of an HTTP/2 reset to a code.
 fn reset(reason: Option<Reason>) -> Broken {
     let code = match reason {
         Some(Reason::REFUSED_STREAM) => Code::Unavailable,
+        // A proxy resets the stream when it has lost its replica.
+        Some(Reason::NO_ERROR | Reason::PROTOCOL_ERROR | Reason::INTERNAL_ERROR) => Code::Unavailable,
         Some(Reason::CANCEL) => Code::Cancelled,
         Some(Reason::ENHANCE_YOUR_CALM) => Code::ResourceExhausted,
         Some(Reason::INADEQUATE_SECURITY) => Code::PermissionDenied,

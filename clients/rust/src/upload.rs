@@ -27,7 +27,7 @@ pub(crate) const CHUNKS_IN_FLIGHT_MAX: usize = 4;
 /// How often the service may name another offset without holding more bytes than before.
 const OFFSETS_WITHOUT_PROGRESS_MAX: u32 = 3;
 /// No content is longer. A first chunk at this offset makes the service say how much it holds.
-const OFFSET_UNKNOWN: u64 = (1 << 53) - 1;
+pub(crate) const OFFSET_UNKNOWN: u64 = (1 << 53) - 1;
 
 /// Uploads the source. When the service is UNAVAILABLE or the connection breaks, the upload resumes at the last byte
 /// that the service holds, if the source can be read again.
@@ -148,7 +148,7 @@ struct Upload<'a> {
     answer_max: Duration,
     /// In this attempt: the source has been read.
     is_begun: bool,
-    /// In this attempt: the requests were ended, which asks the server to commit.
+    /// In this attempt: the empty last chunk was sent, which asks the server to commit.
     is_ended: bool,
     /// In this attempt: how far the source was handed to the connection.
     sent_bytes: u64,
@@ -156,7 +156,7 @@ struct Upload<'a> {
 
 impl Upload<'_> {
     /// Sends the source from `start` on. When the future is dropped or the source fails, the call is reset: an orderly
-    /// end of the requests would ask the server to commit a part.
+    /// end of the requests would ask a replica of version 0.2 to commit a part.
     async fn attempt(&mut self, source: &mut Source, start: u64) -> Result<v1::MutationResult> {
         (self.is_begun, self.is_ended, self.sent_bytes) = (false, false, 0);
         let (sender, frames) = mpsc::channel(CHUNKS_IN_FLIGHT_MAX);
@@ -199,11 +199,8 @@ impl Upload<'_> {
         } else {
             end = self.chunks(source, start, frames).await?;
         }
-        // Without any chunk the server could take this for an empty file. An empty one says where the upload resumes.
-        if start > 0 && end == start {
-            let chunk = v1::ContentChunk { offset: number(start), ..Default::default() };
-            self.send(frames, Part::Chunk(chunk)).await?;
-        }
+        let last = v1::ContentChunk { offset: number(end), ..Default::default() };
+        self.send(frames, Part::Chunk(last)).await?;
         self.is_ended = true;
         self.room(frames.send(None)).await
     }
@@ -254,7 +251,7 @@ impl Upload<'_> {
         Err(self.overdue())
     }
 
-    /// The outcome without an answer. The end of the requests asks the server to commit; until then a broken or
+    /// The outcome without an answer. The empty last chunk asks the server to commit; until then a broken or
     /// cancelled stream changes nothing.
     fn unanswered(&self) -> Outcome {
         if self.is_ended { Outcome::Unknown } else { Outcome::NotCommitted }

@@ -25,6 +25,8 @@ export class Arrival {
   readonly #isWhole: boolean;
   readonly #hash = createHash("sha256");
   #at: number;
+  /** Where the present stream began. */
+  #streamStart: number;
   #ended = false;
 
   constructor(first: ContentPart | undefined, path: string) {
@@ -32,7 +34,7 @@ export class Arrival {
     const { file, revision, offset, sizeBytes } = first.part.value;
     this.header = first.part.value;
     this.#path = path;
-    this.#start = this.#at = Number(offset);
+    this.#start = this.#streamStart = this.#at = Number(offset);
     this.sizeBytes = Number(sizeBytes);
     this.#isWhole = offset === 0n && sizeBytes === ((file ?? revision)?.sizeBytes ?? -1n);
   }
@@ -46,10 +48,23 @@ export class Arrival {
     if (Number(offset) !== this.#at) throw broken(this.#path, `jumped from byte ${this.#at} to ${offset}`);
     this.#at += data.length;
     if (this.#at - this.#start > this.sizeBytes) throw broken(this.#path, "held more bytes than it said");
-    // A whole file is compared with its SHA-256. A part has none, so each chunk is compared with its CRC32C.
     if (this.#isWhole) this.#hash.update(data);
-    else if (sum !== undefined && crc32c(data) !== sum) throw broken(this.#path, "was damaged on the way");
+    // The CRC32C is needed only where a SHA-256 may be missing at the end.
+    const hasDigest = this.#isWhole && this.#knownSha256.length > 0;
+    if (!hasDigest && sum !== undefined && crc32c(data) !== sum) throw broken(this.#path, "was damaged on the way");
     return data;
+  }
+
+  /** Returns the range that is still missing. The next messages are the chunks and the trailer of that range. */
+  resume(): { offset: number; limit: number } {
+    this.#streamStart = this.#at;
+    const limit = this.#start + this.sizeBytes - this.#at;
+    // A limit of zero would mean all the rest, so an offset behind every file asks for the trailer alone.
+    return { offset: limit === 0 ? Number.MAX_SAFE_INTEGER : this.#at, limit };
+  }
+
+  get #knownSha256(): Uint8Array {
+    return (this.header.file ?? this.header.revision)?.sha256 ?? new Uint8Array();
   }
 
   get hasEnded(): boolean {
@@ -59,12 +74,14 @@ export class Arrival {
   #end(trailer: ContentTrailer): undefined {
     this.#ended = true;
     const sentBytes = this.#at - this.#start;
-    if (Number(trailer.sizeBytes) !== sentBytes || sentBytes !== this.sizeBytes) {
+    if (Number(trailer.sizeBytes) !== this.#at - this.#streamStart || sentBytes !== this.sizeBytes) {
       throw broken(this.#path, `came with ${sentBytes} bytes of ${this.sizeBytes}`);
     }
-    if (!this.#isWhole || trailer.sha256.length === 0) return;
+    // The trailer of a resumed stream has no digest.
+    const expected = trailer.sha256.length > 0 ? trailer.sha256 : this.#knownSha256;
+    if (!this.#isWhole || expected.length === 0) return;
     const sha256 = this.#hash.digest();
-    if (!sha256.equals(trailer.sha256)) throw broken(this.#path, "does not have the SHA-256 it came with");
+    if (!sha256.equals(expected)) throw broken(this.#path, "does not have the SHA-256 it came with");
     this.sha256 = sha256;
   }
 }

@@ -6,6 +6,7 @@ import {
   type Precondition,
   PreconditionSchema,
 } from "./gen/safefile/v1/common_pb.js";
+import { guard } from "./refusal.js";
 import { newRequestId } from "./request-id.js";
 
 /** Options of every call. */
@@ -54,11 +55,11 @@ export interface ChangeOptions extends CallOptions, Condition {
 /** Options in the form that requests have. The request id is chosen here, so all attempts of a call share it. */
 export function mutationOptions(options: ChangeOptions): MutationOptions {
   return create(MutationOptionsSchema, {
-    requestId: options.requestId ?? newRequestId(),
+    requestId: guard("request_id", options.requestId) ?? newRequestId(),
     validateOnly: options.validateOnly ?? false,
     priority: options.priority ?? 0,
     labels: { ...options.labels },
-    lockId: options.lockId ?? "",
+    lockId: guard("lock_id", options.lockId) ?? "",
     ...(options.lockWaitMs === undefined ? {} : { lockWait: durationFromMs(options.lockWaitMs) }),
     ...conditionOf("precondition", options),
   });
@@ -68,7 +69,7 @@ export function mutationOptions(options: ChangeOptions): MutationOptions {
 export function conditionOf<N extends string>(name: N, { etag, ifRevision }: Condition): { [K in N]?: Precondition } {
   if (etag === undefined && ifRevision === undefined) return {};
   const found = create(PreconditionSchema, {
-    etag: etag ?? "",
+    etag: guard("etag", etag) ?? "",
     ...(ifRevision === undefined ? {} : { ifRevision: BigInt(ifRevision) }),
   });
   return { [name]: found } as { [K in N]?: Precondition };

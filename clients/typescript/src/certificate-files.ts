@@ -75,7 +75,8 @@ export class CertificateFileCredentials extends ChannelCredentials {
       ...(key === undefined ? {} : { key: contentOf("key", key) }),
     };
     try {
-      return createSecureContext(context);
+      // Every certificate in the file is an anchor, also an intermediate one whose root is not there.
+      return createSecureContext({ ...context, allowPartialTrustChain: ca !== undefined });
     } catch (cause) {
       const names = [ca, certificate, key].filter((name) => name !== undefined).join(", ");
       throw new CredentialError(`${names} cannot be used for TLS: ${(cause as Error).message}`, { cause });

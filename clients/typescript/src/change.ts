@@ -1,8 +1,7 @@
 import type { DescMessage, DescMethodUnary, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
-import { status as Code } from "@grpc/grpc-js";
 import type { ChangeOptions } from "./call-options.js";
 import type { MutationOptions } from "./gen/safefile/v1/common_pb.js";
-import { SafefileError } from "./safefile-error.js";
+import { refusal } from "./refusal.js";
 
 /** The fields that every request for a change has. */
 export interface Carried {
@@ -29,14 +28,4 @@ export function checkSize(sizeBytes: number, field: string, { requestId }: { rea
 export function present<T>(field: T | undefined): T {
   if (field === undefined) throw new TypeError("the server's answer lacks a field that it always has");
   return field;
-}
-
-/** The error with which the service would refuse the request. Nothing was sent. */
-function refusal(field: string, problem: string, requestId: string): SafefileError {
-  return new SafefileError(Code.INVALID_ARGUMENT, `${field} ${problem}. Nothing was changed.`, {
-    reason: "ARGUMENT_INVALID",
-    outcome: "NOT_COMMITTED",
-    metadata: { field, problem, request_id: requestId },
-    fieldViolations: [{ field, description: problem }],
-  });
 }

@@ -23,6 +23,8 @@ export interface ChannelOptions extends Endpoint {
   /** How many bytes the server may send before the client reads them, on the connection and on each stream. */
   readonly receiveBytes: number;
   readonly retry: RetryPolicy;
+  /** How long a stream may make no progress. */
+  readonly idleMsMax: number;
 }
 
 /** What belongs to one call. */
@@ -47,6 +49,7 @@ const OUTCOME_OPEN: ReadonlySet<string> = new Set<ReasonName>(["OUTCOME_UNKNOWN"
  * The connection to the service. Makes calls by the generated descriptors and turns their errors into SafefileError.
  */
 export class Channel {
+  readonly idleMsMax: number;
   readonly #client: grpc.Client;
   readonly #retry: RetryPolicy;
   readonly #token: Token | undefined;
@@ -54,7 +57,8 @@ export class Channel {
   readonly #options: grpc.CallOptions;
   #isClosed = false;
 
-  constructor({ address, isDirect, credentials, serverName, token, receiveBytes, retry }: ChannelOptions) {
+  constructor({ address, isDirect, credentials, serverName, token, receiveBytes, retry, idleMsMax }: ChannelOptions) {
+    this.idleMsMax = idleMsMax;
     this.#retry = retry;
     this.#token = token;
     this.#options = token === undefined ? {} : { credentials: token.credentials };
@@ -107,6 +111,18 @@ export class Channel {
         return await this.#once(method, message, endMs, context);
       } catch (failure) {
         await retry.after(failure, context.signal, endMs);
+      }
+    }
+  }
+
+  /** Repeats an attempt that failed before the caller had received anything. */
+  async repeated<T>(signal: AbortSignal | undefined, attempt: () => Promise<T>): Promise<T> {
+    const retry = this.retry();
+    for (;;) {
+      try {
+        return await attempt();
+      } catch (failure) {
+        await retry.after(failure, signal);
       }
     }
   }

@@ -42,7 +42,7 @@ export interface ClientOptions {
   readonly credentials?: ChannelCredentials;
   /** How long a call may take, repeats included. The time given to wait for a lock is added. Default 30 s. */
   readonly deadlineMs?: number;
-  /** How long a stream of content may make no progress. Default 60 s. */
+  /** How long a stream of content may make no progress, and a watch may be silent. Default 60 s. */
   readonly idleMs?: number;
   /** The volume of all calls. Default: the replica's only volume. */
   readonly volume?: string;

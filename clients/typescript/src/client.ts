@@ -16,7 +16,7 @@ import {
   type WholeReadOptions,
   type WriteOptions,
 } from "./client-options.js";
-import { Download } from "./download.js";
+import { Download, type Resumption } from "./download.js";
 import {
   type Appended,
   type AppendOptions,
@@ -86,6 +86,7 @@ export class SafefileClient extends HistoryCalls {
       ...endpointOf(options),
       receiveBytes: options.windows?.receiveBytes ?? RECEIVE_BYTES,
       retry: { ...RETRY_DEFAULT, ...options.retry },
+      idleMsMax: options.idleMs ?? IDLE_MS_MAX,
     });
     const deadlineMs = options.deadlineMs ?? DEADLINE_MS;
     this.locks = new Locks(this.#channel, this.call.bind(this), this.#volume.bind(this), deadlineMs);
@@ -121,7 +122,8 @@ export class SafefileClient extends HistoryCalls {
    */
   download(path: string, options: ReadOptions = {}): Promise<Download> {
     const request = { volume: this.#volume(options), path, ...rangeOf(options) };
-    return this.#open(path, options, () => this.#channel.serverStream(FileOpsService.method.readFile, request));
+    const start = () => this.#channel.serverStream(FileOpsService.method.readFile, request);
+    return this.#open(path, options, start, this.#resumption(path, options));
   }
 
   /** Creates or replaces a file. More than 1 MiB is sent as an upload. */
@@ -145,14 +147,14 @@ export class SafefileClient extends HistoryCalls {
    * connection breaks, the upload resumes at the last byte that the server holds, unless the source is a stream, which
    * cannot be read again.
    */
-  upload(path: string, source: UploadSource, options: UploadOptions = {}): Promise<MutationResult> {
+  async upload(path: string, source: UploadSource, options: UploadOptions = {}): Promise<MutationResult> {
     const isWhole = source instanceof Uint8Array;
     const size = options.sizeBytes ?? (isWhole ? source.length : undefined);
     const sha256 = options.sha256 ?? (isWhole ? createHash("sha256").update(source).digest() : undefined);
     return upload(source, options, {
       channel: this.#channel,
       chunkBytes: this.#chunkBytes,
-      idleMsMax: this.#idleMsMax,
+      idleMsMax: this.#channel.idleMsMax,
       answerMsMax: this.#deadlineMs(options),
       sizeBytes: size,
       header: {
@@ -285,7 +287,8 @@ export class SafefileClient extends HistoryCalls {
   /** Opens a revision of any size as a stream, also of a file that is deleted by now. Revision 0 is the newest. */
   downloadRevision(path: string, revision: number | bigint, options: ReadOptions = {}): Promise<Download> {
     const request = { volume: this.#volume(options), path, revision: BigInt(revision), ...rangeOf(options) };
-    return this.#open(path, options, () => this.#channel.serverStream(RecoveryService.method.readRevision, request));
+    const start = () => this.#channel.serverStream(RecoveryService.method.readRevision, request);
+    return this.#open(path, options, start, this.#resumption(path, options));
   }
 
   /** Lists incidents (what went wrong, and what became of it), newest first, over all pages. */
@@ -342,7 +345,7 @@ export class SafefileClient extends HistoryCalls {
       channel: this.#channel,
       volume: this.#volume(options),
       chunkBytes: this.#chunkBytes,
-      idleMsMax: this.#idleMsMax,
+      idleMsMax: this.#channel.idleMsMax,
       answerMsMax: this.#deadlineMs(options),
       change: this.#change,
       open: (path, start) => this.#open(path, options, start),
@@ -354,8 +357,22 @@ export class SafefileClient extends HistoryCalls {
     return this.#channel.unary(method, request(carried), this.#context(options, carried.options.requestId));
   };
 
-  #open(path: string, { signal }: CallOptions, start: () => Parameters<typeof Download.open>[0]): Promise<Download> {
-    return this.#repeated(signal, () => Download.open(start(), { path, idleMsMax: this.#idleMsMax, signal }));
+  #open(
+    path: string,
+    { signal }: CallOptions,
+    start: () => Parameters<typeof Download.open>[0],
+    resumption?: Resumption,
+  ): Promise<Download> {
+    const options = { path, idleMsMax: this.#channel.idleMsMax, signal };
+    return this.#channel.repeated(signal, () => Download.open(start(), options, resumption));
+  }
+
+  #resumption(path: string, options: ReadOptions): Resumption {
+    const open: Resumption["open"] = (revision, range) => {
+      const rest = { ...options, ...range };
+      return revision === 0n ? this.download(path, rest) : this.downloadRevision(path, revision, rest);
+    };
+    return { retry: this.#channel.retry(), open };
   }
 
   #whole(
@@ -363,20 +380,8 @@ export class SafefileClient extends HistoryCalls {
     { signal, bytesMax = WHOLE_BYTES_MAX }: WholeReadOptions,
     start: () => Parameters<typeof receiveWhole>[0],
   ): Promise<Whole> {
-    const options = { path, idleMsMax: this.#idleMsMax, signal, bytesMax };
-    return this.#repeated(signal, () => receiveWhole(start(), options));
-  }
-
-  /** Repeats an attempt that failed before the caller had received anything. */
-  async #repeated<T>(signal: AbortSignal | undefined, attempt: () => Promise<T>): Promise<T> {
-    const retry = this.#channel.retry();
-    for (;;) {
-      try {
-        return await attempt();
-      } catch (failure) {
-        await retry.after(failure, signal);
-      }
-    }
+    const options = { path, idleMsMax: this.#channel.idleMsMax, signal, bytesMax };
+    return this.#channel.repeated(signal, () => receiveWhole(start(), options));
   }
 
   #context(options: ChangeOptions, requestId: string | undefined): CallContext {
@@ -385,10 +390,6 @@ export class SafefileClient extends HistoryCalls {
 
   #deadlineMs({ deadlineMs, lockWaitMs }: ChangeOptions): number {
     return deadlineMs ?? (this.#options.deadlineMs ?? DEADLINE_MS) + (lockWaitMs ?? 0);
-  }
-
-  get #idleMsMax(): number {
-    return this.#options.idleMs ?? IDLE_MS_MAX;
   }
 
   #volume({ volume }: CallOptions): string {

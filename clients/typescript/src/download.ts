@@ -4,6 +4,7 @@ import { Arrival, arrived, type ContentPart } from "./arrival.js";
 import { cancelled, isServiceError } from "./channel.js";
 import type { FileInfo, Revision } from "./gen/safefile/v1/common_pb.js";
 import { IdleTimer } from "./idle-timer.js";
+import type { Retry } from "./retry.js";
 import { SafefileError } from "./safefile-error.js";
 
 export interface DownloadOptions {
@@ -12,29 +13,43 @@ export interface DownloadOptions {
   readonly signal: AbortSignal | undefined;
 }
 
+/** What a download needs to go on after its stream broke. */
+export interface Resumption {
+  readonly retry: Retry;
+  /** Opens a range of the same path. Revision 0 is the live file. */
+  open(revision: bigint, range: { offset: number; limit: number }): Promise<Download>;
+}
+
 /**
  * The content of one revision as a stream. It can be read once. Only when the iteration has ended without an error is
  * the content complete: every byte came, in order, and matches the server's SHA-256 (for a part of a file: its
- * CRC32Cs).
+ * CRC32Cs). After a broken connection it goes on with the same content, at any replica.
  */
 export class Download implements AsyncIterable<Uint8Array> {
   readonly #arrival: Arrival;
-  readonly #parts: Parts;
+  #parts: Parts;
+  readonly #resumption: Resumption | undefined;
+  #isCancelled = false;
   readonly #path: string;
   #taken = false;
 
-  private constructor(arrival: Arrival, parts: Parts, path: string) {
+  private constructor(arrival: Arrival, parts: Parts, path: string, resumption: Resumption | undefined) {
+    this.#resumption = resumption;
     this.#arrival = arrival;
     this.#parts = parts;
     this.#path = path;
   }
 
   /** Waits for the header, so that a file that cannot be read fails here and not during the iteration. */
-  static async open(call: ClientReadableStream<ContentPart>, options: DownloadOptions): Promise<Download> {
+  static async open(
+    call: ClientReadableStream<ContentPart>,
+    options: DownloadOptions,
+    resumption?: Resumption,
+  ): Promise<Download> {
     const parts = new Parts(call, options);
     const first = await parts.next();
     try {
-      return new Download(new Arrival(first, options.path), parts, options.path);
+      return new Download(new Arrival(first, options.path), parts, options.path, resumption);
     } catch (error) {
       parts.cancel();
       throw error;
@@ -73,6 +88,7 @@ export class Download implements AsyncIterable<Uint8Array> {
 
   /** Ends the download early. */
   cancel(): void {
+    this.#isCancelled = true;
     this.#parts.cancel();
   }
 
@@ -102,7 +118,7 @@ export class Download implements AsyncIterable<Uint8Array> {
     try {
       // Read to the very end. To cancel after the last byte would reset the stream, and HTTP/2 servers close
       // connections that reset some thousand streams (CVE-2023-44487).
-      for (let next = await this.#parts.next(); next; next = await this.#parts.next()) {
+      for (let next = await this.#next(); next; next = await this.#next()) {
         const data = this.#arrival.take(next);
         if (data) yield data;
       }
@@ -110,6 +126,37 @@ export class Download implements AsyncIterable<Uint8Array> {
     } finally {
       this.cancel();
     }
+  }
+
+  async #next(): Promise<ContentPart | undefined> {
+    for (;;) {
+      try {
+        const part = await this.#parts.next();
+        this.#resumption?.retry.reset();
+        return part;
+      } catch (failure) {
+        if (!this.#resumption || this.#arrival.hasEnded) throw failure;
+        await this.#resumption.retry.after(failure, this.#parts.options.signal);
+        this.#parts = (await this.#rest(this.#resumption)).#parts;
+        if (this.#isCancelled) this.#parts.cancel();
+      }
+    }
+  }
+
+  /** Opens what is missing. The live file comes first, because the server reads a revision from its first byte. */
+  async #rest({ open }: Resumption): Promise<Download> {
+    const range = this.#arrival.resume();
+    if (this.file) {
+      const live = await open(0n, range).catch((error) => {
+        if (!(error instanceof SafefileError) || error.code !== Code.NOT_FOUND) throw error;
+      });
+      if (live && live.file?.etag === this.file.etag) return live;
+      live?.cancel();
+    }
+    const revision = (this.file ?? this.revision)?.revision;
+    if (revision) return await open(revision, range);
+    const message = `${this.#path} was changed by another program while the connection was broken. Read it again.`;
+    throw new SafefileError(Code.ABORTED, message, { metadata: { path: this.#path } });
   }
 }
 
@@ -122,7 +169,7 @@ class Parts {
 
   constructor(
     private readonly call: ClientReadableStream<ContentPart>,
-    private readonly options: DownloadOptions,
+    readonly options: DownloadOptions,
   ) {
     // After the last message asked for, nothing awaits an error, such as that of the cancellation itself.
     call.on("error", () => undefined);

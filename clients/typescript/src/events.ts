@@ -23,5 +23,9 @@ export function watchEvents(
 ): AsyncGenerator<WatchEventsResponse> {
   const request = (resumeToken: string) => ({ volume, severityMin, includeAudit, resumeToken });
   const positionOf = (event: WatchEventsResponse) => event.resumeToken;
-  return follow(channel, { method: AdminService.method.watchEvents, from, request, positionOf }, signal);
+  return follow(
+    channel,
+    { method: AdminService.method.watchEvents, from, request, positionOf, isEndless: true },
+    signal,
+  );
 }

@@ -1,6 +1,7 @@
 import type { DescMethodServerStreaming, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
-import type { ClientReadableStream } from "@grpc/grpc-js";
+import { type ClientReadableStream, status as Code } from "@grpc/grpc-js";
 import { type Channel, cancelled, isServiceError } from "./channel.js";
+import { IdleTimer } from "./idle-timer.js";
 import { SafefileError } from "./safefile-error.js";
 
 /** A server stream that can resume after a message. */
@@ -12,16 +13,20 @@ export interface Followed<Method extends DescMethodServerStreaming> {
   request(position: string): MessageInitShape<Method["input"]>;
   /** The position of a message. Undefined when the stream cannot resume after it. */
   positionOf(message: MessageShape<Method["output"]>): string | undefined;
+  /** The stream has heartbeats, and only the caller ends it. */
+  readonly isEndless?: boolean;
+  /** Called when the stream has broken after a message and the client tries again. */
+  readonly onInterrupted?: ((error: SafefileError) => void) | undefined;
 }
 
 /**
  * Yields the messages of a stream until it ends or `signal` is aborted. When the service is UNAVAILABLE, for example
  * because its replica drains, the stream resumes after the last message seen, on another replica if the address names
- * several. Each message resets the count of attempts.
+ * several. An endless stream also resumes when it falls silent, and never gives up once it has begun.
  */
 export async function* follow<Method extends DescMethodServerStreaming>(
   channel: Channel,
-  { method, from, request, positionOf }: Followed<Method>,
+  { method, from, request, positionOf, isEndless = false, onInterrupted }: Followed<Method>,
   signal: AbortSignal | undefined,
 ): AsyncGenerator<MessageShape<Method["output"]>> {
   const retry = channel.retry();
@@ -30,23 +35,36 @@ export async function* follow<Method extends DescMethodServerStreaming>(
     if (signal?.aborted) throw cancelled(signal, undefined, undefined);
     const call: ClientReadableStream<unknown> = channel.serverStream(method, request(position));
     const abort = () => call.cancel();
+    const idle = new IdleTimer(channel.idleMsMax, abort);
+    const messages: AsyncIterator<MessageShape<Method["output"]>> = call[Symbol.asyncIterator]();
+    const take = () => (isEndless ? idle.during(messages.next()) : messages.next());
+    let hasBegun = false;
     call.on("error", () => undefined);
     signal?.addEventListener("abort", abort, { once: true });
     try {
-      for await (const message of call as AsyncIterable<MessageShape<Method["output"]>>) {
-        position = positionOf(message);
+      for (let next = await take(); !next.done; next = await take()) {
+        position = positionOf(next.value);
+        if (!hasBegun) retry.persist(isEndless);
+        hasBegun = true;
         retry.reset();
-        yield message;
+        yield next.value;
       }
       return;
     } catch (error) {
       if (signal?.aborted) throw cancelled(signal, undefined, undefined);
-      const failure = isServiceError(error) ? SafefileError.fromCall(error) : error;
+      const reported = isServiceError(error) ? SafefileError.fromCall(error) : error;
+      const failure = idle.expired ? silent(channel.idleMsMax) : reported;
       if (position === undefined) throw failure;
-      await retry.after(failure, signal);
+      await retry.after(failure, signal).catch((last) => {
+        throw signal?.aborted ? cancelled(signal, undefined, undefined) : last;
+      });
+      if (hasBegun && failure instanceof SafefileError) onInterrupted?.(failure);
     } finally {
       signal?.removeEventListener("abort", abort);
       call.cancel();
     }
   }
 }
+
+const silent = (idleMsMax: number): SafefileError =>
+  new SafefileError(Code.UNAVAILABLE, `The replica sent nothing for ${idleMsMax} ms, not even a heartbeat.`);

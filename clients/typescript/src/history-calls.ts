@@ -155,7 +155,7 @@ export abstract class HistoryCalls {
     return this.#start("", { case: "planId", value: planId }, options);
   }
 
-  #start(path: string, point: Point, options: Omit<RestoreOptions, "asOf">): Promise<v1.StartRestoreResponse> {
+  async #start(path: string, point: Point, options: Omit<RestoreOptions, "asOf">): Promise<v1.StartRestoreResponse> {
     const { channel, volume, answerMsMax: deadlineMs } = this.calling(options);
     const request = restoreRequest(path, volume, point, options);
     const context = { deadlineMs, signal: options.signal, requestId: request.requestId };

@@ -10,6 +10,7 @@ import {
   RecoveryService,
 } from "./gen/safefile/v1/recovery_service_pb.js";
 import { IdleTimer } from "./idle-timer.js";
+import { guard } from "./refusal.js";
 import { policyOf, type RestoreOptions } from "./restore.js";
 import { SafefileError } from "./safefile-error.js";
 
@@ -46,14 +47,15 @@ export async function importTree(
   options: ImportOptions,
   settings: ImportSettings,
 ): Promise<ImportTreeResponse> {
-  const { signal, overwrite, requestId = randomUUID(), stripComponents, keepOwners, allowIncomplete } = options;
+  const requestId = guard("request_id", options.requestId) ?? randomUUID();
+  const { signal, overwrite, stripComponents, keepOwners, allowIncomplete } = options;
   const { channel, volume, chunkBytes, idleMsMax, answerMsMax } = settings;
   const overwritePolicy = policyOf(overwrite);
   const job = {
     overwritePolicy,
     dryRun: options.dryRun,
     requestId,
-    lockId: options.lockId,
+    lockId: guard("lock_id", options.lockId),
     priority: options.priority,
     labels: options.labels,
   };

@@ -16,6 +16,7 @@ import {
   type WatchLocksResponse,
 } from "./gen/safefile/v1/lock_service_pb.js";
 import { HeldLock } from "./held-lock.js";
+import { guard } from "./refusal.js";
 
 /** What to lock: a path, alone or with everything below it, exclusively or shared. */
 export type LockWish =
@@ -87,14 +88,14 @@ export class Locks {
 
   /** Locks all of the paths or none. The lock expires after its time to live unless it is renewed; `hold` does that. */
   async acquire(wishes: LockWish | readonly LockWish[], options: LockOptions = {}): Promise<Lock> {
-    const { ttlMs, lockWaitMs, priority = 0, requestId = randomUUID(), owner = "", session = "", labels } = options;
+    const { ttlMs, lockWaitMs, priority = 0, owner = "", session = "", labels } = options;
     const request = {
       volume: this.#volumeOf(options),
       targets: (Array.isArray(wishes) ? wishes : [wishes]).map(targetOf),
       ...(ttlMs === undefined ? {} : { ttl: durationFromMs(ttlMs) }),
       ...(lockWaitMs === undefined ? {} : { lockWait: durationFromMs(lockWaitMs) }),
       priority,
-      requestId,
+      requestId: guard("request_id", options.requestId) ?? randomUUID(),
       ownerName: owner,
       session,
       labels: { ...labels },
@@ -173,12 +174,12 @@ export class Locks {
   }
 
   /** Ends the lock of another holder, and stops the change that uses it. `reason` is recorded. */
-  break(
+  async break(
     lockId: string,
     reason: string,
     options: CallOptions & { readonly requestId?: string } = {},
   ): Promise<BreakLockResponse> {
-    const { requestId = randomUUID() } = options;
+    const requestId = guard("request_id", options.requestId) ?? randomUUID();
     return this.#call(LockService.method.breakLock, { lockId, reason, requestId }, options);
   }
 
@@ -191,7 +192,11 @@ export class Locks {
     const volume = this.#volumeOf(options);
     const request = (resumeToken: string) => ({ volume, path, clientLocksOnly, resumeToken });
     const positionOf = (event: WatchLocksResponse) => event.resumeToken;
-    return follow(this.#channel, { method: LockService.method.watchLocks, from, request, positionOf }, signal);
+    return follow(
+      this.#channel,
+      { method: LockService.method.watchLocks, from, request, positionOf, isEndless: true },
+      signal,
+    );
   }
 }
 

@@ -11,6 +11,7 @@ import {
   StartRestoreRequestSchema,
   type WatchRestoreResponse,
 } from "./gen/safefile/v1/recovery_service_pb.js";
+import { guard } from "./refusal.js";
 
 const POLICIES = {
   always: OverwritePolicy.ALWAYS,
@@ -90,16 +91,15 @@ export function restoreRequest(
     keepTimes: options.keepTimes ?? false,
     targetPath: options.targetPath ?? "",
     dryRun: options.dryRun ?? false,
-    requestId: options.requestId ?? randomUUID(),
-    lockId: options.lockId ?? "",
+    requestId: guard("request_id", options.requestId) ?? randomUUID(),
+    lockId: guard("lock_id", options.lockId) ?? "",
     priority: options.priority ?? 0,
     labels: { ...options.labels },
   });
 }
 
 /**
- * Yields the events of a restore until it ends. After a broken connection it resumes behind the last event seen; each
- * event resets the count of attempts.
+ * Yields the events of a restore until it ends. After a broken connection it resumes behind the last event seen.
  */
 export function watchRestore(
   channel: Channel,

@@ -31,7 +31,7 @@ const BEFORE_REQUEST_ID: ReadonlySet<Code> = new Set([
 
 /** Counts the attempts of one call, and remembers whether one of them may have committed. */
 export class Retry {
-  readonly #policy: RetryPolicy;
+  #policy: RetryPolicy;
   #failedMs: number | undefined;
   #attempts = 1;
   #unknown: SafefileError | undefined;
@@ -82,6 +82,16 @@ export class Retry {
     this.#attempts = 1;
     this.#failedMs = undefined;
     this.#hasNewToken = false;
+  }
+
+  /**
+   * For a watch that has begun, which must outlive a restart: attempts are no longer counted, and with `isEndless` their
+   * time is not either. A policy of one attempt still means no repeats.
+   */
+  persist(isEndless: boolean): void {
+    const { attemptsMax, timeMsMax } = this.#policy;
+    if (attemptsMax <= 1) return;
+    this.#policy = { ...this.#policy, attemptsMax: Infinity, timeMsMax: isEndless ? Infinity : timeMsMax };
   }
 
   /** A call whose token was refused is repeated once, at once, with another token. */

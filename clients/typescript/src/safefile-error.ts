@@ -58,6 +58,10 @@ const DOMAIN = "safefile";
 const PLUGIN_FAILED = /^Getting metadata from plugin failed with error: /;
 /** grpc-js reports these as INTERNAL. They also hit a call that begins just as the server renews its connection. */
 const STREAM_BROKE = /^(Received RST_STREAM with code [012]\b|Write error: )/;
+/** How grpc-js reports the answer of a proxy that limits the size of requests. */
+const TOO_LARGE = /HTTP status code 413\b/;
+const TOO_LARGE_MESSAGE =
+  "A proxy refused the request as too large (HTTP 413). Nothing was changed. Raise the proxy's limit; in nginx it is client_max_body_size.";
 const OUTCOMES: readonly OutcomeName[] = ["NOT_COMMITTED", "COMMITTED", "UNKNOWN"];
 
 /** A failed call: why it failed, and what became of the file. */
@@ -122,6 +126,8 @@ export class SafefileError extends Error {
   static fromCall(error: ServiceError): SafefileError {
     const [bytes] = error.metadata?.get(DETAILS_KEY) ?? [];
     const found = bytes instanceof Buffer ? decode(bytes) : undefined;
+    if (!found && TOO_LARGE.test(error.details))
+      return new SafefileError(Code.RESOURCE_EXHAUSTED, TOO_LARGE_MESSAGE, { outcome: "NOT_COMMITTED", cause: error });
     const said = error.details?.replace(PLUGIN_FAILED, "");
     const isBroken = error.code === Code.INTERNAL && !found && STREAM_BROKE.test(error.details);
     return new SafefileError(isBroken ? Code.UNAVAILABLE : error.code, found?.message || said || error.message, {

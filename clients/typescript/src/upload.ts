@@ -78,7 +78,11 @@ export async function upload(
   let fruitless = 0;
   for (;;) {
     if (settings.channel.isClosed) throw retry.note(closed(settings.header.options.requestId));
-    const attempt = new Attempt({ ...settings, header: { ...settings.header, uploadId } }, options, content);
+    const attempt = new Attempt(
+      { ...settings, header: { ...settings.header, uploadId, explicitEnd: true } },
+      options,
+      content,
+    );
     try {
       return await attempt.run(source, offset);
     } catch (failure) {
@@ -180,8 +184,6 @@ class Attempt {
     try {
       if (signal?.aborted) abort();
       await this.#send(source, start);
-      // An answer before the last byte is final: the server has not been asked to commit.
-      this.#ended = !this.#answered;
       this.#call.end();
       const { result } = await this.#idle.during(this.#response, this.settings.answerMsMax);
       if (result === undefined) throw this.#error(Code.INTERNAL, "The server's answer holds no result.", "UNKNOWN");
@@ -205,9 +207,9 @@ class Attempt {
       // The service may hold the whole content, so the source is not read yet.
       this.content.unread ||= this.content.hashedBytes < start;
     } else end = await this.#chunks(source, start, withCrc);
-    // Without any chunk the server could take this for an empty file. An empty one says where the upload resumes.
-    if (start > 0 && end === start && !this.#answered)
-      await this.#write({ data: new Uint8Array(), offset: start, crc32c: undefined });
+    // An answer before the last byte is final: the server has not been asked to commit.
+    this.#ended = !this.#answered;
+    if (this.#ended) await this.#write({ data: new Uint8Array(), offset: end, crc32c: undefined });
   }
 
   /** Sends the chunks behind `start`. Returns where the last one ended, or `start` when there was none. */
@@ -263,7 +265,7 @@ class Attempt {
 
   #typed(failure: unknown): unknown {
     const requestId = this.settings.header.options.requestId;
-    // The end of the requests asks the server to commit. Until then a broken stream changes nothing.
+    // The empty chunk at the end asks the server to commit. Until then a broken stream changes nothing.
     const unanswered = this.#ended ? "UNKNOWN" : "NOT_COMMITTED";
     if (failure instanceof SafefileError || !isServiceError(failure)) return failure;
     const { signal } = this.options;

@@ -6,9 +6,10 @@ import { type CallOptions, type ChangeOptions, mutationOptions } from "./call-op
 import { checkSize } from "./change.js";
 import { type Channel, cancelled } from "./channel.js";
 import { deferred } from "./deferred.js";
-import type { MutationResult } from "./gen/safefile/v1/common_pb.js";
+import type { MutationOptions, MutationResult } from "./gen/safefile/v1/common_pb.js";
 import { WriteFileRequestSchema, type WriteFilesResponse } from "./gen/safefile/v1/file_ops_service_pb.js";
 import { type ModifiedTime, updateTimeOf } from "./modified-time.js";
+import { newRequestId } from "./request-id.js";
 import type { Retry } from "./retry.js";
 import { SafefileError } from "./safefile-error.js";
 import { type Break, type PendingWrite, WriteStream } from "./write-stream.js";
@@ -166,18 +167,20 @@ export class WriteMany {
     const { path, data, mode, modifiedTime } = write;
     if (typeof path !== "string") throw new TypeError("the path of a write must be a string");
     if (!(data instanceof Uint8Array)) throw new TypeError(`the data of ${path} must be a Uint8Array`);
-    const options = mutationOptions(write);
-    const { requestId } = options;
+    const requestId = write.requestId ?? newRequestId();
     // The service would end the stream for either mistake, and with it all other writes.
     if (requestId === "") throw new RangeError(`the request id of ${path} is empty`);
     if (this.#pending.has(requestId)) throw new RangeError(`the request id ${requestId} is in flight already`);
+    let options: MutationOptions;
     try {
+      options = mutationOptions({ ...write, requestId });
       checkSize(data.length, "data", options);
       if (this.#failure !== undefined) {
         throw this.#failure.with({ outcome: "NOT_COMMITTED", metadata: { request_id: requestId } });
       }
     } catch (error) {
-      this.#answers.push({ requestId, path, error: error as SafefileError });
+      if (!(error instanceof SafefileError)) throw error;
+      this.#answers.push({ requestId, path, error });
       return;
     }
     const sha256 = createHash("sha256").update(data).digest();

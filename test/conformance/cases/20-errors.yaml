@@ -227,3 +227,43 @@
     - { file: { path: ruled.json, text: null } }
   plants:
     - { on: WriteFile, restate: { metadata: { line: "1" } } }
+
+- name: too-large-for-proxy
+  shows: HTTP status 413 is explained, and the file is known to be unchanged
+  steps:
+    - { fault: { on: WriteFile, httpStatus: 413 } }
+    - do: write
+      with: { path: a, content: { text: one } }
+      error: { code: RESOURCE_EXHAUSTED, outcome: NOT_COMMITTED, message: { $matches: client_max_body_size } }
+    - { wire: { on: WriteFile, calls: 1 } }
+  plants:
+    - { on: WriteFile, httpStatus: 500 }
+
+- name: empty-guard
+  shows: an empty etag, lock id or request id is refused, and never taken for none
+  steps:
+    - { do: write, with: { path: a, content: { text: one } }, as: first }
+    - { do: write, with: { path: a, content: { text: two } } }
+    - { do: write, with: { path: b, content: { text: other } } }
+    - do: write
+      with: { path: a, content: { text: lost }, etag: "" }
+      error: &empty
+        { code: INVALID_ARGUMENT, reason: ARGUMENT_INVALID, outcome: NOT_COMMITTED, message: { $matches: be empty } }
+    - { do: upload, with: { path: a, content: { text: lost }, etag: "" }, error: *empty }
+    - { do: remove, with: { path: a, lockId: "" }, error: *empty }
+    - { do: append, with: { path: a, content: { text: lost }, requestId: "" }, error: *empty }
+    - { do: rollback, with: { path: a, revision: 1, etag: "", ifRevision: 2 }, error: *empty }
+    - { do: move, with: { path: b, target: a, overwrite: true, targetEtag: "" }, error: *empty }
+    - { do: copy, with: { path: b, target: a, overwrite: true, targetEtag: "" }, error: *empty }
+    - { do: transaction, with: { steps: [{ action: remove, path: a, etag: "" }] }, error: *empty }
+    - do: transaction
+      with: { steps: [{ action: check, path: b, etag: "" }, { action: remove, path: a }] }
+      error: *empty
+    - do: transaction
+      with: { steps: [{ action: move, path: b, target: a, overwrite: true, targetEtag: "" }] }
+      error: *empty
+    - { do: startRestore, with: { path: a, asOfOperation: $first.result.operationId, requestId: "" }, error: *empty }
+    - { do: acquire, with: { targets: [{ path: a }], requestId: "" }, error: *empty }
+    - { do: stat, with: { path: a }, expect: { file: { revision: 2 } } }
+  plants:
+    - { on: StatFile, set: { file.revision: "3" } }

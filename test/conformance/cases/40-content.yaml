@@ -268,6 +268,21 @@
   plants:
     - { on: StatFile, set: { file.revision: "2" } }
 
+- name: upload-cut-off
+  shows: an upload that a proxy ends before its sender does commits nothing
+  steps:
+    - { do: write, with: { path: a, content: { text: before } } }
+    - { fault: { on: UploadFile, endAfterMessages: 2 } }
+    - do: upload
+      with: { path: a, content: { fill: { size: 600000, seed: 1 } }, source: stream, declare: false }
+      error: { reason: ARGUMENT_INVALID, outcome: NOT_COMMITTED, message: { $matches: cut off } }
+    - do: upload
+      with: { path: a, content: { fill: { size: 600000, seed: 1 } }, source: file, declare: false }
+      error: { reason: ARGUMENT_INVALID, outcome: NOT_COMMITTED, message: { $matches: cut off } }
+    - { file: { path: a, text: before } }
+  plants:
+    - { on: UploadFile, endAfterMessages: 100 }
+
 - name: upload-stream-once
   shows: a source that cannot be read again is sent once
   steps:

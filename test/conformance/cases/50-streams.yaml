@@ -64,6 +64,45 @@
   plants:
     - { on: WatchFiles, skip: 1, refuse: { code: INTERNAL } }
 
+- name: watch-outlives-restart
+  shows: a watch that has begun goes on trying, beyond the attempts and the time of a call
+  settings: { retry: { attemptsMax: 2, timeMsMax: 100, backoffMsMin: 10, backoffMsMax: 50 } }
+  steps:
+    - { do: watch, with: { path: ., recursive: true, handle: w } }
+    - { fault: { on: WatchFiles, times: 10, refuse: { code: UNAVAILABLE } } }
+    - { break: a }
+    - { do: write, client: other, with: { path: a, content: { text: one } } }
+    - do: watchNext
+      with: { handle: w, changes: 1 }
+      expect: { events: { $has: [{ change: { revision: { path: a } } }] } }
+    - { wire: { on: WatchFiles, callsAtLeast: 12 } }
+  plants:
+    - { on: WatchFiles, skip: 5, refuse: { code: INTERNAL } }
+
+- name: watch-never-begins
+  shows: a watch that has had no message gives up like any call
+  settings: { retry: { attemptsMax: 2, backoffMsMin: 10 } }
+  steps:
+    - { fault: { on: WatchFiles, refuse: { code: UNAVAILABLE } } }
+    - { do: watch, with: { path: ., handle: w }, error: { code: UNAVAILABLE } }
+    - { wire: { on: WatchFiles, calls: 2 } }
+  plants:
+    - { on: WatchFiles, refuse: { code: INTERNAL } }
+
+- name: watch-notices-silence
+  shows: a watch whose stream falls silent opens another one, and misses nothing
+  settings: { idleMs: 1500 }
+  steps:
+    - { fault: { on: WatchFiles, times: 1, failAfterMessages: 1 } }
+    - { do: watch, with: { path: ., recursive: true, handle: w } }
+    - { do: write, client: other, with: { path: a, content: { text: one } } }
+    - do: watchNext
+      with: { handle: w, changes: 1 }
+      expect: { events: { $has: [{ change: { revision: { path: a } } }] } }
+    - { wire: { on: WatchFiles, callsAtLeast: 2 } }
+  plants:
+    - { on: WatchFiles, skip: 1, refuse: { code: INTERNAL } }
+
 - name: watch-refused
   shows: a watch that cannot start reports why
   steps:
@@ -179,3 +218,19 @@
     - { wire: { on: WatchRestore, calls: 3 } }
   plants:
     - { on: WatchRestore, times: 1, refuse: { code: ABORTED } }
+
+- name: restore-watch-outlives-restart
+  shows: a watch of a restore that has begun does not count its attempts
+  settings: { retry: { attemptsMax: 2, backoffMsMin: 10, backoffMsMax: 20 } }
+  steps:
+    - { do: write, with: { path: a, content: { text: one } }, as: first }
+    - { do: write, with: { path: a, content: { text: two } } }
+    - { do: startRestore, with: { path: a, asOfOperation: $first.result.operationId }, as: started }
+    - { fault: { on: WatchRestore, times: 1, failAfterMessages: 1 } }
+    - { fault: { on: WatchRestore, skip: 1, times: 6, refuse: { code: UNAVAILABLE } } }
+    - do: watchRestore
+      with: { restoreId: $started.restoreId }
+      expect: { events: { $has: [{ progress: { state: RESTORE_STATE_SUCCEEDED, filesRestored: 1 } }] } }
+    - { wire: { on: WatchRestore, calls: 8 } }
+  plants:
+    - { on: WatchRestore, skip: 3, refuse: { code: ABORTED } }

@@ -62,7 +62,7 @@ class OperationRecord(_message.Message):
     def __init__(self, operation_id: _Optional[str] = ..., request_id: _Optional[str] = ..., request_sha256: _Optional[bytes] = ..., time_ms: _Optional[int] = ..., changes: _Optional[_Iterable[_Union[PathChange, _Mapping]]] = ..., labels: _Optional[_Mapping[str, str]] = ..., trace_id: _Optional[bytes] = ..., identity: _Optional[str] = ...) -> None: ...
 
 class PathChange(_message.Message):
-    __slots__ = ("path", "kind", "epoch", "base_operation_id", "base_revision", "revision", "content", "external", "create_only", "inode", "mtime_ns", "source_revision", "backup_revision", "directory_mode", "directory_rights")
+    __slots__ = ("path", "kind", "epoch", "base_operation_id", "base_revision", "revision", "content", "external", "create_only", "inode", "mtime_ns", "source_revision", "backup_revision", "directory_mode", "directory_rights", "mtime_era")
     PATH_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
     EPOCH_FIELD_NUMBER: _ClassVar[int]
@@ -78,6 +78,7 @@ class PathChange(_message.Message):
     BACKUP_REVISION_FIELD_NUMBER: _ClassVar[int]
     DIRECTORY_MODE_FIELD_NUMBER: _ClassVar[int]
     DIRECTORY_RIGHTS_FIELD_NUMBER: _ClassVar[int]
+    MTIME_ERA_FIELD_NUMBER: _ClassVar[int]
     path: str
     kind: ChangeKind
     epoch: int
@@ -93,7 +94,8 @@ class PathChange(_message.Message):
     backup_revision: int
     directory_mode: int
     directory_rights: DirectoryRights
-    def __init__(self, path: _Optional[str] = ..., kind: _Optional[_Union[ChangeKind, str]] = ..., epoch: _Optional[int] = ..., base_operation_id: _Optional[str] = ..., base_revision: _Optional[int] = ..., revision: _Optional[int] = ..., content: _Optional[_Union[Content, _Mapping]] = ..., external: _Optional[_Union[ExternalChange, _Mapping]] = ..., create_only: _Optional[bool] = ..., inode: _Optional[int] = ..., mtime_ns: _Optional[int] = ..., source_revision: _Optional[int] = ..., backup_revision: _Optional[int] = ..., directory_mode: _Optional[int] = ..., directory_rights: _Optional[_Union[DirectoryRights, _Mapping]] = ...) -> None: ...
+    mtime_era: int
+    def __init__(self, path: _Optional[str] = ..., kind: _Optional[_Union[ChangeKind, str]] = ..., epoch: _Optional[int] = ..., base_operation_id: _Optional[str] = ..., base_revision: _Optional[int] = ..., revision: _Optional[int] = ..., content: _Optional[_Union[Content, _Mapping]] = ..., external: _Optional[_Union[ExternalChange, _Mapping]] = ..., create_only: _Optional[bool] = ..., inode: _Optional[int] = ..., mtime_ns: _Optional[int] = ..., source_revision: _Optional[int] = ..., backup_revision: _Optional[int] = ..., directory_mode: _Optional[int] = ..., directory_rights: _Optional[_Union[DirectoryRights, _Mapping]] = ..., mtime_era: _Optional[int] = ...) -> None: ...
 
 class DirectoryRights(_message.Message):
     __slots__ = ("uid", "gid", "setgid", "acl", "default_acl")
@@ -139,16 +141,18 @@ class Content(_message.Message):
     def __init__(self, sha256: _Optional[bytes] = ..., size_bytes: _Optional[int] = ..., mode: _Optional[int] = ..., inline: _Optional[bytes] = ..., object: _Optional[str] = ..., xattrs: _Optional[_Mapping[str, bytes]] = ..., uid: _Optional[int] = ..., gid: _Optional[int] = ..., acl: _Optional[bytes] = ...) -> None: ...
 
 class ExternalChange(_message.Message):
-    __slots__ = ("deleted", "content", "time_ms", "mtime_ns")
+    __slots__ = ("deleted", "content", "time_ms", "mtime_ns", "mtime_era")
     DELETED_FIELD_NUMBER: _ClassVar[int]
     CONTENT_FIELD_NUMBER: _ClassVar[int]
     TIME_MS_FIELD_NUMBER: _ClassVar[int]
     MTIME_NS_FIELD_NUMBER: _ClassVar[int]
+    MTIME_ERA_FIELD_NUMBER: _ClassVar[int]
     deleted: bool
     content: Content
     time_ms: int
     mtime_ns: int
-    def __init__(self, deleted: _Optional[bool] = ..., content: _Optional[_Union[Content, _Mapping]] = ..., time_ms: _Optional[int] = ..., mtime_ns: _Optional[int] = ...) -> None: ...
+    mtime_era: int
+    def __init__(self, deleted: _Optional[bool] = ..., content: _Optional[_Union[Content, _Mapping]] = ..., time_ms: _Optional[int] = ..., mtime_ns: _Optional[int] = ..., mtime_era: _Optional[int] = ...) -> None: ...
 
 class AbortRecord(_message.Message):
     __slots__ = ("operation_id", "reason")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import datetime
+import functools
 import hashlib
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping, Sequence
 from types import TracebackType
@@ -43,10 +44,7 @@ from safefile.v1.file_ops_service_pb2 import (
 )
 from safefile.v1.file_ops_service_pb2_grpc import FileOpsServiceStub
 from safefile.v1.recovery_service_pb2 import (
-    ListRevisionsRequest,
     ReadRevisionRequest,
-    WatchRestoreRequest,
-    WatchRestoreResponse,
 )
 
 A = TypeVar("A")
@@ -171,7 +169,8 @@ class Client(History):
     async def download(self, path: str, *, offset: int = 0, limit: int = 0, **options: Unpack[CallOptions]) -> Download:
         """Opens a file of any size as a stream. Its content is complete only once it has ended without an error."""
         request = ReadFileRequest(volume=self._volume(options), path=path, offset=offset, limit=limit)
-        return await self._open(path, lambda: self._files.ReadFile(request, metadata=metadata()), options)
+        download = await self._open(path, lambda: self._files.ReadFile(request, metadata=metadata()), options)
+        return download.resuming_by(functools.partial(self._reopen, path, options))
 
     async def write(
         self,
@@ -356,19 +355,7 @@ class Client(History):
             request.resume_token = position
             return self._files.WatchFiles(request, metadata=metadata())
 
-        return Watch(self._connection, start, lambda event: event.resume_token, resume_token, cancel)
-
-    async def revisions(
-        self, path: str, *, recursive: bool = False, page_size: int = PAGE_SIZE, **options: Unpack[CallOptions]
-    ) -> AsyncIterator[Revision]:
-        """Yields the revisions of a path, newest first, over all pages.
-
-        With `recursive` it yields the newest revision of each path at and below it instead, deleted ones included.
-        """
-        request = ListRevisionsRequest(volume=self._volume(options), path=path, tree=recursive, page_size=page_size)
-        async for page in self._connection.pages(self._recovery.ListRevisions, request, options):
-            for revision in page.revisions:
-                yield revision
+        return Watch(self._connection, start, lambda event: event.resume_token, resume_token, cancel, is_endless=True)
 
     async def read_revision(
         self,
@@ -395,29 +382,10 @@ class Client(History):
         request = ReadRevisionRequest(
             volume=self._volume(options), path=path, revision=revision, offset=offset, limit=limit
         )
-        return await self._open(path, lambda: self._recovery.ReadRevision(request, metadata=metadata()), options)
+        download = await self._open(path, lambda: self._recovery.ReadRevision(request, metadata=metadata()), options)
+        return download.resuming_by(functools.partial(self._reopen, path, options))
 
-    async def rollback(self, path: str, revision: int, **options: Unpack[ChangeOptions]) -> MutationResult:
-        """Makes the content of an earlier revision the live file, as a new revision."""
-        request = requests.rollback(self._volume(options), path, revision, options)
-        return (await self._connection.change(self._recovery.RollbackFile, request, options)).result
-
-    def watch_restore(
-        self, restore_id: str, *, cursor: str = "", cancel: Cancellation | None = None
-    ) -> Watch[WatchRestoreResponse]:
-        """Yields the events of a restore until it ends, from `cursor` on. It resumes by itself, at any replica."""
-
-        def start(position: str) -> Incoming[WatchRestoreResponse]:
-            request = WatchRestoreRequest(restore_id=restore_id, cursor=position)
-            return self._recovery.WatchRestore(request, metadata=metadata())
-
-        return Watch(self._connection, start, lambda event: event.cursor, cursor, cancel)
-
-    async def _whole(
-        self, start: Callable[[], Awaitable[Download]], bytes_max: int, options: CallOptions
-    ) -> tuple[bytes, Download]:
-        async def attempt() -> tuple[bytes, Download]:
-            download = await start()
-            return await download.whole(bytes_max), download
-
-        return await self._connection.repeated(attempt, options.get("cancel"))
+    async def _reopen(self, path: str, options: CallOptions, revision: int, offset: int, limit: int) -> Download:
+        if revision == 0:
+            return await self.download(path, offset=offset, limit=limit, **options)
+        return await self.download_revision(path, revision, offset=offset, limit=limit, **options)

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 import asyncio
 import inspect
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable
 from types import TracebackType
 from typing import Any, Protocol, Self
 
 import grpc
 import grpc.aio
 
-from safefile.aio.connection import Connection, Incoming, ending_in_loop, is_own
+from safefile.aio.connection import Connection, Incoming, ending_in_loop, is_own, wait
 from safefile.cancellation import Cancellation
 from safefile.content import Part, ReceivedContent
 from safefile.download import came_to_a_halt, too_large, was_closed
@@ -30,6 +30,7 @@ class Download(AsyncIterator[bytes]):
 
     It is complete only when it has ended without an error: then every byte came, in order, and matches the server's
     digests. A slow reader slows the server down. `close`, or the end of an `async with` block, ends it early.
+    After a broken connection it goes on with the same content, at any replica.
     """
 
     def __init__(
@@ -48,6 +49,8 @@ class Download(AsyncIterator[bytes]):
         self._complete = False
         self._failure: SafefileError | None = None
         self._left = b""
+        self._retry = connection.retry()
+        self._reopen: Callable[[int, int, int], Awaitable[Download]] | None = None
         self._content = ReceivedContent(path)
 
     async def open(self) -> Self:
@@ -57,6 +60,11 @@ class Download(AsyncIterator[bytes]):
         except BaseException:
             await self.close()
             raise
+        return self
+
+    def resuming_by(self, reopen: Callable[[int, int, int], Awaitable[Download]] | None) -> Self:
+        """`reopen` opens the same path by revision, offset and limit. Revision 0 is the live file."""
+        self._reopen = reopen
         return self
 
     @property
@@ -102,7 +110,7 @@ class Download(AsyncIterator[bytes]):
             raise self._failure or was_closed(self._path)
         try:
             while not self._complete:
-                part = await self._next_part()
+                part = await self._next_of_any_stream()
                 data = self._content.take(part)
                 if data:
                     return data
@@ -157,6 +165,38 @@ class Download(AsyncIterator[bytes]):
     ) -> None:
         await self.close()
 
+    async def _next_of_any_stream(self) -> Part | None:
+        while True:
+            try:
+                part = await self._next_part()
+            except SafefileError as failure:
+                if self._reopen is None or self._content.has_ended:
+                    raise
+                if not await wait(self._retry.pause_after(failure), self._cancel):
+                    raise cancelled(None, None) from failure
+            else:
+                self._retry.reset()
+                return part
+            rest = await self._open_rest(self._reopen)
+            if self._ended:
+                await rest.close()
+                raise was_closed(self._path)
+            self._call = rest._call
+
+    async def _open_rest(self, reopen: Callable[[int, int, int], Awaitable[Download]]) -> Download:
+        """Opens what is missing. The live file comes first, because the server reads a revision from its first byte."""
+        offset, limit = self._content.resume()
+        if self._content.header.HasField("file"):
+            try:
+                live = await reopen(0, offset, limit)
+                if live.file.etag == self.file.etag:
+                    return live
+                await live.close()
+            except SafefileError as failure:
+                if failure.code is not grpc.StatusCode.NOT_FOUND:
+                    raise
+        return await reopen(self._content.stored_revision(), offset, limit)
+
     async def _next_part(self) -> Part | None:
         """Waits for the next message. Returns None after the last one.
 
@@ -174,7 +214,6 @@ class Download(AsyncIterator[bytes]):
                 raise cancelled(None, None) from error
             raise
         except grpc.RpcError as error:
-            self._ended = True
             raise SafefileError.from_call(error) from error
         if part is grpc.aio.EOF:
             self._ended = True

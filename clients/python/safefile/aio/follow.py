@@ -13,6 +13,7 @@ import grpc.aio
 from safefile.aio.connection import Connection, Incoming, ending_in_loop, is_own, wait
 from safefile.cancellation import Cancellation
 from safefile.errors import SafefileError, cancelled
+from safefile.follow import silent
 
 A = TypeVar("A")
 
@@ -21,7 +22,7 @@ class Watch(AsyncIterator[A], Generic[A]):
     """Yields the messages of a stream until it ends or is closed.
 
     When the service is UNAVAILABLE, for example because its replica drains, the stream resumes after the last message
-    seen, on another replica if the client has several addresses. Each message resets the count of attempts. `aclose`,
+    seen, on another replica if the client has several addresses. `aclose`,
     or the end of an `async with` block, ends it. Another task may close it, too; the iteration then ends without an
     error.
     """
@@ -33,8 +34,15 @@ class Watch(AsyncIterator[A], Generic[A]):
         position_of: Callable[[A], str | None],
         position: str,
         cancel: Cancellation | None,
+        *,
+        is_endless: bool = False,
     ) -> None:
-        """`start` opens the stream after a position; `position_of` returns that of a message, or None for none."""
+        """`start` opens the stream after a position; `position_of` returns that of a message, or None for none.
+
+        An endless stream has heartbeats, so it also resumes when it falls silent, and never gives up once it has begun.
+        """
+        self._is_endless = is_endless
+        self._idle_timeout = connection.settings.idle_timeout
         self._start = start
         self._position_of = position_of
         self._position = position
@@ -94,13 +102,18 @@ class Watch(AsyncIterator[A], Generic[A]):
             if self._call is None:
                 self._call = self._start(self._position)
             with ending_in_loop(self._stop, self._call.cancel):
-                message: A = await self._call.read()
+                async with asyncio.timeout(self._idle_timeout if self._is_endless else None):
+                    message: A = await self._call.read()
+        except TimeoutError as error:
+            # The timeout has cancelled the call.
+            raise silent(self._idle_timeout) from error
         except grpc.RpcError as error:
             raise SafefileError.from_call(error) from error
         if message is grpc.aio.EOF:
             raise StopAsyncIteration
         position = self._position_of(message)
         self._position, self._can_resume = position or "", position is not None
+        self._retry.persist(self._is_endless)
         self._retry.reset()
         return message
 

@@ -1,8 +1,8 @@
-"""The calls of the asynchronous client about single revisions, retention, restore jobs and archives."""
+"""The calls of the asynchronous client about revisions, retention, restore jobs and archives."""
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Callable, Iterable, Sequence
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequence
 from typing import TypeVar, Unpack
 
 import grpc.aio
@@ -13,6 +13,7 @@ from safefile.aio.download import Download
 from safefile.aio.follow import Watch
 from safefile.aio.source import AsyncSource, UploadSource
 from safefile.aio.upload import send
+from safefile.cancellation import Cancellation
 from safefile.content import Part
 from safefile.import_attempt import ImportAttempt
 from safefile.options import (
@@ -24,7 +25,7 @@ from safefile.options import (
     mutation_options,
     plan_of,
 )
-from safefile.settings import Settings
+from safefile.settings import PAGE_SIZE, Settings
 from safefile.v1 import recovery_service_pb2 as v1
 from safefile.v1.common_pb2 import MutationResult, Revision
 from safefile.v1.recovery_service_pb2_grpc import RecoveryServiceStub
@@ -43,6 +44,18 @@ class History:
         self._settings = settings
         self._connection = connection
         self._recovery = RecoveryServiceStub(connection.channel)
+
+    async def revisions(
+        self, path: str, *, recursive: bool = False, page_size: int = PAGE_SIZE, **options: Unpack[CallOptions]
+    ) -> AsyncIterator[Revision]:
+        """Yields the revisions of a path, newest first, over all pages.
+
+        With `recursive` it yields the newest revision of each path at and below it instead, deleted ones included.
+        """
+        request = v1.ListRevisionsRequest(volume=self._volume(options), path=path, tree=recursive, page_size=page_size)
+        async for page in self._connection.pages(self._recovery.ListRevisions, request, options):
+            for revision in page.revisions:
+                yield revision
 
     async def get_revision(self, path: str, revision: int = 0, **options: Unpack[CallOptions]) -> Revision:
         """Describes one revision. Revision 0 is the newest."""
@@ -67,6 +80,11 @@ class History:
             context_lines=context_lines,
         )
         return await self._ask(self._recovery.DiffRevisions, request, options)
+
+    async def rollback(self, path: str, revision: int, **options: Unpack[ChangeOptions]) -> MutationResult:
+        """Makes the content of an earlier revision the live file, as a new revision."""
+        request = requests.rollback(self._volume(options), path, revision, options)
+        return (await self._connection.change(self._recovery.RollbackFile, request, options)).result
 
     async def undelete(self, path: str, revision: int = 0, **options: Unpack[ChangeOptions]) -> MutationResult:
         """Brings a deleted file back, and never replaces anything. Revision 0 is the newest with content."""
@@ -172,6 +190,17 @@ class History:
         request.plan_id = plan_id
         return await self._start(request, options)
 
+    def watch_restore(
+        self, restore_id: str, *, cursor: str = "", cancel: Cancellation | None = None
+    ) -> Watch[v1.WatchRestoreResponse]:
+        """Yields the events of a restore until it ends, from `cursor` on. It resumes by itself, at any replica."""
+
+        def start(position: str) -> Incoming[v1.WatchRestoreResponse]:
+            request = v1.WatchRestoreRequest(restore_id=restore_id, cursor=position)
+            return self._recovery.WatchRestore(request, metadata=metadata())
+
+        return Watch(self._connection, start, lambda event: event.cursor, cursor, cancel)
+
     async def get_restore(self, restore_id: str, **options: Unpack[CallOptions]) -> v1.Restore:
         """The present state of a restore, undo or import."""
         request = v1.GetRestoreRequest(restore_id=restore_id)
@@ -224,3 +253,13 @@ class History:
         """Repeats the attempt until the header has come: before that the caller has received nothing."""
         cancel = options.get("cancel")
         return await self._connection.repeated(lambda: Download(self._connection, start, path, cancel).open(), cancel)
+
+    async def _whole(
+        self, start: Callable[[], Awaitable[Download]], bytes_max: int, options: CallOptions
+    ) -> tuple[bytes, Download]:
+        async def attempt() -> tuple[bytes, Download]:
+            # A read into memory begins again instead, which also works for a file that has changed.
+            download = (await start()).resuming_by(None)
+            return await download.whole(bytes_max), download
+
+        return await self._connection.repeated(attempt, options.get("cancel"))

@@ -12,7 +12,7 @@ from safefile.aio.connection import Connection, Incoming, metadata
 from safefile.aio.follow import Watch
 from safefile.aio.held_lock import HeldLock, Holding
 from safefile.cancellation import Cancellation
-from safefile.options import CallOptions, LockOptions, new_id, plan_of
+from safefile.options import CallOptions, LockOptions, plan_of, request_id_of
 from safefile.renewal import Renewal
 from safefile.settings import PAGE_SIZE
 from safefile.v1.lock_service_pb2 import (
@@ -122,7 +122,7 @@ class Locks:
         self, lock_id: str, reason: str, *, request_id: str | None = None, **options: Unpack[CallOptions]
     ) -> BreakLockResponse:
         """Ends the lock of another holder, and stops the change that uses it. `reason` is recorded."""
-        request = BreakLockRequest(lock_id=lock_id, reason=reason, request_id=request_id or new_id())
+        request = BreakLockRequest(lock_id=lock_id, reason=reason, request_id=request_id_of(request_id))
         return await self._connection.unary(self._stub.BreakLock, request, plan_of(self._settings, options))
 
     def watch(
@@ -145,4 +145,4 @@ class Locks:
             request.resume_token = position
             return self._stub.WatchLocks(request, metadata=metadata())
 
-        return Watch(self._connection, start, lambda event: event.resume_token, resume_token, cancel)
+        return Watch(self._connection, start, lambda event: event.resume_token, resume_token, cancel, is_endless=True)

@@ -65,7 +65,6 @@ async def send(
     try:
         with ending_in_loop(cancel, call.cancel):
             if await _write_all(stream, source, attempt):
-                attempt.ended = True
                 await stream.end()
             # An answer before the last byte is final: the server has not been asked to commit.
             return attempt.result_of(await stream.answer(answer_timeout))
@@ -95,8 +94,7 @@ async def _write_all(stream: _Stream[Q, A], source: AsyncSource, attempt: Attemp
                 if not await stream.write(message):
                     return False
                 attempt.sent()
-    last = attempt.last()
-    return last is None or await stream.write(last)
+    return not stream.is_answered and await stream.write(attempt.last())
 
 
 async def _chunks(pieces: AsyncIterator[Data]) -> AsyncGenerator[bytes, None]:
@@ -126,11 +124,15 @@ class _Stream(Generic[Q, A]):
         self._status: grpc.aio.AioRpcError | None = None
         call.add_done_callback(self._note)
 
+    @property
+    def is_answered(self) -> bool:
+        return self._call.done()
+
     async def write(self, message: Q) -> bool:
         """Sends a message. Returns when the connection has taken it, or False when the call has ended; `answer` says
         why.
         """
-        if self._call.done():
+        if self.is_answered:
             return False
         try:
             async with asyncio.timeout(self._idle_timeout):

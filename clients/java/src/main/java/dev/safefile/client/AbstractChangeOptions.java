@@ -24,7 +24,7 @@ public abstract class AbstractChangeOptions<O extends AbstractChangeOptions<O>> 
 
     /** Makes it safe to repeat the whole call. Default: a new UUID. */
     public O requestId(String id) {
-        requestId = id;
+        requestId = Failures.guard("request_id", id);
         return self();
     }
 
@@ -62,7 +62,7 @@ public abstract class AbstractChangeOptions<O extends AbstractChangeOptions<O>> 
 
     /** The client lock under which the change is made. The change fails with LOCK_LOST when the lock has ended. */
     public O lockId(String id) {
-        lockId = id;
+        lockId = Failures.guard("lock_id", id);
         return self();
     }
 

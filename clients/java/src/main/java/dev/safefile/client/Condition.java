@@ -32,7 +32,7 @@ public record Condition(String etag, Long ifRevision) {
     Optional<Precondition> message() {
         if (etag == null && ifRevision == null) return Optional.empty();
         Precondition.Builder message = Precondition.newBuilder();
-        if (etag != null) message.setEtag(etag);
+        if (etag != null) message.setEtag(Failures.guard("etag", etag));
         if (ifRevision != null) message.setIfRevision(ifRevision);
         return Optional.of(message.build());
     }

@@ -6,11 +6,13 @@ import io.grpc.ConnectivityState;
 import io.grpc.ManagedChannel;
 import io.grpc.MethodDescriptor;
 import io.grpc.NameResolverRegistry;
+import io.grpc.Status;
 import io.grpc.StatusRuntimeException;
 import io.grpc.netty.shaded.io.grpc.netty.NettyChannelBuilder;
 import io.grpc.netty.shaded.io.netty.channel.ChannelOption;
 import io.grpc.stub.ClientCalls;
 import java.time.Duration;
+import java.util.Map;
 import java.util.concurrent.Executors;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
@@ -130,11 +132,18 @@ final class Connection implements AutoCloseable {
         return new MessageCall<>(channel.newCall(method, options.withStreamTracerFactory(sent)), sent, prefetched);
     }
 
-    /** Opens a stream that can resume after a message. */
+    /** Opens a stream that can resume after a message. `idleMax` is null unless it has heartbeats. */
     <Q, A> Watch<A> watch(
-            MethodDescriptor<Q, A> method, Function<String, Q> request, Function<A, String> positionOf, String from) {
+            MethodDescriptor<Q, A> method,
+            Function<String, Q> request,
+            Function<A, String> positionOf,
+            String from,
+            Duration idleMax) {
         return new Watch<>(
                 position -> {
+                    // gRPC would answer UNAVAILABLE, and the watch would try for ever.
+                    if (channel.isShutdown())
+                        throw Failures.own(Status.Code.CANCELLED, "The client was closed.", Map.of(), null);
                     MessageCall<Q, A> call = messages(method, CallOptions.DEFAULT, Watch.PREFETCHED);
                     call.send(request.apply(position));
                     call.end();
@@ -142,7 +151,8 @@ final class Connection implements AutoCloseable {
                 },
                 positionOf,
                 retry(),
-                from);
+                from,
+                idleMax);
     }
 
     /** Closes the connection. Calls under way finish. */

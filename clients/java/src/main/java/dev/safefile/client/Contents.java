@@ -9,6 +9,7 @@ import dev.safefile.v1.ReadRevisionRequest;
 import dev.safefile.v1.RecoveryServiceGrpc;
 import dev.safefile.v1.UploadHeader;
 import io.grpc.CallOptions;
+import io.grpc.Context;
 import io.grpc.MethodDescriptor;
 import java.io.IOException;
 import java.util.UUID;
@@ -35,6 +36,13 @@ final class Contents {
                 retry.after(failure);
             }
         }
+    }
+
+    /** Lets a download go on after its stream broke. */
+    Download resumable(String path, String volume, Download download) {
+        Resumption.Opener opener = (revision, range) ->
+                open(() -> revision == 0 ? file(path, volume, range) : revision(path, revision, volume, range));
+        return download.resumingBy(new Resumption(path, connection.retry(), Context.current(), opener));
     }
 
     /** Reads everything into memory, and begins anew when the stream breaks. */
@@ -87,7 +95,8 @@ final class Contents {
                 .setVolume(volume)
                 .setPath(path)
                 .setOptions(change)
-                .setUploadId(uploadId);
+                .setUploadId(uploadId)
+                .setExplicitEnd(true);
         if (given.mode != null) header.setMode(given.mode);
         if (given.updateTime != null) header.setUpdateTime(Protos.timestamp(given.updateTime));
         // For bytes in memory, size and digest are always known, so the server can check them.

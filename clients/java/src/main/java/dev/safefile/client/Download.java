@@ -21,14 +21,20 @@ import java.util.zip.CRC32C;
 /**
  * The content of one revision as a stream. It is complete only once its end was read without an exception: then every
  * byte came, in order, and matches the server's SHA-256 (for a part of a file: its CRC32Cs). A slow reader slows the
- * server down. Closing it early ends the call. Failures are SafefileExceptions.
+ * server down. Closing it early ends the call. After a broken connection it goes on with the same content, at any
+ * replica. Failures are SafefileExceptions.
  */
 public final class Download extends InputStream {
     /** How many messages may be received ahead of the reader. */
     static final int PREFETCHED = 4;
 
-    private final MessageCall<?, ?> call;
-    private final Supplier<ContentPart> parts;
+    private volatile MessageCall<?, ?> call;
+    private Supplier<ContentPart> parts;
+    /** Null when the download cannot go on after its stream broke. */
+    private Resumption resumption;
+    /** Where the present stream began. */
+    private long streamStart;
+
     private final Duration idleMax;
     private final String path;
     private final ContentHeader header;
@@ -37,7 +43,7 @@ public final class Download extends InputStream {
     private int chunkRead;
     private long at;
     private boolean complete;
-    private boolean closed;
+    private volatile boolean closed;
     private RuntimeException failure;
     private byte[] sha256;
 
@@ -54,6 +60,12 @@ public final class Download extends InputStream {
         }
         header = first.header();
         at = header.getOffset();
+        streamStart = at;
+    }
+
+    Download resumingBy(Resumption given) {
+        resumption = given;
+        return this;
     }
 
     /** The live file as it was when it was opened. Empty when a stored revision is read. */
@@ -154,7 +166,7 @@ public final class Download extends InputStream {
     }
 
     private void take() {
-        ContentPart part = part();
+        ContentPart part = partOfAnyStream();
         if (part == null) throw broken("was cut short");
         if (part.trailer() != null) {
             check(part.trailer());
@@ -181,12 +193,17 @@ public final class Download extends InputStream {
 
     private void check(ContentTrailer trailer) {
         long sentBytes = at - offset();
-        if (trailer.getSizeBytes() != sentBytes || sentBytes != sizeBytes()) {
+        if (trailer.getSizeBytes() != at - streamStart || sentBytes != sizeBytes()) {
             throw broken("came with " + sentBytes + " bytes of " + sizeBytes());
         }
-        if (!isWhole() || trailer.getSha256().isEmpty()) return;
+        // The trailer of a resumed stream has no digest.
+        ByteString known = header.hasFile()
+                ? header.getFile().getSha256()
+                : header.getRevision().getSha256();
+        ByteString expected = trailer.getSha256().isEmpty() ? known : trailer.getSha256();
+        if (!isWhole() || expected.isEmpty()) return;
         byte[] found = digest.digest();
-        if (!Arrays.equals(found, trailer.getSha256().toByteArray())) {
+        if (!Arrays.equals(found, expected.toByteArray())) {
             throw broken("does not have the SHA-256 it came with");
         }
         sha256 = found;
@@ -197,6 +214,23 @@ public final class Download extends InputStream {
                 ? header.getFile().getSizeBytes()
                 : header.getRevision().getSizeBytes();
         return offset() == 0 && sizeBytes() == size;
+    }
+
+    private ContentPart partOfAnyStream() {
+        if (resumption == null) return part();
+        while (true) {
+            try {
+                ContentPart part = part();
+                resumption.retry().reset();
+                return part;
+            } catch (SafefileException broke) {
+                Download rest = resumption.after(broke, header, at);
+                call = rest.call;
+                parts = rest.parts;
+                streamStart = at;
+                if (closed) throw wasClosed();
+            }
+        }
     }
 
     /** The next message. Null when the server ended the stream in order. */

@@ -15,12 +15,17 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.regex.Pattern;
 
 /** Reads the google.rpc.Status that comes with an error. */
 final class ErrorDetails {
     private static final Metadata.Key<byte[]> DETAILS =
             Metadata.Key.of("grpc-status-details-bin", Metadata.BINARY_BYTE_MARSHALLER);
     private static final String DOMAIN = "safefile";
+
+    // How gRPC reports the answers of a proxy.
+    private static final Pattern TOO_LARGE = Pattern.compile("HTTP status code 413\\b");
+    private static final Pattern STREAM_BROKE = Pattern.compile("RST_STREAM.*error code: (NO|PROTOCOL|INTERNAL)_ERROR");
 
     private ErrorDetails() {}
 
@@ -30,8 +35,16 @@ final class ErrorDetails {
         Optional<Status> found = Optional.ofNullable(bytes).flatMap(ErrorDetails::decode);
         String message =
                 found.map(Status::getMessage).filter(text -> !text.isEmpty()).orElse(described(status));
+        if (found.isEmpty() && TOO_LARGE.matcher(message).find()) {
+            String problem = "A proxy refused the request as too large (HTTP 413). Nothing was changed. "
+                    + "Raise the proxy's limit; in nginx it is client_max_body_size.";
+            return Failures.own(io.grpc.Status.Code.RESOURCE_EXHAUSTED, problem, Map.of(), Outcome.NOT_COMMITTED);
+        }
+        // A proxy resets the stream when it has lost its replica.
+        boolean broke = found.isEmpty() && STREAM_BROKE.matcher(message).find();
         SafefileException.Facts facts = found.map(ErrorDetails::of).orElse(SafefileException.Facts.NONE);
-        return new SafefileException(status.getCode(), message, facts, status.getCause());
+        return new SafefileException(
+                broke ? io.grpc.Status.Code.UNAVAILABLE : status.getCode(), message, facts, status.getCause());
     }
 
     /** The message with its cause: "io exception" alone does not say that the connection was refused. */

@@ -71,13 +71,24 @@ final class Failures {
         SafefileException.Facts facts = new SafefileException.Facts(
                 "ARGUMENT_INVALID",
                 Outcome.NOT_COMMITTED,
-                Map.of("field", field, "problem", problem, "request_id", requestId),
+                requestId == null
+                        ? Map.of("field", field, "problem", problem)
+                        : Map.of("field", field, "problem", problem, "request_id", requestId),
                 List.of(new SafefileException.FieldViolation(field, problem)),
                 List.of(),
                 null,
                 null);
         String message = field + " " + problem + ". Nothing was changed.";
         return new SafefileException(Status.Code.INVALID_ARGUMENT, message, facts, null);
+    }
+
+    /**
+     * Returns an option that guards a change. On the wire an empty text means no guard, so it is refused: it usually
+     * comes from a variable that was not set.
+     */
+    static String guard(String field, String value) {
+        if ("".equals(value)) throw refused(field, "must not be empty: give a value, or leave the option out", null);
+        return value;
     }
 
     /** Whether the caller has cancelled the call, by an interrupt or by its context. */

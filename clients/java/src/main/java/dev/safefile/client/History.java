@@ -160,7 +160,7 @@ abstract class History extends Changes {
     public Watch<VerifyStoreResponse> verifyStore(VerifyStoreRequest request) {
         var sent = VerifyStoreRequest.newBuilder().setVolume(options.volume).mergeFrom(request);
         return connection.watch(
-                RecoveryServiceGrpc.getVerifyStoreMethod(), position -> sent.build(), event -> null, "");
+                RecoveryServiceGrpc.getVerifyStoreMethod(), position -> sent.build(), event -> null, "", null);
     }
 
     /** The present state of a restore, undo or import. */

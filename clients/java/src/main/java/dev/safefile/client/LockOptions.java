@@ -37,7 +37,7 @@ public final class LockOptions extends AbstractCallOptions<LockOptions> {
 
     /** Makes it safe to repeat the whole call. Default: a random UUID. */
     public LockOptions requestId(String id) {
-        requestId = id;
+        requestId = Failures.guard("request_id", id);
         return this;
     }
 

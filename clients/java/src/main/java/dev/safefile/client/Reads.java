@@ -80,7 +80,7 @@ abstract class Reads extends Calls {
 
     public Download download(String path, Consumer<ReadOptions> fill) {
         ReadOptions given = filled(new ReadOptions(), fill);
-        return contents.open(() -> contents.file(path, volume(given), given));
+        return contents.resumable(path, volume(given), contents.open(() -> contents.file(path, volume(given), given)));
     }
 
     /**
@@ -102,7 +102,8 @@ abstract class Reads extends Calls {
                 FileOpsServiceGrpc.getWatchFilesMethod(),
                 token -> request.setResumeToken(token).build(),
                 WatchFilesResponse::getResumeToken,
-                given.resumeToken);
+                given.resumeToken,
+                options.idle);
     }
 
     /** Lists the revisions of a path, newest first, over all pages. */
@@ -144,6 +145,7 @@ abstract class Reads extends Calls {
 
     public Download downloadRevision(String path, long revision, Consumer<ReadOptions> fill) {
         ReadOptions given = filled(new ReadOptions(), fill);
-        return contents.open(() -> contents.revision(path, revision, volume(given), given));
+        Download download = contents.open(() -> contents.revision(path, revision, volume(given), given));
+        return contents.resumable(path, volume(given), download);
     }
 }

@@ -70,7 +70,7 @@ public final class RestoreOptions extends AbstractCallOptions<RestoreOptions> {
 
     /** Act under this lock of the caller. The job fails if the lock ends before it does. */
     public RestoreOptions lockId(String id) {
-        request.setLockId(id);
+        request.setLockId(Failures.guard("lock_id", id));
         return this;
     }
 
@@ -88,7 +88,7 @@ public final class RestoreOptions extends AbstractCallOptions<RestoreOptions> {
 
     /** Makes it safe to repeat the whole call. Default: a random UUID. */
     public RestoreOptions requestId(String id) {
-        request.setRequestId(id);
+        request.setRequestId(Failures.guard("request_id", id));
         return this;
     }
 

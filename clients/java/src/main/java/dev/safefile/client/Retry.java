@@ -27,6 +27,8 @@ final class Retry {
     private SafefileException unsettled;
     private boolean renewsToken;
     private boolean hasNewToken;
+    private boolean persists;
+    private boolean endless;
 
     /** `reconnect` is called before a pause, so that the connection is tried again before the next attempt. */
     Retry(RetryPolicy policy, Runnable reconnect) {
@@ -61,12 +63,22 @@ final class Retry {
                 backoffNanos(), error.retryAfter().map(Duration::toNanos).orElse(0L));
         long nowNanos = System.nanoTime();
         if (failedNanos == null) failedNanos = nowNanos;
-        boolean tooLate =
-                nowNanos + pauseNanos - failedNanos > policy.timeMax().toNanos() || pauseNanos >= deadline.leftNanos();
-        if (attempts >= policy.attemptsMax() || tooLate) throw error;
+        boolean tooLong = !endless
+                && nowNanos + pauseNanos - failedNanos > policy.timeMax().toNanos();
+        boolean tooMany = !persists && attempts >= policy.attemptsMax();
+        if (tooMany || tooLong || pauseNanos >= deadline.leftNanos()) throw error;
         attempts++;
         reconnect.run();
         pause(pauseNanos, error);
+    }
+
+    /**
+     * For a watch that has begun, which must outlive a restart: attempts are no longer counted, and for an endless one
+     * their time is not either. A policy of one attempt still means no repeats.
+     */
+    void persist(boolean isEndless) {
+        persists = policy.attemptsMax() > 1;
+        endless = isEndless;
     }
 
     /** Counts from the first attempt again, because the call made progress. */

@@ -89,7 +89,8 @@ public final class SafefileClient extends History implements AutoCloseable {
                         .setCursor(position)
                         .build(),
                 WatchRestoreResponse::getCursor,
-                cursor);
+                cursor,
+                null);
     }
 
     /**

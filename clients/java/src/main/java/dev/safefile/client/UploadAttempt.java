@@ -51,8 +51,6 @@ final class UploadAttempt {
         try {
             send(UploadFileRequest.newBuilder().setHeader(upload.header()).build());
             content(start);
-            // An answer before the last byte is final: the server has not been asked to commit.
-            ended = !call.isAnswered();
             call.end();
             return answer();
         } catch (IOException failure) {
@@ -74,8 +72,8 @@ final class UploadAttempt {
             // The service may hold the whole content, so the source is not read yet.
             content.ask(start);
         } else end = chunks(start);
-        // Without any chunk the server could take this for an empty file. An empty one says where the upload resumes.
-        if (start > 0 && end == start) send(chunk(new byte[0], 0, start));
+        // An answer before the last byte is final: the server has not been asked to commit.
+        ended = send(chunk(new byte[0], 0, end));
     }
 
     /** Sends the chunks behind `start`. Returns where the last one ended, or `start` when there was none. */
@@ -150,7 +148,7 @@ final class UploadAttempt {
     }
 
     private SafefileException failure() {
-        // The end of the requests asks the server to commit. Until then a broken stream changes nothing. But if a
+        // The empty chunk at the end asks the server to commit. Until then a broken stream changes nothing. But if a
         // result has come, an earlier attempt has committed.
         boolean open = ended || resultSeen || call.hasMessage();
         Outcome unanswered = open ? Outcome.UNKNOWN : Outcome.NOT_COMMITTED;

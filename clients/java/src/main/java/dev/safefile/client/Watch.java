@@ -1,15 +1,18 @@
 package dev.safefile.client;
 
 import io.grpc.Context;
+import io.grpc.Status;
+import java.time.Duration;
 import java.util.Iterator;
+import java.util.Map;
 import java.util.NoSuchElementException;
 import java.util.function.Function;
 
 /**
  * The messages of a stream: {@code for (var message : watch)} waits for each, until the service ends the stream or any
  * thread closes the watch. When the service is UNAVAILABLE, for example because its replica drains, the watch resumes
- * after the last message seen, on another replica if the client has several addresses. Each message resets the count of
- * attempts. A watch can be iterated once.
+ * after the last message seen, on another replica if the client has several addresses. A watch of files also resumes
+ * when it falls silent, and never gives up once it has begun. A watch can be iterated once.
  *
  * @param <E> the type of the messages
  */
@@ -20,6 +23,9 @@ public final class Watch<E> implements Iterable<E>, AutoCloseable {
     private final Function<String, MessageCall<?, E>> open;
     private final Function<E, String> positionOf;
     private final Retry retry;
+    /** How long an endless stream, which has heartbeats, may be silent. Null for any other. */
+    private final Duration idleMax;
+
     private final Context context = Context.current();
     private String position;
     private MessageCall<?, E> call;
@@ -27,7 +33,13 @@ public final class Watch<E> implements Iterable<E>, AutoCloseable {
     private volatile boolean closed;
 
     /** `open` opens the stream after a position, which is `from` at first. After a null it cannot resume. */
-    Watch(Function<String, MessageCall<?, E>> open, Function<E, String> positionOf, Retry retry, String from) {
+    Watch(
+            Function<String, MessageCall<?, E>> open,
+            Function<E, String> positionOf,
+            Retry retry,
+            String from,
+            Duration idleMax) {
+        this.idleMax = idleMax;
         this.open = open;
         this.positionOf = positionOf;
         this.retry = retry;
@@ -67,19 +79,26 @@ public final class Watch<E> implements Iterable<E>, AutoCloseable {
     private E take() {
         while (!closed) {
             MessageCall<?, E> now = current();
-            E message = now.next(null);
+            E message = now.next(idleMax);
             if (message != null) {
                 position = positionOf.apply(message);
+                retry.persist(idleMax != null);
                 retry.reset();
                 return message;
             }
-            if (closed || now.status().isOk()) break;
-            if (position == null) throw Failures.of(now.status(), now.trailers());
-            retry.after(Failures.of(now.status(), now.trailers()));
+            if (closed || (!now.stalled() && now.status().isOk())) break;
+            SafefileException failure = now.stalled() ? silent() : Failures.of(now.status(), now.trailers());
+            if (position == null) throw failure;
+            retry.after(failure);
             reopen();
         }
         closed = true;
         return null;
+    }
+
+    private SafefileException silent() {
+        String problem = "The replica sent nothing for " + idleMax.toMillis() + " ms, not even a heartbeat.";
+        return Failures.own(Status.Code.UNAVAILABLE, problem, Map.of(), null);
     }
 
     private final class Messages implements Iterator<E> {

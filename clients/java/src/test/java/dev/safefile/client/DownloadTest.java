@@ -153,8 +153,10 @@ class DownloadTest {
     @Test
     void aFailedDownloadHasNoEnd() throws Exception {
         try (FakeServer fake = serving(answer -> {
-                    answer.onNext(header(TEXT.length));
-                    answer.onNext(chunk(0, 5, 0));
+                    if (calls == 1) {
+                        answer.onNext(header(TEXT.length));
+                        answer.onNext(chunk(0, 5, 0));
+                    }
                     answer.onError(Status.UNAVAILABLE.asRuntimeException());
                 });
                 Download download = fake.client.download("a")) {

@@ -130,7 +130,7 @@ class UploadTest {
     void chunksFollowEachOtherWithTheirSums() throws Exception {
         assertTrue(arrivedWhole(fake.client.upload("a", UploadSource.of(content))));
         assertEquals(
-                List.of(CHUNK_BYTES, CHUNK_BYTES, CHUNK_BYTES, 17),
+                List.of(CHUNK_BYTES, CHUNK_BYTES, CHUNK_BYTES, 17, 0),
                 chunks.stream().map(chunk -> chunk.getData().size()).toList());
         for (ContentChunk chunk : chunks) assertEquals(Download.crc32c(chunk.getData()), chunk.getCrc32C());
         assertEquals(content.length, headers.get(0).getSizeBytes());

@@ -1,0 +1,80 @@
+package safefile
+
+import (
+	"context"
+	"errors"
+	"io"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+)
+
+// resumption is what a download needs to go on after its stream broke.
+type resumption struct {
+	ctx      context.Context
+	client   *Client
+	settings settings
+	retry    *retry
+}
+
+// resumable lets a download go on after its stream broke.
+func (c *Client) resumable(ctx context.Context, s *settings, d *Download, err error) (*Download, error) {
+	if err == nil {
+		d.resumption = &resumption{ctx: ctx, client: c, settings: *s, retry: c.conn.newRetry()}
+	}
+	return d, err
+}
+
+// nextOfAnyStream waits for a message, and opens a stream for the rest when the service is UNAVAILABLE.
+func (d *Download) nextOfAnyStream() (contentPart, error) {
+	for r := d.resumption; ; {
+		part, err := d.next()
+		if r == nil || errors.Is(err, io.EOF) {
+			return part, err
+		}
+		if err == nil {
+			r.retry.reset()
+			return part, nil
+		}
+		if err := r.retry.after(r.ctx, errorFrom(r.ctx, err), ""); err != nil {
+			return nil, err
+		}
+		rest, err := r.openRest(d)
+		if err != nil {
+			return nil, err
+		}
+		d.cancel()
+		d.receive, d.cancel, d.idle.cancel, d.streamStart = rest.receive, rest.cancel, rest.cancel, d.at
+	}
+}
+
+// openRest opens what is missing. The live file comes first, because the server reads a revision from its first byte.
+func (r *resumption) openRest(d *Download) (*Download, error) {
+	s := r.settings
+	s.offset, s.limit = d.at, d.Offset()+d.Size()-d.at
+	if s.limit == 0 {
+		// A limit of zero means all the rest, so an offset behind every file asks for the trailer alone.
+		s.offset = sizeUnknown
+	}
+	revision := d.Revision().GetRevision()
+	if file := d.File(); file != nil {
+		live, err := r.client.openFile(r.ctx, d.path, &s)
+		switch {
+		case err == nil && live.File().GetEtag() == file.GetEtag():
+			return live, nil
+		case err == nil:
+			live.cancel()
+		case status.Code(err) != codes.NotFound:
+			return nil, err
+		}
+		revision = file.GetRevision()
+	}
+	if revision == 0 {
+		return nil, &Error{
+			Code:     codes.Aborted,
+			Message:  d.path + " was changed by another program while the connection was broken. Read it again.",
+			Metadata: map[string]string{"path": d.path},
+		}
+	}
+	return r.client.openRevision(r.ctx, d.path, revision, &s)
+}
