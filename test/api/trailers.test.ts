@@ -10,8 +10,8 @@ import * as errors from "../../services/errors/index.js";
 import { SafeOperationError } from "../../services/errors/index.js";
 import { bareCall } from "./bare-call.js";
 
-/** The limit that Java and Python clients have for all trailers together. */
-const CLIENT_BYTES_MAX = 8 * 1024;
+/** The limit that nginx has by default for all trailers together. Java and Python clients take twice as much. */
+const CLIENT_BYTES_MAX = 4 * 1024;
 const LONGEST = ["a", "\u00e9", "\u6f22", "\u{1f600}", " "].map((character) => {
   const name = character.repeat(Math.floor(248 / Buffer.byteLength(character)));
   return Array(8)
@@ -70,11 +70,24 @@ async function failWith(
 function allErrors(text: string): SafeOperationError[] {
   const step = { party: text, holder: text, waiter: text, path: text, name: text, scope: "path", owner: text };
   const known = { operationId: OPERATION, requestId: REQUEST, lockId: "l".repeat(64), waitedMs: 1, limit: 1 };
-  const values = ["path", "name", "problem", "field", "what", "where", "volume", "holder", "wanted", "restoreId"];
+  const values = [
+    "path",
+    "name",
+    "problem",
+    "field",
+    "what",
+    "where",
+    "volume",
+    "holder",
+    "wanted",
+    "restoreId",
+    "obstacle",
+  ];
   const details = {
     ...Object.fromEntries(values.map((key) => [key, text])),
     ...known,
     circle: [step, step],
+    paths: [text, text],
     found: { etag: '"e"', revision: 1 },
   };
   return Object.values(errors as Record<string, unknown>).flatMap((each) => {
@@ -86,7 +99,7 @@ function allErrors(text: string): SafeOperationError[] {
   });
 }
 
-test("the trailers of every error fit into the limits of all clients, whatever paths they contain", async () => {
+test("the trailers of every error fit into the limits of nginx and all clients, whatever paths they contain", async () => {
   const reasons = new Set<string>();
   for (const text of LONGEST) {
     for (const error of allErrors(text))
@@ -103,8 +116,9 @@ test("the trailers of every error fit into the limits of all clients, whatever p
   assert.ok(reasons.size >= 20, [...reasons].join(" "));
 });
 
-test("an error has the whole path once, and shortens it where the message repeats it", async () => {
-  for (const text of LONGEST) {
+test("an error has a path of 1,000 bytes once as a whole, and shortens it where the message repeats it", async () => {
+  for (const longest of LONGEST) {
+    const text = longest.split("/").slice(0, 4).join("/");
     const { info, message } = await failWith(new errors.PathNotFoundError({ path: text }));
     assert.equal(info.metadata.path, text);
     assert.ok(Buffer.byteLength(message) < 300, message);
@@ -114,7 +128,7 @@ test("an error has the whole path once, and shortens it where the message repeat
 });
 
 test("an error that fits is sent in full", async () => {
-  const text = "x/".repeat(300);
+  const text = "x/".repeat(200);
   const { message } = await failWith(new errors.PathNotFoundError({ path: text }));
   assert.ok(message.includes(text));
 });

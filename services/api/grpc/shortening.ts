@@ -1,11 +1,11 @@
 /**
- * Shortens long values in errors. gRPC for Java and Python accept 8 KiB of trailers, counted as in RFC 9113, section
- * 6.5.2. With more they end the call, or even the connection. A path alone may have 2 KiB, and three times that in the
- * percent-encoded message.
+ * Shortens long values in errors. By default nginx accepts 4 KiB of trailers, and gRPC for Java and Python 8 KiB. With
+ * more they end the call, or even the connection, and the caller never learns the outcome. A path alone may have 2 KiB,
+ * and three times that in the percent-encoded message.
  */
 
 /** Limit for the message and the details, as they are encoded. All other trailers have about 320 bytes. */
-export const TRAILER_BYTES_MAX = 7_680;
+export const TRAILER_BYTES_MAX = 3_584;
 
 /** One way to shorten an error. */
 export interface Shortening {
@@ -32,7 +32,7 @@ export function* shortenings(values: Iterable<string>): Generator<Shortening> {
   const named = (text: string): string =>
     long.reduce((rest, value) => rest.replaceAll(value, shortened(value, SHORT_BYTES)), text);
   yield { text: named, value: WHOLE.value };
-  for (const bytesMax of [1024, 512, LONG_BYTES, SHORT_BYTES])
+  for (const bytesMax of [1024, 512, LONG_BYTES, SHORT_BYTES, SHORT_BYTES / 2])
     yield { text: (text) => shortened(named(text), 2 * bytesMax), value: (value) => shortened(value, bytesMax) };
 }
 
