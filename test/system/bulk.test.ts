@@ -15,7 +15,8 @@ test("many files and large files", async (t) => {
   await t.test("put -r streams a tree, reports a refused file once, and writes nothing twice", async () => {
     const dir = await tempDir(cleanup);
     const names = Array.from({ length: 140 }, (_, at) => String(at));
-    for (const name of [...names, "1\u200b"]) writeFileSync(`${dir}/${name}`, name, { mode: 0o600 });
+    await client.makeDirectory("t/1-taken");
+    for (const name of [...names, "1-taken"]) writeFileSync(`${dir}/${name}`, name, { mode: 0o600 });
     writeFileSync(`${dir}/large`, randomBytes(MiB + 1), { mode: 0o600 });
     for (let run = 0; run < 2; run++) {
       const words = ["--json", "put", "-r", dir, "t", "--request-id", "same"];
