@@ -63,9 +63,13 @@ class Parser {
 
   constructor(private readonly characters: readonly string[]) {
     const open: number[] = [];
+    // After one set without an end, no other is searched for: each search would read the rest of the glob.
+    let hasSets = true;
     for (let at = 0; at < characters.length; at++) {
       const character = characters[at] as string;
-      const end = character === "[" ? this.endOfSet(at) : character === '"' ? characters.indexOf('"', at + 1) : -1;
+      const isSet: boolean = character === "[" && hasSets;
+      const end: number = isSet ? this.endOfSet(at) : character === '"' ? characters.indexOf('"', at + 1) : -1;
+      if (isSet) hasSets = end > 0;
       if (end > 0) {
         this.ends.set(at, end);
         at = end;

@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { AlreadyExistsError, PathNotPlainError } from "../errors/index.js";
 import { eachOf } from "../model/each.js";
 import { ancestorsOf, type FilePath, parentOf } from "../model/path.js";
@@ -10,6 +11,8 @@ import { blank, failed, isFileState, left, type Step, type StepChange } from "./
 import { waveOf } from "./waves.js";
 
 export const NOT_EMPTY = "it holds entries that stay";
+/** Most steps fit without a look at the volume, so a million of them would hold up the event loop for seconds. */
+const STEPS_PER_TURN = 2_000;
 
 /** What a kind of job may do to make room. */
 export interface LayoutRules {
@@ -46,7 +49,8 @@ export class TreeLayout {
   /** Returns all steps, in the order of their waves. */
   async arrange(wanted: readonly Step[]): Promise<Step[]> {
     await this.lookAhead(wanted);
-    for (const step of wanted.toSorted(byWave)) {
+    for (const [at, step] of wanted.toSorted(byWave).entries()) {
+      if (at % STEPS_PER_TURN === STEPS_PER_TURN - 1) await nextTurn();
       const steps = await this.fit(step).catch((error: unknown) => [failed(step, error)]);
       for (const each of steps) {
         this.steps.push(each);

@@ -139,6 +139,17 @@ test("a glob that can match nothing, names nothing, or needs more than one pass 
       );
 });
 
+test("brackets that never close take no longer to read than other characters", () => {
+  const cpuMsOf = (glob: string): number => {
+    const before = process.cpuUsage();
+    TreeGlobs.check(Array(100).fill(glob), "include");
+    return process.cpuUsage(before).user / 1_000;
+  };
+  const plainMs = cpuMsOf("a".repeat(1_024));
+  for (const part of ["[", "[[:alpha:]", "(", "{"])
+    assert.ok(cpuMsOf(part.repeat(1_024 / part.length)) < 10 * plainMs + 100, part);
+});
+
 test("any text is a glob, or is refused as one", () => {
   const text = fc.string({ unit: fc.constantFrom(...'ab/.*?[]{}()|,!+@^-:\\"1😀'), maxLength: 14 });
   const property = fc.property(text, (glob) => {

@@ -40,7 +40,7 @@ function fromPolicy(policy: RetentionPolicy, field: string): Policy {
   return { path, keepAll: policy.keepAll, ...rules };
 }
 
-const WILDCARD = /[*?]|\[.+\]|\{.*,.*\}/;
+const WILDCARD = /[*?[{]/;
 
 /** Refuses a glob in place of a path: its policy would never apply. A policy may come before its directory does. */
 export async function refuseGlob(path: string, field: string, restores: Pick<Restores, "isKnown">): Promise<void> {
