@@ -34,7 +34,7 @@ test("a change whose right was taken away while its bytes arrived is not submitt
   rights.admit(create(UploadFileRequestSchema, { part: { case: "header", value: { path: "a/f" } } }));
   rights.admit(create(UploadFileRequestSchema, { part: { case: "chunk", value: {} } }));
   const submitted: string[] = [];
-  const submit = async () => submitted.push("one") as never;
+  const submit = async () => ({ receipt: { operation: submitted.push("one") } }) as never;
   const none = {} as never;
   const mutations = new Mutations("main", none, submit, none, none, { refusal: () => undefined }, none, none);
   const context = {
