@@ -101,6 +101,8 @@
     - { do: watchRestore, with: { restoreId: $job.restoreId } }
     - { file: { path: copy/a, text: one } }
     - { do: release, with: { lockId: $got.lock.lockId }, expect: { released: true } }
+  plants:
+    - { on: AcquireLock, set: { lock.lockId: another } }
 
 - name: import-refused
   shows: an import that is refused, or whose source is cut off, starts no job
