@@ -24,6 +24,7 @@ test("many files and large files", async (t) => {
       assert.equal(lines.filter(({ revision }) => revision === 1).length, 141);
       assert.deepEqual([lines.length, lines.at(-1)?.failed], [143, 1]);
     }
+    await client.remove("t/1-taken", { recursive: true });
     for (const name of [...names, "large"]) {
       assert.ok(readFileSync(`${volume}/t/${name}`).equals(readFileSync(`${dir}/${name}`)));
       assert.equal(statSync(`${volume}/t/${name}`).mode & 0o777, 0o600);
