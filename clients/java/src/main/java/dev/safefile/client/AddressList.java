@@ -14,8 +14,10 @@ import java.net.UnknownHostException;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collection;
+import java.util.Collections;
 import java.util.List;
 import java.util.Set;
+import java.util.concurrent.atomic.AtomicInteger;
 
 /**
  * Makes several host:port one target for gRPC, which tries them in order: `safefile:///10.0.0.1:7420,10.0.0.2:7420`.
@@ -24,6 +26,9 @@ final class AddressList extends NameResolverProvider {
     private static final String SCHEME = "safefile";
     private static final String DNS = "dns:///";
     private static final int PORT_MAX = 65_535;
+
+    /** How many addresses a channel moves from the front of the list to its end. */
+    static final NameResolver.Args.Key<AtomicInteger> SKIPPED = NameResolver.Args.Key.create("skipped addresses");
 
     /** The addresses as one target. A single dns:///host:port is left to gRPC. */
     static String target(List<String> addresses) {
@@ -144,6 +149,7 @@ final class AddressList extends NameResolverProvider {
                     failure = unknown;
                 }
             }
+            Collections.rotate(groups, -args.getArg(SKIPPED).get());
             if (!groups.isEmpty()) return StatusOr.fromValue(groups);
             return StatusOr.fromStatus(Status.UNAVAILABLE
                     .withDescription("Name resolution failed: " + failure.getMessage())

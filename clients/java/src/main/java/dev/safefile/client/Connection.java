@@ -16,7 +16,9 @@ import java.util.Map;
 import java.util.concurrent.Executors;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.ScheduledFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Function;
 
 /**
@@ -33,6 +35,9 @@ final class Connection implements AutoCloseable {
     /** After this time without a connection, the next address is tried. */
     private static final int CONNECT_MS_MAX = 5_000;
 
+    /** How long the channel may try without becoming ready. gRPC has no limit for a server that accepts and is silent. */
+    private static final int READY_MS_MAX = 2 * CONNECT_MS_MAX;
+
     static {
         NameResolverRegistry.getDefaultRegistry().register(new AddressList());
     }
@@ -41,12 +46,16 @@ final class Connection implements AutoCloseable {
     private final RetryPolicy retry;
     private final boolean renewsToken;
     private final ScheduledExecutorService reconnecting;
+    private final AtomicInteger skipped = new AtomicInteger();
     private long reconnectNanos;
+    /** Set while the channel tries to connect. */
+    private ScheduledFuture<?> readyTimer;
 
     Connection(ClientOptions options) {
         retry = options.retry;
         renewsToken = options.renewsToken;
         channel = builder(options)
+                .setNameResolverArg(AddressList.SKIPPED, skipped)
                 .intercept(new TraceContext())
                 .maxInboundMessageSize(MESSAGE_BYTES_MAX)
                 .flowControlWindow(options.receiveBytes)
@@ -171,7 +180,32 @@ final class Connection implements AutoCloseable {
         if (state == ConnectivityState.SHUTDOWN) return;
         if (state == ConnectivityState.TRANSIENT_FAILURE) reconnectLater();
         else if (state == ConnectivityState.READY) reconnectNanos = 0;
+        timeConnecting(state);
         channel.notifyWhenStateChanged(state, this::watchState);
+    }
+
+    private void timeConnecting(ConnectivityState state) {
+        if (state == ConnectivityState.READY) skipped.set(0);
+        if (state == ConnectivityState.READY || state == ConnectivityState.IDLE) {
+            if (readyTimer != null) readyTimer.cancel(false);
+            readyTimer = null;
+        } else if (readyTimer == null) startReadyTimer();
+    }
+
+    private void startReadyTimer() {
+        try {
+            readyTimer = reconnecting.schedule(this::skipAddress, READY_MS_MAX, TimeUnit.MILLISECONDS);
+        } catch (RejectedExecutionException closed) {
+            // The client was closed, so the connection is not needed.
+        }
+    }
+
+    /** Begins again at the next address. The kernel accepts connections for a replica that is frozen. */
+    private synchronized void skipAddress() {
+        if (readyTimer == null) return;
+        startReadyTimer();
+        skipped.incrementAndGet();
+        channel.enterIdle();
     }
 
     private synchronized void reconnectLater() {

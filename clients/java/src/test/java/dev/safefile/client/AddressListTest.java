@@ -5,6 +5,9 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.grpc.Status;
+import java.net.InetAddress;
+import java.net.ServerSocket;
 import java.net.URI;
 import java.util.List;
 import org.junit.jupiter.api.Test;
@@ -15,6 +18,18 @@ class AddressListTest {
         URI target = URI.create(AddressList.target(List.of("[::1]:7420", "10.0.0.1:7421")));
         assertEquals("/[::1]:7420,10.0.0.1:7421", target.getPath());
         SafefileClient.of("[::1]:7420").close();
+    }
+
+    @Test
+    void anAddressThatAcceptsAndNeverAnswersIsSkipped() throws Exception {
+        try (ServerSocket frozen = new ServerSocket(0, 8, InetAddress.getByName("127.0.0.1"));
+                FakeServer fake = new FakeServer();
+                SafefileClient client = SafefileClient.of(
+                        options -> options.addresses(List.of("127.0.0.1:" + frozen.getLocalPort(), fake.address())))) {
+            // The second server has no services, so this code shows that it was reached.
+            var error = assertThrows(SafefileException.class, () -> client.stat("a"));
+            assertEquals(Status.Code.UNIMPLEMENTED, error.code());
+        }
     }
 
     @Test
