@@ -41,7 +41,7 @@ let guarded: Guarded;
 let replica: Replica;
 let ops: Caller;
 
-/** A call that stays open in both directions. It reads its answers only once `end` is asked for. */
+/** A call that stays open in both directions. A download is read only once `end` is asked for. */
 function open<M extends DescMethod>(token: string, method: M, ...requests: MessageInitShape<M["input"]>[]) {
   const client = new grpc.Client(replica.address, grpc.credentials.createInsecure(), { "grpc.enable_http_proxy": 0 });
   cleanup.defer(() => client.close());
@@ -55,15 +55,24 @@ function open<M extends DescMethod>(token: string, method: M, ...requests: Messa
   for (const request of requests) call.write(request);
   if (method.methodKind === "unary" || method.methodKind === "server_streaming") call.end();
   const messages: MessageShape<M["output"]>[] = [];
+  const isBidi = method.methodKind === "bidi_streaming";
+  if (isBidi) call.on("data", (message) => messages.push(message));
   const end = async (): Promise<string> => {
-    call.on("data", (message) => messages.push(message));
+    call.resume();
     const { code, info } = answerOf(await status, []);
     return `${code} ${info?.reason ?? ""}`.trim();
   };
-  return { call, messages, end, answered: () => once(call, "readable", { signal: AbortSignal.timeout(20_000) }) };
+  return {
+    call,
+    messages,
+    end,
+    answered: () => once(call, isBidi ? "data" : "readable", { signal: AbortSignal.timeout(20_000) }),
+  };
 }
 
-const write = (path: string) => ({ write: { path, data, options: { requestId: path, lockWait: LONG } } });
+const write = (path: string) => ({
+  write: { path, data, options: { requestId: path.replaceAll("/", "-"), lockWait: LONG } },
+});
 const ends = new Map<string, Record<string, ReturnType<typeof open<DescMethod>>>>();
 const writes = new Map<string, typeof promoted>();
 const lockIds = new Map<string, string>();

@@ -151,6 +151,9 @@ export class Calls {
   /** Ends the calls that their callers may no longer make. Called at once when a file of the settings has changed. */
   recheck(): void {
     for (const { admission } of this.open) void admission?.check();
+    if (this.open.size > 0) return;
+    clearInterval(this.rechecking);
+    this.rechecking = undefined;
   }
 
   /** Called when the time for draining is over. Stops all changes that have not reached the journal. */
