@@ -26,6 +26,9 @@ export async function* readable(
   admit: (message: object) => Promise<void> | undefined,
 ): AsyncGenerator<object> {
   const messages = (call as AsyncIterable<object>)[Symbol.asyncIterator]();
+  // At an error, an iterator that waits would destroy the stream. Behind an answer that is still being sent, the status
+  // would then be lost, and the caller would wait for ever. grpc-js destroys the stream itself once the call is over.
+  call.once("error", () => Object.assign(Reflect.get(call, "_readableState"), { autoDestroy: false }));
   /** Ends the current wait. One promise for all waits would keep every message of a long upload in memory. */
   let leave = (): void => undefined;
   const end = (): void => leave();
