@@ -1,4 +1,4 @@
-import { ArgumentInvalidError } from "../errors/index.js";
+import { ArgumentInvalidError, PathNotPlainError } from "../errors/index.js";
 import { ancestorsOf, type FilePath, parentOf, problemOfPath } from "../model/path.js";
 import type { PastPath, PastTree } from "./past.js";
 import type { RestoreRequest } from "./request.js";
@@ -62,6 +62,11 @@ export class Selection {
       case "nothing":
         return deleteExtra && live?.type === "file" ? plain : undefined;
       case "special":
+        // A path that the caller has named is refused, as by every other call.
+        if (isInPlace && !tree) {
+          const what = live?.type === "symlink" ? "symlink" : "special";
+          return { ...plain, problem: new PathNotPlainError({ path, what }) };
+        }
         return isInPlace ? undefined : { ...plain, left: `${path} ${held.what}, which is not copied.` };
       case "unknown":
         if (held.error && !tree) throw held.error;
