@@ -20,11 +20,7 @@ export const MANIFESTS: Readonly<Record<string, readonly string[]>> = {
 /** The files that tell a person or a machine which package or image to install. The changelog names older ones. */
 const INSTRUCTIONS = /^(?!CHANGELOG|third_party\/).*\.md$|^deploy\/|^Containerfile$/;
 /** What stands before the version in the name of a package, an image, a Go module and a Maven dependency. */
-const NAMES = [
-  "safefile(?:[-_][a-z]+)?[-:]",
-  "\\$module@v",
-  "<artifactId>safefile-client</artifactId>\\s+<version>",
-];
+const NAMES = ["safefile(?:[-_][a-z]+)?[-:]", "\\$module@v", "<artifactId>safefile-client</artifactId>\\s+<version>"];
 
 /** Whether a file may hold the version. */
 export const mayHoldVersion = (file: string): boolean => file in MANIFESTS || INSTRUCTIONS.test(file);

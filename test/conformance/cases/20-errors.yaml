@@ -247,8 +247,13 @@
     - { do: write, with: { path: b, content: { text: other } } }
     - do: write
       with: { path: a, content: { text: lost }, etag: "" }
-      error: &empty
-        { code: INVALID_ARGUMENT, reason: ARGUMENT_INVALID, outcome: NOT_COMMITTED, message: { $matches: be empty } }
+      error:
+        &empty {
+          code: INVALID_ARGUMENT,
+          reason: ARGUMENT_INVALID,
+          outcome: NOT_COMMITTED,
+          message: { $matches: be empty },
+        }
     - { do: upload, with: { path: a, content: { text: lost }, etag: "" }, error: *empty }
     - { do: remove, with: { path: a, lockId: "" }, error: *empty }
     - { do: append, with: { path: a, content: { text: lost }, requestId: "" }, error: *empty }

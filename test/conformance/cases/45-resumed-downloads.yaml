@@ -5,7 +5,11 @@
   steps:
     - { do: write, with: { path: a, content: { fill: { size: 1500000, seed: 3 } } } }
     - { fault: { on: ReadFile, failAfterMessages: 2 } }
-    - { do: download, with: { path: a }, expect: { content: { sha256: { $sha256: { fill: { size: 1500000, seed: 3 } } } } } }
+    - {
+        do: download,
+        with: { path: a },
+        expect: { content: { sha256: { $sha256: { fill: { size: 1500000, seed: 3 } } } } },
+      }
     - { wire: { on: ReadFile, callsAtLeast: 3, goesOnFrom: 1000000 } }
   plants:
     - { on: ReadFile, skip: 1, set: { chunk.offset: "0" } }
@@ -60,7 +64,10 @@
     - { until: { on: ReadFile, calls: 2 } }
     - { do: write, client: other, with: { path: a, content: { fill: { size: 1500000, seed: 4 } } } }
     - { behave: a }
-    - { join: got, expect: { file: { revision: 1 }, content: { sha256: { $sha256: { fill: { size: 1500000, seed: 3 } } } } } }
+    - {
+        join: got,
+        expect: { file: { revision: 1 }, content: { sha256: { $sha256: { fill: { size: 1500000, seed: 3 } } } } },
+      }
   plants:
     - { on: ReadFile, set: { header.file.revision: "2" } }
 
@@ -99,7 +106,11 @@
   steps:
     - { do: write, with: { path: a, content: { fill: { size: 1500000, seed: 3 } } } }
     - { fault: { on: ReadFile, times: 1, failAfterMessages: 2, reset: true } }
-    - { do: download, with: { path: a }, expect: { content: { sha256: { $sha256: { fill: { size: 1500000, seed: 3 } } } } } }
+    - {
+        do: download,
+        with: { path: a },
+        expect: { content: { sha256: { $sha256: { fill: { size: 1500000, seed: 3 } } } } },
+      }
     - { wire: { on: ReadFile, calls: 2 } }
   plants:
     - { on: ReadFile, skip: 1, refuse: { code: INTERNAL } }
