@@ -27,6 +27,9 @@ after(() => cleanup.end());
 const chunk = (text: string, offset = 0) => ({
   part: { case: "chunk" as const, value: { data: Buffer.from(text), offset: BigInt(offset) } },
 });
+const keepAlive = (offset: number) => ({
+  part: { case: "chunk" as const, value: { ...chunk("", offset).part.value, crc32c: 0 } },
+});
 const upload = (value: MessageInitShape<typeof UploadHeaderSchema>, ...chunks: ReturnType<typeof chunk>[]) =>
   ask(FileOpsService.method.uploadFile, { part: { case: "header", value } }, ...chunks);
 const held = (name: string) => readFile(path.join(world.volume, name), "utf8").catch(() => undefined);
@@ -38,6 +41,7 @@ for (const [kind, uploadId] of [
   for (const [what, chunks] of [
     ["ends after its header", []],
     ["ends after a chunk", [chunk("half")]],
+    ["ends after a chunk that keeps it alive", [chunk("half"), keepAlive(4)]],
     ["has its end at another offset", [chunk("half"), chunk("", 8)]],
     ["goes on after its end", [chunk("half"), chunk("", 4), chunk("more", 4), chunk("", 8)]],
   ] as const)
@@ -53,6 +57,14 @@ for (const [kind, uploadId] of [
     assert.deepEqual([code, await held(kind)], ["OK", ""]);
   });
 }
+
+test("empty pieces of a source do not end its upload, also without checksums", async () => {
+  const pieces = ["", "one", "", "", "two", ""].map((text) => Buffer.from(text));
+  for (const crc32c of [true, false]) {
+    await world.client.upload(`paused-${crc32c}`, pieces, { crc32c });
+    assert.equal(await held(`paused-${crc32c}`), "onetwo");
+  }
+});
 
 test("an upload that has all its declared bytes still waits for its end", async () => {
   const { code } = await world.raw.send(upload({ path: "sized", sizeBytes: 3n, explicitEnd: true }, chunk("all")));

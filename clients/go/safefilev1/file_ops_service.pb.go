@@ -899,9 +899,9 @@ type UploadHeader struct {
 	UploadId string `protobuf:"bytes,7,opt,name=upload_id,json=uploadId,proto3" json:"upload_id,omitempty"`
 	// As in WriteFileRequest.
 	UpdateTime *timestamppb.Timestamp `protobuf:"bytes,8,opt,name=update_time,json=updateTime,proto3" json:"update_time,omitempty"`
-	// Announces that the last message is a chunk without data, at the offset where the content ends. A stream that ends
-	// without that chunk, or goes on after it, is INVALID_ARGUMENT and changes nothing. Version 0.2 of the server ignores
-	// this field and takes the empty chunk.
+	// Announces that the last message is a chunk without data and without crc32c, at the offset where the content ends.
+	// A stream that ends without that chunk, or goes on after it, is INVALID_ARGUMENT and changes nothing. An empty chunk
+	// with a crc32c, which is 0, only keeps the call alive. Version 0.2 of the server ignores this field and takes both.
 	//
 	// With the setting uploadEndRequired, a header with none of explicit_end, size_bytes and sha256 is INVALID_ARGUMENT.
 	ExplicitEnd   bool `protobuf:"varint,9,opt,name=explicit_end,json=explicitEnd,proto3" json:"explicit_end,omitempty"`

@@ -223,7 +223,8 @@ class Attempt {
       const rest = data.subarray(Math.min(data.length, Math.max(0, start - offset)));
       if (rest.length > 0 || offset >= start) {
         const at = offset + data.length - rest.length;
-        await this.#write({ data: rest, offset: at, crc32c: withCrc ? crc32c(rest) : undefined });
+        // Without a checksum, an empty chunk would end the upload.
+        await this.#write({ data: rest, offset: at, crc32c: withCrc || rest.length === 0 ? crc32c(rest) : undefined });
         end = offset + data.length;
         if (this.#answered) return end;
         this.options.onProgress?.(end);

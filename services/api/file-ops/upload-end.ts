@@ -14,14 +14,17 @@ export function requireEnd(header: UploadHeader): void {
   );
 }
 
-/** The messages after a header with `explicit_end`. Throws in place of their end, unless an empty chunk came last. */
+/**
+ * The messages after a header with `explicit_end`. Throws in place of their end, unless a chunk without data and
+ * checksum came last. An empty chunk with a checksum is content: a sender whose source pauses keeps its call alive so.
+ */
 export async function* toExplicitEnd(messages: AsyncIterator<UploadFileRequest>): AsyncGenerator<UploadFileRequest> {
   let hasEnded = false;
   for (let next = await messages.next(); !next.done; next = await messages.next()) {
     if (hasEnded) refuse("chunk", "must not follow the empty chunk that ends the upload");
     const { part } = next.value;
-    hasEnded = part.case === "chunk" && part.value.data.length === 0;
+    hasEnded = part.case === "chunk" && part.value.data.length === 0 && part.value.crc32c === undefined;
     yield next.value;
   }
-  if (!hasEnded) refuse("chunk", "without data must end the upload, so the content may be cut off");
+  if (!hasEnded) refuse("chunk", "without data and crc32c must end the upload, so the content may be cut off");
 }

@@ -53,7 +53,7 @@ export class Endpoint {
         if (key !== undefined) return Buffer.from(key, "base64");
         throw new NamedFileError(
           setting,
-          `each line of ${file} must be whsec_ and 24 to 64 bytes in base64, in UTF-8; make one with: echo "whsec_$(openssl rand -base64 32)"`,
+          `each line of ${file} must be whsec_ and 24 to 64 bytes in base64; make one with: echo "whsec_$(openssl rand -base64 32)"`,
         );
       });
     });

@@ -116,8 +116,10 @@ test("settings that cannot work are refused without their secrets", async (t) =>
   await refused({ webhookUrl, webhookSecretFile }, /does not exist/);
   for (const url of [undefined, "canary", webhookUrl.replace("http", "ftp"), webhookUrl.replace("//", "//a:canary@")])
     await refused({ webhookUrl: url, webhookSecretFile }, /webhookUrl: must be an http/);
-  for (const secret of ["", "whsec_canary", Buffer.from(`whsec_${"A".repeat(32)}`, "utf16le")]) {
+  for (const secret of ["", "whsec_canary", `whsec_${"A".repeat(28)}`]) {
     await writeFile(webhookSecretFile, secret);
     await refused({ webhookUrl, webhookSecretFile }, /24 to 64 bytes/);
   }
+  await writeFile(webhookSecretFile, `whsec_${"A".repeat(32)}`, "utf16le");
+  assert.ok(await Endpoint.open({ webhookUrl, webhookSecretFile }, files));
 });

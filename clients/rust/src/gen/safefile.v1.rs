@@ -1654,9 +1654,9 @@ pub struct UploadHeader {
     /// As in WriteFileRequest.
     #[prost(message, optional, tag="8")]
     pub update_time: ::core::option::Option<::prost_types::Timestamp>,
-    /// Announces that the last message is a chunk without data, at the offset where the content ends. A stream that ends
-    /// without that chunk, or goes on after it, is INVALID_ARGUMENT and changes nothing. Version 0.2 of the server ignores
-    /// this field and takes the empty chunk.
+    /// Announces that the last message is a chunk without data and without crc32c, at the offset where the content ends.
+    /// A stream that ends without that chunk, or goes on after it, is INVALID_ARGUMENT and changes nothing. An empty chunk
+    /// with a crc32c, which is 0, only keeps the call alive. Version 0.2 of the server ignores this field and takes both.
     ///
     /// With the setting uploadEndRequired, a header with none of explicit_end, size_bytes and sha256 is INVALID_ARGUMENT.
     #[prost(bool, tag="9")]
