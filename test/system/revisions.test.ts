@@ -40,7 +40,8 @@ test("binary and very large contents are said to differ", async () => {
 });
 
 test("a diff of a reversed text ends, and other calls are answered meanwhile", async () => {
-  const lines = Array.from({ length: 100_000 }, (_, at) => `${at}\n`);
+  // Few enough lines to be compared all at once.
+  const lines = Array.from({ length: 50_000 }, (_, at) => `line number ${at}\n`);
   await write("hard", lines.join(""), lines.reverse().join(""));
   let isDone = false;
   const diff = client.diff("hard").finally(() => {

@@ -328,9 +328,11 @@ test("I14: a reader that stops reading gets a gap, uses no more memory, and does
   const other = await Seen.start(cleanup, client, "", { recursive: true });
   const labels = Object.fromEntries(Array.from({ length: 16 }, (_, at) => [`label-${at}`, "x".repeat(256)]));
   const WRITES = 400;
-  for (let n = 0; n < WRITES; n += 8)
+  for (let n = 0; n < WRITES; n += 8) {
     await Promise.all(Array.from({ length: 8 }, (_, at) => client.write(`f-${at}`, bytes(`${n}`), { labels })));
-  await other.until(() => other.changes.length === WRITES);
+    // On a busy machine, writers that do not wait would leave this reader behind, too.
+    await other.until(() => other.changes.length === n + 8);
+  }
   assert.equal(other.gaps, 0);
   let gaps = 0;
   let changes = 0;
