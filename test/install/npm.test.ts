@@ -42,7 +42,8 @@ test("a new user installs", SLOW, async (t) => {
 
   await t.test("the server from a clone, as the README says", SLOW, async (t) => {
     const cleanup = Cleanup.of(t);
-    const script = `git clone -q "$REPOSITORY" clone && cd clone\n${FROM_CLONE}`;
+    // `make packages` has a variable of that name, and bash would pass over a failure before `&&`.
+    const script = `git clone -q "$REPOSITORY" clone; cd clone; unset REPOSITORY\n${FROM_CLONE.replace(" && ", "\n")}`;
     const user = await install(t, cleanup, "server, from clone", script);
     await quickStart(user, await serve(cleanup, user));
   });
