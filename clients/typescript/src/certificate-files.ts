@@ -70,19 +70,32 @@ export class CertificateFileCredentials extends ChannelCredentials {
       throw new CredentialError("A certificate needs its key, and a key its certificate: give both files.");
     }
     const context = {
-      ...(ca === undefined ? {} : { ca: contentOf("ca", ca) }),
+      ...(ca === undefined ? {} : { ca: asAnchors(contentOf("ca", ca)) }),
       ...(certificate === undefined ? {} : { cert: contentOf("certificate", certificate) }),
       ...(key === undefined ? {} : { key: contentOf("key", key) }),
     };
     try {
-      // Every certificate in the file is an anchor, also an intermediate one whose root is not there.
-      return createSecureContext({ ...context, allowPartialTrustChain: ca !== undefined });
+      return createSecureContext(context);
     } catch (cause) {
       const names = [ca, certificate, key].filter((name) => name !== undefined).join(", ");
       throw new CredentialError(`${names} cannot be used for TLS: ${(cause as Error).message}`, { cause });
     }
   }
 }
+
+const CERTIFICATE = /-----BEGIN CERTIFICATE-----(.+?)-----END CERTIFICATE-----/gs;
+/** OpenSSL's trust settings behind a certificate, in DER: it is trusted for serverAuth. */
+const TRUSTED = Buffer.from("300c300a06082b06010505070301", "hex");
+
+/**
+ * Marks each certificate as an anchor, so that an intermediate one does not need its root. Node has the option
+ * `allowPartialTrustChain` only from 20.18 on.
+ */
+const asAnchors = (authorities: Buffer): string =>
+  authorities.toString().replace(CERTIFICATE, (_, body: string) => {
+    const marked = Buffer.concat([Buffer.from(body, "base64"), TRUSTED]).toString("base64");
+    return `-----BEGIN TRUSTED CERTIFICATE-----\n${marked.replace(/.{1,64}/g, "$&\n")}-----END TRUSTED CERTIFICATE-----`;
+  });
 
 function contentOf(option: string, file: string): Buffer {
   let content: Buffer;

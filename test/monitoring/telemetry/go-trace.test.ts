@@ -58,7 +58,7 @@ test("the trace of a Go client leads through the replica to Redis, also while th
     assert(JSON.stringify(value).includes(`"${attributes["safefile.operation.id"]}"`), "the client got this operation");
     assert.deepEqual([attributes["safefile.bytes"], status.code], [6, 0]);
   }
-  assert.equal(stages[5]!.attributes["safefile.outcome"], "COMMITTED");
+  assert.equal(stages.at(-1)!.attributes["safefile.outcome"], "COMMITTED");
   assert(
     below(stages[1]!.spanId).some(({ name }) => name.startsWith("eval")),
     "the lease comes from Redis",
