@@ -43,7 +43,11 @@ export class Relay {
 
   /** Resets every connection. New ones are accepted. */
   breakAll(): void {
-    for (const socket of this.#sockets) socket.resetAndDestroy();
+    for (const socket of this.#sockets) {
+      // Node cannot reset a socket that is shutting down. It never closes that one, and the process spins at its exit.
+      if (socket.writableEnded) socket.destroy();
+      else socket.resetAndDestroy();
+    }
   }
 
   /** Accepts no more connections, and resets the existing ones. */
