@@ -11,6 +11,7 @@ import { Store } from "../storage/objects/store.js";
 import { Batons } from "../storage/protocol/batons.js";
 import { Heads } from "../storage/protocol/heads.js";
 import type { Incarnation } from "../storage/protocol/incarnation.js";
+import { openLane } from "../storage/protocol/lane/lane.js";
 import type { Volume } from "../volume/volume.js";
 
 export interface StorageOptions {
@@ -29,6 +30,7 @@ export async function openStorage(volume: Volume, incarnation: Incarnation, conf
     reserveBytes: config.journalReserveBytes,
     recordBytesMax: config.recordBytesMax,
   };
+  await openLane(volume);
   const writer = await JournalWriter.open(volume, incarnation.id, limits, options.onJournalFailed);
   const manifests = new Manifests(volume, () => incarnation.nextOperation());
   const archive = new Archive(manifests, new Packs(volume, options.packs));

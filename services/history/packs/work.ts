@@ -1,4 +1,4 @@
-import type { Tinypool } from "tinypool";
+import { Tinypool } from "tinypool";
 import { type Jobs, runJob } from "./jobs.js";
 
 /** Runs chunking, compression or encryption somewhere. */
@@ -18,8 +18,8 @@ const JOBS_AHEAD_MAX = 64;
 
 let pool: Tinypool | undefined;
 
-function openPool(Pool: typeof Tinypool): Tinypool {
-  const opened = new Pool({
+function openPool(): Tinypool {
+  const opened = new Tinypool({
     filename: new URL("./worker.js", import.meta.url).href,
     minThreads: 0,
     maxThreads: 1,
@@ -39,8 +39,6 @@ function openPool(Pool: typeof Tinypool): Tinypool {
 
 /** On one thread of the process, not on Node's pool: the flushes of callers must not wait behind compression. */
 export const inThread: Work = async (name, ...values) => {
-  // Loaded here, so that the start of a replica does not pay for it.
-  const { Tinypool } = await import("tinypool");
-  pool ??= openPool(Tinypool);
+  pool ??= openPool();
   return await pool.run({ name, values });
 };

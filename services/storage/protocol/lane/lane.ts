@@ -18,3 +18,9 @@ export function laneOf(volume: Volume): Lane {
   lanes.set(volume, lane);
   return lane;
 }
+
+/** Loads the lane's code at the start. At the first write, the process may have no descriptor left to read it. */
+export async function openLane(volume: Volume): Promise<void> {
+  const lane = laneOf(volume);
+  if (lane instanceof ThreadLane) await lane.loaded;
+}

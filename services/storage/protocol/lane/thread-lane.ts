@@ -18,10 +18,10 @@ const sentDraft = ({ bytes, mode, mtimeNs, owner }: Draft): SentDraft => [
 
 /** The lane of a local volume. The jobs of one turn of the event loop go to the volume's thread in groups. */
 export class ThreadLane implements Lane {
-  constructor(private readonly volume: ThreadVolume) {
-    // A failure is an unhandled rejection: without its jobs a replica cannot go on.
-    void loadJobs(new URL("./on-thread.js", import.meta.url));
-  }
+  /** Resolves when the thread has its jobs. Without them a replica cannot go on. */
+  readonly loaded = loadJobs(new URL("./on-thread.js", import.meta.url));
+
+  constructor(private readonly volume: ThreadVolume) {}
 
   async enter(job: EnterJob): Promise<Entered> {
     const parts = job.parts.map(
