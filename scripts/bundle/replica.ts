@@ -35,8 +35,6 @@ const EXTERNAL = [
   "jsonc-parser",
   // It starts its threads from a file in its own folder.
   "tinypool",
-  // It starts its threads from a file in its own folder.
-  "tinypool",
 ];
 
 async function keepPreloadedOutside(): Promise<Plugin> {
