@@ -88,9 +88,9 @@ test(`${FILES} real files go back beside writers and through three kills, and th
   });
   await client.makeDirectory("top/tree/files/empty", { mode: 0o710 });
   const before = await treeOf(at("top/tree/files"));
-  // The job cannot end before this file is free. Large files come last.
-  const last = names.find((name) => statSync(tree.get(name) as string).size > 65_536) as string;
-  const gate = await client.locks.acquire(last, { ttlMs: HOUR_MS });
+  // Large files come last. One of these becomes free after each kill, so that each runner has work left.
+  const large = names.filter((name) => statSync(tree.get(name) as string).size > 65_536).sort();
+  const gates = await Promise.all([0, 1, 2].map((at) => client.locks.acquire(large[at]!, { ttlMs: HOUR_MS })));
 
   const id = await start(client, {
     path: "top/tree",
@@ -108,16 +108,24 @@ test(`${FILES} real files go back beside writers and through three kills, and th
     assert.equal(text(name), "x".repeat(count));
     return count;
   });
-  for (const kill of [1, 2, 3]) {
-    await until(async () => {
-      const { takeovers, progress } = await client.getRestore(id);
-      return takeovers === kill - 1 && Number(progress?.filesDone) >= (kill * FILES) / 5;
-    });
+  const living = new Map(replicas.map((each) => [each.incarnation, connect([each])]));
+  /** The runner may count more files than it has logged. */
+  const logged = async () => {
+    const views = await Promise.all([...living.values()].map((each) => each.getRestore(id)));
+    return Math.min(...views.map(({ progress }) => Number(progress?.filesDone)));
+  };
+  let loggedBefore = 0;
+  for (const [at, gate] of gates.entries()) {
+    // A job fails when two runners in a row die without getting further.
+    const due = Math.max(loggedBefore + 1, ((at + 1) * FILES) / 5);
+    await until(async () => (await client.getRestore(id)).takeovers === at && (await logged()) >= due);
     const { incarnation, progress } = await client.getRestore(id);
     await replicas.find((each) => each.incarnation === incarnation)?.kill();
     t.diagnostic(`killed at ${progress?.filesDone} of ${progress?.filesTotal}`);
+    living.delete(incarnation);
+    loggedBefore = await logged();
+    await client.locks.release(gate.lockId);
   }
-  await client.locks.release(gate.lockId);
   const { state, items, seen } = await watching;
   stop.abort();
   t.diagnostic(`appends meanwhile: ${await Promise.all(writers)}`);
