@@ -139,7 +139,7 @@ const PLANTED: readonly (readonly [string, Check, "warn" | "fail", Partial<Recor
     "a published file has another owner",
     replicaWrites,
     "fail",
-    { lstat: async (file: string) => Object.assign(await real.lstat(file), { uid: 65534 }) },
+    { lstat: async (file: string) => Object.assign(await real.lstat(file), { uid: process.getuid!() + 1 }) },
   ],
   ["copies are refused", replicaWrites, "fail", { copyFile: () => Promise.reject(errno("EIO")) }],
   ["fsync fails", syncFile, "fail", { open: withHandle({ datasync: () => Promise.reject(errno("EIO")) }) }],
