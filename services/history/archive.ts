@@ -4,7 +4,14 @@ import { type Content, sameBytes } from "../model/content.js";
 import type { IncarnationId, OperationId } from "../model/operation.js";
 import type { FilePath } from "../model/path.js";
 import type { OperationRecord, PathChange } from "../model/record.js";
-import { type Gap, gapAt, HistoryDamagedError, type Packed, type PackedReceipt } from "../storage/journal/packed.js";
+import {
+  type Gap,
+  gapAt,
+  HistoryDamagedError,
+  type Packed,
+  type PackedHead,
+  type PackedReceipt,
+} from "../storage/journal/packed.js";
 import type { Checkpoint } from "../storage/journal/record.js";
 import { ContentCorruptError, ownerOf, type PackedContents } from "../storage/objects/store.js";
 import { codeOf } from "../volume/volume.js";
@@ -52,6 +59,10 @@ export class Archive implements Packed, PackedContents {
     return this.manifests.known.manifest;
   }
 
+  get isFormat3(): boolean {
+    return this.known.format === 3;
+  }
+
   async refresh(): Promise<number> {
     return (await this.manifests.current()).manifest.generation;
   }
@@ -82,6 +93,18 @@ export class Archive implements Packed, PackedContents {
     return this.steadily(async ({ packs }) => {
       const found = await firstOf(packs, (pack) => this.packs.find(pack, path, { revision }));
       return found && recordOf(found);
+    });
+  }
+
+  headOf(path: FilePath): Promise<PackedHead | undefined> {
+    return this.steadily(async ({ packs }) => {
+      let head: PackedHead | undefined;
+      for (const pack of packs) {
+        const revision = (await this.packs.ranges(pack, path)).at(-1)?.last ?? 0;
+        const found = revision > (head?.revision ?? 0) && (await this.packs.find(pack, path, { revision }));
+        if (found) head = { operation: found.record.operation, revision };
+      }
+      return head;
     });
   }
 

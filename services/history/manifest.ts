@@ -37,6 +37,8 @@ export type PackedJournal = z.infer<typeof PackedJournal>;
 
 /** Strict, because a replica that dropped an unknown field would write the next manifest without it. */
 const Manifest = z.strictObject({
+  /** Set once no older version can run. Those refuse a manifest with this field, or with any other optional one. */
+  format: z.literal(3).optional(),
   /** Grows whenever packs or marks change. A pack can only follow the generation with which its name begins. */
   generation: whole,
   packs: z.array(ListedPack),
@@ -46,6 +48,12 @@ const Manifest = z.strictObject({
   sharing: z.array(z.string()),
   /** Damaged files that nothing removes, by their names below `.safefile/`. */
   keptForRepair: z.array(z.string()),
+  /** The number of the newest barrier (barrier.ts). */
+  barrier: whole.optional(),
+  /** The number of a barrier during which no baton may be taken, so that the upgrade can change their layout. */
+  paused: whole.optional(),
+  /** No retired baton had a higher epoch. Undefined while every path has a baton of format 2. */
+  epochFloor: whole.optional(),
   policies: z.array(Policy).readonly(),
   pins: z.array(z.object({ path: z.string(), revision: whole })),
   holds: z.array(

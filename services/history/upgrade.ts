@@ -7,6 +7,7 @@ import { Generations } from "../storage/recovery/generations.js";
 import type { Volume } from "../volume/volume.js";
 import type { HistoryDependencies } from "./dependencies.js";
 import { EMPTY } from "./manifest.js";
+import type { Manifests } from "./manifests.js";
 import { olderMember } from "./members.js";
 import { DEFAULT_POLICY, type Policy } from "./retention/policy.js";
 
@@ -20,6 +21,13 @@ export async function isFromFormat1(volume: Volume): Promise<boolean> {
 export const firstPolicies = async (volume: Volume): Promise<Policy[]> =>
   (await isFromFormat1(volume)) ? [] : [DEFAULT_POLICY];
 
+/** Gives a new volume of format 3 its first manifest. That comes before its first journal. */
+export async function beginHistory(volume: Volume, manifests: Manifests): Promise<void> {
+  if ((await manifests.current()).name || (await openFormat(volume)).version < 3) return;
+  await manifests.create({ ...EMPTY, format: 3, policies: [DEFAULT_POLICY] });
+  await manifests.current();
+}
+
 /**
  * Gives the volume format 2 and its first manifest, unless it has one. Any replica may repeat this after any step.
  *
@@ -28,6 +36,7 @@ export const firstPolicies = async (volume: Volume): Promise<Policy[]> =>
  * so it refuses the format, or finds no `generations/`, or is seen by the last look.
  */
 export async function upgrade({ volume, incarnation, archive: { manifests } }: HistoryDependencies): Promise<void> {
+  await beginHistory(volume, manifests);
   if ((await manifests.current()).name) return;
   const sharing: string[] = [];
   if (await isFromFormat1(volume)) {

@@ -2,6 +2,7 @@ import type { Config } from "../config/config.js";
 import { Archive } from "../history/archive.js";
 import { Manifests } from "../history/manifests.js";
 import { Packs } from "../history/packs/packs.js";
+import { beginHistory } from "../history/upgrade.js";
 import { Checkpointer } from "../storage/checkpoint/checkpointer.js";
 import { Checkpoints } from "../storage/checkpoint/checkpoints.js";
 import { Journals } from "../storage/journal/journals.js";
@@ -31,8 +32,9 @@ export async function openStorage(volume: Volume, incarnation: Incarnation, conf
     recordBytesMax: config.recordBytesMax,
   };
   await openLane(volume);
-  const writer = await JournalWriter.open(volume, incarnation.id, limits, options.onJournalFailed);
   const manifests = new Manifests(volume, () => incarnation.nextOperation());
+  if (incarnation.hasEntered) await beginHistory(volume, manifests);
+  const writer = await JournalWriter.open(volume, incarnation.id, limits, options.onJournalFailed);
   const archive = new Archive(manifests, new Packs(volume, options.packs));
   await archive.refresh();
   const journals = new Journals(volume, incarnation.id, writer, config, archive);

@@ -19,13 +19,10 @@ export async function write(engine: Engine, revision: number) {
   return receipt;
 }
 
-/** Turns a new volume into one of format 1, so that the course includes the upgrade. */
+/** For a new volume of format 1, so that the course includes the upgrade. */
 export async function prepare(engine: Engine): Promise<void> {
   const { volume } = engine;
   await engine.replay.runIfNeeded();
-  const format = JSON.parse((await volume.readSmall(volume.control("format"))) ?? "");
-  await volume.unlink(volume.control("format"));
-  await volume.createWith(volume.control("format"), JSON.stringify({ ...format, version: 1 }), true);
   for (const revision of upTo(4)) await write(engine, revision);
   // What a replica leaves that dies before it has journaled a large content.
   await engine.store.put(engine.incarnation.nextOperation(), "0", volume.control("format"));

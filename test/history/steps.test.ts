@@ -49,7 +49,7 @@ class Site implements Disposable {
   async start(meddling: Partial<Meddling> = {}): Promise<Engine> {
     const { redis, bootId } = this;
     const volume = new FakeVolume(this.disk, "local", bootId, { ...UNDISTURBED, ...meddling });
-    const { volumeId } = await openFormat(volume);
+    const { volumeId } = await openFormat(volume, 1);
     const none = async () => undefined;
     const warn = (...what: unknown[]) => void this.warned.push(what);
     const connect = () =>

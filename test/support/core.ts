@@ -55,6 +55,8 @@ export interface CoreOptions {
   readonly indexUrl?: string;
   /** Its lock server, if it is not the world's. */
   readonly lockUrl?: string;
+  /** The format that a new volume gets. Default: the newest. */
+  readonly format?: number;
 }
 
 const NO_PRECONDITION: Precondition = { etag: undefined, ifRevision: undefined };
@@ -93,7 +95,7 @@ export async function startCore(root: string, redisUrl: string, options: CoreOpt
   const log = (error: unknown): unknown => logged.push(error);
   const real = await PosixVolume.open(root, config.volumeKind === "network" ? "network" : "local", leave);
   const volume = options.isUnwrapped ? real : tampered(real, options.tamper ?? {}, options.bootId);
-  const { volumeId } = await openFormat(volume);
+  const { volumeId } = await openFormat(volume, options.format);
   const limits = { ...config, commandTimeoutMs: 5000 };
   const index = new Index(options.indexUrl ?? redisUrl, volumeId, limits, log);
   const leases = new Leases(

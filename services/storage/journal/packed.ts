@@ -21,8 +21,16 @@ export interface PackedReceipt {
   readonly record: OperationRecord;
 }
 
+/** The newest packed change of a path. */
+export interface PackedHead {
+  readonly operation: OperationId;
+  readonly revision: number;
+}
+
 /** The records that compaction has moved from journals into packs. Calls throw HistoryDamagedError. */
 export interface Packed {
+  /** Whether, at the last look, no version that knows only format 2 can run. Nothing of format 3 is written before. */
+  readonly isFormat3: boolean;
   /** Looks whether packs or marks have changed, and returns a number that grows when they do. */
   refresh(): Promise<number>;
   /** Up to where a journal was packed at the last look. Reading may begin there as at a checkpoint. */
@@ -38,6 +46,8 @@ export interface Packed {
   find(operation: OperationId, path?: FilePath, revision?: number): Promise<OperationRecord | undefined>;
   /** The record that made `revision`, reduced to `path`. */
   at(path: FilePath, revision: number): Promise<OperationRecord | undefined>;
+  /** By the last look; undefined for a path of which nothing is packed. */
+  headOf(path: FilePath): Promise<PackedHead | undefined>;
   /** Oldest first. "known" goes by the last look. */
   gapsOf(path: FilePath, look?: "known"): Promise<readonly Gap[]>;
   /** The receipts of the records after `sequence` in a journal, in any order. */
@@ -50,12 +60,14 @@ async function* nothing(): AsyncGenerator<never> {}
 
 /** For readers of journals alone. */
 export const NOTHING_PACKED: Packed = {
+  isFormat3: false,
   refresh: async () => 0,
   markOf: () => undefined,
   incarnations: () => [],
   mayHave: () => false,
   find: async () => undefined,
   at: async () => undefined,
+  headOf: async () => undefined,
   gapsOf: async () => [],
   since: nothing,
   records: nothing,

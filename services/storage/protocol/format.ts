@@ -13,7 +13,7 @@ const Format = z.strictObject({
 });
 export type Format = z.infer<typeof Format>;
 
-export const VERSION = 2;
+export const VERSION = 3;
 /** The volume was made with format 1, so it begins without a retention policy. */
 export const UPGRADED = "upgraded";
 /** Allows the layout `spread`. A version that does not know it would take a staged operation for a committed one. */
@@ -22,14 +22,17 @@ const FEATURES = [SPREAD_STAGING, UPGRADED];
 
 export class FormatError extends Error {}
 
-/** Reads the format, or creates it on a new volume. Throws FormatError if this version cannot serve the volume. */
-export async function openFormat(volume: Volume): Promise<Format> {
+/**
+ * Reads the format, or creates it on a new volume, with `version`. Throws FormatError if this version cannot serve the
+ * volume.
+ */
+export async function openFormat(volume: Volume, version = VERSION): Promise<Format> {
   const name = volume.control("format");
   const existing = await volume.readSmall(name);
   if (existing !== undefined) return check(existing);
   for (const directory of TOP_DIRECTORIES) await succeeded(volume.makeDirectory(volume.control(directory)), ["EEXIST"]);
   const features = volume.kind === "network" ? [SPREAD_STAGING] : [];
-  const format: Format = { volumeId: ulid(), version: VERSION, features };
+  const format: Format = { volumeId: ulid(), version, features };
   // Complete before it gets its name, so that no replica reads half of it. The first of several creators wins.
   const draft = volume.control(`format.${format.volumeId}`);
   await volume.createWith(draft, `${JSON.stringify(format)}\n`, true);

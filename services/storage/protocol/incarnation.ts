@@ -52,6 +52,10 @@ export class Incarnation {
     return incarnation;
   }
 
+  get hasEntered(): boolean {
+    return this.obstacle === undefined;
+  }
+
   /** Makes the names of this incarnation unless they are there. Throws the volume's error. */
   enter(): Promise<void> {
     this.entering ??= this.makeNames().then(
