@@ -80,6 +80,7 @@ export const SLOW: readonly Slow[] = [
   { path: "test/system/sparse" },
   { path: "test/system/edges" },
   { path: "test/redis/forgets" },
+  { path: "test/redis/failover" },
   { path: "test/system/incidents" },
   { path: "test/system/upload-resume" },
   { path: "test/storage/recovery/command" },

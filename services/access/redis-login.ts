@@ -1,31 +1,38 @@
 import { NamedFileError, type NamedFiles, type Reloaded } from "../config/named-files.js";
 import { type KeyPair, readAuthorities, readPair } from "../config/pem.js";
+import type { Credentials } from "../errors/index.js";
 
 export interface RedisLoginSettings {
   readonly redisUser?: string | undefined;
   readonly redisPasswordFile?: string | undefined;
+  readonly redisSentinelUser?: string | undefined;
+  readonly redisSentinelPasswordFile?: string | undefined;
   readonly redisCaFile?: string | undefined;
   readonly redisCertFile?: string | undefined;
   readonly redisKeyFile?: string | undefined;
 }
 
 /** What a replica shows to Redis servers, and whom it trusts there. Missing fields are those of the URLs. */
-export interface RedisLogin {
-  readonly user?: string | undefined;
-  readonly password?: string | undefined;
+export interface RedisLogin extends Credentials {
+  readonly sentinel?: Credentials;
   readonly ca?: Buffer | undefined;
   readonly pair?: KeyPair | undefined;
 }
 
 /** Reads the secrets for Redis. Throws NamedFileError. */
 export function openRedisLogin(settings: RedisLoginSettings, files: NamedFiles): Promise<Reloaded<RedisLogin>> {
-  const { redisUser: user, redisPasswordFile, redisCaFile, redisCertFile, redisKeyFile = "" } = settings;
+  const { redisUser: user, redisCaFile, redisCertFile, redisKeyFile = "" } = settings;
   return files.open<RedisLogin>("redisPasswordFile", async (read, inUse) => {
-    const password = redisPasswordFile && (await read("redisPasswordFile", redisPasswordFile)).toString().trimEnd();
-    if (password === "") throw new NamedFileError("redisPasswordFile", `${redisPasswordFile} is empty`);
+    const passwordIn = async (setting: "redisPasswordFile" | "redisSentinelPasswordFile") => {
+      const file = settings[setting];
+      const password = file && (await read(setting, file)).toString().trimEnd();
+      if (password === "") throw new NamedFileError(setting, `${file} is empty`);
+      return password;
+    };
     return {
       user,
-      password,
+      password: await passwordIn("redisPasswordFile"),
+      sentinel: { user: settings.redisSentinelUser, password: await passwordIn("redisSentinelPasswordFile") },
       ca: redisCaFile === undefined ? undefined : await readAuthorities(read, ["redisCaFile", redisCaFile]),
       pair:
         redisCertFile === undefined

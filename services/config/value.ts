@@ -31,7 +31,7 @@ export function toWholeNumber(value: unknown): unknown {
 
 /** The value for a message: quoted, shortened, and without the user and password of a URL (I15). */
 export function shown(text: string): string {
-  const open = text.replace(/\/\/[^/]*@/g, "//…@");
+  const open = text.replace(/(password=)(?:(?!,\s*redis).)*/gi, "$1…").replace(/\/\/(?:(?!:\/\/).)*@/g, "//…@");
   return JSON.stringify(open.length > SHOWN_CHARS_MAX ? `${open.slice(0, SHOWN_CHARS_MAX)}…` : open);
 }
 

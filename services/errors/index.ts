@@ -8,6 +8,7 @@ export * from "./errno.js";
 export * from "./lock.js";
 export * from "./recovery.js";
 export * from "./redis.js";
+export * from "./redis-url.js";
 export * from "./safe-operation-error.js";
 export * from "./unauthenticated.js";
 export * from "./validation.js";

@@ -1,3 +1,5 @@
+import { addressText, groupOf } from "./redis-url.js";
+
 /**
  * Explains each refusal of a Redis server, by the first word of its reply: what it means, and what to do. The rest of a
  * reply may quote the command, with paths and passwords in it, so it is never logged or sent to callers (I15).
@@ -12,10 +14,19 @@ const REPLIES: Readonly<Record<string, string>> = {
   BUSY: "is busy with another program's script (BUSY)",
   UNKILLABLE: "is busy with another program's script (UNKILLABLE)",
   CLUSTERDOWN: "belongs to a cluster that is down (CLUSTERDOWN)",
-  MOVED: "belongs to a cluster that keeps these keys on another server (MOVED): use a server without cluster mode",
-  ASK: "belongs to a cluster that is moving these keys (ASK): use a server without cluster mode",
-  CROSSSLOT: "belongs to a cluster that spreads these keys (CROSSSLOT): use a server without cluster mode",
-  TRYAGAIN: "belongs to a cluster that is moving these keys (TRYAGAIN): use a server without cluster mode",
+  MOVED:
+    "belongs to a cluster that keeps these keys on another node (MOVED): a URL that begins with redis+cluster:// follows them",
+  ASK: "belongs to a cluster that is moving these keys (ASK): wait, or end a move that was cut off by redis-cli --cluster fix",
+  CROSSSLOT: "spreads keys with the same hash tag (CROSSSLOT): Safefile needs them on one server",
+  TRYAGAIN:
+    "belongs to a cluster that is moving these keys (TRYAGAIN): wait, or end a move that was cut off by redis-cli --cluster fix",
+  IS_SENTINEL: "is a sentinel, which keeps no data: name it as redis+sentinel://HOST:PORT/NAME_OF_THE_PRIMARY",
+  NO_SENTINEL: "is no sentinel: give the sentinels' port, usually 26379, or begin the URL of a server with redis://",
+  NO_SUCH_PRIMARY: "knows no primary of this name: SENTINEL MASTERS lists the names",
+  SENTINEL_LOGIN:
+    "has sentinels that refuse this user: set redisSentinelUser and redisSentinelPasswordFile, and see their rights in docs/redis.md",
+  NO_CLUSTER: "is no node of a cluster: begin its URL with redis://, or with redis+sentinel:// for a sentinel",
+  CLUSTER_RIGHTS: "does not tell this user the nodes of the cluster: give it the rights +cluster|slots +cluster|info",
   MASTERDOWN: "is a replica without its primary (MASTERDOWN): the address must lead to the primary",
   NOREPLICAS: "takes no changes without enough replicas (NOREPLICAS): look at its min-replicas-to-write",
   NOAUTH: "requires a password (NOAUTH): set redisUser and redisPasswordFile",
@@ -30,9 +41,11 @@ const REPLIES: Readonly<Record<string, string>> = {
 
 export type RedisServer = string & { readonly hostAndPort: true };
 
-/** Host and port of a Redis URL. Only these may be shown: the rest may hold a password (I15). */
+/** Hosts and ports of a Redis URL, and the name of the primary. The rest may hold a password, and is not shown (I15). */
 export function redisServer(url: string): RedisServer {
   try {
+    const group = groupOf(url);
+    if (group) return `${group.seeds.map(addressText).join(",")}${group.name && `/${group.name}`}` as RedisServer;
     const { host, hostname, pathname } = new URL(url);
     return (hostname === "" ? pathname : /:\d+$/.test(host) ? host : `${host}:6379`) as RedisServer;
   } catch {

@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
 import type { Redis } from "ioredis";
-import { RedisFailure, type RedisServer, redisFailure, redisServer } from "../errors/index.js";
+import { isGroupUrl, RedisFailure, type RedisServer, redisFailure, redisServer } from "../errors/index.js";
 import type { Connect } from "./connecting.js";
 
 /** The oldest version that has all commands. */
@@ -8,6 +8,10 @@ const VERSION_MIN = [6, 2] as const;
 /** The rights that docs/redis.md tells operators to grant. */
 const RIGHTS =
   "~safefile:* resetchannels &safefile:* -@all +@read +@write +@pubsub +@connection -@dangerous +eval +evalsha +info +time";
+
+/** Failures that do not pass by themselves. */
+const NEEDS_OPERATOR =
+  /^(WRONGPASS|NOAUTH|DENIED|NOPROTO|CROSSSLOT|NO_SENTINEL|NO_SUCH_PRIMARY|SENTINEL_LOGIN|NO_CLUSTER|CLUSTER_RIGHTS)$/;
 
 /**
  * Calls every command that the service's scripts use, on a key that it removes again. Returns those that are denied.
@@ -40,6 +44,9 @@ export interface ServerSettings {
   readonly version: string;
   readonly policy: string;
   readonly isReplica: boolean;
+  readonly isSentinel: boolean;
+  /** Names the process. */
+  readonly run: string;
 }
 
 /** Parses the answer to INFO. */
@@ -53,6 +60,8 @@ export function settingsOf(info: unknown): ServerSettings {
     version: fields.get("redis_version") ?? "",
     policy: fields.get("maxmemory_policy") ?? "",
     isReplica: fields.get("role") === "slave",
+    isSentinel: (fields.get("redis_mode") ?? fields.get("server_mode")) === "sentinel",
+    run: fields.get("run_id") ?? "",
   };
 }
 
@@ -61,9 +70,9 @@ export const isEvicting = (policy: string): boolean => policy.startsWith("allkey
 
 /**
  * Checks whether a server can be used, before anything relies on it. Throws RedisSettingError for what an operator has
- * to change, and RedisFailure for what may pass by itself.
+ * to change, and RedisFailure for what may pass by itself. Returns the `run_id` of the server.
  */
-export async function examine(url: string, volumeId: string, timeoutMs: number, connect: Connect): Promise<void> {
+export async function examine(url: string, volumeId: string, timeoutMs: number, connect: Connect): Promise<string> {
   const server = redisServer(url);
   const client = connect(url, {
     lazyConnect: true,
@@ -79,11 +88,11 @@ export async function examine(url: string, volumeId: string, timeoutMs: number, 
   });
   try {
     await client.connect();
-    await examineOver(client, server, `safefile:{${volumeId}}:`);
+    return await examineOver(client, server, `safefile:{${volumeId}}:`);
   } catch (error) {
     if (error instanceof RedisSettingError) throw error;
     const failure = redisFailure(server, refused ?? error);
-    if (/^(WRONGPASS|NOAUTH|DENIED|NOPROTO|MOVED|CROSSSLOT)$/.test(failure.code))
+    if (NEEDS_OPERATOR.test(failure.code) || (failure.code === "MOVED" && !isGroupUrl(url)))
       throw new RedisSettingError(`${failure.message}.`);
     throw failure;
   } finally {
@@ -91,7 +100,7 @@ export async function examine(url: string, volumeId: string, timeoutMs: number, 
   }
 }
 
-async function examineOver(client: Redis, server: RedisServer, prefix: string): Promise<void> {
+async function examineOver(client: Redis, server: RedisServer, prefix: string): Promise<string> {
   const missing: string[] = [];
   const attempt = async (right: string, call: () => Promise<unknown>): Promise<unknown> => {
     try {
@@ -106,7 +115,8 @@ async function examineOver(client: Redis, server: RedisServer, prefix: string): 
   };
   const info = await attempt("+info", () => client.info());
   if (info !== undefined) {
-    const { version, policy, isReplica } = settingsOf(info);
+    const { version, policy, isReplica, isSentinel } = settingsOf(info);
+    if (isSentinel) throw new RedisSettingError(`${new RedisFailure(server, "IS_SENTINEL").message}.`);
     if (isOlder(version))
       throw new RedisSettingError(`Redis at ${server} is version ${version}; Safefile needs 6.2 or newer.`);
     if (isEvicting(policy)) throw new RedisSettingError(`${new RedisFailure(server, "EVICTS").message}.`);
@@ -126,7 +136,7 @@ async function examineOver(client: Redis, server: RedisServer, prefix: string): 
   await attempt("+publish", () => client.publish(`${prefix}lock:c`, ""));
   await attempt("+subscribe", () => client.subscribe(`${prefix}lock:c`));
   await attempt("+unsubscribe", () => client.unsubscribe(`${prefix}lock:c`));
-  if (missing.length === 0) return;
+  if (missing.length === 0) return settingsOf(info).run;
   const rights = [...new Set(missing)].join(" ");
   throw new RedisSettingError(
     `Redis at ${server} does not give this user all that Safefile needs; it lacks: ${rights}. Give it these rights: ${RIGHTS}`,

@@ -2,6 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Redis } from "ioredis";
 import {
   IndexUnavailableError,
+  isGroupUrl,
   LockUnavailableError,
   RedisFailure,
   redisFailure,
@@ -70,19 +71,21 @@ export class Servers {
    */
   async usable(): Promise<void> {
     const { indexUrl, redisUrls, timeoutMs } = this.limits;
-    const examined = new Set<string>();
+    /** The `run_id` behind each URL. */
+    const examined = new Map<string, string>();
     const reported = new Set<string>();
     for (;;) {
       const left = [...this.watched.keys()].filter((url) => !examined.has(url));
       const answers = await Promise.allSettled(left.map((url) => examine(url, this.volumeId, timeoutMs, this.connect)));
       for (const [at, answer] of answers.entries()) {
-        if (answer.status === "fulfilled") examined.add(left[at] as string);
+        if (answer.status === "fulfilled") examined.set(left[at] as string, answer.value);
         else if (answer.reason instanceof RedisSettingError) throw answer.reason;
         else if (!reported.has(String(answer.reason))) {
           reported.add(String(answer.reason));
           this.onError(answer.reason as Error);
         }
       }
+      refuseDoubleVotes(redisUrls, examined);
       const voters = redisUrls.filter((url) => examined.has(url)).length;
       if (examined.has(indexUrl) && voters > redisUrls.length / 2) return;
       await sleep(RETRY_MS);
@@ -148,5 +151,16 @@ export class Servers {
 
   close(): void {
     for (const { client } of this.watched.values()) client.disconnect();
+  }
+}
+
+/** Three sentinels or nodes, each in a URL of its own, look like three lock servers and are one. */
+function refuseDoubleVotes(urls: readonly string[], runs: ReadonlyMap<string, string>): void {
+  for (const url of urls.filter((each) => isGroupUrl(each) && runs.get(each))) {
+    const same = urls.filter((each) => runs.get(each) === runs.get(url));
+    if (same.length < 2) continue;
+    throw new RedisSettingError(
+      `Redis at ${same.map(redisServer).join(" and at ")} is one server, which has one vote. Name all its sentinels or nodes in one URL, with commas between the hosts.`,
+    );
   }
 }

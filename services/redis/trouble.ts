@@ -48,13 +48,14 @@ export class Trouble {
 }
 
 /**
- * Makes a client reconnect when its server has become a replica: pass it as `reconnectOnError`. After a failover the
+ * Makes a client reconnect when its server has become a replica, or has given the keys to another node: pass it as `reconnectOnError`. After a failover the
  * address leads to the new primary, but an open connection still leads to the old one.
  */
 export function reconnectToPrimary(): (error: Error) => boolean {
   let lastMs = Number.NEGATIVE_INFINITY;
   return ({ message }) => {
-    if (!/(^|[ :-])(READONLY|MASTERDOWN) /.test(message) || performance.now() - lastMs < RECONNECT_MS) return false;
+    if (!/(^|[ :-])(READONLY|MASTERDOWN|MOVED) /.test(message) || performance.now() - lastMs < RECONNECT_MS)
+      return false;
     lastMs = performance.now();
     return true;
   };

@@ -133,7 +133,6 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
   const contentRules = await ContentRules.open(config, files);
   const endpoint = await Endpoint.open(config, files);
   const packs = { keys: await readPackKeys(config) };
-  const connect = connectAs(() => redisLogin.value);
   const failStop = (reason: string): void => {
     if (!parts) {
       state.leave(reason);
@@ -152,6 +151,7 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
   const volume = await openVolume(config, log, onDurabilityError);
   log.info({ kind: volume.kind, why: volume.kindReason }, `the volume counts as a ${volume.kind} one`);
   const { volumeId } = await openFormat(volume);
+  const connect = connectAs(() => redisLogin.value, volumeId);
   const onRedisError = (error: Error): void => log.warn({ error: error.message }, "redis");
   const indexUrl = config.indexUrl ?? (config.redisUrls[0] as string);
   const indexLimits = { ...config, commandTimeoutMs: config.indexTimeoutMs };

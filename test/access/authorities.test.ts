@@ -130,7 +130,7 @@ test("Redis is called by its name, and may be vouched for by an intermediate aut
     ["localhost", "localhost"],
     ["127.0.0.1", false],
   ]) {
-    const client = connectAs(() => ({ ca: joined(issuing.ca) }))(`rediss://${host}:${port}`, { family: 4 });
+    const client = connectAs(() => ({ ca: joined(issuing.ca) }), "volume")(`rediss://${host}:${port}`, { family: 4 });
     t.after(() => client.on("error", () => undefined).disconnect());
     const [socket] = await Promise.all([accepted(), once(client, "connect")]);
     assert.equal(socket.servername, name);

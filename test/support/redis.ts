@@ -1,5 +1,5 @@
 import { execFileSync, spawn } from "node:child_process";
-import { mkdtemp, rm } from "node:fs/promises";
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import path from "node:path";
@@ -17,6 +17,10 @@ export interface RedisOptions {
   readonly port?: number;
   /** A Unix socket on which it listens, too. */
   readonly socket?: string | undefined;
+  /** More arguments. They come last, so they override the usual ones. */
+  readonly args?: readonly string[];
+  /** Makes it a sentinel, with these lines in its configuration. */
+  readonly sentinel?: readonly string[];
 }
 
 export interface Redis {
@@ -59,10 +63,13 @@ export async function startRedis(options: RedisOptions): Promise<Redis> {
   throw new Error(`redis-server did not start in ${START_ATTEMPTS_MAX} attempts`, { cause: failure });
 }
 
-async function startOn(port: number, dir: string, { appendonly, socket }: RedisOptions): Promise<Redis> {
+async function startOn(port: number, dir: string, options: RedisOptions): Promise<Redis> {
+  const { appendonly, socket, args = [], sentinel } = options;
   const listen = ["--bind", "127.0.0.1", "--port", String(port), ...(socket ? ["--unixsocket", socket] : [])];
   const durable = appendonly ? ["--appendonly", "yes", "--appendfsync", "always"] : ["--appendonly", "no"];
-  const child = spawn(redisServer(), [...listen, "--dir", dir, "--save", "", "--daemonize", "no", ...durable], {
+  if (sentinel) await writeFile(path.join(dir, "sentinel.conf"), sentinel.join("\n"));
+  const role = sentinel ? ["sentinel.conf", "--sentinel"] : ["--save", "", ...durable];
+  const child = spawn(redisServer(), [...role, ...listen, "--dir", dir, "--daemonize", "no", ...args], {
     cwd: dir,
     stdio: ["ignore", "pipe", "pipe"],
   });

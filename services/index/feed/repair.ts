@@ -10,11 +10,14 @@ export interface Teller {
 }
 
 /**
- * Repairs the index after Redis went back in time: it restarted without the last writes, and still looks complete. Each
+ * Repairs the index after Redis went back in time: it restarted or failed over without the last writes, and still looks complete. Each
  * replica indexes its own journal again, from the watermark that is left. Any of them does it for ended incarnations
  * (I8).
  */
 export class Repair {
+  /** The connection to Redis over which the ended incarnations were last looked at. A start does it for the first. */
+  private checkedOver = 1;
+
   constructor(
     private readonly index: Index,
     private readonly journals: Journals,
@@ -26,7 +29,7 @@ export class Repair {
   /** Checks whether Redis has lost batches, and indexes them again. Returns how many records that took. */
   async look(): Promise<number> {
     const from = await this.teller.forgotten();
-    if (from === undefined) return 0;
+    if (from === undefined) return await this.lookAtEnded();
     const run = await this.index.run();
     const builtIn = await this.index.builtIn();
     // A missing index is rebuilt instead. One that was built in this life of Redis has everything that was sent before.
@@ -38,6 +41,15 @@ export class Repair {
     }
     // If Redis has restarted meanwhile, it may have lost these records again. Then the next look repeats this.
     await this.teller.remembered(async () => (await this.index.run()) === run);
+    return records;
+  }
+
+  /** Redis may have lost the last batches of a replica that has ended since, and none of this one. */
+  private async lookAtEnded(): Promise<number> {
+    const { connection } = this.index;
+    if (connection <= this.checkedOver || (await this.index.builtIn()) === undefined) return 0;
+    const records = await this.tails.indexAll();
+    this.checkedOver = connection;
     return records;
   }
 }

@@ -1,10 +1,11 @@
+import { createHash } from "node:crypto";
 import type { Redis } from "ioredis";
 import { isOperationId, type OperationId } from "../../model/operation.js";
 import { type FilePath, problemOfPath } from "../../model/path.js";
 
 /**
  * A position in the log of changes. Its numbers have no gaps, but are valid only within one build of the index and one
- * life of the Redis process: a rebuild starts a new log, and a Redis that restarts may have lost its last second and
+ * life of the Redis process: a rebuild starts a new log, and a Redis that restarts or fails over may have lost its last second and
  * gives the same numbers again.
  */
 export interface FeedPosition {
@@ -35,8 +36,15 @@ export const sameLog = (left: FeedPosition, right: FeedPosition): boolean =>
 type Pipeline = ReturnType<Redis["pipeline"]>;
 type Reply = [id: string, fields: string[]];
 
-/** The `run_id` of the Redis process, from the answer to INFO. */
-export const runOf = (info: unknown): string => /^run_id:([0-9a-f]{40})\r?$/m.exec(String(info))?.[1] ?? "";
+/**
+ * Names a period in which Redis has lost no write, from the answer to INFO: the `run_id` of the process. A process may
+ * become the primary a second time, with the data of another, so after a promotion its replication id counts too.
+ */
+export function runOf(info: unknown): string {
+  const idOf = (name: string): string => new RegExp(`^${name}:([0-9a-f]{40})\\r?$`, "m").exec(String(info))?.[1] ?? "";
+  if (/^0*$/.test(idOf("master_replid2"))) return idOf("run_id");
+  return createHash("sha1").update(idOf("run_id")).update(idOf("master_replid")).digest("hex");
+}
 
 const sequenceOf = (id: string | undefined): number => Number.parseInt(id ?? "0", 10);
 
@@ -79,11 +87,11 @@ export class ChangesReader {
 
   private read(pipeline: Pipeline): Promise<{ answer: unknown; generation: string | null; run: string }> {
     return this.ask(async () => {
-      const answers = (await pipeline.get(this.readyKey).info("server").exec()) ?? [];
+      const answers = (await pipeline.get(this.readyKey).info("server").info("replication").exec()) ?? [];
       const failed = answers.find(([error]) => error);
       if (failed) throw failed[0];
-      const [answer, generation, info] = answers.map(([, value]) => value);
-      return { answer, generation: (generation as string | null) ?? null, run: runOf(info) };
+      const [answer, generation, ...info] = answers.map(([, value]) => value);
+      return { answer, generation: (generation as string | null) ?? null, run: runOf(info.join("\n")) };
     });
   }
 }

@@ -72,33 +72,39 @@ export class Index {
   private readonly server: RedisServer;
   private readonly trouble: Trouble;
   private connections = 0;
+  /** The connection over which a rebuild of this replica has cleared the index. */
+  private clearedOver: number | undefined;
   /** Called when a change finds the index missing, so that a replica rebuilds it. */
   onMissing: () => void = () => undefined;
   /** Whether the volume has dropped the receipt of an operation. Redis may name its request id for longer than the term. */
   hasExpired: (operation: OperationId) => Promise<boolean> = async () => false;
 
   constructor(
-    url: string,
+    private readonly url: string,
     volumeId: string,
     private readonly limits: IndexLimits,
     private readonly onError: (error: Error) => void,
     /** Simulations pass a Redis of their own. */
-    connect = (to: string, options: RedisOptions): Redis => new Redis(to, options),
+    private readonly connect = (to: string, options: RedisOptions): Redis => new Redis(to, options),
   ) {
     this.prefix = `safefile:{${volumeId}}:`;
-    this.redis = connect(url, {
-      commandTimeout: limits.commandTimeoutMs,
-      enableOfflineQueue: false,
-      maxRetriesPerRequest: 0,
-      autoResendUnfulfilledCommands: false,
-      retryStrategy: (attempt) => Math.min(50 * attempt, 1000),
-      reconnectOnError: reconnectToPrimary(),
-    });
+    this.redis = this.open(limits.commandTimeoutMs);
     this.server = redisServer(url);
     this.gathering = new Gathering(this.redis);
     this.trouble = new Trouble(this.server, this.redis, onError);
     this.redis.on("connect", () => {
       this.connections += 1;
+    });
+  }
+
+  private open(commandTimeout: number): Redis {
+    return this.connect(this.url, {
+      commandTimeout,
+      enableOfflineQueue: false,
+      maxRetriesPerRequest: 0,
+      autoResendUnfulfilledCommands: false,
+      retryStrategy: (attempt) => Math.min(50 * attempt, 1000),
+      reconnectOnError: reconnectToPrimary(),
     });
   }
 
@@ -218,7 +224,7 @@ export class Index {
 
   /** Reads the log of changes and can wait for more. It has a connection of its own, which the caller must close. */
   followChanges(waitMsMax: number): ChangesTail {
-    const redis = this.redis.duplicate({ commandTimeout: this.limits.commandTimeoutMs + waitMsMax });
+    const redis = this.open(this.limits.commandTimeoutMs + waitMsMax);
     new Trouble(this.server, redis, this.onError);
     return new ChangesTail(redis, this.key("changes"), this.key("ready"), (call) => this.ask(call));
   }
@@ -229,12 +235,12 @@ export class Index {
     return Number.parseInt(head ?? "0", 10);
   }
 
-  /** The `run_id` of the Redis process. */
+  /** Names the period since the last start or failover of Redis. */
   async run(): Promise<string> {
-    return runOf(await this.ask(() => this.redis.info("server")));
+    return runOf(await this.ask(() => this.redis.info()));
   }
 
-  /** The `run_id` of the Redis process in which the index was built; undefined while the index is missing. */
+  /** The `run` in which the index was built; undefined while the index is missing. */
   async builtIn(): Promise<string | undefined> {
     return (await this.ask(() => this.redis.get(this.key("ready"))))?.split("/")[1];
   }
@@ -308,7 +314,13 @@ export class Index {
    * then the rebuild has to start over.
    */
   async endRebuild(claim: string): Promise<boolean> {
-    return (await this.carryOut(END_REBUILD, claim, `${claim}/${await this.run()}${LAYOUT_MARK}`)) === 1;
+    const run = await this.run();
+    // A restart or a failover may keep the claim, and lose what was written after it.
+    if ((this.clearedOver ?? this.connections) !== this.connections) {
+      await this.renewRebuild(claim, 0);
+      return false;
+    }
+    return (await this.carryOut(END_REBUILD, claim, `${claim}/${run}${LAYOUT_MARK}`)) === 1;
   }
 
   /**
@@ -316,6 +328,7 @@ export class Index {
    * keys may then belong to the rebuild of another replica.
    */
   async clear(claim: string): Promise<boolean> {
+    this.clearedOver = this.connections;
     const forget = async (...keys: string[]): Promise<boolean> => (await this.carryOut(FORGET, claim, ...keys)) === 1;
     if (!(await forget(...["ready", "paths", "watermarks", "counts"].map((name) => this.key(name))))) return false;
     // The keys `r:` are request ids that version 0.1.0 has left.

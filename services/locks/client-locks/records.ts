@@ -1,8 +1,9 @@
 import { ulid } from "ulid";
 import type { LeaseId } from "../../model/operation.js";
 import { type Name, succeeded, unless, type Volume } from "../../volume/volume.js";
-import { type LockServer, textOf } from "../leases/server.js";
+import { type LockServer, textOf, tuplesOf } from "../leases/server.js";
 import { conflict, type Target } from "../leases/target.js";
+import { listServer } from "../leases/view.js";
 import { fromText, isLeaseId, isLockId, type LockRecord, toText } from "./record.js";
 
 const DIRECTORY = "locks";
@@ -168,6 +169,13 @@ export class LockRecords {
    * `marginMs` allows for clocks that differ.
    */
   async restore(server: LockServer, marginMs: number): Promise<void> {
+    // After a failover the server may have missed a release. An entry gets more than a lease's term only when its file
+    // is written, and the others end before the server votes.
+    for (const { entry, state, remainingMs } of await listServer(server)) {
+      const isLong = state === "holding" && entry.owner.isClientLock && remainingMs > server.limits.leaseMs;
+      if (isLong && !(await this.isThere(entry.id)))
+        await server.ask("release", entry.id, "ends", JSON.stringify(tuplesOf(entry.targets)));
+    }
     for (const { entry } of await this.all()) {
       const kept = await this.kept(entry.id);
       const leftMs = kept ? kept.touchedMs + kept.ttlMs + marginMs - Date.now() : 0;

@@ -182,6 +182,8 @@ end
 if verb == 'bless' then
   local run, how = ARGV[2], ARGV[3]
   if redis.call('GET', P .. 'ready') == run then return { 1, now, '' } end
+  -- After a failover 'ready' names the old primary. If that one gets these data back, it must wait as well.
+  redis.call('DEL', P .. 'ready')
   local since = redis.call('GET', P .. 'since')
   if not since or string.sub(since, 1, #run + 1) ~= run .. ' ' then
     since = run .. ' ' .. string.format('%.0f', now)

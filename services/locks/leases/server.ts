@@ -64,7 +64,7 @@ const PROBE_MS = 100;
  * One lock server, with a connection for commands and one for messages.
  *
  * - away: not connected, or silent since a command timed out. It is only probed, and left out of every vote.
- * - forgetful: it answers, but may have lost leases in a restart or flush. `bless` repeats until it may vote.
+ * - forgetful: it answers, but may have lost leases in a restart, flush or failover. `bless` repeats until it may vote.
  * - voting: `votingRun` names the life of the Redis process in which it votes. `ask` notices when that is over.
  */
 export class LockServer {
@@ -94,7 +94,7 @@ export class LockServer {
     /** May contain a password, so it never appears in logs, errors or traces (I15). */
     readonly url: string,
     volumeId: string,
-    private readonly limits: LockServerLimits,
+    readonly limits: LockServerLimits,
     private readonly safety: Safety,
     private readonly listener: LockServerListener,
     private readonly onError: (error: Error) => void,

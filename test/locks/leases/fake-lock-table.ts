@@ -195,6 +195,7 @@ export class FakeLockTable {
 
   private bless(nowUs: number, run: string, how: string): Reply {
     if (this.ready === run) return [1, nowUs, ""];
+    this.ready = undefined;
     if (!this.since?.startsWith(`${run} `)) this.since = `${run} ${nowUs}`;
     if (how === "vote") this.ready = run;
     return [how === "vote" ? 1 : 0, nowUs, this.since];

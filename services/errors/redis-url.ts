@@ -1,0 +1,109 @@
+/**
+ * The URLs that name sentinels or the nodes of a cluster. All other URLs name one server, and ioredis reads them.
+ *
+ *     redis[s]+sentinel://[USER:PASSWORD@]HOST[:PORT][,HOST[:PORT]…]/NAME[/DB][?sentinelUser=…&sentinelPassword=…]
+ *     redis[s]+cluster://[USER:PASSWORD@]HOST[:PORT][,HOST[:PORT]…]
+ *
+ * They are read here because errors name a server by its URL, and may show no password (I15).
+ */
+export interface RedisAddress {
+  /** A name or an IP address, without brackets. */
+  readonly host: string;
+  readonly port: number;
+}
+
+export interface Credentials {
+  readonly user?: string | undefined;
+  readonly password?: string | undefined;
+}
+
+/** Servers of which one at a time is the primary for the keys of a volume. */
+export interface RedisGroup extends Credentials {
+  readonly kind: "sentinel" | "cluster";
+  readonly isTls: boolean;
+  /** The sentinels or nodes that are asked first. They name the others. */
+  readonly seeds: readonly RedisAddress[];
+  /** What the sentinels call the primary; empty for a cluster. */
+  readonly name: string;
+  readonly db: number;
+  readonly sentinel: Credentials;
+}
+
+const GROUP = /^redis(s?)\+(sentinel|cluster):\/\/(?:([^/?#]*)@)?([^/?#]*)([^?#]*)(?:\?([^#]*))?$/;
+const HOST = /^(?:\[([0-9a-f:.]+)\]|([\w.-]+))(?::([0-9]{1,5}))?$/i;
+const PORTS = { sentinel: 26379, cluster: 6379 };
+const PORT_MAX = 65_535;
+
+/** Whether `url` is meant to name a group: it has a scheme, and not that of a single server. */
+export const isGroupUrl = (url: string): boolean => /^[\w+.-]+:\/\//.test(url) && !/^rediss?:/i.test(url);
+
+export const isTlsUrl = (url: string): boolean => /^rediss[:+]/.test(url);
+
+export const addressText = ({ host, port }: RedisAddress): string =>
+  host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
+
+/** Returns undefined for the URL of a single server. Throws for a URL that `problemOfRedisUrl` refuses. */
+export function groupOf(url: string): RedisGroup | undefined {
+  if (!isGroupUrl(url)) return undefined;
+  const found = parse(url);
+  if (typeof found === "string") throw new Error(`A URL of Redis ${found}`);
+  return found;
+}
+
+/** Says what is wrong with a URL, and quotes nothing of it. */
+export function problemOfRedisUrl(url: string): string | undefined {
+  const found = isGroupUrl(url) ? parse(url) : undefined;
+  return typeof found === "string" ? found : undefined;
+}
+
+function parse(url: string): RedisGroup | string {
+  const [, tls, scheme, login = "", hosts = "", path = "", query = ""] = GROUP.exec(url) ?? [];
+  if (!scheme) return "must begin with redis://, redis+sentinel:// or redis+cluster://, or with rediss for TLS";
+  const kind = scheme as RedisGroup["kind"];
+  const seeds = hosts.split(",").map((each) => addressOf(each.trim(), PORTS[kind]));
+  if (!seeds.every((each) => each !== undefined))
+    return "must name hosts as HOST:PORT,HOST:PORT, an IPv6 address in brackets, and a / in a password as %2F";
+  const [, name = "", db = "0"] = /^\/([^/@]+)(?:\/([0-9]{1,5}))?\/?$/.exec(path) ?? [];
+  if (kind === "sentinel" && name === "")
+    return "must end with the name that the sentinels know the primary by, as in redis+sentinel://a:26379,b:26379/mymaster";
+  if (kind === "cluster" && (!/^(\/0?)?$/.test(path) || query !== ""))
+    return "must end with its hosts: a cluster has only database 0, and no options";
+  const options = new Map(query === "" ? [] : query.split("&").map((each) => split(each, "=")));
+  if ([...options.keys()].some((key) => key !== "sentinelUser" && key !== "sentinelPassword"))
+    return "may have only the options sentinelUser and sentinelPassword";
+  try {
+    const own = credentials(...split(login, ":"));
+    const sentinel = credentials(options.get("sentinelUser"), options.get("sentinelPassword"));
+    return { kind, isTls: tls === "s", seeds, name: decodeURIComponent(name), db: Number(db), ...own, sentinel };
+  } catch {
+    return "must have a % in a password or name as %25";
+  }
+}
+
+function addressOf(text: string, usualPort: number): RedisAddress | undefined {
+  const [, inBrackets, host = inBrackets, written] = HOST.exec(text) ?? [];
+  const port = Number(written ?? usualPort);
+  return host && port > 0 && port <= PORT_MAX ? { host, port } : undefined;
+}
+
+function split(text: string, at: string): [string, string] {
+  const [first = "", ...rest] = text.split(at);
+  return [first, rest.join(at)];
+}
+
+const credentials = (user = "", password = ""): Credentials => ({
+  user: decodeURIComponent(user) || undefined,
+  password: decodeURIComponent(password) || undefined,
+});
+
+/** Joins the hosts of one URL again, which the commas of a list have cut apart. */
+export function withHostsJoined(pieces: readonly string[]): string[] {
+  const urls: string[] = [];
+  for (const piece of pieces) {
+    const last = urls.at(-1) ?? "";
+    const endsInHosts = isGroupUrl(last) && /:\/\/[^/?]*$/.test(last);
+    if (endsInHosts && !piece.includes("://") && !piece.startsWith("/")) urls[urls.length - 1] = `${last},${piece}`;
+    else urls.push(piece);
+  }
+  return urls;
+}

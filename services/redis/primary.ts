@@ -1,0 +1,164 @@
+import { createConnection, type Socket } from "node:net";
+import { type ConnectionOptions, connect as connectTls } from "node:tls";
+import { Redis } from "ioredis";
+import {
+  addressText,
+  type Credentials,
+  type RedisAddress,
+  type RedisFailure,
+  type RedisGroup,
+  type RedisServer,
+  redisFailure,
+} from "../errors/index.js";
+import { clusterView, sentinelError, sentinelView, type View } from "./views.js";
+
+/** How often the group is asked again. A primary that hangs, or was replaced while it runs, closes no connection. */
+const LOOK_MS = 1_000;
+/** How long a sentinel or node may take to accept a connection, and again to answer. */
+const ANSWER_MS_MAX = 2_000;
+/** How many are asked at once: enough that one which is cut off from the others does not decide. */
+const ASKED_MAX = 3;
+
+/** What is read anew for each connection, since passwords and certificates change. */
+export interface GroupLogin {
+  /** The user at the sentinels, or at the nodes of the cluster. */
+  credentials(): Credentials;
+  tls(host: string): ConnectionOptions | undefined;
+}
+
+/**
+ * Follows the primary that has the keys of a volume, behind sentinels or in a cluster. It opens the sockets of all
+ * clients of one URL, and ends them when the primary is another one. It asks the group only while sockets are open.
+ *
+ * So each client stays a plain one, whose connection leads to one process, and for which a failover or a moved slot is
+ * a restart of Redis. Leases and the index rely on that. The `Cluster` of ioredis sends INFO and SCAN to any node,
+ * repeats commands, and follows ASK to a node that has only some of the keys that a script reads. Its Sentinel
+ * connector believes the first sentinel that answers, and stays with the old primary when it misses one message.
+ */
+export class Primary {
+  /** The sentinels or nodes, in the order in which they are asked. */
+  private known: RedisAddress[];
+  private readonly clients = new Map<string, Redis>();
+  /** The open sockets, and where each leads. */
+  private readonly sockets = new Map<Socket, string>();
+  private opening = 0;
+  private looking: Promise<RedisAddress> | undefined;
+  private timer: NodeJS.Timeout | undefined;
+
+  constructor(
+    private readonly group: RedisGroup,
+    private readonly server: RedisServer,
+    private readonly key: string,
+    private readonly login: GroupLogin,
+  ) {
+    this.known = [...group.seeds];
+  }
+
+  /** Begins a connection to the present primary. Throws RedisFailure when the group names none. */
+  async open(): Promise<{ socket: Socket; address: RedisAddress }> {
+    this.opening += 1;
+    try {
+      const address = await this.look();
+      const tls = this.login.tls(address.host);
+      const socket = tls ? connectTls({ ...address, ...tls }) : createConnection(address);
+      this.sockets.set(socket, addressText(address));
+      socket.once("close", () => {
+        this.sockets.delete(socket);
+        this.restIfUnused();
+      });
+      // While the group does not answer, the primary stays in use.
+      this.timer ??= setInterval(() => this.look().catch(() => undefined), LOOK_MS).unref();
+      return { socket, address };
+    } finally {
+      this.opening -= 1;
+      this.restIfUnused();
+    }
+  }
+
+  private restIfUnused(): void {
+    if (this.sockets.size > 0 || this.opening > 0 || this.looking) return;
+    clearInterval(this.timer);
+    this.timer = undefined;
+    this.keepClients([]);
+  }
+
+  private look(): Promise<RedisAddress> {
+    this.looking ??= this.askGroup().finally(() => {
+      this.looking = undefined;
+      this.restIfUnused();
+    });
+    return this.looking;
+  }
+
+  private async askGroup(): Promise<RedisAddress> {
+    const failures: RedisFailure[] = [];
+    for (let at = 0; at < this.known.length; at += ASKED_MAX) {
+      const asked = this.known.slice(at, at + ASKED_MAX);
+      const answers = await Promise.allSettled(asked.map((each) => this.ask(each)));
+      const views = answers.flatMap((each) => (each.status === "fulfilled" ? [each.value] : []));
+      const [newest] = views.sort((left, right) => right.epoch - left.epoch);
+      for (const each of answers) if (each.status === "rejected") failures.push(redisFailure(this.server, each.reason));
+      if (!newest) continue;
+      const answering = asked.filter((_, index) => answers[index]?.status === "fulfilled");
+      this.learn(answering, newest.peers);
+      for (const [socket, to] of this.sockets) if (to !== addressText(newest.primary)) socket.destroy();
+      return newest.primary;
+    }
+    this.keepClients([]);
+    throw failures.find(({ isReply }) => isReply) ?? failures[0];
+  }
+
+  /** Those that have answered are asked again. The others take turns, and those that have left the group go. */
+  private learn(answering: readonly RedisAddress[], peers: readonly RedisAddress[]): void {
+    const byText = (all: readonly RedisAddress[]) => new Map(all.map((each) => [addressText(each), each]));
+    const members = byText([...answering, ...this.group.seeds, ...peers]);
+    const waiting = this.known.slice(ASKED_MAX).filter((each) => members.has(addressText(each)));
+    const before = byText(this.known);
+    const added = peers.filter((each) => !before.has(addressText(each)));
+    this.known = [...byText([...answering, ...waiting, ...added, ...members.values()]).values()];
+    this.keepClients(answering);
+  }
+
+  private keepClients(kept: readonly RedisAddress[]): void {
+    for (const [address, client] of this.clients) {
+      if (kept.some((each) => addressText(each) === address)) continue;
+      this.clients.delete(address);
+      if (client.status !== "end") client.disconnect();
+    }
+  }
+
+  private async ask(address: RedisAddress): Promise<View> {
+    const isSentinel = this.group.kind === "sentinel";
+    try {
+      const client = await this.clientOf(address);
+      return await (isSentinel ? sentinelView(client, this.group.name) : clusterView(client, address, this.key));
+    } catch (error) {
+      throw isSentinel ? sentinelError(error) : error;
+    }
+  }
+
+  private async clientOf(address: RedisAddress): Promise<Redis> {
+    const open = this.clients.get(addressText(address));
+    if (open?.status === "ready") return open;
+    const { user, password } = this.login.credentials();
+    const tls = this.login.tls(address.host);
+    const client = new Redis({
+      ...address,
+      ...(user && { username: user }),
+      ...(password && { password }),
+      ...(tls && { tls }),
+      lazyConnect: true,
+      enableReadyCheck: false,
+      disableClientInfo: true,
+      connectTimeout: ANSWER_MS_MAX,
+      commandTimeout: ANSWER_MS_MAX,
+      disconnectTimeout: 0,
+      retryStrategy: () => null,
+    });
+    this.clients.set(addressText(address), client);
+    const refused = Promise.withResolvers<never>();
+    client.on("error", refused.reject);
+    await Promise.race([refused.promise, client.connect()]);
+    return client;
+  }
+}

@@ -1,0 +1,67 @@
+/** Asks a sentinel or a node of a cluster where the keys of a volume are. */
+import { Command, type Redis } from "ioredis";
+import type { RedisAddress } from "../errors/index.js";
+
+/** What one sentinel or node knows. */
+export interface View {
+  readonly primary: RedisAddress;
+  /** Grows with each failover. One that was cut off from the others has a lower one, and names the old primary. */
+  readonly epoch: number;
+  /** The other sentinels or nodes. */
+  readonly peers: readonly RedisAddress[];
+}
+
+/** An error whose first word `redisFailure` takes for the code. */
+const refusal = (code: string): Error => Object.assign(new Error(code), { code });
+
+const isLoginRefused = (error: unknown): boolean => /\b(NOAUTH|WRONGPASS|NOPERM) /.test(String(error));
+
+/** A sentinel has its own users, so its refusals need other advice than those of a server. */
+export const sentinelError = (error: unknown): unknown => (isLoginRefused(error) ? refusal("SENTINEL_LOGIN") : error);
+
+function fieldsOf(pairs: unknown): Map<string, string> {
+  const flat = Array.isArray(pairs) ? pairs.map(String) : [];
+  return new Map(flat.flatMap((name, at) => (at % 2 === 0 ? [[name, flat[at + 1] ?? ""] as const] : [])));
+}
+
+export async function sentinelView(client: Redis, name: string): Promise<View> {
+  // During a failover `MASTER` has the new epoch beside the old address, so the address is asked for apart, and later.
+  const [state, address, others] = await Promise.all(
+    ["MASTER", "GET-MASTER-ADDR-BY-NAME", "SENTINELS"].map((what) => client.call("SENTINEL", what, name)),
+  ).catch((error: unknown) => {
+    if (/unknown command/i.test(String(error))) throw refusal("NO_SENTINEL");
+    throw /No such master/i.test(String(error)) ? refusal("NO_SUCH_PRIMARY") : error;
+  });
+  if (!Array.isArray(address)) throw refusal("NO_SUCH_PRIMARY");
+  return {
+    primary: { host: String(address[0]), port: Number(address[1]) },
+    epoch: Number(fieldsOf(state).get("config-epoch") ?? 0),
+    peers: (others as unknown[])
+      .map(fieldsOf)
+      .map((fields) => ({ host: fields.get("ip") ?? "", port: Number(fields.get("port")) })),
+  };
+}
+
+type Node = [host: string | null, port: number];
+type Range = [first: number, last: number, primary: Node, ...replicas: Node[]];
+
+/** `key` is any key of the volume: all have the same hash tag, and so the same slot. */
+export async function clusterView(client: Redis, asked: RedisAddress, key: string): Promise<View> {
+  const [info, slots] = await Promise.all(["INFO", "SLOTS"].map((what) => client.call("CLUSTER", what))).catch(
+    (error: unknown) => {
+      if (/cluster support disabled|unknown command/i.test(String(error))) throw refusal("NO_CLUSTER");
+      throw /\bNOPERM /.test(String(error)) ? refusal("CLUSTER_RIGHTS") : error;
+    },
+  );
+  const ranges = slots as Range[];
+  // A node without an address of its own is reached at the host that was asked.
+  const addressOf = ([host, port]: Node): RedisAddress => ({ host: host || asked.host, port });
+  const slot = Number(new Command("get", [key]).getSlot());
+  const range = ranges.find(([first, last]) => first <= slot && slot <= last);
+  if (!range) throw refusal("CLUSTERDOWN");
+  return {
+    primary: addressOf(range[2]),
+    epoch: Number(/^cluster_current_epoch:(\d+)/m.exec(String(info))?.[1] ?? 0),
+    peers: ranges.flatMap(([, , ...nodes]) => nodes.map(addressOf)),
+  };
+}
