@@ -7,14 +7,15 @@ import type { OperationRecord, PathChange } from "../model/record.js";
 import {
   type Gap,
   gapAt,
+  type HeadEntry,
   HistoryDamagedError,
   type Packed,
-  type PackedHead,
   type PackedReceipt,
 } from "../storage/journal/packed.js";
 import type { Checkpoint } from "../storage/journal/record.js";
 import { ContentCorruptError, ownerOf, type PackedContents } from "../storage/objects/store.js";
 import { codeOf } from "../volume/volume.js";
+import { HeadTables } from "./heads/head-tables.js";
 import { type ListedPack, type Manifest, packsOf } from "./manifest.js";
 import type { Manifests } from "./manifests.js";
 import { PackDamagedError, type PackedChange, PackMissingError, PackRefusedError, type Piece } from "./packs/pack.js";
@@ -45,6 +46,7 @@ export const externalOf = ({ external }: PathChange): Content | undefined =>
  * failure counts only if the packs are still the same afterwards (H6).
  */
 export class Archive implements Packed, PackedContents {
+  readonly tables: HeadTables;
   private readonly gaps = new LRUCache<string, readonly Gap[]>({
     maxSize: GAPS_CACHED_MAX,
     sizeCalculation: (gaps) => 4 + gaps.length,
@@ -53,7 +55,9 @@ export class Archive implements Packed, PackedContents {
   constructor(
     readonly manifests: Manifests,
     readonly packs: Packs,
-  ) {}
+  ) {
+    this.tables = new HeadTables(manifests, packs);
+  }
 
   private get known(): Manifest {
     return this.manifests.known.manifest;
@@ -96,16 +100,23 @@ export class Archive implements Packed, PackedContents {
     });
   }
 
-  headOf(path: FilePath): Promise<PackedHead | undefined> {
-    return this.steadily(async ({ packs }) => {
-      let head: PackedHead | undefined;
-      for (const pack of packs) {
-        const revision = (await this.packs.ranges(pack, path)).at(-1)?.last ?? 0;
-        const found = revision > (head?.revision ?? 0) && (await this.packs.find(pack, path, { revision }));
-        if (found) head = { operation: found.record.operation, revision };
+  headOf(path: FilePath): Promise<HeadEntry | undefined> {
+    return this.steadily((manifest) => this.tables.find(manifest, path));
+  }
+
+  async *headsIn(tree: string, after = ""): AsyncGenerator<HeadEntry> {
+    for (let last = after; ; ) {
+      const manifest = this.known;
+      try {
+        for await (const entry of this.tables.within(manifest, tree, last)) {
+          last = entry.path;
+          yield entry;
+        }
+        return;
+      } catch (error) {
+        if ((await this.refresh()) === manifest.generation) throw fromPack(error);
       }
-      return head;
-    });
+    }
   }
 
   /** A damaged pack hides its gaps. Their revisions then count as damaged, and the other packs stay in use. */

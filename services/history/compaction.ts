@@ -11,6 +11,7 @@ import { namesIn } from "../storage/protocol/names.js";
 import { unless } from "../volume/volume.js";
 import { changeIn } from "./archive.js";
 import type { HistoryDependencies } from "./dependencies.js";
+import { headsAfter } from "./heads/new-heads.js";
 import type { Manifest, PackedJournal } from "./manifest.js";
 import { isClosed } from "./members.js";
 import { NewPack, OvertakenError, sizeOf, successorOf } from "./new-pack.js";
@@ -161,8 +162,9 @@ export class Compaction {
     const { store, warn } = this.dependencies;
     await using pack = await NewPack.begin(this.dependencies, manifest, 3, this.throttle, this.nowMs);
     const damaged: string[] = [];
+    const generation = manifest.format === 3 ? manifest.generation + 1 : 0;
     const changes = committed.flatMap(({ record }) =>
-      record.changes.map((change) => ({ record: { ...record, changes: [change] } })),
+      record.changes.map((change) => ({ record: { ...record, changes: [change] }, generation })),
     );
     const paths = Map.groupBy(changes, (each) => changeIn(each).path);
     for (const path of [...paths.keys()].sort())
@@ -180,7 +182,8 @@ export class Compaction {
       pack.addReceipt(each);
       pack.addSpan(incarnation, { first: sequence, last: sequence, record: each.sequence });
     }
-    await pack.publish((now) => ({ ...marked(now, marks), keptForRepair: [...now.keptForRepair, ...damaged] }));
+    const heads = manifest.heads && (await headsAfter(this.dependencies.archive.tables, manifest, paths));
+    await pack.publish((now) => ({ ...marked(now, marks), keptForRepair: [...now.keptForRepair, ...damaged] }), heads);
   }
 }
 

@@ -120,7 +120,19 @@ export class History {
       await this.seal();
       await run.compact();
       await run.withRetries(() => run.shrink(NO_PLAN, mergeAll));
+      if (mergeAll) await run.withRetries(() => run.tendTables(true));
     });
+  }
+
+  /** Makes the head tables anew from the packs (heads/build.ts). */
+  buildHeads({
+    acceptsLoss = false,
+    signal,
+  }: {
+    acceptsLoss?: boolean;
+    signal?: AbortSignal | undefined;
+  } = {}): Promise<void> {
+    return this.maintain(signal, (run) => run.buildHeads(acceptsLoss));
   }
 
   /** Packs all that is resolved, then removes what the policies do not keep, or only says what that is. */
@@ -168,10 +180,12 @@ export class History {
 
   /** One run in the background. Every replica seals its segment, and the oldest does the rest. */
   async tend(signal?: AbortSignal): Promise<void> {
-    const { volume, incarnation, limits } = this.dependencies;
+    const { volume, incarnation, archive, limits } = this.dependencies;
     if (!(await this.manifests.current()).name && !(await this.isUpgradeDue())) return;
     await this.seal();
-    if (!(await isOldest(volume, incarnation.id, limits.incarnationDeadMs))) return;
+    // Only the replica that has met a damaged table knows of it.
+    const hasMetDamage = archive.tables.damageIn(this.manifests.known.manifest).length > 0;
+    if (!hasMetDamage && !(await isOldest(volume, incarnation.id, limits.incarnationDeadMs))) return;
     await this.maintain(signal, async (run) => {
       // Retention is tried after a failure, too: on a volume that is nearly full it may make the room.
       const [compacted] = await Promise.allSettled([run.compact()]);

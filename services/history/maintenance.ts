@@ -1,9 +1,12 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { OverloadedError } from "../errors/index.js";
+import { HistoryDamagedError } from "../storage/journal/packed.js";
 import { DurabilityError } from "../volume/volume.js";
 import { fromPack } from "./archive.js";
 import { Compaction } from "./compaction.js";
 import type { HistoryDependencies } from "./dependencies.js";
+import { buildHeads } from "./heads/build.js";
+import { mergeTables, tablesToMerge } from "./heads/table-merges.js";
 import type { ListedPack, Manifest } from "./manifest.js";
 import { mergesOf } from "./merges.js";
 import { hasExpired, OvertakenError } from "./new-pack.js";
@@ -28,6 +31,7 @@ export class Maintenance {
   bytesFreed = 0;
   private readonly throttle: Throttle;
   private readonly sweep: Sweep;
+  private readonly tried = new Set<string>();
 
   constructor(
     private readonly dependencies: HistoryDependencies,
@@ -43,13 +47,58 @@ export class Maintenance {
   /** Moves all that is resolved into packs, and removes the sources. */
   compact(): Promise<void> {
     return this.withRetries(async () => {
-      let manifest = await this.sweep.run(this.nowMs);
+      // The sweep comes first, since it may make the room that all else needs.
+      await this.sweep.run(this.nowMs);
+      await this.tendTables();
+      let manifest = await this.manifest();
       const compaction = await Compaction.begin(this.dependencies, this.throttle, this.nowMs, this.signal);
       while (!compaction.isDone) {
         await this.under(manifest, compaction.step(manifest));
+        await this.tendTables();
         manifest = await this.sweep.run(this.nowMs);
       }
     });
+  }
+
+  /** Builds the head tables anew if one was found damaged, and merges them: all if `isEager`. Throws OvertakenError. */
+  async tendTables(isEager = false): Promise<void> {
+    const { dependencies, throttle } = this;
+    const { tables } = dependencies.archive;
+    await this.mendTables();
+    const manifest = await this.manifest();
+    const { heads = [] } = manifest;
+    const sound = heads.slice(heads.findLastIndex(({ name }) => tables.isDamaged(name)) + 1);
+    const sources = isEager ? sound : tablesToMerge(sound);
+    if (sources.length < 2) return;
+    try {
+      await this.under(manifest, mergeTables(dependencies, manifest, sources, throttle));
+    } catch (error) {
+      await tables.note(error);
+      await this.mendTables();
+    }
+    await this.removeSources();
+  }
+
+  /** While this fails, the packs answer for the damaged table. Each table is tried once in a run. */
+  private async mendTables(): Promise<void> {
+    const { dependencies } = this;
+    const damage = dependencies.archive.tables
+      .damageIn(await this.manifest())
+      .find(({ pack }) => !this.tried.has(pack));
+    if (!damage) return;
+    this.tried.add(damage.pack);
+    dependencies.warn("a head table is damaged; the tables are built again from the packs", fromPack(damage));
+    try {
+      await this.buildHeads(false);
+    } catch (error) {
+      if (!(error instanceof HistoryDamagedError)) throw error;
+      dependencies.warn("the head tables cannot be built again while a pack is damaged, too", error);
+    }
+  }
+
+  async buildHeads(acceptsLoss: boolean): Promise<void> {
+    await buildHeads(this.dependencies, { throttle: this.throttle, acceptsLoss });
+    await this.removeSources();
   }
 
   async plan(tree: string, policies?: readonly Policy[]): Promise<RetentionPlan> {

@@ -26,6 +26,16 @@ const ListedPack = z.object({
 });
 export type ListedPack = z.infer<typeof ListedPack>;
 
+const ListedTable = z.object({
+  name: z.string().regex(/^[0-9A-Z.]+\.heads$/),
+  sizeBytes: whole,
+  sha256: ListedPack.shape.sha256,
+  entries: whole,
+  /** No entry is due before this time, but for those that a newer table has replaced. */
+  dueMs: z.number(),
+});
+export type ListedTable = z.infer<typeof ListedTable>;
+
 const PackedJournal = z.object({
   /** The mark: every record up to here is packed, or did not commit. */
   at: z.object({ sequence: whole, segment: whole, offset: whole }),
@@ -39,9 +49,11 @@ export type PackedJournal = z.infer<typeof PackedJournal>;
 const Manifest = z.strictObject({
   /** Set once no older version can run. Those refuse a manifest with this field, or with any other optional one. */
   format: z.literal(3).optional(),
-  /** Grows whenever packs or marks change. A pack can only follow the generation with which its name begins. */
+  /** Grows whenever packs, tables or marks change. A pack can only follow the generation with which its name begins. */
   generation: whole,
   packs: z.array(ListedPack),
+  /** The head tables, oldest first; undefined until they are built. They change only with the generation. */
+  heads: z.array(ListedTable).optional(),
   /** By incarnation. */
   journals: z.record(z.string(), PackedJournal),
   /** Journals of format 1 that are not packed yet. Their records may name the objects of other operations. */
@@ -76,8 +88,9 @@ export const EMPTY: Manifest = {
 
 /** A line with the SHA-256 of the rest, then JSON. It holds its own name, so that a swapped file shows. */
 export function encodeManifest(name: string, manifest: Manifest): Buffer {
-  const packs = manifest.packs.map((pack) => ({ ...pack, sha256: Buffer.from(pack.sha256).toString("hex") }));
-  const fields = { ...manifest, packs };
+  const inHex = (file: ListedPack | ListedTable) => ({ ...file, sha256: Buffer.from(file.sha256).toString("hex") });
+  const { packs, heads } = manifest;
+  const fields = { ...manifest, packs: packs.map(inHex), ...(heads && { heads: heads.map(inHex) }) };
   // A manifest that does not read would close the whole history.
   Manifest.parse(fields);
   const json = `${JSON.stringify({ name, ...fields })}\n`;

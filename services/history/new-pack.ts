@@ -2,14 +2,14 @@ import { entriesOf } from "../index/redis/entries.js";
 import type { Content } from "../model/content.js";
 import type { FilePath } from "../model/path.js";
 import type { OperationRecord } from "../model/record.js";
-import type { PackedReceipt } from "../storage/journal/packed.js";
+import type { HeadEntry, PackedReceipt } from "../storage/journal/packed.js";
 import { ContentCorruptError } from "../storage/objects/store.js";
 import { openFormat } from "../storage/protocol/format.js";
-import { succeeded } from "../volume/volume.js";
 import { changeIn, externalOf, isPackDamage, joined } from "./archive.js";
 import type { HistoryDependencies } from "./dependencies.js";
-import type { ListedPack, Manifest, Span } from "./manifest.js";
-import { ContentMismatchError, type CoveredRange, PACKS_DIRECTORY } from "./packs/pack.js";
+import { discard, newTable, publish, rowsOf } from "./heads/new-table.js";
+import type { ListedPack, ListedTable, Manifest, Span } from "./manifest.js";
+import { ContentMismatchError, type CoveredRange, type PackedChange } from "./packs/pack.js";
 import type { Throttle } from "./packs/throttle.js";
 import { type AddedContent, PackWriter } from "./packs/writer.js";
 import { outlineOf, toReceipt } from "./receipt.js";
@@ -52,6 +52,7 @@ export class NewPack implements AsyncDisposable {
     private readonly dependencies: HistoryDependencies,
     private readonly writer: PackWriter,
     private readonly generation: number,
+    private readonly throttle: Throttle,
     private readonly nowMs: number,
   ) {}
 
@@ -65,7 +66,13 @@ export class NewPack implements AsyncDisposable {
     const { volumeId } = await openFormat(dependencies.volume);
     const operation = dependencies.incarnation.nextOperation();
     const options = { name: `${generation}.${operation}`, volumeId, operation, level, throttle };
-    return new NewPack(dependencies, await PackWriter.create(dependencies.archive.packs, options), generation, nowMs);
+    return new NewPack(
+      dependencies,
+      await PackWriter.create(dependencies.archive.packs, options),
+      generation,
+      throttle,
+      nowMs,
+    );
   }
 
   /** Returns the error if these bytes are damaged. Throws any other failure: that is no proof of a loss. */
@@ -80,7 +87,7 @@ export class NewPack implements AsyncDisposable {
   }
 
   /** Adds the changes of one path that stay, and the ranges of those that were removed. */
-  async addPath<Kept extends { readonly record: OperationRecord }>(
+  async addPath<Kept extends Pick<PackedChange, "record" | "generation">>(
     path: FilePath,
     kept: readonly Kept[],
     removed: readonly CoveredRange[],
@@ -92,7 +99,7 @@ export class NewPack implements AsyncDisposable {
       const external = externalOf(changeIn(each));
       const externalBody = external ? await add(external, each, "externalBody") : [];
       const body = content ? await add(content, each, "body") : [];
-      changes.push({ record: each.record, body, externalBody });
+      changes.push({ record: each.record, generation: each.generation, body, externalBody });
       this.operations.add(each.record.operation);
       this.facts.logicalBytes += sizeOf(each.record);
     }
@@ -124,25 +131,25 @@ export class NewPack implements AsyncDisposable {
     };
   }
 
-  /** Makes the pack durable, reads it back, and adds it to what `change` makes of the manifest. Throws OvertakenError. */
-  async publish(change: (manifest: Manifest) => Manifest): Promise<ListedPack> {
-    const { volume, archive } = this.dependencies;
+  /**
+   * Makes the pack durable, reads it back, and adds it to what `change` makes of the manifest, together with a table of
+   * `heads` if there are any. Throws OvertakenError.
+   */
+  async publish(change: (manifest: Manifest) => Manifest, heads: readonly HeadEntry[] = []): Promise<ListedPack> {
+    const { dependencies, generation } = this;
     const { ref } = await this.writer.finish();
     const pack = { ...ref, ...this.facts, spans: this.spans, writtenMs: this.nowMs };
-    let isOffered = false;
+    const tables: ListedTable[] = [];
     try {
-      await archive.manifests.update((manifest) => {
-        // The rename was carried out, and its reply was lost.
-        if (manifest.packs.some(({ name }) => name === pack.name)) return undefined;
-        const next = change(successorOf(manifest, this.generation));
-        isOffered = true;
-        return { ...next, packs: [...next.packs, pack] };
-      });
+      if (heads.length > 0) tables.push(await newTable(dependencies, generation, rowsOf(heads), this.throttle));
     } catch (error) {
-      // A pack that any manifest has named may be in use. Only a sweep can tell.
-      if (!isOffered) await succeeded(volume.unlink(volume.control(`${PACKS_DIRECTORY}/${pack.name}`)), ["ENOENT"]);
+      await discard(dependencies, [pack]).catch(() => undefined);
       throw error;
     }
+    await publish(dependencies, [pack, ...tables], (manifest) => {
+      const next = change(successorOf(manifest, generation));
+      return { ...next, packs: [...next.packs, pack], ...(next.heads && { heads: [...next.heads, ...tables] }) };
+    });
     return pack;
   }
 

@@ -4,6 +4,7 @@ import { ownerOf } from "../storage/objects/store.js";
 import { namesIn, removeTree } from "../storage/protocol/names.js";
 import { unless } from "../volume/volume.js";
 import type { HistoryDependencies } from "./dependencies.js";
+import { DRAFT } from "./heads/new-table.js";
 import type { Manifest } from "./manifest.js";
 import { MANIFESTS, numberOf } from "./manifests.js";
 import { isClosed } from "./members.js";
@@ -26,6 +27,7 @@ export class Sweep {
     const { name, manifest } = await manifests.durable();
     await this.remove(MANIFESTS, (each) => numberOf(each) <= numberOf(name) && ![name, `${name}.copy`].includes(each));
     await this.removePacks(manifest);
+    await this.remove(PACKS_DIRECTORY, (each) => each.startsWith(`${DRAFT}.`) && this.isOfClosed(each.split(".")[1]));
     await this.removeObjects(manifest);
     await this.removeJournals(manifest);
     await this.remove("fenced", (each) => this.isOfClosed(each.split(".")[0]));
@@ -34,8 +36,8 @@ export class Sweep {
   }
 
   /** `manifest` must be durable. A pack of its own generation may still come to count. */
-  async removePacks({ generation, packs, keptForRepair }: Manifest): Promise<void> {
-    const needed = new Set([...packs.map(({ name }) => `${PACKS_DIRECTORY}/${name}`), ...keptForRepair]);
+  async removePacks({ generation, packs, heads = [], keptForRepair }: Manifest): Promise<void> {
+    const needed = new Set([...[...packs, ...heads].map(({ name }) => `${PACKS_DIRECTORY}/${name}`), ...keptForRepair]);
     await this.remove(
       PACKS_DIRECTORY,
       (each) => numberOf(each) < generation && !needed.has(`${PACKS_DIRECTORY}/${each}`),

@@ -24,7 +24,7 @@ export const firstPolicies = async (volume: Volume): Promise<Policy[]> =>
 /** Gives a new volume of format 3 its first manifest. That comes before its first journal. */
 export async function beginHistory(volume: Volume, manifests: Manifests): Promise<void> {
   if ((await manifests.current()).name || (await openFormat(volume)).version < 3) return;
-  await manifests.create({ ...EMPTY, format: 3, policies: [DEFAULT_POLICY] });
+  await manifests.create({ ...EMPTY, format: 3, heads: [], policies: [DEFAULT_POLICY] });
   await manifests.current();
 }
 

@@ -12,7 +12,7 @@ export interface Usage {
   readonly revisions: number;
   /** The sizes of all kept revisions, added up. */
   readonly logicalBytes: number;
-  /** The sizes of journals, objects, packs and manifests. */
+  /** The sizes of journals, objects, packs, head tables and manifests. */
   readonly storedBytes: number;
 }
 

@@ -1,10 +1,13 @@
 /** What the tests of the history write, and how they read it back. */
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
+import { HeadTables } from "../../services/history/heads/head-tables.js";
+import type { Manifest } from "../../services/history/manifest.js";
 import { DEFAULT_POLICY, type Policy } from "../../services/history/retention/policy.js";
 import type { Content } from "../../services/model/content.js";
 import type { FilePath } from "../../services/model/path.js";
 import type { Engine } from "../../services/replica/engine.js";
+import { listOf } from "./packs/shelf.js";
 
 export const policy = (rules: Partial<Policy>): Policy => ({
   ...{ ...DEFAULT_POLICY, hourly: 0, daily: 0, monthly: 0, withinMs: 0 },
@@ -45,13 +48,27 @@ export const upTo = (last: number, first = 1): number[] =>
 
 export const prune = ({ history }: Engine, dryRun = false) => history.applyRetention({ path: "", dryRun });
 
+/** Checks that the head tables, where there are some, say of each path what the packs say (H13). */
+export async function assertHeads({ manifests, packs }: Engine["history"]): Promise<void> {
+  const { manifest } = await manifests.current();
+  const tables = new HeadTables(manifests, packs);
+  const listed = async (from: Manifest) =>
+    (await listOf(tables.within(from, ""))).map((entry) => ({ ...entry, dueMs: 0 }));
+  assert.deepEqual(await listed(manifest), await listed({ ...manifest, heads: undefined }));
+  assert.deepEqual(tables.damageIn(manifest), []);
+}
+
 /** Checks that the only replica of a volume has left no file that its manifest does not need (H7). */
 export async function assertTidy({ volume, history, incarnation }: Engine): Promise<void> {
   const list = async (name: string) => ((await volume.list(volume.control(name))) ?? []).sort();
   const { name, manifest } = await history.manifests.current();
   assert.deepEqual(await list("history"), [`baton.${name}`, "manifests", "packs"]);
   assert.deepEqual(await list("history/manifests"), [name, `${name}.copy`]);
-  assert.deepEqual(await list("history/packs"), manifest.packs.map((pack) => pack.name).sort());
+  assert.deepEqual(
+    await list("history/packs"),
+    [...manifest.packs, ...(manifest.heads ?? [])].map((file) => file.name).sort(),
+  );
+  await assertHeads(history);
   assert.deepEqual(await list("journal"), [incarnation.id]);
   assert.equal((await list(`journal/${incarnation.id}`)).length, 1);
   for (const directory of ["checkpoints", "fenced"])

@@ -6,13 +6,20 @@ import { joined, sha256Of } from "./bytes.js";
 import type { PackLocation } from "./entries.js";
 import { encodeTrailer } from "./envelope.js";
 import type { PackRef } from "./pack.js";
+import type { Block } from "./pack-file.js";
 import type { KeyRange } from "./table.js";
-import type { Work } from "./work.js";
+import { inline, type Work } from "./work.js";
 
 /** Half of this takes up to a fifth more space; twice this saves a tenth, and each read takes longer. */
 const CONTENTS_BYTES_MAX = 512 * 1024;
 /** Flushes come this often, so that the flush of a caller's record never waits behind gigabytes. */
 const UNSYNCED_BYTES_MAX = 32 * 1024 * 1024;
+/** Small blocks are written together. */
+const UNWRITTEN_BYTES_MAX = 256 * 1024;
+/** A block up to this size is compressed in less time than the trip to a thread takes. */
+const INLINE_BYTES_MAX = 32 * 1024;
+/** The blocks that the directory does not list count from here, so that no two blocks of a file share a nonce. */
+const FIRST_UNLISTED = 2 ** 31;
 
 interface Settings {
   readonly header: Buffer;
@@ -28,6 +35,9 @@ export class BlockWriter {
   private chunksBytes = 0;
   private sizeBytes = 0;
   private syncedBytes = 0;
+  private unwritten: Uint8Array[] = [];
+  private writtenBytes = 0;
+  private unlisted = FIRST_UNLISTED;
 
   constructor(
     private readonly handle: Handle,
@@ -55,6 +65,7 @@ export class BlockWriter {
     const sha256 = sha256Of(joined([this.settings.header, stored]));
     const trailer = encodeTrailer({ offset, length: stored.length, block: this.blocks.length, sha256 });
     await this.append(trailer);
+    await this.write();
     await this.handle.sync();
     return { sizeBytes: this.sizeBytes, sha256: sha256Of(trailer) };
   }
@@ -65,27 +76,49 @@ export class BlockWriter {
     this.chunksBytes = 0;
   }
 
-  private async add(kind: BlockKind, raw: Uint8Array, keys: KeyRange): Promise<void> {
+  /** Adds a block that the directory lists. */
+  async add(kind: BlockKind, raw: Uint8Array, keys: KeyRange & { readonly dueMs?: number }): Promise<void> {
     const { stored, sha256 } = await this.seal(kind, raw);
     const offset = BigInt(await this.append(stored));
     const [firstKey, lastKey] = [Buffer.from(keys.firstKey, "latin1"), Buffer.from(keys.lastKey, "latin1")];
-    this.blocks.push(create(PackBlockSchema, { offset, length: stored.length, kind, sha256, firstKey, lastKey }));
+    const { dueMs = 0 } = keys;
+    this.blocks.push(
+      create(PackBlockSchema, { offset, length: stored.length, kind, sha256, firstKey, lastKey, dueMs }),
+    );
   }
 
-  private seal(kind: BlockKind, raw: Uint8Array): Promise<Sealed> {
+  /** Adds a block that only another block names. */
+  async addUnlisted(kind: BlockKind, raw: Uint8Array): Promise<Omit<Block, keyof KeyRange | "dueMs">> {
+    const number = this.unlisted++;
+    const { stored, sha256 } = await this.seal(kind, raw, number);
+    return { number, kind, offset: await this.append(stored), length: stored.length, sha256 };
+  }
+
+  private seal(kind: BlockKind, raw: Uint8Array, block = this.blocks.length): Promise<Sealed> {
     const { work, level, key } = this.settings;
-    return work("seal", raw, kind, level, { key, block: this.blocks.length });
+    return (raw.length > INLINE_BYTES_MAX ? work : inline)("seal", raw, kind, level, { key, block });
   }
 
   /** Returns the offset of `bytes` in the file. */
   private async append(bytes: Uint8Array): Promise<number> {
     const written = this.sizeBytes === 0 ? joined([this.settings.header, bytes]) : bytes;
-    await this.handle.write(written, this.sizeBytes);
+    this.unwritten.push(written);
     this.sizeBytes += written.length;
+    if (this.sizeBytes - this.writtenBytes >= UNWRITTEN_BYTES_MAX) await this.write();
+    return this.sizeBytes - bytes.length;
+  }
+
+  private async write(): Promise<void> {
+    if (this.unwritten.length === 0) return;
+    await this.handle.write(
+      this.unwritten.length === 1 ? this.unwritten[0]! : joined(this.unwritten),
+      this.writtenBytes,
+    );
+    this.unwritten = [];
+    this.writtenBytes = this.sizeBytes;
     if (this.sizeBytes - this.syncedBytes >= UNSYNCED_BYTES_MAX) {
       await this.handle.sync();
       this.syncedBytes = this.sizeBytes;
     }
-    return this.sizeBytes - bytes.length;
   }
 }

@@ -10,6 +10,9 @@ export enum BlockKind {
   revisions = 2,
   receipts = 3,
   directory = 4,
+  /** Of head tables: a leaf, and a list of leaves. */
+  heads = 5,
+  section = 6,
 }
 
 enum Codec {

@@ -69,6 +69,7 @@ export const encodeChange = (change: PackedChange<StoredBody>): Uint8Array =>
     record: encodeOperation(withoutBytes(change.record)),
     body: encodeBody(change.body),
     externalBody: encodeBody(change.externalBody),
+    generation: BigInt(change.generation ?? 0),
   });
 
 export function decodeChange(value: Uint8Array, pack: PackRef): PackedChange {
@@ -78,6 +79,7 @@ export function decodeChange(value: Uint8Array, pack: PackRef): PackedChange {
     record: decodeOperation(Buffer.from(change.record)),
     body: decodeBody(change.body, pack),
     externalBody: decodeBody(change.externalBody, pack),
+    generation: Number(change.generation),
   };
 }
 

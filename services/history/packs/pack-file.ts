@@ -25,6 +25,8 @@ export interface Block extends KeyRange {
   readonly offset: number;
   readonly length: number;
   readonly sha256: Uint8Array;
+  /** In a head table: the earliest `dueMs` of its entries. */
+  readonly dueMs: number;
 }
 
 /** A pack whose directory was read and checked. It keeps no descriptor, so a removed pack frees its space at once. */
@@ -38,7 +40,7 @@ export class PackFile {
     private readonly key: Uint8Array | undefined,
     directory: PackDirectory,
   ) {
-    this.blocks = directory.blocks.map(({ kind, offset, length, sha256, firstKey, lastKey }, number) => {
+    this.blocks = directory.blocks.map(({ kind, offset, length, sha256, firstKey, lastKey, dueMs }, number) => {
       if (!(kind in BlockKind)) throw newerPack(ref.name);
       return {
         number,
@@ -46,6 +48,7 @@ export class PackFile {
         offset: Number(offset),
         length,
         sha256,
+        dueMs,
         firstKey: asKey(firstKey),
         lastKey: asKey(lastKey),
       };
@@ -78,7 +81,30 @@ export class PackFile {
 
   /** The raw bytes of a block, from the volume. */
   async read(block: Block): Promise<Buffer> {
-    const stored = await this.stored(block);
+    return await this.unsealed(block, await this.stored(block));
+  }
+
+  /** `read` for blocks that lie side by side, with one call to the volume. */
+  async readRun(blocks: readonly Block[]): Promise<Buffer[]> {
+    const raws: Buffer[] = [];
+    for (const [at, stored] of (await this.storedRun(blocks)).entries())
+      raws.push(await this.unsealed(blocks[at]!, stored));
+    return raws;
+  }
+
+  /** `check` for blocks that lie side by side. */
+  async checkRun(blocks: readonly Block[]): Promise<void> {
+    for (const [at, stored] of (await this.storedRun(blocks)).entries())
+      if (!sha256Of(stored).equals(blocks[at]!.sha256)) throw this.damaged(blocks[at]!);
+  }
+
+  private async storedRun(blocks: readonly Block[]): Promise<Buffer[]> {
+    const [first, last] = [blocks[0]!, blocks.at(-1)!];
+    const all = await this.stored({ ...first, length: last.offset + last.length - first.offset });
+    return blocks.map(({ offset, length }) => all.subarray(offset - first.offset, offset - first.offset + length));
+  }
+
+  private async unsealed(block: Block, stored: Buffer): Promise<Buffer> {
     const work = rawBytesOf(stored) > INLINE_BYTES_MAX ? this.dependencies.work : inline;
     const raw = await work(
       "unseal",

@@ -45,6 +45,8 @@ export interface PackedChange<Body = PackedBody> {
   readonly body: Body;
   /** Of the external change before it. No pieces when there is none, or when it has no content. */
   readonly externalBody: Body;
+  /** The generation of the first manifest in which it counted; 0 or undefined if it was packed before format 3. */
+  readonly generation?: number | undefined;
 }
 
 export interface PackedPath<Body = PackedBody> {

@@ -118,11 +118,12 @@ export class PackWriter implements AsyncDisposable {
     await this.chunks.place();
     const hash = pathHash(packed.path);
     assert(this.revisions.set(revisionKey(hash, 0), encodePath(packed)), "a pack has each path once");
-    for (const { record, body, externalBody } of packed.changes) {
+    for (const { record, body, externalBody, generation } of packed.changes) {
       const [change, another] = record.changes;
       assert(change?.path === packed.path && !another, "a packed record has only the change of its path");
       const value = encodeChange({
         record,
+        generation,
         body: this.stored(body, change.content),
         externalBody: this.stored(externalBody, change.external?.deleted ? undefined : change.external?.content),
       });

@@ -12,6 +12,7 @@ import { checkBatons, checkLive, shardsIn } from "./live-check.js";
 import { checkPack } from "./pack-check.js";
 import { checkPublished } from "./published-check.js";
 import type { VerifyContext, VerifyDependencies } from "./scope.js";
+import { checkTable } from "./table-check.js";
 
 /** A place remembers this many findings. A step that would exceed them is made again after a resume. */
 const FINDINGS_KEPT_MAX = 1000;
@@ -76,6 +77,8 @@ export class Verification {
       for (const id of await journalsOf(scope.volume)) yield* this.step(journalDirectory(id), checkJournal(scope, id));
       for (const pack of (await scope.manifest()).packs)
         yield* this.step(`${PACKS_DIRECTORY}/${pack.name}`, checkPack(scope, pack));
+      for (const table of scope.tree === "" ? ((await scope.manifest()).heads ?? []) : [])
+        yield* this.step(`${PACKS_DIRECTORY}/${table.name}`, checkTable(scope, table));
       yield* this.step("committed", checkPublished(scope));
       if (scope.tree === "") return yield* this.checkAllLive();
       for (const path of this.paths.values())
@@ -130,7 +133,8 @@ export class Verification {
 
   private async storedBytes(): Promise<number> {
     const { volume, throttle } = this.scope;
-    let sizeBytes = (await this.scope.manifest()).packs.reduce((sum, pack) => sum + pack.sizeBytes, 0);
+    const { packs, heads = [] } = await this.scope.manifest();
+    let sizeBytes = [...packs, ...heads].reduce((sum, file) => sum + file.sizeBytes, 0);
     const journals = (await journalsOf(volume)).map(journalDirectory);
     for (const directory of [...journals, ...(await shardsIn(this.scope, "objects"))])
       for (const name of (await volume.list(volume.control(directory))) ?? []) {

@@ -27,6 +27,25 @@ export interface PackedHead {
   readonly revision: number;
 }
 
+/** What the head tables know of a path. */
+export interface HeadEntry extends PackedHead {
+  readonly path: FilePath;
+  /** What the path holds. "forgotten" hides older entries; a reader never gets one, and `timeMs` says since when. */
+  readonly type: "file" | "directory" | "nothing" | "link" | "forgotten";
+  readonly sizeBytes: number;
+  /** Empty where the path has no content. */
+  readonly sha256: Uint8Array;
+  readonly inode: bigint;
+  readonly mtimeNs: bigint;
+  /** 0 if unknown, as it is for a file that the service has written. */
+  readonly ctimeNs: bigint;
+  readonly timeMs: number;
+  /** The time of the outside change that this change found; otherwise `timeMs`. */
+  readonly firstTimeMs: number;
+  /** Nothing of the path can expire before this time. */
+  readonly dueMs: number;
+}
+
 /** The records that compaction has moved from journals into packs. Calls throw HistoryDamagedError. */
 export interface Packed {
   /** Whether, at the last look, no version that knows only format 2 can run. Nothing of format 3 is written before. */
@@ -47,7 +66,12 @@ export interface Packed {
   /** The record that made `revision`, reduced to `path`. */
   at(path: FilePath, revision: number): Promise<OperationRecord | undefined>;
   /** By the last look; undefined for a path of which nothing is packed. */
-  headOf(path: FilePath): Promise<PackedHead | undefined>;
+  headOf(path: FilePath): Promise<HeadEntry | undefined>;
+  /**
+   * The heads of `tree` ("" for all) and of the paths below it, in the byte order of UTF-8, from behind the path `after`.
+   * Each is at least as new as the last look before the call. Deleted paths are among them.
+   */
+  headsIn(tree: string, after?: string): AsyncIterable<HeadEntry>;
   /** Oldest first. "known" goes by the last look. */
   gapsOf(path: FilePath, look?: "known"): Promise<readonly Gap[]>;
   /** The receipts of the records after `sequence` in a journal, in any order. */
@@ -68,6 +92,7 @@ export const NOTHING_PACKED: Packed = {
   find: async () => undefined,
   at: async () => undefined,
   headOf: async () => undefined,
+  headsIn: nothing,
   gapsOf: async () => [],
   since: nothing,
   records: nothing,

@@ -36,7 +36,7 @@ test("the script reads revisions out of packs, far from the repository", async (
   assert.equal(String(read(root, "ä b", "1")), "from outside");
   assert(edited.equals(read(root, "ä b".normalize("NFD"), "3")));
   refuses(/no pack has such a revision/, root, "ä b", "5");
-  flip(stored(root, "history/packs/*")[0]!, 100);
+  flip(stored(root, "history/packs/*[0-9]")[0]!, 100);
   refuses(/block 0 is damaged/, root, "ä b", "2");
 
   const key = noise("key", 32).toString("hex");

@@ -97,7 +97,7 @@ test(`${DAMAGES} damages of journals, objects and packs: each is reported, none 
       return { file, bytes, from: at === 0 ? mark.offset : 0, to };
     }),
   );
-  assert.equal(targets.length, 6);
+  assert.equal(targets.length, 8);
 
   const dice = new Dice(SEED);
   let refusals = 0;

@@ -47,7 +47,7 @@ test("an object is repaired from the live file, or from another path's revision,
 test("a pack is repaired as far as there are copies, and the rest once it is back from a backup", async (t) => {
   const { core, verify, root } = await start(t);
   await core.history.compact();
-  const [pack] = stored(root, "history/packs/*");
+  const [pack] = stored(root, "history/packs/*[0-9]");
   const backup = flip(pack!, 100);
   assert.deepEqual(await verify(), ["CORRUPT a@1", "CORRUPT file", "repaired a@2"]);
   assert.deepEqual(await revisionOf(core, "a", 2), NEW);
@@ -61,7 +61,7 @@ test("a pack is repaired as far as there are copies, and the rest once it is bac
 test("a pack is repaired from another pack, and a manifest from its copy", async (t) => {
   const { core, verify, root } = await start(t);
   await core.history.compact();
-  const [pack] = stored(root, "history/packs/*");
+  const [pack] = stored(root, "history/packs/*[0-9]");
   await core.write("b", OLD);
   await core.remove("b");
   await core.history.compact();
@@ -69,7 +69,7 @@ test("a pack is repaired from another pack, and a manifest from its copy", async
   flip(stored(root, "history/manifests/*")[0]!, 90);
   assert.deepEqual(await verify(), ["repaired a@1", "repaired a@2", "repaired file", "repaired file"]);
   assert.deepEqual([await verify(), await revisionOf(core, "a", 1)], [[], OLD]);
-  assert(!stored(root, "history/packs/*").includes(pack!));
+  assert(!stored(root, "history/packs/*[0-9]").includes(pack!));
 });
 
 test("a pack with a damaged directory stays for its backup, and one without its key is no damage", async (t) => {
@@ -77,7 +77,7 @@ test("a pack with a damaged directory stays for its backup, and one without its 
   // By another replica, so that this one does not have the directory in memory.
   await core.checkpointer.run();
   await (await world.core({ config: SMALL })).history.compact();
-  const [pack] = stored(root, "history/packs/*");
+  const [pack] = stored(root, "history/packs/*[0-9]");
   const backup = flip(pack!, -70);
   assert.deepEqual(await verify(), ["CORRUPT file"]);
   writeFileSync(pack!, backup);

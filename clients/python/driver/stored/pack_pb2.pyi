@@ -13,20 +13,22 @@ class PackDirectory(_message.Message):
     def __init__(self, blocks: _Optional[_Iterable[_Union[PackBlock, _Mapping]]] = ...) -> None: ...
 
 class PackBlock(_message.Message):
-    __slots__ = ("offset", "length", "kind", "sha256", "first_key", "last_key")
+    __slots__ = ("offset", "length", "kind", "sha256", "first_key", "last_key", "due_ms")
     OFFSET_FIELD_NUMBER: _ClassVar[int]
     LENGTH_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
     SHA256_FIELD_NUMBER: _ClassVar[int]
     FIRST_KEY_FIELD_NUMBER: _ClassVar[int]
     LAST_KEY_FIELD_NUMBER: _ClassVar[int]
+    DUE_MS_FIELD_NUMBER: _ClassVar[int]
     offset: int
     length: int
     kind: int
     sha256: bytes
     first_key: bytes
     last_key: bytes
-    def __init__(self, offset: _Optional[int] = ..., length: _Optional[int] = ..., kind: _Optional[int] = ..., sha256: _Optional[bytes] = ..., first_key: _Optional[bytes] = ..., last_key: _Optional[bytes] = ...) -> None: ...
+    due_ms: float
+    def __init__(self, offset: _Optional[int] = ..., length: _Optional[int] = ..., kind: _Optional[int] = ..., sha256: _Optional[bytes] = ..., first_key: _Optional[bytes] = ..., last_key: _Optional[bytes] = ..., due_ms: _Optional[float] = ...) -> None: ...
 
 class PackedPath(_message.Message):
     __slots__ = ("path", "ranges")
@@ -51,14 +53,16 @@ class PackedRange(_message.Message):
     def __init__(self, first: _Optional[int] = ..., last: _Optional[int] = ..., first_time_ms: _Optional[int] = ..., base_operation_id: _Optional[str] = ..., is_removed: _Optional[bool] = ...) -> None: ...
 
 class PackedChange(_message.Message):
-    __slots__ = ("record", "body", "external_body")
+    __slots__ = ("record", "body", "external_body", "generation")
     RECORD_FIELD_NUMBER: _ClassVar[int]
     BODY_FIELD_NUMBER: _ClassVar[int]
     EXTERNAL_BODY_FIELD_NUMBER: _ClassVar[int]
+    GENERATION_FIELD_NUMBER: _ClassVar[int]
     record: bytes
     body: PackedBody
     external_body: PackedBody
-    def __init__(self, record: _Optional[bytes] = ..., body: _Optional[_Union[PackedBody, _Mapping]] = ..., external_body: _Optional[_Union[PackedBody, _Mapping]] = ...) -> None: ...
+    generation: int
+    def __init__(self, record: _Optional[bytes] = ..., body: _Optional[_Union[PackedBody, _Mapping]] = ..., external_body: _Optional[_Union[PackedBody, _Mapping]] = ..., generation: _Optional[int] = ...) -> None: ...
 
 class PackedBody(_message.Message):
     __slots__ = ("pieces", "is_lost")

@@ -76,14 +76,16 @@ type PackBlock struct {
 	Offset uint64 `protobuf:"varint,1,opt,name=offset,proto3" json:"offset,omitempty"`
 	// Its length in the file, with its header.
 	Length uint32 `protobuf:"varint,2,opt,name=length,proto3" json:"length,omitempty"`
-	// 1 for contents, 2 for revisions, 3 for receipts.
+	// 1 for contents, 2 for revisions, 3 for receipts, 6 for a section of a head table.
 	Kind uint32 `protobuf:"varint,3,opt,name=kind,proto3" json:"kind,omitempty"`
 	// SHA-256 of those bytes of the file.
 	Sha256 []byte `protobuf:"bytes,4,opt,name=sha256,proto3" json:"sha256,omitempty"`
 	// The key of its first entry. Empty for contents.
 	FirstKey []byte `protobuf:"bytes,5,opt,name=first_key,json=firstKey,proto3" json:"first_key,omitempty"`
 	// The key of its last entry. Empty for contents.
-	LastKey       []byte `protobuf:"bytes,6,opt,name=last_key,json=lastKey,proto3" json:"last_key,omitempty"`
+	LastKey []byte `protobuf:"bytes,6,opt,name=last_key,json=lastKey,proto3" json:"last_key,omitempty"`
+	// In a head table: the earliest time at which one of its entries is due, in milliseconds since the Unix epoch.
+	DueMs         float64 `protobuf:"fixed64,7,opt,name=due_ms,json=dueMs,proto3" json:"due_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -158,6 +160,13 @@ func (x *PackBlock) GetLastKey() []byte {
 		return x.LastKey
 	}
 	return nil
+}
+
+func (x *PackBlock) GetDueMs() float64 {
+	if x != nil {
+		return x.DueMs
+	}
+	return 0
 }
 
 // The first entry of a path in the table of revisions.
@@ -305,7 +314,9 @@ type PackedChange struct {
 	// The bytes of the change's own revision.
 	Body *PackedBody `protobuf:"bytes,2,opt,name=body,proto3" json:"body,omitempty"`
 	// The bytes of the external change before it.
-	ExternalBody  *PackedBody `protobuf:"bytes,3,opt,name=external_body,json=externalBody,proto3" json:"external_body,omitempty"`
+	ExternalBody *PackedBody `protobuf:"bytes,3,opt,name=external_body,json=externalBody,proto3" json:"external_body,omitempty"`
+	// The generation of the first manifest in which the change counted. 0 for one that was packed before format 3.
+	Generation    uint64 `protobuf:"varint,4,opt,name=generation,proto3" json:"generation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -359,6 +370,13 @@ func (x *PackedChange) GetExternalBody() *PackedBody {
 		return x.ExternalBody
 	}
 	return nil
+}
+
+func (x *PackedChange) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
 }
 
 // Where the bytes of a revision are.
@@ -423,14 +441,15 @@ const file_safefile_storage_v1_pack_proto_rawDesc = "" +
 	"\n" +
 	"\x1esafefile/storage/v1/pack.proto\x12\x13safefile.storage.v1\"G\n" +
 	"\rPackDirectory\x126\n" +
-	"\x06blocks\x18\x01 \x03(\v2\x1e.safefile.storage.v1.PackBlockR\x06blocks\"\x9f\x01\n" +
+	"\x06blocks\x18\x01 \x03(\v2\x1e.safefile.storage.v1.PackBlockR\x06blocks\"\xb6\x01\n" +
 	"\tPackBlock\x12\x16\n" +
 	"\x06offset\x18\x01 \x01(\x04R\x06offset\x12\x16\n" +
 	"\x06length\x18\x02 \x01(\rR\x06length\x12\x12\n" +
 	"\x04kind\x18\x03 \x01(\rR\x04kind\x12\x16\n" +
 	"\x06sha256\x18\x04 \x01(\fR\x06sha256\x12\x1b\n" +
 	"\tfirst_key\x18\x05 \x01(\fR\bfirstKey\x12\x19\n" +
-	"\blast_key\x18\x06 \x01(\fR\alastKey\"Z\n" +
+	"\blast_key\x18\x06 \x01(\fR\alastKey\x12\x15\n" +
+	"\x06due_ms\x18\a \x01(\x01R\x05dueMs\"Z\n" +
 	"\n" +
 	"PackedPath\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x128\n" +
@@ -441,11 +460,14 @@ const file_safefile_storage_v1_pack_proto_rawDesc = "" +
 	"\rfirst_time_ms\x18\x03 \x01(\x03R\vfirstTimeMs\x12*\n" +
 	"\x11base_operation_id\x18\x04 \x01(\tR\x0fbaseOperationId\x12\x1d\n" +
 	"\n" +
-	"is_removed\x18\x05 \x01(\bR\tisRemoved\"\xa1\x01\n" +
+	"is_removed\x18\x05 \x01(\bR\tisRemoved\"\xc1\x01\n" +
 	"\fPackedChange\x12\x16\n" +
 	"\x06record\x18\x01 \x01(\fR\x06record\x123\n" +
 	"\x04body\x18\x02 \x01(\v2\x1f.safefile.storage.v1.PackedBodyR\x04body\x12D\n" +
-	"\rexternal_body\x18\x03 \x01(\v2\x1f.safefile.storage.v1.PackedBodyR\fexternalBody\"=\n" +
+	"\rexternal_body\x18\x03 \x01(\v2\x1f.safefile.storage.v1.PackedBodyR\fexternalBody\x12\x1e\n" +
+	"\n" +
+	"generation\x18\x04 \x01(\x04R\n" +
+	"generation\"=\n" +
 	"\n" +
 	"PackedBody\x12\x16\n" +
 	"\x06pieces\x18\x01 \x03(\rR\x06pieces\x12\x17\n" +

@@ -8,7 +8,7 @@ pub struct PackDirectory {
     pub blocks: ::prost::alloc::vec::Vec<PackBlock>,
 }
 /// Where a block is, and its digest.
-#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+#[derive(Clone, PartialEq, ::prost::Message)]
 pub struct PackBlock {
     /// The offset of its header in the file.
     #[prost(uint64, tag="1")]
@@ -16,7 +16,7 @@ pub struct PackBlock {
     /// Its length in the file, with its header.
     #[prost(uint32, tag="2")]
     pub length: u32,
-    /// 1 for contents, 2 for revisions, 3 for receipts.
+    /// 1 for contents, 2 for revisions, 3 for receipts, 6 for a section of a head table.
     #[prost(uint32, tag="3")]
     pub kind: u32,
     /// SHA-256 of those bytes of the file.
@@ -28,6 +28,9 @@ pub struct PackBlock {
     /// The key of its last entry. Empty for contents.
     #[prost(bytes="bytes", tag="6")]
     pub last_key: ::prost::bytes::Bytes,
+    /// In a head table: the earliest time at which one of its entries is due, in milliseconds since the Unix epoch.
+    #[prost(double, tag="7")]
+    pub due_ms: f64,
 }
 /// The first entry of a path in the table of revisions.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -70,6 +73,9 @@ pub struct PackedChange {
     /// The bytes of the external change before it.
     #[prost(message, optional, tag="3")]
     pub external_body: ::core::option::Option<PackedBody>,
+    /// The generation of the first manifest in which the change counted. 0 for one that was packed before format 3.
+    #[prost(uint64, tag="4")]
+    pub generation: u64,
 }
 /// Where the bytes of a revision are.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file safefile/storage/v1/pack.proto.
  */
 export const file_safefile_storage_v1_pack: GenFile = /*@__PURE__*/
-  fileDesc("Ch5zYWZlZmlsZS9zdG9yYWdlL3YxL3BhY2sucHJvdG8SE3NhZmVmaWxlLnN0b3JhZ2UudjEiPwoNUGFja0RpcmVjdG9yeRIuCgZibG9ja3MYASADKAsyHi5zYWZlZmlsZS5zdG9yYWdlLnYxLlBhY2tCbG9jayJuCglQYWNrQmxvY2sSDgoGb2Zmc2V0GAEgASgEEg4KBmxlbmd0aBgCIAEoDRIMCgRraW5kGAMgASgNEg4KBnNoYTI1NhgEIAEoDBIRCglmaXJzdF9rZXkYBSABKAwSEAoIbGFzdF9rZXkYBiABKAwiTAoKUGFja2VkUGF0aBIMCgRwYXRoGAEgASgJEjAKBnJhbmdlcxgCIAMoCzIgLnNhZmVmaWxlLnN0b3JhZ2UudjEuUGFja2VkUmFuZ2UicAoLUGFja2VkUmFuZ2USDQoFZmlyc3QYASABKAMSDAoEbGFzdBgCIAEoAxIVCg1maXJzdF90aW1lX21zGAMgASgDEhkKEWJhc2Vfb3BlcmF0aW9uX2lkGAQgASgJEhIKCmlzX3JlbW92ZWQYBSABKAgihQEKDFBhY2tlZENoYW5nZRIOCgZyZWNvcmQYASABKAwSLQoEYm9keRgCIAEoCzIfLnNhZmVmaWxlLnN0b3JhZ2UudjEuUGFja2VkQm9keRI2Cg1leHRlcm5hbF9ib2R5GAMgASgLMh8uc2FmZWZpbGUuc3RvcmFnZS52MS5QYWNrZWRCb2R5Ii0KClBhY2tlZEJvZHkSDgoGcGllY2VzGAEgAygNEg8KB2lzX2xvc3QYAiABKAhiBnByb3RvMw");
+  fileDesc("Ch5zYWZlZmlsZS9zdG9yYWdlL3YxL3BhY2sucHJvdG8SE3NhZmVmaWxlLnN0b3JhZ2UudjEiPwoNUGFja0RpcmVjdG9yeRIuCgZibG9ja3MYASADKAsyHi5zYWZlZmlsZS5zdG9yYWdlLnYxLlBhY2tCbG9jayJ+CglQYWNrQmxvY2sSDgoGb2Zmc2V0GAEgASgEEg4KBmxlbmd0aBgCIAEoDRIMCgRraW5kGAMgASgNEg4KBnNoYTI1NhgEIAEoDBIRCglmaXJzdF9rZXkYBSABKAwSEAoIbGFzdF9rZXkYBiABKAwSDgoGZHVlX21zGAcgASgBIkwKClBhY2tlZFBhdGgSDAoEcGF0aBgBIAEoCRIwCgZyYW5nZXMYAiADKAsyIC5zYWZlZmlsZS5zdG9yYWdlLnYxLlBhY2tlZFJhbmdlInAKC1BhY2tlZFJhbmdlEg0KBWZpcnN0GAEgASgDEgwKBGxhc3QYAiABKAMSFQoNZmlyc3RfdGltZV9tcxgDIAEoAxIZChFiYXNlX29wZXJhdGlvbl9pZBgEIAEoCRISCgppc19yZW1vdmVkGAUgASgIIpkBCgxQYWNrZWRDaGFuZ2USDgoGcmVjb3JkGAEgASgMEi0KBGJvZHkYAiABKAsyHy5zYWZlZmlsZS5zdG9yYWdlLnYxLlBhY2tlZEJvZHkSNgoNZXh0ZXJuYWxfYm9keRgDIAEoCzIfLnNhZmVmaWxlLnN0b3JhZ2UudjEuUGFja2VkQm9keRISCgpnZW5lcmF0aW9uGAQgASgEIi0KClBhY2tlZEJvZHkSDgoGcGllY2VzGAEgAygNEg8KB2lzX2xvc3QYAiABKAhiBnByb3RvMw");
 
 /**
  * The last block of a pack.
@@ -56,7 +56,7 @@ export type PackBlock = Message<"safefile.storage.v1.PackBlock"> & {
   length: number;
 
   /**
-   * 1 for contents, 2 for revisions, 3 for receipts.
+   * 1 for contents, 2 for revisions, 3 for receipts, 6 for a section of a head table.
    *
    * @generated from field: uint32 kind = 3;
    */
@@ -82,6 +82,13 @@ export type PackBlock = Message<"safefile.storage.v1.PackBlock"> & {
    * @generated from field: bytes last_key = 6;
    */
   lastKey: Uint8Array;
+
+  /**
+   * In a head table: the earliest time at which one of its entries is due, in milliseconds since the Unix epoch.
+   *
+   * @generated from field: double due_ms = 7;
+   */
+  dueMs: number;
 };
 
 /**
@@ -194,6 +201,13 @@ export type PackedChange = Message<"safefile.storage.v1.PackedChange"> & {
    * @generated from field: safefile.storage.v1.PackedBody external_body = 3;
    */
   externalBody?: PackedBody | undefined;
+
+  /**
+   * The generation of the first manifest in which the change counted. 0 for one that was packed before format 3.
+   *
+   * @generated from field: uint64 generation = 4;
+   */
+  generation: bigint;
 };
 
 /**

@@ -1,0 +1,165 @@
+import assert from "node:assert/strict";
+import { OverloadedError } from "../../errors/index.js";
+import type { HeadEntry } from "../../storage/journal/packed.js";
+import { fromPack, isPackDamage } from "../archive.js";
+import type { HistoryDependencies } from "../dependencies.js";
+import type { ListedPack, ListedTable, Manifest } from "../manifest.js";
+import { OvertakenError, successorOf } from "../new-pack.js";
+import { PACKS_DIRECTORY } from "../packs/pack.js";
+import { Throttle } from "../packs/throttle.js";
+import { laterOf, type Row } from "./entry.js";
+import { headsOfPack, laterRow } from "./from-packs.js";
+import { merged } from "./merged.js";
+import { DRAFT, discard, newTable, publish, rowsOf } from "./new-table.js";
+import { tablesToMerge } from "./table-merges.js";
+import type { Rows } from "./table-writer.js";
+
+/** So many heads are sorted in memory at a time. */
+const RUN_ENTRIES_MAX = 50_000;
+/** Each round reads only what has come since the one before. */
+const ROUNDS_MAX = 100;
+
+export interface BuildOptions {
+  readonly throttle?: Throttle;
+  /** Goes on where neither a table nor a pack can be read. The paths that only those had then have an older head, or none. */
+  readonly acceptsLoss?: boolean;
+}
+
+/**
+ * Makes the head tables from the packs and from what reads of the old tables, and swaps them in. Changes and compactions
+ * go on meanwhile. A head whose pack is lost stays. The manifest must have format 3.
+ *
+ * Throws HistoryDamagedError if a pack is damaged and no sound tables stand in for it: a head could then be lost unseen.
+ */
+export async function buildHeads(dependencies: HistoryDependencies, options: BuildOptions = {}): Promise<void> {
+  const throttle = options.throttle ?? new Throttle(dependencies.limits.compactBytesPerSecond);
+  await using build = new Build(dependencies, throttle, options.acceptsLoss ?? false);
+  for (let round = 0; round < ROUNDS_MAX; round++) {
+    const { manifest } = await dependencies.archive.manifests.current();
+    assert(manifest.format === 3, "older versions know no head tables");
+    try {
+      await build.catchUp(manifest);
+      return await build.swapIn(manifest);
+    } catch (error) {
+      // A sweep may have removed a source, or a link of this round.
+      const isPast = error instanceof OvertakenError || isPackDamage(error);
+      if (!isPast || (await dependencies.archive.refresh()) === manifest.generation) throw fromPack(error);
+    }
+  }
+  throw new OverloadedError({ what: "attempts to build the head tables beside other replicas", limit: ROUNDS_MAX });
+}
+
+/** Works on drafts, which outlive generations. Only the last step gives them the names of one. */
+class Build implements AsyncDisposable {
+  /** The packs and tables that were read. */
+  private readonly seen = new Set<string>();
+  /** Finished tables, oldest first. */
+  private readonly built: ListedTable[] = [];
+  /** Sorted runs that are not in `built` yet. Several may have a path, and their order says nothing. */
+  private runs: ListedTable[] = [];
+  private packDamage: Error | undefined;
+  private areTablesWhole = true;
+
+  constructor(
+    private readonly dependencies: HistoryDependencies,
+    private readonly throttle: Throttle,
+    private readonly acceptsLoss: boolean,
+  ) {}
+
+  /** Adds what the packs and tables of `manifest` have that is new. */
+  async catchUp(manifest: Manifest): Promise<void> {
+    const { tables } = this.dependencies.archive;
+    const isNew = ({ name }: { name: string }): boolean => !this.seen.has(name);
+    const old = manifest.heads?.filter(isNew) ?? [];
+    // First, so that an entry of a table, which knows `dueMs` and stat data, wins over the same head from a pack.
+    if (old.length > 0) await this.addRun(tables.whatReads(old, { throttle: this.throttle }));
+    this.areTablesWhole &&= manifest.heads !== undefined && tables.damageIn(manifest).length === 0;
+    for (const { name } of old) this.seen.add(name);
+    await this.addPacks(manifest.packs.filter(isNew));
+    if (this.packDamage && !this.areTablesWhole && !this.acceptsLoss) throw fromPack(this.packDamage);
+    if (this.runs.length === 0) return;
+    const isDone = this.runs.length === 1 && this.built.length === 0;
+    this.built.push(isDone ? this.runs[0]! : await this.write(this.onlyLater(this.mergedRuns(this.runs))));
+    await discard(this.dependencies, this.runs.splice(0).slice(isDone ? 1 : 0));
+  }
+
+  async swapIn({ generation }: Manifest): Promise<void> {
+    const { volume, incarnation } = this.dependencies;
+    const placeOf = (name: string) => volume.control(`${PACKS_DIRECTORY}/${name}`);
+    const heads: ListedTable[] = [];
+    for (const draft of this.built) {
+      const name = `${generation}.${incarnation.nextOperation()}.heads`;
+      await volume.link(placeOf(draft.name), placeOf(name));
+      heads.push({ ...draft, name });
+    }
+    await volume.syncDirectory(volume.control(PACKS_DIRECTORY));
+    await publish(this.dependencies, heads, (now) => ({ ...successorOf(now, generation), heads }));
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    // A failure here would hide the one that ended the build.
+    await discard(this.dependencies, [...this.built, ...this.runs]).catch(() => undefined);
+  }
+
+  private async addPacks(packs: readonly ListedPack[]): Promise<void> {
+    const { archive } = this.dependencies;
+    const entries = new Map<string, HeadEntry>();
+    const read: string[] = [];
+    const endRun = async (): Promise<void> => {
+      if (entries.size > 0) await this.addRun(rowsOf(entries.values()));
+      entries.clear();
+      for (const name of read.splice(0)) this.seen.add(name);
+    };
+    const onDamage = (error: Error): void => {
+      this.packDamage ??= error;
+    };
+    for (const pack of packs) {
+      try {
+        for await (const entry of headsOfPack(archive.packs, pack, { throttle: this.throttle, onDamage })) {
+          entries.set(entry.path, laterOf(entries.get(entry.path), entry));
+          if (entries.size >= RUN_ENTRIES_MAX) await endRun();
+        }
+      } catch (error) {
+        if (!isPackDamage(error)) throw error;
+        // A pack that was replaced is no damage. Its generation has passed, so the next round reads its successor.
+        if ((await archive.manifests.current()).manifest.packs.some(({ name }) => name === pack.name)) onDamage(error);
+      }
+      read.push(pack.name);
+    }
+    await endRun();
+  }
+
+  private async addRun(rows: Rows): Promise<void> {
+    this.runs.push(await this.write(rows));
+    const sources = tablesToMerge(this.runs);
+    if (sources.length === 0) return;
+    this.runs = [...this.runs.slice(0, -sources.length), await this.write(this.mergedRuns(sources))];
+    await discard(this.dependencies, sources);
+  }
+
+  private mergedRuns(runs: readonly ListedTable[]): AsyncGenerator<Row[]> {
+    const { reader } = this.dependencies.archive.tables;
+    return merged(
+      runs.map((run) => reader.scan(run, { throttle: this.throttle })),
+      laterRow,
+    );
+  }
+
+  /** Leaves out the rows that are no later than what is built. */
+  private async *onlyLater(rows: AsyncIterable<readonly Row[]>): AsyncGenerator<Row[]> {
+    const { reader } = this.dependencies.archive.tables;
+    for await (const some of rows) {
+      const later: Row[] = [];
+      for (const row of some) {
+        let kept: Row | undefined;
+        for (const table of this.built.toReversed()) kept ??= await reader.find(table, row.key);
+        if (!kept || laterRow(kept, row) === row) later.push(row);
+      }
+      yield later;
+    }
+  }
+
+  private write(rows: Rows): Promise<ListedTable> {
+    return newTable(this.dependencies, DRAFT, rows, this.throttle);
+  }
+}

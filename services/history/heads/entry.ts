@@ -1,0 +1,112 @@
+/** The entries of head tables. docs/internals/head-tables.md has their bytes. */
+import { entriesOf } from "../../index/redis/entries.js";
+import type { OperationId } from "../../model/operation.js";
+import type { FilePath } from "../../model/path.js";
+import { leavesNothing, type OperationRecord, type PathChange } from "../../model/record.js";
+import type { HeadEntry } from "../../storage/journal/packed.js";
+
+/** The `dueMs` of a path of which nothing can expire until it changes. */
+export const NEVER_MS = Number.MAX_SAFE_INTEGER;
+
+/** The stored number of a type is its index here. */
+const TYPES = ["forgotten", "nothing", "file", "directory", "link"] as const;
+const FIXED_BYTES = 74;
+const NS = 1_000_000_000n;
+const NO_DIGEST = new Uint8Array();
+
+/** An entry as a table holds it. Merges move rows without decoding them. */
+export interface Row {
+  /** One character for each byte of the path in UTF-8, so that keys compare as those bytes do. */
+  readonly key: string;
+  readonly value: Buffer;
+}
+
+export const keyOf = (path: string): string =>
+  Buffer.byteLength(path) === path.length ? path : Buffer.from(path).toString("latin1");
+
+export const byKey = (left: Pick<Row, "key">, right: Pick<Row, "key">): number =>
+  left.key < right.key ? -1 : Number(left.key > right.key);
+
+export const isForgotten = ({ value }: Row): boolean => value[0] === 0;
+export const dueMsOf = ({ value }: Row): number => value.readDoubleLE(1);
+
+export function toRow(entry: HeadEntry): Row {
+  const { operation, sha256 } = entry;
+  const value = Buffer.allocUnsafe(FIXED_BYTES + operation.length + sha256.length);
+  value.writeUInt8(TYPES.indexOf(entry.type), 0);
+  value.writeDoubleLE(entry.dueMs, 1);
+  value.writeDoubleLE(entry.revision, 9);
+  value.writeDoubleLE(entry.timeMs, 17);
+  value.writeDoubleLE(entry.timeMs - entry.firstTimeMs, 25);
+  value.writeDoubleLE(entry.sizeBytes, 33);
+  value.writeBigUInt64LE(entry.inode, 41);
+  writeTime(value, entry.mtimeNs, 49);
+  writeTime(value, entry.ctimeNs, 61);
+  value.writeUInt8(operation.length, 73);
+  value.write(operation, FIXED_BYTES, "latin1");
+  value.set(sha256, FIXED_BYTES + operation.length);
+  return { key: keyOf(entry.path), value };
+}
+
+export function fromRow({ key, value }: Row): HeadEntry {
+  const type = TYPES[value.readUInt8(0)];
+  if (!type) throw new RangeError(`a head table has the type ${value[0]}, which this version does not know`);
+  const digestAt = FIXED_BYTES + value.readUInt8(73);
+  const timeMs = value.readDoubleLE(17);
+  return {
+    path: Buffer.from(key, "latin1").toString() as FilePath,
+    type,
+    dueMs: value.readDoubleLE(1),
+    revision: value.readDoubleLE(9),
+    timeMs,
+    firstTimeMs: timeMs - value.readDoubleLE(25),
+    sizeBytes: value.readDoubleLE(33),
+    inode: value.readBigUInt64LE(41),
+    mtimeNs: readTime(value, 49),
+    ctimeNs: readTime(value, 61),
+    operation: value.toString("latin1", FIXED_BYTES, digestAt) as OperationId,
+    // A copy: a view would keep the whole block in memory.
+    sha256: new Uint8Array(value.subarray(digestAt)),
+  };
+}
+
+/** File systems hold times that 64 bits of nanoseconds do not. */
+function writeTime(value: Buffer, timeNs: bigint, at: number): void {
+  value.writeBigInt64LE(timeNs / NS, at);
+  value.writeInt32LE(Number(timeNs % NS), at + 8);
+}
+
+const readTime = (value: Buffer, at: number): bigint =>
+  value.readBigInt64LE(at) * NS + BigInt(value.readInt32LE(at + 8));
+
+/** The entry for a record with one change. Retention looks at it at once, unless the path has too few revisions (H3). */
+export function entryOf(record: OperationRecord): HeadEntry {
+  const change = record.changes[0] as PathChange;
+  const { path, revision, content, inode, mtimeNs, external } = change;
+  const { operation, timeMs } = record;
+  return {
+    path,
+    type: content ? "file" : leavesNothing(change) ? "nothing" : "directory",
+    dueMs: revision > 2 ? 0 : NEVER_MS,
+    revision,
+    timeMs,
+    firstTimeMs: external ? (entriesOf(record, change)[0]?.timeMs ?? timeMs) : timeMs,
+    sizeBytes: content?.sizeBytes ?? 0,
+    inode,
+    mtimeNs,
+    ctimeNs: 0n,
+    operation,
+    sha256: content?.sha256 ?? NO_DIGEST,
+  };
+}
+
+/**
+ * The later of two entries of one path, where no order of tables tells; `kept` if they are the same. A forgotten path
+ * begins again with revision 1, so only times can order a mark of forgetting and another entry.
+ */
+export function laterOf(kept: HeadEntry | undefined, other: HeadEntry): HeadEntry {
+  if (!kept) return other;
+  if (other.type === "forgotten") return other.timeMs >= kept.timeMs ? other : kept;
+  if (kept.type === "forgotten") return other.timeMs > kept.timeMs ? other : kept;
+  return other.revision > kept.revision ? other : kept;
+}

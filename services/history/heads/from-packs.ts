@@ -1,0 +1,50 @@
+/** Heads from the packs alone: for a volume without tables, beside a damaged table, and to build tables. */
+import { type FilePath, isWithin } from "../../model/path.js";
+import type { HeadEntry } from "../../storage/journal/packed.js";
+import type { PackRef } from "../packs/pack.js";
+import type { Packs, ScanOptions } from "../packs/packs.js";
+import { byKey, entryOf, fromRow, keyOf, laterOf, type Row, toRow } from "./entry.js";
+
+/** One pass over all packs brings this many heads. */
+const ROWS_MAX = 100_000;
+
+/** Asks every pack, so it fails if any of them is damaged where this path would be. */
+export async function headInPacks(packs: Packs, refs: readonly PackRef[], path: FilePath) {
+  let newest: { ref: PackRef; revision: number } | undefined;
+  for (const ref of refs)
+    for (const { last, isRemoved } of await packs.ranges(ref, path))
+      if (!isRemoved && last > (newest?.revision ?? 0)) newest = { ref, revision: last };
+  const found = newest && (await packs.find(newest.ref, path, newest));
+  return found && entryOf(found.record);
+}
+
+/** The newest change of each path of one pack, in no order. */
+export async function* headsOfPack(packs: Packs, ref: PackRef, scan: ScanOptions): AsyncGenerator<HeadEntry> {
+  for await (const { changes } of packs.paths(ref, scan)) if (changes[0]) yield entryOf(changes[0].record);
+}
+
+export const laterRow = (kept: Row, other: Row): Row => {
+  const entry = fromRow(kept);
+  return laterOf(entry, fromRow(other)) === entry ? kept : other;
+};
+
+/** The heads of a tree from `fromKey` on, in order. Packs are sorted by hash, so each list takes a pass over them all. */
+export async function* rowsInPacks(packs: Packs, refs: readonly PackRef[], tree: string, fromKey: string) {
+  for (let from: string | undefined = fromKey; from !== undefined; ) {
+    let found = new Map<string, Row>();
+    let toKey: string | undefined;
+    for (const ref of refs)
+      for await (const entry of headsOfPack(packs, ref, {})) {
+        const key = keyOf(entry.path);
+        if (key < from || (toKey !== undefined && key >= toKey) || !isWithin(entry.path, tree)) continue;
+        const kept = found.get(key);
+        found.set(key, kept ? laterRow(kept, toRow(entry)) : toRow(entry));
+        if (found.size < 2 * ROWS_MAX) continue;
+        const sorted = [...found.values()].sort(byKey);
+        toKey = sorted[ROWS_MAX]!.key;
+        found = new Map(sorted.slice(0, ROWS_MAX).map((row) => [row.key, row]));
+      }
+    yield [...found.values()].sort(byKey);
+    from = toKey;
+  }
+}

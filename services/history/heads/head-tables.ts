@@ -1,0 +1,115 @@
+import type { FilePath } from "../../model/path.js";
+import type { HeadEntry } from "../../storage/journal/packed.js";
+import type { ListedTable, Manifest } from "../manifest.js";
+import type { Manifests } from "../manifests.js";
+import { PackDamagedError, PackMissingError } from "../packs/pack.js";
+import type { Packs } from "../packs/packs.js";
+import { fromRow, isForgotten, keyOf, laterOf, type Row } from "./entry.js";
+import { headInPacks, laterRow, rowsInPacks } from "./from-packs.js";
+import { merged } from "./merged.js";
+import { END_KEY, TableReader, type TableScan } from "./table-reader.js";
+
+export type TableDamage = PackDamagedError | PackMissingError;
+
+export const isTableDamage = (error: unknown): error is TableDamage =>
+  (error instanceof PackDamagedError || error instanceof PackMissingError) && error.pack.endsWith(".heads");
+
+/**
+ * Answers with the newest packed change of each path, from the tables of a manifest: the newest table that has a path
+ * counts. A table that does not read never means "no such path". The packs answer in its place (H13).
+ *
+ * Calls throw the errors of packs, also when the manifest is out of date. `Archive.steadily` repeats those.
+ */
+export class HeadTables {
+  readonly reader: TableReader;
+  /** By name: the tables that this replica has found damaged. */
+  private readonly damaged = new Map<string, TableDamage>();
+
+  constructor(
+    private readonly manifests: Manifests,
+    private readonly packs: Packs,
+  ) {
+    this.reader = new TableReader(packs);
+  }
+
+  /** Undefined for a path of which nothing is packed, or that is forgotten. */
+  async find(manifest: Manifest, path: FilePath): Promise<HeadEntry | undefined> {
+    const key = keyOf(path);
+    let asksPacks = !manifest.heads;
+    let entry: HeadEntry | undefined;
+    for (let at = (manifest.heads?.length ?? 0) - 1; at >= 0 && !entry; at--) {
+      try {
+        const row = await this.reader.find(manifest.heads![at]!, key);
+        entry = row && fromRow(row);
+      } catch (error) {
+        await this.note(error);
+        asksPacks = true;
+      }
+    }
+    const packed = asksPacks && (await headInPacks(this.packs, manifest.packs, path));
+    if (packed) entry = laterOf(entry, packed);
+    return entry?.type === "forgotten" ? undefined : entry;
+  }
+
+  /** The entries of `tree` and all below it, in the order of their bytes, from behind the path `after`. */
+  async *within(manifest: Manifest, tree: string, after = "", scan: TableScan = {}): AsyncGenerator<HeadEntry> {
+    const treeKey = keyOf(tree);
+    const afterKey = keyOf(after);
+    // Names such as `tree.old` sort between a tree and its files.
+    const own = treeKey > afterKey && (await this.find(manifest, tree as FilePath));
+    if (own) yield own;
+    const [firstKey, toKey] = tree === "" ? ["", END_KEY] : [`${treeKey}/`, `${treeKey}0`];
+    let fromKey = afterKey < firstKey ? firstKey : `${afterKey}\0`;
+    for (let asksPacks = !manifest.heads; fromKey < toKey; asksPacks = true) {
+      const range = { ...scan, fromKey, toKey };
+      const tables = manifest.heads ?? [];
+      const rows = asksPacks
+        ? merged([this.whatReads(tables, range), rowsInPacks(this.packs, manifest.packs, tree, fromKey)], laterRow)
+        : merged(tables.map((table) => this.reader.scan(table, range)));
+      try {
+        for await (const some of rows) {
+          for (const row of some) if (!isForgotten(row)) yield fromRow(row);
+          fromKey = `${some.at(-1)!.key}\0`;
+        }
+        return;
+      } catch (error) {
+        if (asksPacks) throw error;
+        await this.note(error);
+      }
+    }
+  }
+
+  /** The rows of `tables` without those of damaged blocks. */
+  whatReads(tables: readonly ListedTable[], scan: TableScan): AsyncGenerator<Row[]> {
+    return merged(tables.map((table) => this.salvaged(table, scan)));
+  }
+
+  /** The damage that this replica has met in the tables of `manifest`. */
+  damageIn({ heads = [] }: Manifest): TableDamage[] {
+    return heads.flatMap(({ name }) => this.damaged.get(name) ?? []);
+  }
+
+  isDamaged(name: string): boolean {
+    return this.damaged.has(name);
+  }
+
+  /** Remembers a damaged table for maintenance. Throws any other error, and that of a table that no longer counts. */
+  async note(error: unknown): Promise<void> {
+    if (!isTableDamage(error)) throw error;
+    const names = new Set((await this.manifests.current()).manifest.heads?.map(({ name }) => name));
+    if (!names.has(error.pack)) throw error;
+    for (const name of this.damaged.keys()) if (!names.has(name)) this.damaged.delete(name);
+    this.damaged.set(error.pack, error);
+  }
+
+  private async *salvaged(table: ListedTable, scan: TableScan): AsyncGenerator<Row[]> {
+    const found: TableDamage[] = [];
+    try {
+      yield* this.reader.scan(table, { ...scan, onDamage: (error) => (found[0] ??= error) });
+    } catch (error) {
+      if (!isTableDamage(error)) throw error;
+      found.push(error);
+    }
+    for (const error of found) await this.note(error);
+  }
+}

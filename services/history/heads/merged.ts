@@ -1,0 +1,41 @@
+import type { Row } from "./entry.js";
+
+interface Cursor {
+  readonly source: AsyncIterator<readonly Row[]>;
+  rows: readonly Row[];
+  at: number;
+}
+
+/**
+ * Merges sorted sources, oldest first, into one. `pick` chooses between two rows of one key. It holds one list of each
+ * source in memory.
+ */
+export async function* merged(
+  sources: readonly AsyncIterable<readonly Row[]>[],
+  pick: (older: Row, newer: Row) => Row = (_older, newer) => newer,
+): AsyncGenerator<Row[]> {
+  let cursors: Cursor[] = sources.map((source) => ({ source: source[Symbol.asyncIterator](), rows: [], at: 0 }));
+  for (;;) {
+    for (const cursor of cursors)
+      while (cursor.at === cursor.rows.length) {
+        const next = await cursor.source.next();
+        if (next.done) break;
+        Object.assign(cursor, { rows: next.value, at: 0 });
+      }
+    cursors = cursors.filter(({ rows, at }) => at < rows.length);
+    if (cursors.length === 0) return;
+    const rows: Row[] = [];
+    for (let hasAll = true; hasAll; ) {
+      let least: Row | undefined;
+      for (const cursor of cursors) {
+        const row = cursor.rows[cursor.at]!;
+        if (!least || row.key < least.key) least = row;
+        else if (row.key === least.key) least = pick(least, row);
+      }
+      for (const cursor of cursors)
+        if (cursor.rows[cursor.at]!.key === least!.key && ++cursor.at === cursor.rows.length) hasAll = false;
+      rows.push(least!);
+    }
+    yield rows;
+  }
+}

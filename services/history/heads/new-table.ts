@@ -1,0 +1,58 @@
+import type { HeadEntry } from "../../storage/journal/packed.js";
+import { openFormat } from "../../storage/protocol/format.js";
+import { succeeded } from "../../volume/volume.js";
+import type { HistoryDependencies } from "../dependencies.js";
+import type { ListedTable, Manifest } from "../manifest.js";
+import { PACKS_DIRECTORY } from "../packs/pack.js";
+import type { Throttle } from "../packs/throttle.js";
+import { byKey, toRow } from "./entry.js";
+import { type Rows, writeTable } from "./table-writer.js";
+
+/** Begins the name of a table that belongs to no generation yet. A sweep removes it once its writer is closed. */
+export const DRAFT = "draft";
+
+export const rowsOf = (entries: Iterable<HeadEntry>): Rows => [Array.from(entries, toRow).sort(byKey)];
+
+/** Writes a table that can enter the generation after `generation`, or a draft. */
+export async function newTable(
+  { volume, incarnation, archive }: HistoryDependencies,
+  generation: number | typeof DRAFT,
+  rows: Rows,
+  throttle: Throttle,
+): Promise<ListedTable> {
+  const { volumeId } = await openFormat(volume);
+  const operation = incarnation.nextOperation();
+  const name = `${generation}.${operation}.heads`;
+  return await writeTable(archive.packs, { name, volumeId, operation, throttle }, rows);
+}
+
+/** Removes files of `history/packs/` that no manifest has named. */
+export async function discard({ volume }: HistoryDependencies, files: readonly { name: string }[]): Promise<void> {
+  for (const { name } of files)
+    await succeeded(volume.unlink(volume.control(`${PACKS_DIRECTORY}/${name}`)), ["ENOENT"]);
+}
+
+/**
+ * Makes new packs and tables count: swaps in what `change` makes of the manifest. If that throws at its first
+ * call, the files are removed.
+ */
+export async function publish(
+  dependencies: HistoryDependencies,
+  files: readonly { name: string }[],
+  change: (manifest: Manifest) => Manifest,
+): Promise<void> {
+  let isOffered = false;
+  try {
+    await dependencies.archive.manifests.update((manifest) => {
+      // The rename was carried out, and its reply was lost.
+      if ([...manifest.packs, ...(manifest.heads ?? [])].some(({ name }) => name === files[0]?.name)) return undefined;
+      const next = change(manifest);
+      isOffered = true;
+      return next;
+    });
+  } catch (error) {
+    // A file that any manifest has named may be in use. Only a sweep can tell.
+    if (!isOffered) await discard(dependencies, files);
+    throw error;
+  }
+}

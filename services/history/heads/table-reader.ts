@@ -1,0 +1,104 @@
+import { BlockKind } from "../packs/block.js";
+import { Cache } from "../packs/cache.js";
+import { PackDamagedError, type PackRef } from "../packs/pack.js";
+import type { Block, PackFile } from "../packs/pack-file.js";
+import type { Packs, ScanOptions } from "../packs/packs.js";
+import { blocksWith } from "../packs/table.js";
+import { hashOf, mayHold } from "./bloom.js";
+import type { Row } from "./entry.js";
+import { Page } from "./page.js";
+import { leafOf } from "./section.js";
+
+/** Holds the sections of about three million paths. Beyond that, a lookup may read one more block. */
+const SECTIONS_BYTES_MAX = 12 * 1024 * 1024;
+const LEAVES_BYTES_MAX = 2 * 1024 * 1024;
+/** A scan reads one leaf, then twice as many each time up to this. So a short one reads little. */
+const LEAVES_AHEAD_MAX = 32;
+
+/** No byte of UTF-8 is this high. */
+export const END_KEY = "\xff";
+
+export interface TableScan extends ScanOptions {
+  readonly fromKey?: string;
+  /** The first key that is left out. */
+  readonly toKey?: string;
+  /** Is asked for sections and leaves. Those that it refuses are not read. */
+  readonly wants?: (block: Block) => boolean;
+}
+
+/** Reads single head tables. Each method may throw the errors of packs. */
+export class TableReader {
+  private readonly sections = new Cache<Page>(SECTIONS_BYTES_MAX, (page) => page.memoryBytes);
+  private readonly leaves = new Cache<Page>(LEAVES_BYTES_MAX, (page) => page.memoryBytes);
+
+  constructor(private readonly packs: Packs) {}
+
+  async find(table: PackRef, key: string): Promise<Row | undefined> {
+    const file = await this.packs.file(table);
+    const [block] = blocksWith(file.blocks, { firstKey: key, lastKey: key });
+    const section = block && (await this.cached(file, block));
+    if (!section || !mayHold(section.at(0).value, hashOf(key))) return undefined;
+    const leaf = await this.cached(file, leafOf(section.at(section.search(key))));
+    const row = leaf.at(leaf.search(key));
+    return row.key === key ? row : undefined;
+  }
+
+  /** The rows of a range, in order. No list is empty. */
+  async *scan(table: PackRef, scan: TableScan = {}): AsyncGenerator<Row[]> {
+    const { fromKey = "", toKey = END_KEY, wants = () => true, throttle, onDamage } = scan;
+    const file = await this.packs.file(table);
+    const skipped = (error: unknown): undefined => {
+      if (!(onDamage && error instanceof PackDamagedError)) throw error;
+      onDamage(error);
+    };
+    // Beside damage, one leaf at a time: a damaged one must not take its neighbours along.
+    const aheadMax = onDamage ? 1 : LEAVES_AHEAD_MAX;
+    let ahead = 0;
+    for (const block of blocksWith(file.blocks, { firstKey: fromKey, lastKey: toKey })) {
+      const section = wants(block) ? await this.cached(file, block).catch(skipped) : undefined;
+      const leaves = section ? leavesIn(section, fromKey, toKey).filter(wants) : [];
+      while (leaves.length > 0) {
+        const run = takeRun(leaves, Math.min(aheadMax, ahead || 1));
+        const reading = ahead === 0 ? Promise.all([this.cached(file, run[0]!)]) : pagesOf(file, run);
+        ahead = Math.min(aheadMax, 2 * ahead || 1);
+        const rows: Row[] = [];
+        for (const page of (await reading.catch(skipped)) ?? [])
+          for (let at = page.search(fromKey), end = page.search(toKey); at < end; at++) rows.push(page.at(at));
+        await throttle?.spend(run.reduce((sum, { length }) => sum + length, 0));
+        if (rows.length > 0) yield rows;
+      }
+    }
+  }
+
+  /** Compares each block on the volume with its digest. `spend` hears of the bytes. */
+  async check(table: PackRef, spend: (sizeBytes: number) => Promise<void>): Promise<void> {
+    const file = await this.packs.file(table);
+    for (const block of file.blocks) {
+      const leaves = leavesIn(new Page(await file.read(block)), "", END_KEY);
+      await file.checkRun(leaves);
+      await spend(leaves.reduce((sum, { length }) => sum + length, block.length));
+    }
+  }
+
+  private cached(file: PackFile, block: Block): Promise<Page> {
+    const cache = block.kind === BlockKind.section ? this.sections : this.leaves;
+    return cache.get(`${file.ref.name}/${block.number}`, async () => new Page(await file.read(block)));
+  }
+}
+
+function leavesIn(section: Page, fromKey: string, toKey: string): Block[] {
+  const leaves: Block[] = [];
+  const last = Math.min(section.length - 1, section.search(toKey));
+  for (let at = Math.max(1, section.search(fromKey)); at <= last; at++) leaves.push(leafOf(section.at(at)));
+  return leaves;
+}
+
+/** Takes the first leaves off the list, as far as they lie side by side. */
+function takeRun(leaves: Block[], countMax: number): Block[] {
+  let count = 1;
+  while (count < countMax && leaves[count]?.number === leaves[0]!.number + count) count += 1;
+  return leaves.splice(0, count);
+}
+
+const pagesOf = async (file: PackFile, run: readonly Block[]): Promise<Page[]> =>
+  (await file.readRun(run)).map((raw) => new Page(raw));

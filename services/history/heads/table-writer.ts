@@ -1,0 +1,117 @@
+import assert from "node:assert/strict";
+import type { OperationId } from "../../model/operation.js";
+import type { ListedTable } from "../manifest.js";
+import { BlockKind } from "../packs/block.js";
+import { BlockWriter } from "../packs/block-writer.js";
+import { encodeHeader } from "../packs/envelope.js";
+import { keyOfPack } from "../packs/keys.js";
+import { PACKS_DIRECTORY } from "../packs/pack.js";
+import type { Block } from "../packs/pack-file.js";
+import type { Packs } from "../packs/packs.js";
+import type { Throttle } from "../packs/throttle.js";
+import { filterOf, hashOf } from "./bloom.js";
+import { dueMsOf, NEVER_MS, type Row } from "./entry.js";
+import { bytesOfRow, encodePage } from "./page.js";
+import { leafRow } from "./section.js";
+import { TableReader } from "./table-reader.js";
+
+/** A lookup reads one leaf. Smaller ones compress badly, and save little beside the cost of opening the file. */
+const LEAF_BYTES = 8 * 1024;
+/** A section then covers about 6,000 paths in 20 KiB. */
+const LEAVES_MAX = 128;
+const LEVEL = 3;
+
+export interface TableOptions {
+  /** In `history/packs/`. */
+  readonly name: string;
+  readonly volumeId: string;
+  /** Never used for another file: the table's key is derived from it. */
+  readonly operation: OperationId;
+  readonly throttle: Throttle;
+}
+
+/** Rows in the order of their keys, some at a time. */
+export type Rows = AsyncIterable<readonly Row[]> | Iterable<readonly Row[]>;
+
+/** Writes a table, makes it durable and reads it back. It holds one section in memory. A failure leaves no file. */
+export async function writeTable(packs: Packs, options: TableOptions, rows: Rows): Promise<ListedTable> {
+  const { volume } = packs;
+  const file = volume.control(`${PACKS_DIRECTORY}/${options.name}`);
+  const handle = await volume.create(file);
+  try {
+    let table: ListedTable;
+    {
+      await using _open = handle;
+      const [key] = packs.keys;
+      const header = encodeHeader(options.volumeId, options.operation, key);
+      const settings = { header, key: key && keyOfPack(key, header), level: LEVEL, work: packs.work };
+      const writer = new TableWriter(new BlockWriter(handle, settings), options.throttle);
+      for await (const some of rows) await writer.add(some);
+      table = { name: options.name, ...(await writer.end()) };
+    }
+    await new TableReader(packs.fresh()).check(table, (sizeBytes) => options.throttle.spend(sizeBytes));
+    await volume.syncDirectory(volume.control(PACKS_DIRECTORY));
+    return table;
+  } catch (error) {
+    // A failure here would hide the one that ended the writer. The next sweep removes a file that stays.
+    await volume.unlink(file).catch(() => undefined);
+    throw error;
+  }
+}
+
+class TableWriter {
+  private readonly facts = { entries: 0, dueMs: NEVER_MS };
+  private lastKey = "";
+  private leaf: Row[] = [];
+  private leafBytes = 0;
+  /** Of the open section. */
+  private firstKey = "";
+  private leaves: Block[] = [];
+  private hashes: number[] = [];
+
+  constructor(
+    private readonly blocks: BlockWriter,
+    private readonly throttle: Throttle,
+  ) {}
+
+  async add(rows: readonly Row[]): Promise<void> {
+    for (const row of rows) {
+      assert(row.key > this.lastKey, "a table has each path once, in order");
+      this.lastKey = row.key;
+      this.firstKey ||= row.key;
+      this.hashes.push(hashOf(row.key));
+      this.leaf.push(row);
+      this.leafBytes += bytesOfRow(row);
+      if (this.leafBytes < LEAF_BYTES) continue;
+      await this.endLeaf();
+      if (this.leaves.length >= LEAVES_MAX) await this.endSection();
+    }
+  }
+
+  async end(): Promise<Omit<ListedTable, "name">> {
+    if (this.leaf.length > 0) await this.endLeaf();
+    if (this.leaves.length > 0) await this.endSection();
+    return { ...(await this.blocks.end()), ...this.facts };
+  }
+
+  private async endLeaf(): Promise<void> {
+    const dueMs = Math.min(...this.leaf.map(dueMsOf));
+    const block = await this.blocks.addUnlisted(BlockKind.heads, encodePage(this.leaf));
+    this.leaves.push({ ...block, firstKey: "", lastKey: this.lastKey, dueMs });
+    this.facts.entries += this.leaf.length;
+    this.leaf = [];
+    this.leafBytes = 0;
+    await this.throttle.spend(block.length);
+  }
+
+  private async endSection(): Promise<void> {
+    const { firstKey, lastKey } = this;
+    const dueMs = Math.min(...this.leaves.map((leaf) => leaf.dueMs));
+    const raw = encodePage([{ key: "", value: filterOf(this.hashes) }, ...this.leaves.map(leafRow)]);
+    await this.blocks.add(BlockKind.section, raw, { firstKey, lastKey, dueMs });
+    this.facts.dueMs = Math.min(this.facts.dueMs, dueMs);
+    this.firstKey = "";
+    this.leaves = [];
+    this.hashes = [];
+  }
+}
