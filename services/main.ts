@@ -6,6 +6,8 @@ import { ListenError } from "./api/grpc/server.js";
 import { type Config, ConfigError, loadConfig } from "./config/config.js";
 import { NamedFileError } from "./config/named-files.js";
 import { VolumeUnavailableError } from "./errors/index.js";
+import { PackKeyError } from "./history/locked-packs.js";
+import { ManifestLostError } from "./history/witness.js";
 import { EXIT_CONFIG, EXIT_CUT_OFF, EXIT_FAILED, EXIT_LEFT } from "./model/exit-codes.js";
 import { shutdownTelemetry } from "./monitoring/telemetry/register.js";
 import { RedisSettingError } from "./redis/examination.js";
@@ -30,6 +32,8 @@ const REFUSALS = [
   [FormatError, "volumeRoot cannot be used"],
   [ListenError, "listen cannot be used"],
   [NamedFileError, "a file of the settings cannot be used"],
+  [ManifestLostError, "the manifest is lost"],
+  [PackKeyError, "packKeyFile cannot be used"],
   [OldReplicaError, "a replica of version 0.1.0 serves the volume"],
   [RedisSettingError, "Redis cannot be used as it is set"],
 ] as const;

@@ -1,8 +1,8 @@
 import type { OperationId } from "../model/operation.js";
-import { HistoryDamagedError } from "../storage/journal/packed.js";
 import { removeTree } from "../storage/protocol/names.js";
 import { succeeded, unless, type Volume } from "../volume/volume.js";
 import { decodeManifest, EMPTY, encodeManifest, type Manifest } from "./manifest.js";
+import { ManifestLostError, Witness } from "./witness.js";
 
 export const HISTORY = "history";
 export const MANIFESTS = `${HISTORY}/manifests`;
@@ -32,6 +32,10 @@ const copiesOf = (name: string, directory = MANIFESTS): string[] => [
 export class Manifests {
   private seen: Current = { name: "", manifest: EMPTY };
   private updating: Promise<unknown> = Promise.resolve();
+  /** The newest manifest that this replica has made durable. */
+  private synced = "";
+  /** Manifests up to this epoch are out of date. */
+  private refused: { readonly epoch: number; readonly why: string } | undefined;
 
   constructor(
     private readonly volume: Volume,
@@ -43,8 +47,20 @@ export class Manifests {
     return this.seen;
   }
 
-  /** The manifest that counts. While that stays the same, this costs one call to the volume. */
+  /** The manifest that counts. While that stays the same, this costs one call to the volume. Throws ManifestLostError. */
   async current(): Promise<Current> {
+    const current = await this.look();
+    if (this.refused && numberOf(current.name) <= this.refused.epoch) throw new ManifestLostError(this.refused.why);
+    return current;
+  }
+
+  /** Throws ManifestLostError, and so does `current` until there is a manifest after `epoch`. */
+  refuse(epoch: number, why: string): never {
+    this.refused = { epoch, why };
+    throw new ManifestLostError(why);
+  }
+
+  private async look(): Promise<Current> {
     const { volume, seen } = this;
     const isSame = seen.name
       ? await volume.isThere(this.baton(seen.name))
@@ -55,13 +71,15 @@ export class Manifests {
       [name] = ((await volume.list(volume.control(HISTORY))) ?? [])
         .flatMap((each) => (each.startsWith(BATON) ? each.slice(BATON.length) : []))
         .sort((left, right) => numberOf(right) - numberOf(left));
-      if (name === undefined) continue;
+      if (name === undefined || numberOf(name) < numberOf(seen.name)) continue;
       for (const copy of copiesOf(name)) {
         const manifest = await this.read(name, copy);
         if (manifest) return this.see({ name, manifest });
       }
     }
-    throw new HistoryDamagedError(
+    if (name && numberOf(name) < numberOf(seen.name))
+      throw new ManifestLostError(`it is number ${numberOf(name)}, and number ${numberOf(seen.name)} has counted`);
+    throw new ManifestLostError(
       name ? `${MANIFESTS}/${name} and its copy are damaged or missing` : `${HISTORY}/ has no baton`,
     );
   }
@@ -70,6 +88,7 @@ export class Manifests {
   async durable(): Promise<Current> {
     const current = await this.current();
     if (current.name) await this.sync(HISTORY, ".");
+    this.synced = current.name;
     return current;
   }
 
@@ -88,6 +107,7 @@ export class Manifests {
       await this.sync(draft);
       await succeeded(volume.rename(volume.control(draft), volume.control(HISTORY)), ["ENOTEMPTY", "EEXIST"]);
       await this.sync(".", "fenced");
+      await new Witness(volume).note(1);
     } finally {
       await removeTree(volume, draft);
     }
@@ -102,8 +122,13 @@ export class Manifests {
       for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
         const seen = await this.current();
         const next = await change(seen.manifest);
+        // After a power cut, a manifest that is two epochs ahead of the baton would prove a loss.
+        if (next && seen.name !== this.synced) await this.sync(HISTORY, ".");
         if (next && !(await this.replace(seen.name, next))) continue;
+        const { name } = this.seen;
         await this.sync(HISTORY, ".");
+        this.synced = name;
+        if (name) await new Witness(this.volume).note(numberOf(name));
         if (next) await this.remove(seen.name);
         return next !== undefined;
       }

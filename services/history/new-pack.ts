@@ -1,3 +1,4 @@
+import { VolumeUnavailableError } from "../errors/index.js";
 import { entriesOf } from "../index/redis/entries.js";
 import type { Content } from "../model/content.js";
 import type { FilePath } from "../model/path.js";
@@ -8,6 +9,7 @@ import { openFormat } from "../storage/protocol/format.js";
 import { changeIn, externalOf, isPackDamage, joined } from "./archive.js";
 import type { HistoryDependencies } from "./dependencies.js";
 import { discard, newTable, publish, rowsOf } from "./heads/new-table.js";
+import { assertKeys, PackKeyError } from "./locked-packs.js";
 import type { ListedPack, ListedTable, Manifest, Span } from "./manifest.js";
 import { ContentMismatchError, type CoveredRange, type PackedChange } from "./packs/pack.js";
 import type { Throttle } from "./packs/throttle.js";
@@ -58,11 +60,18 @@ export class NewPack implements AsyncDisposable {
 
   static async begin(
     dependencies: HistoryDependencies,
-    { generation }: Manifest,
+    manifest: Manifest,
     level: 3 | 9,
     throttle: Throttle,
     nowMs: number,
   ) {
+    const { generation } = manifest;
+    // Another replica may have written the first packs with another key since this one started.
+    await assertKeys(dependencies.archive.packs, manifest).catch((error: unknown) => {
+      throw error instanceof PackKeyError ? new VolumeUnavailableError(error, error.message, {}, "restart it") : error;
+    });
+    // After a power cut, a pack that is ahead of the manifest would prove a loss.
+    await dependencies.archive.manifests.durable();
     const { volumeId } = await openFormat(dependencies.volume);
     const operation = dependencies.incarnation.nextOperation();
     const options = { name: `${generation}.${operation}`, volumeId, operation, level, throttle };

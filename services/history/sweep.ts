@@ -1,14 +1,20 @@
 import { type IncarnationId, isIncarnationId, partsOf } from "../model/operation.js";
+import { andMore } from "../monitoring/incidents/incident.js";
 import { journalDirectory, segmentOf } from "../storage/journal/position.js";
 import { ownerOf } from "../storage/objects/store.js";
+import { DoubtError, keepFound } from "../storage/protocol/found.js";
 import { namesIn, removeTree } from "../storage/protocol/names.js";
 import { unless } from "../volume/volume.js";
 import type { HistoryDependencies } from "./dependencies.js";
+import { assertCurrent } from "./evidence.js";
 import { DRAFT } from "./heads/new-table.js";
-import type { Manifest } from "./manifest.js";
+import { type Manifest, packsOf } from "./manifest.js";
 import { MANIFESTS, numberOf } from "./manifests.js";
 import { isClosed } from "./members.js";
 import { PACKS_DIRECTORY } from "./packs/pack.js";
+import { Redundancy } from "./redundancy.js";
+
+type NameTest = (name: string) => Promise<boolean> | boolean;
 
 /** How long the hold of a closed incarnation lasts, for the replica that takes its restore over. */
 const HOLD_MS = 3_600_000;
@@ -16,31 +22,45 @@ const HOLD_MS = 3_600_000;
 /**
  * Removes what a durable manifest has made unnecessary (H7, H8). That stays unnecessary under every later manifest, so
  * a sweep may come late, break off, or run beside others. This replica must not be writing a pack meanwhile.
+ *
+ * A file that the manifest of the last sweep still needed has just been replaced, and goes. Any other was left by a crash
+ * or has come from a backup. It goes only if it is redundant, and otherwise to `found/` (I19).
  */
 export class Sweep {
+  /** The manifest of the last sweep. */
+  private before: Manifest | undefined;
+
   constructor(private readonly dependencies: HistoryDependencies) {}
 
   /** Returns the manifest to go on with. */
   async run(nowMs: number): Promise<Manifest> {
     const { manifests } = this.dependencies.archive;
+    await assertCurrent(this.dependencies.volume, manifests);
     await this.abandonPacks();
     const { name, manifest } = await manifests.durable();
     await this.remove(MANIFESTS, (each) => numberOf(each) <= numberOf(name) && ![name, `${name}.copy`].includes(each));
     await this.removePacks(manifest);
     await this.remove(PACKS_DIRECTORY, (each) => each.startsWith(`${DRAFT}.`) && this.isOfClosed(each.split(".")[1]));
-    await this.removeObjects(manifest);
-    await this.removeJournals(manifest);
+    const redundancy = new Redundancy(this.dependencies, manifest);
+    await this.removeObjects(manifest, redundancy);
+    await this.removeJournals(manifest, redundancy);
+    this.before = manifest;
     await this.remove("fenced", (each) => this.isOfClosed(each.split(".")[0]));
     await this.forget(manifest, nowMs);
     return manifests.known.manifest;
   }
 
   /** `manifest` must be durable. A pack of its own generation may still come to count. */
-  async removePacks({ generation, packs, heads = [], keptForRepair }: Manifest): Promise<void> {
+  async removePacks(manifest: Manifest): Promise<void> {
+    const { generation, packs, heads = [], keptForRepair } = manifest;
+    const redundancy = new Redundancy(this.dependencies, manifest);
+    const replaced = new Set(this.before?.packs.map(({ name }) => name));
     const needed = new Set([...[...packs, ...heads].map(({ name }) => `${PACKS_DIRECTORY}/${name}`), ...keptForRepair]);
     await this.remove(
       PACKS_DIRECTORY,
       (each) => numberOf(each) < generation && !needed.has(`${PACKS_DIRECTORY}/${each}`),
+      // Head tables are made from packs.
+      async (each) => replaced.has(each) || each.endsWith(".heads") || (await redundancy.ofPack(each)),
     );
   }
 
@@ -63,26 +83,40 @@ export class Sweep {
   }
 
   /** An object belongs to the operation in its name (H10). It goes when that is packed, or can have no record. */
-  private async removeObjects(manifest: Manifest): Promise<void> {
+  private async removeObjects(manifest: Manifest, redundancy: Redundancy): Promise<void> {
     const { volume, archive } = this.dependencies;
     const kept = new Set(manifest.keptForRepair);
+    const isRedundant = async (object: string): Promise<boolean> => {
+      const operation = ownerOf(object)?.operation;
+      const packs = operation && packsOf(manifest, operation);
+      // A pack that has come since the last sweep was read back a moment ago.
+      if (!packs || packs.some(({ name }) => this.before?.packs.every((pack) => pack.name !== name))) return true;
+      return await redundancy.ofOperation(operation);
+    };
     for (const shard of (await namesIn(volume, "objects")).filter((name) => /^[0-9]{2}$/.test(name)))
-      await this.remove(`objects/${shard}`, async (object) => {
-        const operation = ownerOf(object)?.operation;
-        if (!operation || kept.has(`objects/${shard}/${object}`)) return false;
-        if (manifest.journals[partsOf(operation).incarnation]?.isOver) return true;
-        return (await archive.receipt(manifest, operation).catch(() => undefined)) !== undefined;
-      });
+      await this.remove(
+        `objects/${shard}`,
+        async (object) => {
+          const operation = ownerOf(object)?.operation;
+          if (!operation || kept.has(`objects/${shard}/${object}`)) return false;
+          if (manifest.journals[partsOf(operation).incarnation]?.isOver) return true;
+          return (await archive.receipt(manifest, operation).catch(() => undefined)) !== undefined;
+        },
+        isRedundant,
+      );
   }
 
-  private async removeJournals({ journals }: Manifest): Promise<void> {
-    const isOver = (name: string): boolean => journals[name]?.isOver === true;
+  private async removeJournals(manifest: Manifest, redundancy: Redundancy): Promise<void> {
+    const isOver = (name: string): boolean => manifest.journals[name]?.isOver === true;
+    for (const incarnation of (await this.list("journal")).filter(isIncarnationId)) {
+      if (!manifest.journals[incarnation]) continue;
+      const isRedundant = async (name: string): Promise<boolean> =>
+        (this.before !== undefined && !isPacked(this.before, incarnation, name)) ||
+        (await redundancy.ofSegment(incarnation, segmentOf(name) ?? 0));
+      await this.remove(journalDirectory(incarnation), (name) => isPacked(manifest, incarnation, name), isRedundant);
+    }
     await this.remove("journal", isOver);
     await this.remove("checkpoints", isOver);
-    for (const [incarnation, { at }] of Object.entries(journals).filter(([name]) => !isOver(name))) {
-      const isPacked = (name: string): boolean => (segmentOf(name) ?? at.segment) < at.segment;
-      await this.remove(journalDirectory(incarnation as IncarnationId), isPacked);
-    }
   }
 
   /** Drops lapsed holds, and the marks of removed journals from which nothing was packed. */
@@ -116,15 +150,30 @@ export class Sweep {
     return (await this.dependencies.volume.list(this.dependencies.volume.control(directory))) ?? [];
   }
 
-  private async remove(directory: string, isGarbage: (name: string) => Promise<boolean> | boolean): Promise<void> {
+  private async remove(directory: string, isGarbage: NameTest, isRedundant: NameTest = () => true): Promise<void> {
     const { volume } = this.dependencies;
+    const found: string[] = [];
     let isChanged = false;
     for (const name of await this.list(directory)) {
       if (!(await isGarbage(name))) continue;
       // An NFS client keeps an open file under a hidden name until it is closed. The next sweep meets what is left.
-      await unless(["EBUSY", "ESTALE"], removeTree(volume, `${directory}/${name}`));
+      if (await isRedundant(name)) await unless(["EBUSY", "ESTALE"], removeTree(volume, `${directory}/${name}`));
+      else found.push((await keepFound(volume, `${directory}/${name}`)) ?? "");
       isChanged = true;
     }
+    this.report(directory, found.filter(Boolean));
     if (isChanged) await unless(["ENOENT"], volume.syncDirectory(volume.control(directory)));
   }
+
+  private report(directory: string, found: readonly string[]): void {
+    if (found.length === 0) return;
+    const message = `The manifest does not need ${found.length} of the files in ${directory}/, but they may hold revisions that are missing elsewhere. They are kept as ${found[0]}${andMore(found.length)}. Run \`safefile verify\`, and keep them while it reports a loss.`;
+    this.dependencies.warn("files were moved to found/", new DoubtError(message));
+  }
+}
+
+/** Whether the file `name` of a journal is a segment that lies wholly before the mark. */
+function isPacked({ journals }: Manifest, incarnation: IncarnationId, name: string): boolean {
+  const [mark, segment] = [journals[incarnation], segmentOf(name)];
+  return mark !== undefined && segment !== undefined && (mark.isOver || segment < mark.at.segment);
 }

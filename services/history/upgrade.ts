@@ -1,11 +1,13 @@
 import { VolumeUnavailableError } from "../errors/index.js";
 import { isIncarnationId } from "../model/operation.js";
 import { openFormat, UPGRADED, upgradeFormat } from "../storage/protocol/format.js";
+import { DoubtError } from "../storage/protocol/found.js";
 import { knowsPacks } from "../storage/protocol/incarnation.js";
 import { namesIn } from "../storage/protocol/names.js";
 import { Generations } from "../storage/recovery/generations.js";
 import type { Volume } from "../volume/volume.js";
 import type { HistoryDependencies } from "./dependencies.js";
+import { assertCurrent } from "./evidence.js";
 import { EMPTY } from "./manifest.js";
 import type { Manifests } from "./manifests.js";
 import { olderMember } from "./members.js";
@@ -17,13 +19,17 @@ export async function isFromFormat1(volume: Volume): Promise<boolean> {
   return version === 1 || features.includes(UPGRADED);
 }
 
-/** The policies of the first manifest. A volume of format 1 loses nothing until an operator chooses one. */
+/**
+ * The policies of a first manifest that comes late. A volume of format 1 loses nothing until an operator chooses one. Nor
+ * does one that was served before: format 2 does not show whether it has had a manifest, with a policy that kept more (I19).
+ */
 export const firstPolicies = async (volume: Volume): Promise<Policy[]> =>
-  (await isFromFormat1(volume)) ? [] : [DEFAULT_POLICY];
+  (await isFromFormat1(volume)) || (await namesIn(volume, "closed")).length > 0 ? [] : [DEFAULT_POLICY];
 
 /** Gives a new volume of format 3 its first manifest. That comes before its first journal. */
 export async function beginHistory(volume: Volume, manifests: Manifests): Promise<void> {
   if ((await manifests.current()).name || (await openFormat(volume)).version < 3) return;
+  await assertCurrent(volume, manifests);
   await manifests.create({ ...EMPTY, format: 3, heads: [], policies: [DEFAULT_POLICY] });
   await manifests.current();
 }
@@ -35,9 +41,15 @@ export async function beginHistory(volume: Volume, manifests: Manifests): Promis
  * registers in `incarnations/`, and then needs `generations/`. These steps go in the same order but for the last two:
  * so it refuses the format, or finds no `generations/`, or is seen by the last look.
  */
-export async function upgrade({ volume, incarnation, archive: { manifests } }: HistoryDependencies): Promise<void> {
+export async function upgrade({
+  volume,
+  incarnation,
+  archive: { manifests },
+  warn,
+}: HistoryDependencies): Promise<void> {
   await beginHistory(volume, manifests);
   if ((await manifests.current()).name) return;
+  await assertCurrent(volume, manifests);
   const sharing: string[] = [];
   if (await isFromFormat1(volume)) {
     await refuseOlder(volume);
@@ -47,7 +59,12 @@ export async function upgrade({ volume, incarnation, archive: { manifests } }: H
     for (const journal of (await namesIn(volume, "journal")).filter(isIncarnationId))
       if (!(await knowsPacks(volume, journal))) sharing.push(journal);
   }
-  await manifests.create({ ...EMPTY, sharing, policies: await firstPolicies(volume) });
+  const policies = await firstPolicies(volume);
+  await manifests.create({ ...EMPTY, sharing, policies });
+  if (policies.length > 0 || (await isFromFormat1(volume))) return;
+  const message =
+    "The volume was served before and has no manifest, so its retention policy is not known. It keeps every revision until you set one with `safefile retention`.";
+  warn("the volume has no retention policy", new DoubtError(message));
 }
 
 async function refuseOlder(volume: Volume): Promise<void> {

@@ -20,6 +20,7 @@ import { Attempt } from "../storage/protocol/attempt.js";
 import { Clock, type ClockReport } from "../storage/protocol/clock.js";
 import { Fence } from "../storage/protocol/fence.js";
 import { layoutOf } from "../storage/protocol/format.js";
+import { DoubtError } from "../storage/protocol/found.js";
 import { Incarnation } from "../storage/protocol/incarnation.js";
 import { incarnationName } from "../storage/protocol/names.js";
 import type { Part } from "../storage/protocol/part.js";
@@ -44,7 +45,7 @@ import { submitTo } from "../write/pipeline/submit.js";
 import { Validate } from "../write/pipeline/validate.js";
 import { Verify } from "../write/pipeline/verify.js";
 import { Uploads } from "../write/uploads/uploads.js";
-import { openStorage, type StorageOptions } from "./storage.js";
+import { assertServable, openStorage, type StorageOptions } from "./storage.js";
 
 /** What the engine works on. A replica passes real volumes and servers, a simulation passes models of them. */
 export interface EngineDependencies {
@@ -84,6 +85,7 @@ export type Engine = Awaited<ReturnType<typeof buildEngine>>;
 /** Builds all that lies between the API and the volume: stages, journal, index, reads. It recovers nothing yet. */
 export async function buildEngine(dependencies: EngineDependencies, config: Config, listener: EngineListener) {
   const { volume, host, index, leases, observer, contentRules, lockRecords = new LockRecords(volume) } = dependencies;
+  await assertServable(volume, dependencies.packs);
   const incarnation = await Incarnation.begin(volume, host, await layoutOf(volume));
   leases.incarnation = incarnation.id;
   const storage = await openStorage(volume, incarnation, config, {
@@ -93,6 +95,10 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     onCheckpointFailed: (error) => listener.warn("a checkpoint failed; it is tried again", error),
   });
   const { writer, archive, journals, openOperations, checkpoints, checkpointer, batons, heads, store } = storage;
+  writer.onRescue = (name) => {
+    const message = `The journal segment ${name} had lost its name, and was saved from the open file. Find what removes files below .safefile, and run \`safefile verify\`: earlier segments may be gone.`;
+    listener.warn("the journal had lost its name", new DoubtError(message));
+  };
   const resolver = new Resolver(volume, journals);
   const announcer = new Announcer(index, openOperations, incarnation.id, config, (error) =>
     listener.warn("committed changes could not be indexed; they are sent again", error),

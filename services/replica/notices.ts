@@ -1,4 +1,5 @@
 import { redisFailureIn, SafeOperationError } from "../errors/index.js";
+import { ManifestLostError } from "../history/witness.js";
 import type { Rebuilt } from "../index/feed/rebuild.js";
 import type { Broken } from "../locks/client-locks/broken.js";
 import type { Operation } from "../model/operation-request.js";
@@ -7,6 +8,7 @@ import { andMore } from "../monitoring/incidents/incident.js";
 import { type IncidentLimits, Incidents } from "../monitoring/incidents/incidents.js";
 import type { Ledger } from "../monitoring/incidents/ledger.js";
 import { volumeError } from "../storage/protocol/client-error.js";
+import { DoubtError } from "../storage/protocol/found.js";
 import type { Replayed } from "../storage/recovery/replay.js";
 import type { Observer } from "../write/pipeline/pipeline.js";
 
@@ -54,6 +56,11 @@ export class Notices {
 
   /** Records the failure of a call, or of work in the background. */
   failed(error: unknown, traceId = "", subject = ""): void {
+    if (error instanceof DoubtError) this.incidents.report({ kind: "CORRUPTION", message: error.message });
+    if (error instanceof ManifestLostError) {
+      this.incidents.open("manifest", { kind: "CORRUPTION", message: error.message, traceId });
+      return;
+    }
     const failure = error instanceof SafeOperationError ? error : volumeError(error);
     if (!failure) return;
     const { path = "", revision = "0", where = "" } = failure.metadata;

@@ -11,7 +11,7 @@ import { PosixVolume } from "../volume/posix.js";
 import { thisHost } from "../volume/process.js";
 import type { Volume } from "../volume/volume.js";
 import { readPackKeys } from "./pack-keys.js";
-import { openStorage } from "./storage.js";
+import { assertServable, openStorage } from "./storage.js";
 
 /** The state in which the volume was found, or what was done to recover it. */
 export type Recovered = Exclude<BootState, "BEHIND"> | "NO_VOLUME" | Replayed;
@@ -38,10 +38,11 @@ export async function recoverVolume(config: Config): Promise<Recovered> {
 }
 
 async function replay(volume: Volume, config: Config, fail: (reason: unknown) => void): Promise<Recovered> {
+  const packs = { keys: await readPackKeys(config) };
+  await assertServable(volume, packs);
   const incarnation = await Incarnation.begin(volume, thisHost(volume.bootId));
   const ended = new AbortController();
   const beats = beat(incarnation, config.heartbeatMs, ended.signal).catch(fail);
-  const packs = { keys: await readPackKeys(config) };
   const storage = await openStorage(volume, incarnation, config, {
     packs,
     onJournalFailed: fail,

@@ -193,6 +193,7 @@ export class Replica implements ReplicaState {
     await this.withRetries(() => engine.tails.indexAll());
     await tendAudit(this.components.audit, this.config, this.log, this.draining.signal, this.loops);
     engine.checkpointer.start();
+    this.loops.repeat("the check of the journal's name", this.closing.signal, () => engine.writer.keepName());
     this.takesChanges = true;
     this.loops.add(engine.history.run(this.draining.signal));
     this.loops.repeat("the check of Redis' settings", this.closing.signal, () => this.components.redis.look());

@@ -1,5 +1,8 @@
+import assert from "node:assert/strict";
 import type { Config } from "../config/config.js";
 import { Archive } from "../history/archive.js";
+import { assertCurrent } from "../history/evidence.js";
+import { assertKeys } from "../history/locked-packs.js";
 import { Manifests } from "../history/manifests.js";
 import { Packs } from "../history/packs/packs.js";
 import { beginHistory } from "../history/upgrade.js";
@@ -21,6 +24,16 @@ export interface StorageOptions {
   /** The journal cannot be made durable. Nothing more may be acknowledged (I10). */
   onJournalFailed(error: unknown): void;
   onCheckpointFailed(error: unknown): void;
+}
+
+/**
+ * Throws ManifestLostError or PackKeyError if a replica would do harm to the history (I19). It comes before an incarnation
+ * begins, so that a refused start leaves nothing on the volume.
+ */
+export async function assertServable(volume: Volume, packs: StorageOptions["packs"] = {}): Promise<void> {
+  const manifests = new Manifests(volume, () => assert.fail("a look changes no manifest"));
+  await assertCurrent(volume, manifests);
+  await assertKeys({ volume, keys: packs.keys ?? [] }, manifests.known.manifest);
 }
 
 /** Opens what an incarnation needs of the volume, without Redis: for a replica, and for the command `recover`. */

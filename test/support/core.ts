@@ -1,4 +1,5 @@
 /** The core of a replica, in the test's process and without gRPC, over a volume whose calls a test may replace. */
+import type { PackKey } from "../../services/history/packs/keys.js";
 import "./fs-faults.js";
 
 import assert from "node:assert/strict";
@@ -53,6 +54,7 @@ export interface CoreOptions {
   readonly config?: Partial<Config>;
   /** The Redis of its index, if it is not the world's. */
   readonly indexUrl?: string;
+  readonly packKeys?: readonly PackKey[];
   /** Its lock server, if it is not the world's. */
   readonly lockUrl?: string;
   /** The format that a new volume gets. Default: the newest. */
@@ -112,7 +114,13 @@ export async function startCore(root: string, redisUrl: string, options: CoreOpt
     stuck: (_dead: string, error: unknown) => log(error),
   };
   const host = thisHost(volume.bootId);
-  const engine = await buildEngine({ volume, host, index, leases, observer }, config, told);
+  const outside = { volume, host, index, leases, observer, packs: { keys: options.packKeys } };
+  const engine = await buildEngine(outside, config, told).catch(async (error: unknown) => {
+    leases.close();
+    index.close();
+    await real.close();
+    throw error;
+  });
   const { submit, announcer, rebuild, writer } = engine;
   await index.connected();
   await leases.voting();

@@ -28,6 +28,12 @@ export function encodeHeader(volumeId: string, operation: OperationId, key: Pack
   return header;
 }
 
+/** The id of the key that a header names; undefined for a plain pack, and for bytes that are no sound header. */
+export function keyIdOf(header: Buffer): number | undefined {
+  if (header.length < HEADER_BYTES || header.readUInt32LE(60) !== crc32c(header.subarray(0, 60))) return undefined;
+  return (header.readUInt16LE(10) & ENCRYPTED) === 0 ? undefined : header.readUInt32LE(12);
+}
+
 /** The key of the pack with this sound header; undefined for a plain pack. Throws PackRefusedError. */
 export function openHeader(pack: string, header: Buffer, keys: readonly PackKey[]): Uint8Array | undefined {
   const flags = header.readUInt16LE(10);

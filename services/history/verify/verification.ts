@@ -4,6 +4,7 @@ import { journalDirectory } from "../../storage/journal/position.js";
 import { fromPack } from "../archive.js";
 import { PACKS_DIRECTORY, PackRefusedError } from "../packs/pack.js";
 import { Throttle } from "../packs/throttle.js";
+import { ManifestLostError } from "../witness.js";
 import type { Counts, Progress } from "./bookmark.js";
 import type { Finding } from "./finding.js";
 import { checkJournal } from "./journal-check.js";
@@ -84,8 +85,10 @@ export class Verification {
       for (const path of this.paths.values())
         for await (const finding of checkLive(scope, path)) yield this.counted(finding);
     } catch (error) {
+      if (error instanceof ManifestLostError)
+        return yield this.counted({ problem: "CORRUPT", storeName: "history", message: error.message });
       if (!(error instanceof HistoryDamagedError)) throw error instanceof PackRefusedError ? fromPack(error) : error;
-      const message = `The verification cannot go on: ${error.message}. Restore the volume from a backup.`;
+      const message = `The verification cannot go on: ${error.message}. Stop all replicas and run \`safefile-server repair DIR\`.`;
       yield this.counted({ problem: "CORRUPT", storeName: "history", message });
     }
   }

@@ -4,6 +4,7 @@ import { type IncarnationId, incarnationBytes } from "../../model/operation.js";
 import { codeOf, DurabilityError, type Handle, type Volume } from "../../volume/volume.js";
 import { bytesIn, encodeHeader, FRAME_HEADER_BYTES, FrameType, type Payload, piecesOf } from "./frame.js";
 import { incarnationName, journalDirectory, type Mark, type Position, segmentName } from "./position.js";
+import { rescueSegment } from "./rescue.js";
 
 export interface JournalLimits {
   /** A segment past this size is sealed and the next one begun. */
@@ -50,6 +51,8 @@ interface Waiting {
  * room even then: what was written of the group is cut off again. Any other failure may have left records behind, and
  * ends this incarnation (I10).
  *
+ * A group counts only if the segment still has its name. If not, the segment is first copied from the open file (I19).
+ *
  *     not begun   the volume was full or read-only: there is no file, and each group tries to `begin` one
  *     open        groups are written and flushed
  *     failed      a write, flush or close failed: every append is rejected, and `onFailure` ends the process
@@ -68,6 +71,12 @@ export class JournalWriter {
   private bytes = 0;
   private allocatedBytes = 0;
   private handle: Handle | undefined;
+  /** Of the open segment. */
+  private inode = 0n;
+  /** Those who wait in `keepName`. */
+  private readonly checks: PromiseWithResolvers<void>[] = [];
+  /** Called when the segment `name` had lost its name, and has it again. */
+  onRescue: (name: string) => void = () => undefined;
   private readonly id: Buffer;
   private readonly zeros: Uint8Array;
 
@@ -136,6 +145,15 @@ export class JournalWriter {
     this.sealed = this.segment;
   }
 
+  /** Gives the open segment its name back if it has lost it. Each flush does so too: this is for an idle journal. */
+  keepName(): Promise<void> {
+    if (!this.handle || this.closing || this.failure) return Promise.resolve();
+    const check = Promise.withResolvers<void>();
+    this.checks.push(check);
+    this.flushing ??= this.flush();
+    return check.promise;
+  }
+
   /** Waits for the flush under way, writes the end frame and closes the file. A failed close ends the process (I10). */
   async close(): Promise<void> {
     const end = this.handle && this.append(FrameType.end, new Uint8Array(), "reserve");
@@ -149,7 +167,8 @@ export class JournalWriter {
   private async flush(): Promise<void> {
     // One turn of the event loop lets requests that arrived together share the first flush.
     await new Promise(setImmediate);
-    while (this.waiting.length > 0) {
+    while (this.waiting.length + this.checks.length > 0) {
+      for (const { resolve, reject } of this.checks.splice(0)) await this.rescueIfNameless().then(resolve, reject);
       let group = this.waiting;
       this.waiting = [];
       try {
@@ -183,7 +202,10 @@ export class JournalWriter {
     const isSealed = this.sealed === this.segment || this.offset + sizeBytes > this.limits.segmentBytesMax;
     // Tried once: on a full volume, later records may still fit into this segment.
     this.sealed = 0;
-    if (this.offset > 0 && isSealed) await this.beginSegment(wantedBytes);
+    if (this.offset > 0 && isSealed) {
+      await this.rescueIfNameless();
+      await this.beginSegment(wantedBytes);
+    }
     await this.grow(wantedBytes);
   }
 
@@ -209,9 +231,17 @@ export class JournalWriter {
       if (isFull(error) && (await this.takeBack())) throw error;
       throw this.fail(error);
     }
+    // Beside the flush, so that it adds no wait. A look that fails proves no loss, and the heartbeat repeats it.
+    const hasName = this.hasName().catch(() => true);
     try {
       await this.open.sync();
     } catch (error) {
+      throw this.fail(error);
+    }
+    try {
+      if (!(await hasName)) await this.rescue();
+    } catch (error) {
+      if (isFull(error) && (await this.takeBack())) throw error;
       throw this.fail(error);
     }
     this.offset = offset;
@@ -237,6 +267,25 @@ export class JournalWriter {
     } catch {
       return false;
     }
+  }
+
+  private async hasName(): Promise<boolean> {
+    const stats = await this.volume.stat(this.volume.control(segmentName(this.incarnation, this.segment)));
+    return stats?.inode === this.inode;
+  }
+
+  private async rescueIfNameless(): Promise<void> {
+    if (!(await this.hasName())) await this.rescue();
+  }
+
+  private async rescue(): Promise<void> {
+    const { open: nameless, incarnation, segment } = this;
+    const copy = await rescueSegment(this.volume, { incarnation, segment }, nameless, this.allocatedBytes);
+    if (!copy) return;
+    this.handle = copy;
+    await nameless[Symbol.asyncDispose]();
+    this.inode = (await copy.stat()).inode;
+    this.onRescue(segmentName(incarnation, segment));
   }
 
   private get open(): Handle {
@@ -270,6 +319,7 @@ export class JournalWriter {
       throw error;
     }
     try {
+      this.inode = (await handle.stat()).inode;
       await this.volume.syncDirectory(this.volume.control(journalDirectory(this.incarnation)));
       await this.handle?.[Symbol.asyncDispose]();
     } catch (error) {

@@ -1,0 +1,34 @@
+/** Packs that are encrypted with a key that this replica lacks. */
+import { unless } from "../volume/volume.js";
+import type { ListedPack, Manifest } from "./manifest.js";
+import { HEADER_BYTES, keyIdOf } from "./packs/envelope.js";
+import { PACKS_DIRECTORY } from "./packs/pack.js";
+import type { Packs } from "./packs/packs.js";
+
+/** The replica lacks a key of the volume. It must not serve: it would hide revisions, and pack with another key (I19). */
+export class PackKeyError extends Error {}
+
+/** Reads only headers. A pack that is missing, or whose header is damaged, says nothing about keys. */
+export async function lockedPacks(
+  { volume, keys }: Pick<Packs, "volume" | "keys">,
+  { packs }: Pick<Manifest, "packs">,
+): Promise<ListedPack[]> {
+  const locked: ListedPack[] = [];
+  for (const pack of packs) {
+    const name = volume.control(`${PACKS_DIRECTORY}/${pack.name}`);
+    const header = await unless(["ENOENT", "ESTALE", "EIO"], volume.readPiece(name, HEADER_BYTES, 0));
+    const id = header && keyIdOf(Buffer.from(header));
+    if (id !== undefined && !keys.some((key) => key.id === id)) locked.push(pack);
+  }
+  return locked;
+}
+
+/** Throws PackKeyError unless the replica has the key of every pack. */
+export async function assertKeys(packs: Pick<Packs, "volume" | "keys">, manifest: Manifest): Promise<void> {
+  const locked = await lockedPacks(packs, manifest);
+  if (locked.length === 0) return;
+  const why = packs.keys.length > 0 ? "a key that is not in packKeyFile" : "a key, and packKeyFile is not set";
+  throw new PackKeyError(
+    `${locked.length} of the volume's ${manifest.packs.length} packs, such as ${locked[0]?.name}, are encrypted with ${why}. Give this replica a packKeyFile with all keys that the volume has used. Only if a key is gone for good, \`safefile-server repair DIR\` gives up the revisions in its packs.`,
+  );
+}

@@ -1,0 +1,41 @@
+import type { IncarnationId } from "../../model/operation.js";
+import { type Handle, succeeded, unless, type Volume } from "../../volume/volume.js";
+import { journalDirectory, segmentName } from "./position.js";
+
+const PIECE_BYTES = 1024 * 1024;
+
+/**
+ * Copies the first `sizeBytes` of an open segment that has lost its name into a new file of that name, durably, and
+ * returns that file (I19). Undefined if the incarnation was declared dead: then its journal may be packed and removed,
+ * and none of its operations can commit.
+ */
+export async function rescueSegment(
+  volume: Volume,
+  { incarnation, segment }: { readonly incarnation: IncarnationId; readonly segment: number },
+  nameless: Handle,
+  sizeBytes: number,
+): Promise<Handle | undefined> {
+  // A survivor removes the staging directory, and this draft with it.
+  const draft = volume.control(`staging/${incarnation}/journal`);
+  await succeeded(volume.unlink(draft), ["ENOENT"]);
+  const copy = await unless(["ENOENT"], volume.create(draft));
+  if (!copy) return undefined;
+  const directory = journalDirectory(incarnation);
+  try {
+    const piece = Buffer.alloc(PIECE_BYTES);
+    for (let at = 0; at < sizeBytes; at += PIECE_BYTES) {
+      const part = piece.subarray(0, Math.min(PIECE_BYTES, sizeBytes - at)).fill(0);
+      await nameless.read(part, at);
+      await copy.write(part, at);
+    }
+    await copy.sync();
+    for (const each of ["journal", directory]) await succeeded(volume.makeDirectory(volume.control(each)), ["EEXIST"]);
+    await volume.rename(draft, volume.control(segmentName(incarnation, segment)));
+    for (const each of [directory, "journal", "."]) await volume.syncDirectory(volume.control(each));
+    return copy;
+  } catch (error) {
+    await copy[Symbol.asyncDispose]();
+    await volume.unlink(draft).catch(() => undefined);
+    throw error;
+  }
+}

@@ -1,0 +1,22 @@
+import { ulid } from "ulid";
+import { succeeded, type Volume } from "../../volume/volume.js";
+
+/** Files that may be the only copy of something. The service never removes them (I19). */
+export const FOUND = "found";
+
+/** Something is missing or older than expected, so the service has kept what it would have removed. An incident. */
+export class DoubtError extends Error {
+  override readonly name = "DoubtError";
+}
+
+/** Moves a control name to `found/`, durably, and returns its name there; undefined if it is gone already. */
+export async function keepFound(volume: Volume, name: string): Promise<string | undefined> {
+  if (await succeeded(volume.makeDirectory(volume.control(FOUND)), ["EEXIST"]))
+    await volume.syncDirectory(volume.control("."));
+  // The same name may come twice, and a rename would replace the first.
+  const kept = `${FOUND}/${ulid()}.${name.replaceAll("/", ".")}`;
+  if (!(await succeeded(volume.rename(volume.control(name), volume.control(kept)), ["ENOENT", "ESTALE"])))
+    return undefined;
+  await volume.syncDirectory(volume.control(FOUND));
+  return kept;
+}

@@ -1,0 +1,148 @@
+import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { cp, readdir, readFile, rm, truncate } from "node:fs/promises";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { PackKeyError } from "../../../services/history/locked-packs.js";
+import { parseKeys } from "../../../services/history/packs/keys.js";
+import { ManifestLostError } from "../../../services/history/witness.js";
+import { DoubtError } from "../../../services/storage/protocol/found.js";
+import { type Core, type CoreOptions, World } from "../../support/core.js";
+import { tempVolume } from "../../support/volume.js";
+import { INLINE, keptOf, policy, textOf, upTo } from "../kept.js";
+
+async function start(t: TestContext, options: CoreOptions = {}) {
+  const world = await World.start(t);
+  const open = (more: CoreOptions = {}) => world.core({ config: INLINE, ...options, ...more });
+  const backup = await tempVolume(world.cleanup);
+  const at = (name: string): string => join(world.root, ".safefile", name);
+  return {
+    open,
+    at,
+    core: await open(),
+    list: (name: string) => readdir(at(name)).catch((): string[] => []),
+    save: (name: string) => cp(at(name), join(backup, name), { recursive: true }),
+    /** Overwrites nothing, as `cp -n`. */
+    putBack: (name: string) => cp(join(backup, name), at(name), { recursive: true, force: false }),
+    remove: (name: string) => rm(at(name), { recursive: true }),
+  };
+}
+
+async function pack(core: Core, revisions: readonly number[]): Promise<void> {
+  for (const revision of revisions) await core.write("a", textOf("a", revision));
+  await core.announced();
+  await core.history.compact();
+}
+
+const isLost = (error: unknown): boolean =>
+  error instanceof ManifestLostError && error.message.includes("`safefile-server repair DIR`");
+
+for (const format of [2, 3]) {
+  test(`I19: a manifest that is older than the packs is refused, and they stay (format ${format})`, async (t) => {
+    const { core, open, list, save, putBack, remove } = await start(t, { format });
+    await pack(core, [1]);
+    await save("history");
+    for (const revision of [2, 3]) await pack(core, [revision]);
+    for (const name of await list("history")) if (name.startsWith("baton.")) await remove(`history/${name}`);
+    await putBack("history");
+    const packs = await list("history/packs");
+    await assert.rejects(core.history.compact(), isLost);
+    await assert.rejects(open(), isLost);
+    for (const name of await list(".")) if (name.startsWith("witness.")) await remove(name);
+    await assert.rejects(open(), isLost);
+    assert.deepEqual(await list("history/packs"), packs);
+  });
+
+  test(`I19: an older or lost history/ does not bring the default policy back (format ${format})`, async (t) => {
+    const { core, open, save, putBack, remove } = await start(t, { format });
+    await pack(core, [1]);
+    await save("history");
+    const unaware = await open();
+    await core.history.setPolicies(() => [policy({ keepAll: true })]);
+    await remove("history");
+    await assert.rejects(open(), isLost);
+    await putBack("history");
+    await assert.rejects(open(), isLost);
+    await assert.rejects(unaware.history.compact(), isLost);
+    await assert.rejects(unaware.history.policies(), isLost);
+  });
+}
+
+test("I19: without any trace of its manifest, format 3 is refused and format 2 keeps everything", async (t) => {
+  for (const format of [3, 2]) {
+    const { core, open, list, remove } = await start(t, { format });
+    await core.history.setPolicies(() => [policy({ keepAll: true })]);
+    assert(await core.survivor.closeOwn());
+    for (const name of await list(".")) if (/^(history|witness\.)/.test(name)) await remove(name);
+    if (format === 3) {
+      await assert.rejects(open(), isLost);
+      continue;
+    }
+    const next = await open();
+    await next.history.compact();
+    assert.deepEqual(await next.history.policies(), []);
+    assert.match(String(next.logged), /DoubtError.*keeps every revision/);
+  }
+});
+
+test("I19: sources that come back are removed if a pack has their revisions, and kept if it is lost", async (t) => {
+  const { core, at, list, save, putBack, remove } = await start(t);
+  await pack(core, [1, 2]);
+  for (const revision of [3, 4]) await core.write("a", textOf("a", revision));
+  const sources = ["history/packs", "journal", "objects"];
+  for (const name of sources) await save(name);
+  const [first = ""] = await list("history/packs");
+  const bytes = await readFile(at(`history/packs/${first}`));
+  await core.history.compact({ mergeAll: true });
+  const merged = await list("history/packs");
+  for (const name of sources) await putBack(name);
+  await core.history.compact();
+  assert.deepEqual([await list("history/packs"), await list("found"), core.logged], [merged, [], []]);
+  assert.deepEqual(await keptOf(core, "a"), upTo(4));
+
+  await remove(`history/packs/${merged[0]}`);
+  for (const name of sources) await putBack(name);
+  await core.history.compact();
+  const found = await list("found");
+  assert.deepEqual(found.map((name) => name.split(".")[1]).sort(), ["history", "journal", "objects"]);
+  assert.deepEqual(await readFile(at(`found/${found.find((name) => name.endsWith(first))}`)), bytes);
+  assert.equal(core.logged.filter((each) => each instanceof DoubtError).length, 3);
+});
+
+test("I19: a pack with revisions that the volume does not know is kept, and a torn one is not", async (t) => {
+  const { core, at, list } = await start(t);
+  const other = await start(t);
+  await pack(other.core, [1]);
+  for (const revision of [1, 2]) await pack(core, [revision]);
+  const [name = ""] = await other.list("history/packs");
+  for (const each of [name, `${name}0`]) await cp(other.at(`history/packs/${name}`), at(`history/packs/${each}`));
+  await truncate(at(`history/packs/${name}0`), 100);
+  await core.history.compact();
+  assert.deepEqual(
+    (await list("found")).map((each) => each.slice(27)),
+    [`history.packs.${name}`],
+  );
+  assert(!(await list("history/packs")).some((each) => each.startsWith(name)));
+});
+
+test("I19: a wrong or missing pack key is refused, and a key can be changed", async (t) => {
+  const [old, fresh] = [1, 2].map(() => randomBytes(32).toString("hex"));
+  const having = (...lines: unknown[]): CoreOptions => ({ packKeys: parseKeys(lines.join("\n")) });
+  const { core, open, list } = await start(t, having(old));
+  const early = await open(having(fresh));
+  await pack(core, [1]);
+  const members = await list("staging");
+  for (const wrong of [having(fresh), { packKeys: [] }]) await assert.rejects(open(wrong), PackKeyError);
+  assert.deepEqual(await list("staging"), members, "a refused start leaves nothing");
+  await core.write("b", textOf("b", 1));
+  await core.batons.kept.passAllOn();
+  await core.checkpointer.run();
+  await assert.rejects(early.history.compact(), /packKeyFile/);
+  assert.equal((await list("history/packs")).length, 1);
+
+  await open(having(old, fresh));
+  const rotated = await open(having(fresh, old));
+  await pack(rotated, [2]);
+  await rotated.history.compact({ mergeAll: true });
+  assert.deepEqual(await keptOf(await open(having(fresh)), "a"), [1, 2]);
+});
