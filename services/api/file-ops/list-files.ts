@@ -1,3 +1,5 @@
+import { isUtf8 } from "node:buffer";
+import { randomBytes } from "node:crypto";
 import { create } from "@bufbuild/protobuf";
 import { FileType } from "#gen/common_pb.js";
 import { ListFilesResponseSchema } from "#gen/file_ops_service_pb.js";
@@ -9,17 +11,20 @@ import { toFileInfo } from "../grpc/messages.js";
 import type { FileOpsDependencies, FileOpsHandler } from "./dependencies.js";
 import { SeenListing } from "./seen-listing.js";
 
+/** Stands between the path and the id of the listing in a page token. No name has a NUL. */
+const BEFORE_ID = "/\0";
+
 export const listFiles =
   ({ mutations: { volumeName, files: live }, listing }: FileOpsDependencies): FileOpsHandler<"listFiles"> =>
   async (request, { rights }) => {
     checkVolume(request.volume, volumeName);
     const directory = canonicalDirectory(request.path);
-    const after = fromListingToken(request.pageToken, directory);
+    const { after, id = randomBytes(12).toString("base64url") } = fromListingToken(request.pageToken, directory);
     const count = checkPageSize(request.pageSize);
     const { recursive } = request;
     const { files, leftOut, next } = rights.mayReadAll(directory)
-      ? await listing.page(directory, { recursive, after, count })
-      : await new SeenListing(listing, live, rights, recursive).page(directory, { after, count });
+      ? await listing.page(directory, { recursive, after, count, id })
+      : await new SeenListing(listing, live, rights, recursive, id).page(directory, { after, count });
     return create(ListFilesResponseSchema, {
       files: files.map((info) => toFileInfo(volumeName, info)),
       leftOut: leftOut.map(({ directory: path, name, type, problem }) => ({
@@ -28,20 +33,33 @@ export const listFiles =
         type: FileType[type.toUpperCase() as Uppercase<EntryType>],
         reason: problem,
       })),
-      nextPageToken: next ? Buffer.from(next).toString("base64url") : "",
+      nextPageToken: next ? toListingToken(next, id) : "",
     });
   };
 
+/**
+ * Version 0.2.0 takes the id for a name in `after` that comes before all others, and so goes on at the right place. It
+ * would refuse a name below something that is no path, so such a token has no id.
+ */
+function toListingToken(after: Uint8Array, id: string): string {
+  const isPath = isUtf8(after) && !problemOfPath(Buffer.from(after).toString());
+  return Buffer.concat([after, Buffer.from(isPath ? BEFORE_ID + id : "")]).toString("base64url");
+}
+
 /** Reads the path after which the page begins. It is in bytes, because its last name may not be UTF-8. */
-function fromListingToken(token: string, directory: string): Uint8Array {
-  const after = Buffer.from(token, "base64url");
+function fromListingToken(token: string, directory: string): { after: Uint8Array; id?: string | undefined } {
+  const bytes = Buffer.from(token, "base64url");
   const wrong = (): never => refuse("page_token", "must be the next_page_token of an earlier answer");
-  if (after.toString("base64url") !== token) wrong();
-  if (after.length === 0) return after;
+  if (bytes.toString("base64url") !== token) wrong();
+  if (bytes.length === 0) return { after: bytes };
+  const idAt = bytes.indexOf(BEFORE_ID);
+  const after = idAt < 0 ? bytes : bytes.subarray(0, idAt);
+  const id = idAt < 0 ? undefined : bytes.toString("latin1", idAt + BEFORE_ID.length);
+  if (id !== undefined && !/^[\w-]{16}$/.test(id)) wrong();
   const end = after.lastIndexOf("/");
   const within = after.subarray(0, Math.max(0, end)).toString();
   const name = after.subarray(end + 1).toString("latin1");
   if (end === 0 || (within !== "" && problemOfPath(within)) || ["", ".", ".."].includes(name)) wrong();
   if (!isWithin(within, directory)) refuse("page_token", "belongs to another directory");
-  return after;
+  return { after, id };
 }

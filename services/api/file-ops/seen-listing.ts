@@ -28,6 +28,8 @@ export class SeenListing {
     private readonly files: Files,
     private readonly rights: Rights,
     private readonly isRecursive: boolean,
+    /** As in `Listing.page`. */
+    private readonly id?: string,
   ) {}
 
   /** Up to `count` entries after `after`. `next` is the last one shown, so that it names nothing else. */
@@ -53,7 +55,12 @@ export class SeenListing {
     const first = end < 0 ? rest : rest.subarray(0, end);
     // The last page ended at this entry, or in it.
     if (first.length > 0) yield* this.inside(within(directory, first).toString(), end < 0 ? NOTHING : after);
-    const entries = this.listing.entriesBelow(directory, false, first.length > 0 ? within(directory, first) : NOTHING);
+    const entries = this.listing.entriesBelow(
+      directory,
+      false,
+      first.length > 0 ? within(directory, first) : NOTHING,
+      this.id,
+    );
     for await (const some of batchesOf(entries, LOOKS_PARALLEL))
       for (const { shown, enter } of await this.lookAll(some)) {
         if (shown) yield shown;

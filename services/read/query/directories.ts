@@ -12,19 +12,27 @@ const KEEP_MS = 30_000;
 const QUIET_MS = 2_000;
 /** A time with a fraction of a second comes from the kernel's clock, which ticks at least every 10 ms. */
 const QUIET_FINE_MS = 100;
+/** A listing that is forgotten reads its directory once more. */
+const LISTINGS_MAX = 10_000;
 
 interface Sorted {
   readonly entries: readonly LiveEntry[];
   /** The directory as it was while its entries were read; undefined when that is not certain. */
   readonly stat: Stat | undefined;
+  /** The value of `reads` with which this one began. */
+  readonly read: number;
 }
 
 /**
- * Reads live directories, sorted by the bytes of their names. A large one on a local volume is kept while its change time
- * stays the same. Otherwise each page would read and sort all of it.
+ * Reads live directories, sorted by the bytes of their names. A large one is kept, or each page would read and sort all
+ * of it. The kept names serve every listing that began before they were read, since a listing may leave out what is
+ * created after its first page. On a local volume they also serve later ones while the change time stays the same.
  */
 export class Directories {
   private readonly large: LRUCache<string, Sorted>;
+  /** By the id of a listing: the value of `reads` when this replica first heard of it. No clock is compared. */
+  private readonly listings = new LRUCache<string, number>({ max: LISTINGS_MAX });
+  private reads = 0;
 
   constructor(
     private readonly volume: Volume,
@@ -42,20 +50,24 @@ export class Directories {
     });
   }
 
-  /** The entries from the name `from` on. Throws as `Volume.listLive` does. */
-  async read(directory: FilePath | "", from: Uint8Array): Promise<readonly LiveEntry[]> {
-    const entries = await this.sorted(directory);
+  /** The entries from the name `from` on. `listing` is the same for all pages of one. Throws as `Volume.listLive` does. */
+  async read(directory: FilePath | "", from: Uint8Array, listing?: string): Promise<Iterable<LiveEntry>> {
+    const since = (listing ? this.listings.get(listing) : undefined) ?? this.reads;
+    if (listing) this.listings.set(listing, since);
+    const entries = await this.sorted(directory, since);
     let [low, high] = [0, entries.length];
     while (low < high) {
       const middle = (low + high) >> 1;
       if (Buffer.compare(bytesOf(entries[middle] as LiveEntry), from) < 0) low = middle + 1;
       else high = middle;
     }
-    return entries.slice(low);
+    return startingAt(entries, low);
   }
 
-  private async sorted(directory: FilePath | ""): Promise<readonly LiveEntry[]> {
+  private async sorted(directory: FilePath | "", since: number): Promise<readonly LiveEntry[]> {
     const known = this.large.get(directory);
+    if (known && known.read >= since) return known.entries;
+    const read = this.reads++;
     const startMs = this.nowMs();
     const look = () => this.volume.peek(directory as FilePath);
     // `listLive` reports what is wrong with the path.
@@ -65,13 +77,19 @@ export class Directories {
     if (found.length > this.entriesMax)
       throw new LimitExceededError({ field: "path", limit: `${this.entriesMax} entries in one directory` });
     const entries = byBytes(found);
-    if (entries.length < LARGE_ENTRIES || this.volume.kind !== "local") this.large.delete(directory);
+    if (entries.length < LARGE_ENTRIES) this.large.delete(directory);
     else {
       const isQuiet = before && quietFromMs(before) < startMs;
-      this.large.set(directory, { entries, stat: isQuiet && isSame(before, await look()) ? before : undefined });
+      const stat = isQuiet && isSame(before, await look()) ? before : undefined;
+      this.large.set(directory, { entries, stat, read });
     }
     return entries;
   }
+}
+
+/** No slice: that would copy the rest of the directory for each page. */
+function* startingAt(entries: readonly LiveEntry[], first: number): Generator<LiveEntry> {
+  for (let at = first; at < entries.length; at++) yield entries[at] as LiveEntry;
 }
 
 const quietFromMs = ({ ctimeNs }: Stat): number =>

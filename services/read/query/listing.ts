@@ -42,13 +42,16 @@ export class Listing {
     this.directories = new Directories(volume, entriesMax);
   }
 
-  /** Returns up to `count` entries after `after`. Entries with unusable names count and are reported, never skipped. */
+  /**
+   * Returns up to `count` entries after `after`. Entries with unusable names count and are reported, never skipped. The
+   * pages of one listing have one `id`, and need not show what was created since the first.
+   */
   async page(
     directory: FilePath | "",
-    options: { recursive: boolean; after: Uint8Array; count: number },
+    options: { recursive: boolean; after: Uint8Array; count: number; id?: string },
   ): Promise<Page> {
     const found: ListedPath[] = [];
-    for await (const run of this.runsBelow(directory, options.recursive, options.after)) {
+    for await (const run of this.runsBelow(directory, options.recursive, options.after, options.id)) {
       found.push(...run);
       if (found.length > options.count) break;
     }
@@ -67,14 +70,24 @@ export class Listing {
   }
 
   /** All entries below `directory` after the path `after`, in order, with those that no request can name. */
-  async *entriesBelow(directory: FilePath | "", recursive: boolean, after: Uint8Array): AsyncGenerator<ListedPath> {
-    for await (const run of this.runsBelow(directory, recursive, after)) yield* run;
+  async *entriesBelow(
+    directory: FilePath | "",
+    recursive: boolean,
+    after: Uint8Array,
+    id?: string,
+  ): AsyncGenerator<ListedPath> {
+    for await (const run of this.runsBelow(directory, recursive, after, id)) yield* run;
   }
 
   /** The same, several at a time. */
-  private runsBelow(directory: FilePath | "", recursive: boolean, after: Uint8Array): AsyncGenerator<ListedPath[]> {
+  private runsBelow(
+    directory: FilePath | "",
+    recursive: boolean,
+    after: Uint8Array,
+    id: string | undefined,
+  ): AsyncGenerator<ListedPath[]> {
     const within = directory === "" ? after : after.subarray(Buffer.byteLength(directory) + 1);
-    return this.below(directory, recursive, within.length === 0 ? [] : namesIn(within), true);
+    return this.below(directory, recursive, within.length === 0 ? [] : namesIn(within), true, id);
   }
 
   private async *below(
@@ -82,24 +95,32 @@ export class Listing {
     recursive: boolean,
     after: readonly Uint8Array[],
     isTop: boolean,
+    id: string | undefined,
   ): AsyncGenerator<ListedPath[]> {
     const [from = NOTHING, ...rest] = after;
-    const entries = await this.entries(directory, from, isTop);
+    const entries = await this.entries(directory, from, isTop, id);
+    let isFirst = true;
     const run: ListedPath[] = [];
     for (const entry of entries) {
-      const isListed = entry === entries[0] && Buffer.compare(bytesOf(entry), from) === 0;
+      const isListed = isFirst && Buffer.compare(bytesOf(entry), from) === 0;
+      isFirst = false;
       const found = inDirectory(directory, entry);
       if (!isListed) run.push(found);
       const isEntered = recursive && entry.type === "directory" && !isLeftOut(found);
       if (isEntered || run.length === RUN_ENTRIES) yield run.splice(0);
-      if (isEntered) yield* this.below(found.path, true, isListed ? rest : [], false);
+      if (isEntered) yield* this.below(found.path, true, isListed ? rest : [], false, id);
     }
     yield run;
   }
 
-  private async entries(directory: FilePath | "", from: Uint8Array, isTop: boolean): Promise<readonly LiveEntry[]> {
+  private async entries(
+    directory: FilePath | "",
+    from: Uint8Array,
+    isTop: boolean,
+    id: string | undefined,
+  ): Promise<Iterable<LiveEntry>> {
     try {
-      return (await unless(isTop ? [] : ["ENOENT", "ENOTDIR"], this.directories.read(directory, from))) ?? [];
+      return (await unless(isTop ? [] : ["ENOENT", "ENOTDIR"], this.directories.read(directory, from, id))) ?? [];
     } catch (error) {
       if (error instanceof NotPlainError && !isTop) return [];
       if (error instanceof NotPlainError) throw new PathNotPlainError({ path: directory, what: error.what });

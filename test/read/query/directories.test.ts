@@ -22,10 +22,12 @@ async function site(t: TestContext, directory: string, ageMs: number, kind: "loc
   const listLive = t.mock.fn((_real: unknown, name: FilePath | "") => real.listLive(name));
   const { ctimeMs } = statSync(at);
   const directories = new Directories(tampered(real, { listLive }), 10_000, () => ctimeMs + ageMs);
-  const read = (from: string) => directories.read(directory as FilePath, Buffer.from(from));
-  const names = async (from: string) => (await read(from)).map(({ name }) => name);
+  const read = async (from: string, listing?: string) => [
+    ...(await directories.read(directory as FilePath, Buffer.from(from), listing)),
+  ];
+  const names = async (from: string, listing?: string) => (await read(from, listing)).map(({ name }) => name);
   for (let page = 0; page < 5; page++) assert.deepEqual(await names("998"), ["998", "999"]);
-  return { at, ctimeMs, read, names, reads: listLive.mock.callCount() };
+  return { at, ctimeMs, read, names, reads: listLive.mock.callCount(), listLive };
 }
 
 for (const directory of ["", "a/b"])
@@ -45,6 +47,20 @@ test("a change time proves nothing when it is recent, or comes from a network vo
   assert.equal((await site(t, "d", 50)).reads, 5);
   assert.equal((await site(t, "d", 60_000, "network")).reads, 5);
 });
+
+for (const kind of ["local", "network"] as const)
+  test(`a listing reads a ${kind} directory that keeps changing once, and shows all that was there at its start`, async (t) => {
+    const { at, names, reads, listLive } = await site(t, "d", 0, kind);
+    for (let page = 0; page < 5; page++) {
+      assert.deepEqual(await names("998", "first"), ["998", "999"]);
+      writeFileSync(`${at}/new`, "");
+    }
+    assert.equal(listLive.mock.callCount(), reads + 1);
+    // Another replica may have served the first pages of this one.
+    assert.deepEqual(await names("998", "second"), ["998", "999", "new"]);
+    for (const listing of ["first", "second"]) await names("999", listing);
+    assert.equal(listLive.mock.callCount(), reads + 2);
+  });
 
 test("names are sorted by their bytes", async (t) => {
   const { at, read } = await site(t, "d", 0);
