@@ -2,6 +2,7 @@
  * The calls that programs of the model make. Each is one atomic step on the volume or a journal, and throws a Violation
  * when it breaks a promise.
  */
+import { Violation } from "./search.js";
 import {
   type Answer,
   type Change,
@@ -12,7 +13,6 @@ import {
   type Path,
   type RecordEntry,
   type State,
-  Violation,
 } from "./state.js";
 
 /** A program of the model. It yields calls and receives their replies; `yield* call` has the type of the reply. */

@@ -1,29 +1,46 @@
 /**
- * `make model`: searches the commit protocol in every scenario, and finds each planted fault.
+ * `make model`: searches the commit protocol and cold paths in every scenario. With a PLANT it shows what that mistake breaks.
  *
  *   make model SCENARIO="two writers" PLANT="no fence" SECONDS=60
  */
+import { COLD_PLANTS, type ColdPlant } from "./cold/plants.js";
+import { COLD_SCENARIOS } from "./cold/scenarios.js";
+import { ColdSpace } from "./cold/space.js";
+import { CommitSpace } from "./commit-space.js";
 import { PLANTS, type Plant } from "./plants.js";
-import { SCENARIO_NAMES, type ScenarioName, scenario } from "./scenarios.js";
-import { type Result, Search } from "./search.js";
+import { SCENARIO_NAMES, scenario } from "./scenarios.js";
+import { type Result, search } from "./search.js";
 
 const { SCENARIO, PLANT, SECONDS = "60" } = process.env;
+const limits = { timeMsMax: Number(SECONDS) * 1000 };
 
-function told({ states, isComplete, violation }: Result): string {
-  if (violation) return `${violation.message}\n${violation.steps.map((step) => `    ${step}`).join("\n")}`;
-  return `${states} states, ${isComplete ? "all of them" : "out of time"}: no promise broken`;
+/** Prints a result. False when it is a failure. */
+function tell(name: string, { states, isComplete, violation }: Result, missed: readonly string[] = []): boolean {
+  const isVacuous = isComplete && missed.length > 0;
+  if (violation) console.log([`${name}: ${violation.message}`, ...violation.steps].join("\n    "));
+  else if (isVacuous) console.log(`${name}: never reaches: ${missed.join(", ")}`);
+  else console.log(`${name}: ${states} states, ${isComplete ? "all of them" : "out of time"}: no promise broken`);
+  return !violation && !isVacuous;
 }
 
-const names = SCENARIO_NAMES.filter((name) => !SCENARIO || name === SCENARIO);
-const plant = PLANT as Plant | undefined;
-if (names.length === 0 || (plant && !(plant in PLANTS))) {
-  console.error(`SCENARIO is one of: ${SCENARIO_NAMES.join(", ")}\nPLANT is one of: ${Object.keys(PLANTS).join(", ")}`);
+const isWanted = (name: string, plants: object): boolean =>
+  (!SCENARIO || name === SCENARIO) && (!PLANT || PLANT in plants);
+
+const results: boolean[] = [];
+for (const name of SCENARIO_NAMES.filter((each) => isWanted(each, PLANTS))) {
+  const plant = (PLANT || undefined) as Plant | undefined;
+  results.push(tell(name, search(new CommitSpace(scenario(name, plant), plant), limits)));
+}
+for (const [name, cold] of Object.entries(COLD_SCENARIOS).filter(([each]) => isWanted(each, COLD_PLANTS))) {
+  const space = new ColdSpace(cold, (PLANT || undefined) as ColdPlant | undefined);
+  results.push(tell(name, search(space, limits), space.missed));
+}
+if (results.length === 0) {
+  const listed = (names: readonly string[]): string => names.map((name) => JSON.stringify(name)).join(", ");
+  console.error(`The commit protocol. SCENARIO: ${listed(SCENARIO_NAMES)}\nPLANT: ${listed(Object.keys(PLANTS))}\n`);
+  console.error(
+    `Cold paths. SCENARIO: ${listed(Object.keys(COLD_SCENARIOS))}\nPLANT: ${listed(Object.keys(COLD_PLANTS))}`,
+  );
   process.exit(2);
 }
-let isBroken = false;
-for (const name of names as ScenarioName[]) {
-  const result = new Search(scenario(name, plant), plant, Number(SECONDS) * 1000).run();
-  isBroken ||= result.violation !== undefined;
-  console.log(`${name}: ${told(result)}`);
-}
-process.exitCode = isBroken ? 1 : 0;
+process.exitCode = results.includes(false) ? 1 : 0;

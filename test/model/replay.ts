@@ -15,7 +15,8 @@ import {
 } from "../../services/storage/recovery/history.js";
 import { batonAt, Call, isFinished, live, setBaton } from "./calls.js";
 import type { Plant } from "./plants.js";
-import { incarnationOf, NOTHING, type Operation, type Path, type State, Violation } from "./state.js";
+import { Violation } from "./search.js";
+import { incarnationOf, NOTHING, type Operation, type Path, type State } from "./state.js";
 
 /** Collects what the journals have after their checkpoints, and what checkpoints and batons say about the rest. */
 function historyIn(state: State, plant: Plant | undefined): CommitHistory {

@@ -1,9 +1,9 @@
 /** Small worlds in which every order of steps can be searched. Each is named after the programs that meet in it. */
 import type { Program } from "./calls.js";
+import type { Scenario } from "./commit-space.js";
 import type { Plant } from "./plants.js";
 import { Replica, type Wish } from "./programs.js";
 import { isFrom } from "./replay.js";
-import type { Scenario } from "./search.js";
 import { type Operation, type Path, State } from "./state.js";
 
 /** The operation that left the first file of a path. */

@@ -1,177 +1,73 @@
-/**
- * Searches all orders in which programs can take their steps, breadth first. At each state it also tries a kill of all
- * replicas and a power cut.
- */
-import type { Call, Program } from "./calls.js";
-import { baton, live, stagingOf } from "./calls.js";
-import type { Plant } from "./plants.js";
-import { Replica } from "./programs.js";
-import { assertWhole, cutAndReplay } from "./replay.js";
-import { type State, Violation } from "./state.js";
+/** Searches all orders in which the actors of a model can take their steps, breadth first. */
 
-export interface Scenario {
-  readonly start: State;
-  readonly programs: readonly (() => Program)[];
-  /** What a new replica does before its first change. */
-  readonly first?: (incarnation: string) => Program;
+/** A broken promise. */
+export class Violation extends Error {}
+
+/** What an actor did, and where that leads. */
+export type Step<Node> = readonly [label: string, reached: Node];
+
+/** The states of a model. Equal states have equal keys. `steps` and `check` throw a Violation. */
+export interface Space<Node extends { readonly key: string }> {
+  readonly first: Node;
+  readonly actors: readonly string[];
+  /** Every step that an actor may take next. */
+  steps(node: Node, actor: number): readonly Step<Node>[];
+  /** Names that step, for the last line of a trace. */
+  nextOf(node: Node, actor: number): string;
+  /** Tests what must hold even if all actors stop here. */
+  check(node: Node): void;
 }
 
 export interface Result {
   readonly states: number;
-  /** False when the time ran out before all states were searched. */
+  /** False when the search reached its limit before it had seen all states. */
   readonly isComplete: boolean;
   readonly violation: { readonly message: string; readonly steps: readonly string[] } | undefined;
 }
 
-/** The position of a program. The replies that it has received determine its next call. */
-interface Place {
-  readonly program: number;
-  readonly replies: readonly unknown[];
-  readonly next: Call<unknown> | undefined;
-  readonly after: Map<string, Place>;
+export interface Limits {
+  readonly timeMsMax?: number;
+  readonly statesMax?: number;
 }
 
-interface Node {
-  readonly state: State;
-  readonly places: readonly Place[];
-  readonly key: string;
+/** The last step of the shortest way to a state. */
+interface Way {
+  readonly before: Way | undefined;
+  readonly actor: number;
+  readonly label: string;
 }
 
-export class Search {
-  private readonly parents = new Map<string, { readonly parent: string; readonly step: string } | undefined>();
-  private readonly cut = new Set<string>();
-  private readonly ids = new Map<Place, number>();
-
-  constructor(
-    private readonly scenario: Scenario,
-    private readonly plant: Plant | undefined,
-    private readonly timeMsMax: number,
-  ) {}
-
-  run(): Result {
-    const endMs = performance.now() + this.timeMsMax;
-    const places = this.scenario.programs.map((_, program) => this.place(program, []));
-    const first = this.node(this.scenario.start, places);
-    this.parents.set(first.key, undefined);
-    let wave: Node[] = [first];
-    while (wave.length > 0) {
-      const next: Node[] = [];
-      for (const node of wave) {
-        if (performance.now() > endMs) return this.result(false);
-        const violation = this.look(node, next);
-        if (violation) return { ...this.result(false), violation };
-      }
-      wave = next;
-    }
-    return this.result(true);
-  }
-
-  private result(isComplete: boolean): Result {
-    return { states: this.parents.size, isComplete, violation: undefined };
-  }
-
-  /** Tries everything that can happen at `node`: first the mishaps, then a step of each program. */
-  private look(node: Node, next: Node[]): Result["violation"] {
-    const steps = [
-      () => this.mishaps(node.state),
-      ...node.places.map((_, index) => () => this.step(node, index, next)),
-    ];
-    for (const [index, step] of steps.entries()) {
+export function search<Node extends { readonly key: string }>(
+  space: Space<Node>,
+  { timeMsMax = Infinity, statesMax = Infinity }: Limits = {},
+): Result {
+  const endMs = performance.now() + timeMsMax;
+  const seen = new Set([space.first.key]);
+  const trace = (way: Way | undefined): string[] =>
+    way ? [...trace(way.before), `${space.actors[way.actor]}: ${way.label}`] : [];
+  let wave: [Node, Way | undefined][] = [[space.first, undefined]];
+  while (wave.length > 0) {
+    const next: typeof wave = [];
+    for (const [node, before] of wave) {
+      if (seen.size > statesMax || performance.now() > endMs)
+        return { states: seen.size, isComplete: false, violation: undefined };
+      let actor = -1;
       try {
-        step();
+        space.check(node);
+        for (actor = 0; actor < space.actors.length; actor++)
+          for (const [label, reached] of space.steps(node, actor)) {
+            if (seen.has(reached.key)) continue;
+            seen.add(reached.key);
+            next.push([reached, { before, actor, label }]);
+          }
       } catch (error) {
         if (!(error instanceof Violation)) throw error;
-        const last = index === 0 ? "all stop" : `${index}: ${node.places[index - 1]?.next?.label}`;
-        return { message: error.message, steps: [...this.trace(node.key), last] };
+        const last = actor < 0 ? "all stop" : `${space.actors[actor]}: ${space.nextOf(node, actor)}`;
+        const violation = { message: error.message, steps: [...trace(before), last] };
+        return { states: seen.size, isComplete: false, violation };
       }
     }
-    return undefined;
+    wave = next;
   }
-
-  private trace(key: string): string[] {
-    const steps: string[] = [];
-    for (let at = this.parents.get(key); at; at = this.parents.get(at.parent)) steps.unshift(at.step);
-    return steps;
-  }
-
-  private step(node: Node, index: number, next: Node[]): void {
-    const state = node.state.copy();
-    let place = node.places[index] as Place;
-    if (!place.next) return;
-    const labels: string[] = [];
-    do {
-      labels.push(place.next.label);
-      place = this.follow(place, place.next.run(state));
-    } while (place.next?.isPrivate);
-    const reached = this.node(state, node.places.with(index, place));
-    if (this.parents.has(reached.key)) return;
-    this.parents.set(reached.key, { parent: node.key, step: `${index + 1}: ${labels.join("; ")}` });
-    next.push(reached);
-  }
-
-  private node(state: State, places: readonly Place[]): Node {
-    return { state, places, key: `${state.key}${places.map((place) => this.ids.get(place)).join()}` };
-  }
-
-  private follow(place: Place, reply: unknown): Place {
-    const key = JSON.stringify(reply) ?? "";
-    const known = place.after.get(key);
-    if (known) return known;
-    const reached = this.place(place.program, [...place.replies, reply]);
-    place.after.set(key, reached);
-    return reached;
-  }
-
-  /** Runs the program again from its beginning, because a generator cannot be copied. */
-  private place(program: number, replies: readonly unknown[]): Place {
-    const running = (this.scenario.programs[program] as () => Program)();
-    let at = running.next();
-    for (const reply of replies) at = running.next(reply);
-    const place = { program, replies, next: at.done ? undefined : at.value, after: new Map() };
-    this.ids.set(place, this.ids.size);
-    return place;
-  }
-
-  /**
-   * Kills all processes, or cuts the power. Committed changes must be there, and new replicas must be able to go on.
-   */
-  private mishaps(state: State): void {
-    const { key } = state;
-    if (this.cut.has(key)) return;
-    this.cut.add(key);
-    const killed = state.copy();
-    killed.names.set(stagingOf("X"), "directory");
-    if (this.scenario.first) runAlone(killed, this.scenario.first("X"));
-    goOn(killed, "X", this.plant);
-    for (const names of [state.names, state.synced]) {
-      const replayed = cutAndReplay(state, names, this.plant);
-      goOn(replayed, "Y", this.plant);
-      // Another power cut, which loses all names that the new operations have changed.
-      goOn(cutAndReplay(replayed, replayed.synced, this.plant), "W", this.plant);
-    }
-  }
-}
-
-/** A new replica changes each path. It must find all committed changes, and must be able to commit its own. */
-function goOn(state: State, incarnation: string, plant: Plant | undefined): void {
-  const replica = new Replica(plant);
-  state.names.set(stagingOf(incarnation), "directory");
-  for (const [index, path] of [...state.heads.keys()].entries()) {
-    const operation = `${incarnation}${index + 1}`;
-    runAlone(state, replica.change({ operation, changes: { [path]: "write" } }));
-    if (state.answers.get(operation) !== "COMMITTED")
-      throw new Violation(
-        `progress: nobody can change ${path} any more, whose baton is ${state.names.get(baton(path))}`,
-      );
-    runAlone(state, replica.raise(`${incarnation}9`, path));
-  }
-  for (const dead of "ABCD") runAlone(state, replica.finishCommitted(dead));
-  assertWhole(state);
-  for (const path of state.heads.keys())
-    if (state.names.get(live(path)) !== state.leftBy(state.head(path), path))
-      throw new Violation(`I2: ${path} is not what its head left`);
-}
-
-export function runAlone(state: State, program: Program): void {
-  for (let at = program.next(); !at.done; ) at = program.next(at.value.run(state));
+  return { states: seen.size, isComplete: true, violation: undefined };
 }

@@ -45,9 +45,6 @@ export interface Checkpoint {
 
 export type Answer = "COMMITTED" | "NOT_COMMITTED";
 
-/** A broken promise. The message begins with its number. */
-export class Violation extends Error {}
-
 export class State {
   constructor(
     readonly names: Map<string, string>,

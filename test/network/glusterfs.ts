@@ -8,7 +8,7 @@ import type { SharedVolume } from "./shared-volume.js";
 const NAME = "files";
 const START_MS_MAX = 30_000;
 
-/** GlusterFS with one brick and Gluster's own defaults, mounted by FUSE. */
+/** GlusterFS with Gluster's own defaults, mounted by FUSE. Several bricks share the files among them. */
 export class GlusterFs implements SharedVolume {
   private counting: Promise<unknown> | undefined;
 
@@ -17,9 +17,16 @@ export class GlusterFs implements SharedVolume {
     readonly mounts: readonly string[],
   ) {}
 
-  static async start(this: void, cleanup: Cleanup, hosts: Hosts, directory: string): Promise<GlusterFs> {
+  static async start(
+    this: void,
+    cleanup: Cleanup,
+    hosts: Hosts,
+    directory: string,
+    brickCount = 1,
+  ): Promise<GlusterFs> {
+    const bricks = Array.from({ length: brickCount }, (_, at) => `${directory}/brick-${at}`);
     const mounts = Array.from({ length: hosts.count }, (_, at) => `${directory}/mount-${at}`);
-    for (const each of [...mounts, `${directory}/brick`]) await mkdir(each, { recursive: true });
+    for (const each of [...mounts, ...bricks]) await mkdir(each, { recursive: true });
     // With its own /run and /var/lib/glusterd it finds nothing of an earlier server, and leaves nothing behind.
     const [name, ...values] = hosts.in(hosts.server);
     const script = `mount -t tmpfs run /run && mount -t tmpfs lib /var/lib/glusterd && exec glusterd -N --log-file="$0"`;
@@ -32,7 +39,7 @@ export class GlusterFs implements SharedVolume {
       if (performance.now() > untilMs) throw new Error(`glusterd did not start; see ${log}`);
       await sleep(50);
     }
-    await gluster.tell("volume", "create", NAME, `${SERVER}:${directory}/brick`, "force");
+    await gluster.tell("volume", "create", NAME, ...bricks.map((brick) => `${SERVER}:${brick}`), "force");
     await gluster.tell("volume", "start", NAME);
     for (const [at, mount] of mounts.entries()) {
       cleanup.defer(() => command("umount", "--lazy", mount));
