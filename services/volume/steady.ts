@@ -1,4 +1,3 @@
-import { errnoName } from "../errors/index.js";
 import type { FileCalls } from "./calls.js";
 import { askForFile } from "./native.js";
 import { fill, pool } from "./pool.js";
@@ -7,7 +6,7 @@ import { codeOf } from "./volume.js";
 /** How often a call is made. Each time another host may have replaced the file again. */
 const ATTEMPTS_MAX = 5;
 
-export const isStale = (error: unknown): boolean => errnoName(codeOf(error) ?? "") === "ESTALE";
+export const isStale = (error: unknown): boolean => codeOf(error) === "ESTALE";
 
 /**
  * Repeats a call that fails with ESTALE: the client of a network file system still knew the file that another host has

@@ -2,6 +2,7 @@
  * The only door to the disk. Code outside this folder works with names and handles; what a name means to the file
  * system stays in here. `PosixVolume` is the real implementation.
  */
+import { errnoName } from "../errors/errno.js";
 import type { DirectoryRights } from "../model/acl.js";
 import type { FilePath } from "../model/path.js";
 import type { VolumeKind } from "./kind.js";
@@ -221,9 +222,12 @@ export interface Volume {
   close(): Promise<void>;
 }
 
-/** The code of a failed file-system call, such as "ENOENT"; undefined for other errors. */
+/**
+ * The code of a failed file-system call, such as "ENOENT"; undefined for other errors. It names the errnos that Node
+ * only numbers, among them ESTALE and EDQUOT.
+ */
 export const codeOf = (error: unknown): string | undefined =>
-  error instanceof Error && "code" in error && typeof error.code === "string" ? error.code : undefined;
+  error instanceof Error && "code" in error && typeof error.code === "string" ? errnoName(error.code) : undefined;
 
 /** Runs `call`; undefined when it fails with one of `codes`. */
 export async function unless<T>(codes: readonly string[], call: Promise<T>): Promise<T | undefined> {
