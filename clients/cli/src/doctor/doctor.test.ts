@@ -8,6 +8,7 @@ import test, { type TestContext } from "node:test";
 import { Output } from "../output.js";
 import { type Check, examine, ok } from "./check.js";
 import { clockSkew, timestamps } from "./clock.js";
+import { directoryExclusive } from "./directories.js";
 import { CHECKS, doctor } from "./doctor.js";
 import { syncDirectory, syncFile } from "./durability.js";
 import { inodes, largeFiles } from "./inode.js";
@@ -118,6 +119,13 @@ const PLANTED: readonly (readonly [string, Check, "warn" | "fail", Partial<Recor
       },
     },
   ],
+  [
+    "mkdir accepts a directory that is there",
+    directoryExclusive,
+    "fail",
+    { mkdir: (directory: string) => real.mkdir(directory, { recursive: true }) },
+  ],
+  ["rmdir says that it removed a directory with a file", directoryExclusive, "fail", { rmdir: async () => undefined }],
   ["link copies", linkExclusive, "fail", { link: (from: string, to: string) => real.copyFile(from, to, 1) }],
   ["link is not there", linkExclusive, "fail", { link: () => Promise.reject(errno("EPERM")) }],
   ["an open file follows its name", openReader, "fail", { rename: async () => undefined }],

@@ -5,6 +5,7 @@ import type { Output } from "../output.js";
 import { renameBoundaries } from "./boundaries.js";
 import { type Check, type Examined, examine, type Verdict } from "./check.js";
 import { clockSkew, timestamps } from "./clock.js";
+import { directoryExclusive } from "./directories.js";
 import { syncDirectory, syncFile } from "./durability.js";
 import { inodes, largeFiles } from "./inode.js";
 import { mountCheck } from "./mount.js";
@@ -22,6 +23,7 @@ export const CHECKS: readonly Check[] = [
   renameSource,
   createExclusive,
   linkExclusive,
+  directoryExclusive,
   openReader,
   replicaWrites,
   syncFile,

@@ -1,0 +1,29 @@
+import { type Check, codeOf, fail, ok } from "./check.js";
+
+const RIVALS = 8;
+const ROUNDS = 25;
+
+/** Checks what gives a path one baton: mkdir succeeds once, and rmdir fails while a file in the directory is renamed. */
+export const directoryExclusive: Check = {
+  name: "directory-exclusive",
+  async run(scratch) {
+    const { disk } = scratch;
+    await scratch.room(this.name);
+    let [doubled, removed] = [0, 0];
+    for (let round = 0; round < ROUNDS; round++) {
+      const directory = scratch.at(this.name, `race-${round}`);
+      const makers = await Promise.all(Array.from({ length: RIVALS }, () => codeOf(disk.mkdir(directory))));
+      if (makers.filter((code) => code === "no error").length !== 1) doubled++;
+      await disk.writeFile(`${directory}/before`, "");
+      const [renamed, refused] = await Promise.all([
+        codeOf(disk.rename(`${directory}/before`, `${directory}/after`)),
+        codeOf(disk.rmdir(directory)),
+      ]);
+      if (renamed !== "no error" || !["ENOTEMPTY", "EEXIST"].includes(refused)) removed++;
+    }
+    const seen = `${ROUNDS} races of ${RIVALS} mkdirs: ${doubled} without exactly one winner; ${ROUNDS} rmdirs beside a rename: ${removed} not refused`;
+    return doubled + removed === 0
+      ? ok(seen, "A path has one baton at most, and keeps it while a change is at work.")
+      : fail(seen, "Two writers could both own a path, and one change would be lost (I3): this cannot be a volume.");
+  },
+};
