@@ -97,7 +97,7 @@ export const SLOW: readonly Slow[] = [
   { path: "test/system/large-answers" },
   { path: "test/system/clocks" },
   { path: "test/regress/014-reads-end-their-streams" },
-  { path: "test/model/model" },
+  { path: "test/model/" },
   { path: "test/demo/" },
   { path: "test/formats/" },
   { path: "test/fuzz/" },
