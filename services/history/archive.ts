@@ -19,7 +19,7 @@ import { HeadTables } from "./heads/head-tables.js";
 import { type ListedPack, type Manifest, packsOf } from "./manifest.js";
 import type { Manifests } from "./manifests.js";
 import { PackDamagedError, type PackedChange, PackMissingError, PackRefusedError, type Piece } from "./packs/pack.js";
-import type { Packs } from "./packs/packs.js";
+import type { Packs, ScanOptions } from "./packs/packs.js";
 import { fromReceipt } from "./receipt.js";
 
 const GAPS_CACHED_MAX = 100_000;
@@ -33,6 +33,11 @@ export function fromPack(error: unknown): unknown {
   if (!(error instanceof PackRefusedError)) return error;
   const advice = "give all replicas the same packKeyFile and version";
   return new VolumeUnavailableError(error, `This replica cannot read the history: ${error.message}.`, {}, advice);
+}
+
+function ignorePackDamage(error: unknown): undefined {
+  if (!isPackDamage(error)) throw fromPack(error);
+  return undefined;
 }
 
 export const changeIn = ({ record }: { readonly record: OperationRecord }): PathChange =>
@@ -51,6 +56,8 @@ export class Archive implements Packed, PackedContents {
     maxSize: GAPS_CACHED_MAX,
     sizeCalculation: (gaps) => 4 + gaps.length,
   });
+  /** Hears of damage that was passed over (I18), maybe many times. */
+  onDamage: (error: unknown) => void = () => undefined;
 
   constructor(
     readonly manifests: Manifests,
@@ -119,6 +126,20 @@ export class Archive implements Packed, PackedContents {
     }
   }
 
+  async below(path: FilePath, revision: number) {
+    for (;;) {
+      const generation = await this.refresh();
+      let [newest, covered]: [PackedChange | undefined, number] = [undefined, 0];
+      for (const pack of this.known.packs) {
+        const found = await this.packs.below(pack, path, revision).catch(ignorePackDamage);
+        if (found && (!newest || changeIn(found).revision > changeIn(newest).revision)) newest = found;
+        for (const { last } of (await this.packs.ranges(pack, path).catch(ignorePackDamage)) ?? [])
+          if (last < revision) covered = Math.max(covered, last);
+      }
+      if ((await this.refresh()) === generation) return { record: newest && recordOf(newest), covered };
+    }
+  }
+
   /** A damaged pack hides its gaps. Their revisions then count as damaged, and the other packs stay in use. */
   async gapsOf(path: FilePath, look?: "known"): Promise<readonly Gap[]> {
     if (!look) await this.refresh();
@@ -147,9 +168,9 @@ export class Archive implements Packed, PackedContents {
 
   since(incarnation: IncarnationId, sequence: number): AsyncGenerator<PackedReceipt> {
     const { packs } = this;
-    return this.throughAll(async function* (pack) {
+    return this.throughAll(async function* (pack, scan) {
       if ((pack.spans[incarnation]?.record ?? 0) <= sequence) return;
-      for await (const stored of packs.receipts(pack)) {
+      for await (const stored of packs.receipts(pack, scan)) {
         const receipt = fromReceipt(stored);
         if (stored.operation.startsWith(incarnation) && receipt.sequence > sequence) yield receipt;
       }
@@ -158,11 +179,11 @@ export class Archive implements Packed, PackedContents {
 
   records(): AsyncGenerator<OperationRecord> {
     const { packs } = this;
-    return this.throughAll(async function* (pack) {
-      for await (const { changes } of packs.paths(pack)) for (const { record } of changes) yield record;
+    return this.throughAll(async function* (pack, scan) {
+      for await (const { changes } of packs.paths(pack, scan)) for (const { record } of changes) yield record;
       // Without gaps, the changes have brought all request ids.
       if (pack.requestMs === 0 || !pack.hasGaps) return;
-      for await (const receipt of packs.receipts(pack)) if (receipt.requestId) yield { ...receipt, changes: [] };
+      for await (const receipt of packs.receipts(pack, scan)) if (receipt.requestId) yield { ...receipt, changes: [] };
     });
   }
 
@@ -241,17 +262,19 @@ export class Archive implements Packed, PackedContents {
   }
 
   /** Reads each pack, also those that come meanwhile. What moves from one pack to another may be yielded twice. */
-  private async *throughAll<T>(read: (pack: ListedPack) => AsyncIterable<T>): AsyncGenerator<T> {
+  private async *throughAll<T>(read: (pack: ListedPack, scan: ScanOptions) => AsyncIterable<T>): AsyncGenerator<T> {
     const done = new Set<string>();
     for (await this.refresh(); ; ) {
       const pack = this.known.packs.find(({ name }) => !done.has(name));
       if (!pack) return;
       done.add(pack.name);
       try {
-        yield* read(pack);
+        yield* read(pack, { onDamage: (error) => this.onDamage(fromPack(error)) });
       } catch (error) {
         await this.refresh();
-        if (this.known.packs.some(({ name }) => name === pack.name)) throw fromPack(error);
+        if (!this.known.packs.some(({ name }) => name === pack.name)) continue;
+        if (!isPackDamage(error)) throw fromPack(error);
+        this.onDamage(fromPack(error));
       }
     }
   }

@@ -4,9 +4,9 @@ import { type IncarnationId, isIncarnationId, partsOf } from "../model/operation
 import { FrameType } from "../storage/journal/frame.js";
 import type { Scanned } from "../storage/journal/journals.js";
 import { JOURNAL_START, type Mark } from "../storage/journal/position.js";
-import { JournalCorruptError, readFrameAt } from "../storage/journal/reader.js";
+import { readFrameAt } from "../storage/journal/reader.js";
 import { objectNameOf } from "../storage/objects/store.js";
-import { isDamage } from "../storage/protocol/heads.js";
+import { ignoreDamage, isDamage } from "../storage/protocol/heads.js";
 import { namesIn } from "../storage/protocol/names.js";
 import { unless } from "../volume/volume.js";
 import { changeIn } from "./archive.js";
@@ -16,6 +16,7 @@ import type { Manifest, PackedJournal } from "./manifest.js";
 import { isClosed } from "./members.js";
 import { NewPack, OvertakenError, sizeOf, successorOf } from "./new-pack.js";
 import type { Throttle } from "./packs/throttle.js";
+import { keepRemains } from "./remains.js";
 import { Verdicts } from "./retention/verdicts.js";
 
 /** What goes into one new pack at most. Its records are in memory meanwhile. */
@@ -30,6 +31,8 @@ interface Target {
   readonly incarnation: IncarnationId;
   /** The sequence of its checkpoint (H9). */
   readonly sequence: number;
+  /** The place of that checkpoint. */
+  readonly at: Mark | undefined;
   readonly isLast: boolean;
 }
 
@@ -49,7 +52,7 @@ const isFull = ({ changes, recordBytes, contentBytes }: Batch): boolean =>
 
 /**
  * One run that moves resolved records and their objects into packs. It removes no revision. A journal is packed only up
- * to a record that is damaged or undecided, so that whatever may still be needed stays where it is.
+ * to a record that is undecided. Where records are lost it goes on behind them, and their remains go to `found/` (I18).
  */
 export class Compaction {
   private constructor(
@@ -71,7 +74,8 @@ export class Compaction {
       const isUnbounded = isLast && !checkpoint?.isFinal;
       if (isUnbounded) await checkpoints.syncNames();
       const sequence = isUnbounded ? Number.POSITIVE_INFINITY : (checkpoint?.at.sequence ?? 0);
-      if (isLast ? !mark?.isFinal : sequence > (mark?.at.sequence ?? 0)) targets.add({ incarnation, sequence, isLast });
+      if (isLast ? !mark?.isFinal : sequence > (mark?.at.sequence ?? 0))
+        targets.add({ incarnation, sequence, at: checkpoint?.at, isLast });
     }
     return new Compaction(dependencies, targets, new Verdicts(batons, heads, signal), throttle, nowMs);
   }
@@ -100,7 +104,7 @@ export class Compaction {
     const { incarnation } = target;
     const stop = (error: unknown): undefined => {
       if (!isDamage(error)) throw error;
-      this.dependencies.warn(`the journal ${incarnation} is compacted only up to a damaged record`, error);
+      this.dependencies.warn(`the journal ${incarnation} is compacted only up to a record that cannot be read`, error);
     };
     const read: Scanned[] = [];
     const end = await this.read(target, from, batch, read).catch(stop);
@@ -122,11 +126,14 @@ export class Compaction {
       } else if (partsOf(scanned.operation).incarnation !== incarnation) foreignAborts.push(scanned.operation);
       batch.marks[incarnation] = { at: scanned.next, isOver: false, foreignAborts };
     }
-    if (end === "target" && target.isLast)
+    if (end === "lost")
+      batch.marks[incarnation] = { at: latest(target.at, read.at(-1)?.next, from.at), isOver: false, foreignAborts };
+    if ((end === "target" || end === "lost") && target.isLast)
       batch.marks[incarnation] = { ...(batch.marks[incarnation] ?? from), isOver: true };
     return end === "full";
   }
 
+  /** "lost" says that the last records up to the target are. */
   private async read({ incarnation, sequence }: Target, from: PackedJournal, batch: Batch, into: Scanned[]) {
     let { at } = from;
     if (at.sequence >= sequence) return "target";
@@ -135,6 +142,8 @@ export class Compaction {
       isFinal: false,
       foreignAborts: [],
     })) {
+      if (scanned.sequence > at.sequence + 1) await this.keepHole(incarnation, from, at, scanned);
+      if (scanned.sequence > sequence) return "lost";
       into.push(scanned);
       const sizeBytes = scanned.next.offset - (scanned.next.segment === at.segment ? at.offset : 0);
       at = scanned.next;
@@ -145,16 +154,23 @@ export class Compaction {
       if (at.sequence >= sequence) return "target";
       if (isFull(batch)) return "full";
     }
+    if (!Number.isFinite(sequence) && (await this.endsInOrder(incarnation, at))) return "target";
+    await this.keepHole(incarnation, from, at, undefined);
+    return "lost";
+  }
+
+  /** Call this before a mark passes the records between `at` and `next`, or the end. */
+  private async keepHole(incarnation: IncarnationId, from: PackedJournal, at: Mark, next: Scanned | undefined) {
     // The scan has passed over what another replica packed meanwhile.
     const mark = this.dependencies.archive.markOf(incarnation);
     if (mark && (mark.isFinal || mark.at.sequence !== from.at.sequence)) throw new OvertakenError();
-    if (!Number.isFinite(sequence) && (await this.endsInOrder(incarnation, at))) return "target";
-    throw new JournalCorruptError({ incarnation, ...at }, "the journal ends before its last record");
+    await keepRemains(this.dependencies, incarnation, at, next?.next);
   }
 
   /** Whether the frame that ends a journal lies at `at`. Without a checkpoint, nothing else proves that none is lost. */
   private async endsInOrder(incarnation: IncarnationId, at: Mark): Promise<boolean> {
-    const frame = await unless(["ENOENT"], readFrameAt(this.dependencies.volume, { incarnation, ...at }, 0));
+    const read = readFrameAt(this.dependencies.volume, { incarnation, ...at }, 0);
+    const frame = await unless(["ENOENT"], read).catch(ignoreDamage);
     return frame?.type === FrameType.end;
   }
 
@@ -186,6 +202,9 @@ export class Compaction {
     await pack.publish((now) => ({ ...marked(now, marks), keptForRepair: [...now.keptForRepair, ...damaged] }), heads);
   }
 }
+
+const latest = (...marks: (Mark | undefined)[]): Mark =>
+  marks.reduce<Mark>((most, mark) => (mark && mark.sequence > most.sequence ? mark : most), JOURNAL_START);
 
 /** The manifest with new marks. An abort is needed only as long as the record that it names can be read. */
 function marked(manifest: Manifest, marks: Batch["marks"]): Manifest {

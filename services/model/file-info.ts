@@ -31,7 +31,7 @@ export interface FileInfo {
 export interface RevisionInfo {
   readonly path: FilePath;
   readonly revision: number;
-  readonly kind: ChangeKind | "EXTERNAL" | "EXTERNAL_DELETE";
+  readonly kind: ChangeKind | "EXTERNAL" | "EXTERNAL_DELETE" | "LOST";
   /** The operation that made the revision, or that found this change of another program. */
   readonly operation: OperationId;
   readonly timeMs: number;

@@ -10,6 +10,8 @@ export type OperationId = string & { readonly brand: "OperationId" };
 
 /** Stands for the last operation of a path that has none yet. */
 export const NO_OPERATION = "-" as OperationId;
+/** Stands for an operation whose id is gone with its record. No replica has this incarnation. */
+export const UNKNOWN_OPERATION = "00000000000000000000000000.1" as OperationId;
 
 const INCARNATION = /^[0-9A-HJKMNP-TV-Z]{26}$/;
 const OPERATION = /^([0-9A-HJKMNP-TV-Z]{26})\.([1-9][0-9]{0,15})r?$/;

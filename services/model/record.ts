@@ -55,6 +55,8 @@ export interface PathChange {
   readonly directoryMode: number;
   /** Owner and ACLs of a new or removed directory; undefined when they were not recorded. */
   readonly directoryRights?: DirectoryRights | undefined;
+  /** Set in a stand-in for lost records: all revisions after the base up to `revision` are unknown. Never stored. */
+  readonly isLost?: true;
 }
 
 /** The journal's record of an operation. A replay can publish the operation from it, and tell whether it committed. */

@@ -93,11 +93,16 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     onJournalFailed: (error) =>
       listener.leave(`the journal cannot be made durable: ${String((error as Error).cause ?? error)}`),
     onCheckpointFailed: (error) => listener.warn("a checkpoint failed; it is tried again", error),
+    onDamage: (error) => listener.warn("a part of the history is damaged; the rest stays in use", error),
   });
   const { writer, archive, journals, openOperations, checkpoints, checkpointer, batons, heads, store } = storage;
   writer.onRescue = (name) => {
     const message = `The journal segment ${name} had lost its name, and was saved from the open file. Find what removes files below .safefile, and run \`safefile verify\`: earlier segments may be gone.`;
     listener.warn("the journal had lost its name", new DoubtError(message));
+  };
+  heads.lost.indexedHead = async (path) => {
+    const revision = await index.indexedRevision(path);
+    return { revision, operation: (await index.revisions(path, revision, 1)).get(revision) };
   };
   const resolver = new Resolver(volume, journals);
   const announcer = new Announcer(index, openOperations, incarnation.id, config, (error) =>

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { LRUCache } from "lru-cache";
 import type { Config } from "../config/config.js";
 import { Archive } from "../history/archive.js";
 import { assertCurrent } from "../history/evidence.js";
@@ -18,12 +19,17 @@ import type { Incarnation } from "../storage/protocol/incarnation.js";
 import { openLane } from "../storage/protocol/lane/lane.js";
 import type { Volume } from "../volume/volume.js";
 
+/** How many damages are remembered, so that each is reported once. */
+const DAMAGES_MAX = 10_000;
+
 export interface StorageOptions {
   /** The keys of packs, and where they are compressed. */
   readonly packs: ConstructorParameters<typeof Packs>[1];
   /** The journal cannot be made durable. Nothing more may be acknowledged (I10). */
   onJournalFailed(error: unknown): void;
   onCheckpointFailed(error: unknown): void;
+  /** A record or a pack is damaged or missing, and the work has gone on without it (I18). */
+  onDamage?(error: unknown): void;
 }
 
 /**
@@ -53,6 +59,14 @@ export async function openStorage(volume: Volume, incarnation: Incarnation, conf
   const journals = new Journals(volume, incarnation.id, writer, config, archive);
   const openOperations = new OpenOperations(writer);
   const checkpoints = new Checkpoints(volume, incarnation.id, config.recordBytesMax, archive);
+  const batons = new Batons(volume, config.headsCachedMax, config.batonKeepMs);
+  const reported = new LRUCache<string, true>({ max: DAMAGES_MAX });
+  const onDamage = (error: unknown): void => {
+    if (!reported.has(String(error))) options.onDamage?.(error);
+    reported.set(String(error), true);
+  };
+  journals.onDamage = onDamage;
+  archive.onDamage = onDamage;
   return {
     writer,
     archive,
@@ -60,8 +74,8 @@ export async function openStorage(volume: Volume, incarnation: Incarnation, conf
     openOperations,
     checkpoints,
     checkpointer: new Checkpointer(journals, openOperations, checkpoints, writer, config, options.onCheckpointFailed),
-    batons: new Batons(volume, config.headsCachedMax, config.batonKeepMs),
-    heads: new Heads(volume, journals, config.headsCachedMax),
+    batons,
+    heads: new Heads(volume, journals, config.headsCachedMax, batons),
     store: new Store(volume, archive),
   };
 }

@@ -3,6 +3,7 @@ import { shownName } from "../model/entry-name.js";
 import type { FileInfo } from "../model/file-info.js";
 import { type FilePath, isReserved } from "../model/path.js";
 import { isLeftOut } from "../read/query/listing.js";
+import { RevisionLostError } from "../read/query/lost.js";
 import { recentPast } from "../read/query/recent-past.js";
 import { RevisionRemovedError } from "../read/query/removed.js";
 import type { Point, Then } from "../read/query/timeline.js";
@@ -132,7 +133,8 @@ export class PastTree {
         const then = thens.get(path) ?? (needsHistory(live) ? await this.thenOf(path) : NO_HISTORY);
         return { path, live, held: await this.heldAt(path, live, then) };
       } catch (error) {
-        const what = error instanceof RevisionRemovedError ? "retention has removed" : "is damaged";
+        const damage = error instanceof RevisionLostError ? "is lost" : "is damaged";
+        const what = error instanceof RevisionRemovedError ? "retention has removed" : damage;
         return { path, live: undefined, held: { is: "unknown", why: `had a revision then that ${what}`, error } };
       }
     };
@@ -226,7 +228,8 @@ const plainOf = ({ path, revision, sizeBytes, mode, mtimeNs, sha256 }: FileInfo)
 });
 
 /** Whether the error means that a record is damaged, or that retention has removed it. */
-export const isUnknown = (error: unknown): boolean => isDamage(error) || error instanceof RevisionRemovedError;
+export const isUnknown = (error: unknown): boolean =>
+  isDamage(error) || error instanceof RevisionLostError || error instanceof RevisionRemovedError;
 
 export function ignoreUnknown(error: unknown): undefined {
   if (!isUnknown(error)) throw error;

@@ -24,11 +24,11 @@ export interface PastRevision extends Pick<RevisionInfo, "revision"> {
   readonly rights?: StoredRights | undefined;
 }
 
-/** Stands for revisions that retention has removed. Any caller may have made them, so an undo never goes past them. */
-const removed = (revision: number): PastRevision => ({
+/** Stands for revisions that are lost, or that retention has removed. Any caller may have made them, so an undo never goes past them. */
+const removed = (revision: number, fate = "is no longer kept"): PastRevision => ({
   revision,
   kind: "REMOVED",
-  held: { is: "unknown", why: `revision ${revision} is no longer kept` },
+  held: { is: "unknown", why: `revision ${revision} ${fate}` },
   isSelected: false,
   author: "an unknown caller",
 });
@@ -81,7 +81,7 @@ export class UndoHistory {
     let expected = 0;
     let hasSelected = false;
     for await (const info of revisions.back(path, await revisions.head(path))) {
-      const past = pastOf(info, cause);
+      const past = info.kind === "LOST" ? removed(info.revision, "is lost") : pastOf(info, cause);
       if (past.revision < expected) found.set(expected, removed(expected));
       found.set(past.revision, past);
       expected = past.revision - 1;

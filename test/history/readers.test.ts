@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { Readable } from "node:stream";
@@ -13,6 +14,7 @@ import { MissingRecordError } from "../../services/storage/protocol/heads.js";
 import { type Core, type CoreOptions, toWrite, World } from "../support/core.js";
 import { pruneWhileBusy } from "./busy.js";
 import { assertTidy, INLINE, keptOf, policy, prune, read, textOf, upTo } from "./kept.js";
+import { stored } from "./verify/store.js";
 
 const A = "a" as FilePath;
 
@@ -194,19 +196,20 @@ test("I9: damage to a segment, a pack or a manifest removes nothing", async (t) 
   await write(other, upTo(3), "b");
   const segment = join(control, `journal/${one.incarnation.id}/00000001.log`);
   await other.checkpointer.run();
-  const mendSegment = await flip(segment, (bytes) => bytes.indexOf(textOf(A, 6)));
+  await flip(segment, (bytes) => bytes.indexOf(textOf(A, 6)));
   await prune(one);
   assert.match(String(one.logged), /segment/);
   assert.deepEqual(await keptOf(one, "b"), [2, 3], "other journals go on");
-  await mendSegment();
+  const [kept] = stored(world.root, "found/*.log");
+  assert(readFileSync(kept ?? "").includes(textOf(A, 6).slice(1)), "what is left of the record is kept");
   await one.history.compact({ mergeAll: true });
   const { name, manifest } = await one.history.manifests.current();
   const mendPack = await flip(join(control, `history/packs/${manifest.packs[0]?.name}`), () => 90);
   await flip(join(control, `history/manifests/${name}`), () => 100);
   assert.deepEqual(await other.history.manifests.check(), [`history/manifests/${name}`]);
-  await assert.rejects(prune(other), { name: "HistoryDamagedError" });
+  await prune(other);
   await mendPack();
-  assert.deepEqual(await keptOf(other, A), upTo(6));
+  assert.deepEqual(await keptOf(other, "b"), [2, 3]);
 });
 
 test("H6: readers meet no damage while two replicas write, pin and prune at once", async (t) => {

@@ -278,7 +278,7 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "the head is taken from Redis instead of the baton",
     file: "services/write/pipeline/backup.js",
-    text: "await this.heads.headAt(path, locked.attempt.batonOf(path).last)",
+    text: "await this.heads.lastOf(path, locked.attempt.batonOf(path).last, true)",
     planted: "await this.heads.headAt(path, known.heads.get(path) ?? locked.attempt.batonOf(path).last)",
     suite: "index",
     says: /Redis was believed|taken for a change from outside|a write on revision 1|has revision \d+, not revision \d+/,

@@ -43,6 +43,6 @@ test("I7: one damaged journal does not stop a survivor from ending other incarna
   const survivor = await world.core({ deadMs: 0 });
   await survivor.survivor.look();
   const ended = await survivor.survivor.look();
-  assert.deepEqual([...ended].sort(), [before, after].sort());
+  assert.deepEqual([...ended].sort(), [before, damaged, after].sort());
   assert.match(String(survivor.logged[0]), /JournalCorruptError/);
 });

@@ -52,5 +52,8 @@ test("I9: damage to an indexed record does not stop the reading of the records t
   };
   assert.deepEqual(await since(2), [3, 4]);
   assert.deepEqual(await since(1), [2, 3, 4], "the damaged record is the last indexed one");
-  await assert.rejects(since(0), JournalCorruptError);
+  const damages: unknown[] = [];
+  journals.onDamage = (error) => damages.push(error);
+  assert.deepEqual(await since(0), [2, 3, 4]);
+  assert(damages[0] instanceof JournalCorruptError);
 });

@@ -1,4 +1,4 @@
-/** A replica that could not start because of a damaged record ended with a stack trace, and said nothing of what to do. */
+/** A replica with an empty Redis could not start because of one damaged record. */
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
@@ -7,7 +7,7 @@ import { Cleanup } from "../support/cleanup.js";
 import { startReplica } from "../support/replica.js";
 import { connect, flush, startWorld, stateOf } from "../support/world.js";
 
-test("I9: a replica that needs a damaged record to start names its file, and starts when that is put back", async (t) => {
+test("I18: a replica starts beside a damaged record and names its place, and the record counts again when it is put back", async (t) => {
   const { cleanup, volume, redis, replica, client } = await startWorld(Cleanup.of(t));
   for (const name of ["before", "damaged", "after"]) await client.write(name, Buffer.from(`${name} content`));
   await replica.stop();
@@ -20,20 +20,13 @@ test("I9: a replica that needs a damaged record to start names its file, and sta
   const { live } = await stateOf(volume);
   const start = () => startReplica({ cleanup, volume, redis: [redis.url] });
 
-  const failure = await start().then(
-    () => assert.fail("it serves without an index"),
-    (error: Error) => error.message,
-  );
-  const [ending, ...lines] = failure.trim().split("\n");
-  assert.equal(ending, "The replica ended with code 1 before it was ready:");
-  assert.doesNotMatch(failure, /^\s+at /m, "a stack trace");
-  const { msg, file, error, advice } = JSON.parse(lines.at(-1) ?? "");
-  assert.deepEqual([msg, file], ["the history is damaged", segment]);
-  assert.match(error, /offset \d+: bad record/);
-  assert.match(advice, /from a backup/);
+  const beside = await start();
+  assert.match(beside.logs(), new RegExp(`journal ${replica.incarnation}, segment 1, offset [0-9]+: bad record`));
+  await assert.rejects(connect(cleanup, beside).client.readRevision("damaged", 1), { reason: "REVISION_CORRUPT" });
+  await beside.stop();
   assert.deepEqual((await stateOf(volume)).live, live);
 
-  writeFileSync(path.join(volume, file), backup);
+  writeFileSync(path.join(volume, segment), backup);
   const revision = await connect(cleanup, await start()).client.readRevision("damaged", 1);
   assert.equal(Buffer.from(revision.bytes).toString(), "damaged content");
 });

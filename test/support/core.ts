@@ -165,7 +165,7 @@ export async function startCore(root: string, redisUrl: string, options: CoreOpt
 
 /** One volume and one Redis, which several cores share. */
 export class World {
-  private constructor(
+  constructor(
     readonly cleanup: Cleanup,
     readonly root: string,
     readonly redis: Redis,

@@ -3,7 +3,7 @@ import { createHash, randomBytes } from "node:crypto";
 import { lstat, open, readdir, readFile, rm, truncate, utimes } from "node:fs/promises";
 import path from "node:path";
 import { after, before, type TestContext, test } from "node:test";
-import { FileOpsService, RecoveryService, RestoreState, SafefileError } from "@safefile/client";
+import { FileOpsService, RecoveryService, RestoreState, RevisionKind, SafefileError } from "@safefile/client";
 import { Cleanup } from "../support/cleanup.js";
 import { type Answer, ask } from "../support/raw.js";
 import { startReplica } from "../support/replica.js";
@@ -186,24 +186,28 @@ test("I9: a flipped bit in a journal record is reported, and the bytes are neith
   assert.equal(Buffer.from((await world.client.read("journaled.bin")).bytes).toString(), "newer", "others are served");
 });
 
-test("I9: a change whose base record is damaged is refused with DATA_LOSS and changes nothing", async () => {
+test("I18: a change whose base record is damaged keeps the live file as a revision, and the lost one is listed", async () => {
   const { client } = world;
   const bytes = randomBytes(1_000);
   await client.write("base.bin", bytes);
   const record = await storedAt("journal", bytes);
   await flip(record.file, record.offset + 500);
-  const before = await stateOf(world.volume);
-  const error = await failure(client.write("base.bin", Buffer.from("over it")));
-  assertDataLoss(error);
-  assert.equal(error.outcome, "NOT_COMMITTED");
-  assert.deepEqual(await stateOf(world.volume), before);
+  await client.write("base.bin", Buffer.from("over it"));
+  const kinds: RevisionKind[] = [];
+  for await (const { kind } of client.revisions("base.bin")) kinds.push(kind);
+  assert.deepEqual(kinds, [RevisionKind.WRITE, RevisionKind.EXTERNAL, RevisionKind.LOST]);
+  assert(bytes.equals((await client.readRevision("base.bin", 2)).bytes));
+  assertDataLoss(await failure(client.readRevision("base.bin", 1)));
 });
 
-test("I9: RebuildIndex reports a damaged journal instead of skipping its revisions", async (t) => {
+test("I18: RebuildIndex goes on behind a damaged record, and reports it", async (t) => {
   const own = await startHere(Cleanup.of(t));
   await damagedRecord("rebuilt.bin", own);
   await own.client.write("after.bin", Buffer.from("a valid record behind the bad one"));
-  assertDataLoss(await failure(own.client.rebuildIndex()));
+  await own.client.rebuildIndex();
+  assert.match(own.replica.logs(), /segment 1, offset [0-9]+: bad record/);
+  assertDataLoss(await failure(own.client.readRevision("rebuilt.bin", 1)));
+  await own.client.write("after.bin", Buffer.from("goes on"));
 });
 
 /** Starts a replica beside the journal of an earlier one that has a damaged record in the middle. */

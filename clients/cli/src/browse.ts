@@ -146,7 +146,7 @@ function logLine(revision: Revision): string {
   const source = revision.sourceRevision > 0n ? ` of r${revision.sourceRevision}` : "";
   const labels = Object.entries(revision.labels).map(([key, value]) => ` ${shellWord(key)}=${shellWord(value)}`);
   const size = revision.sha256.length > 0 ? sizeText(Number(revision.sizeBytes)) : "";
-  const time = timeText(revision.createTime) ?? "";
+  const time = timeText(revision.createTime) ?? "-".padEnd(24);
   return `r${revision.revision}`
     .padEnd(8)
     .concat(

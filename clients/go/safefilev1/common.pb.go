@@ -254,6 +254,9 @@ const (
 	RevisionKind_REVISION_KIND_MAKE_DIRECTORY RevisionKind = 12
 	// An empty directory was removed, by DeleteFile or MoveFile. Such a revision has no content.
 	RevisionKind_REVISION_KIND_REMOVE_DIRECTORY RevisionKind = 13
+	// The store is damaged, and has lost this revision. Only its number is certain; reading it fails with
+	// REVISION_CORRUPT. Only ListRevisions returns this kind.
+	RevisionKind_REVISION_KIND_LOST RevisionKind = 14
 )
 
 // Enum value maps for RevisionKind.
@@ -273,6 +276,7 @@ var (
 		11: "REVISION_KIND_ATTRIBUTES",
 		12: "REVISION_KIND_MAKE_DIRECTORY",
 		13: "REVISION_KIND_REMOVE_DIRECTORY",
+		14: "REVISION_KIND_LOST",
 	}
 	RevisionKind_value = map[string]int32{
 		"REVISION_KIND_UNSPECIFIED":      0,
@@ -289,6 +293,7 @@ var (
 		"REVISION_KIND_ATTRIBUTES":       11,
 		"REVISION_KIND_MAKE_DIRECTORY":   12,
 		"REVISION_KIND_REMOVE_DIRECTORY": 13,
+		"REVISION_KIND_LOST":             14,
 	}
 )
 
@@ -1609,7 +1614,7 @@ const file_safefile_v1_common_proto_rawDesc = "" +
 	"\x0eFILE_TYPE_FILE\x10\x01\x12\x17\n" +
 	"\x13FILE_TYPE_DIRECTORY\x10\x02\x12\x15\n" +
 	"\x11FILE_TYPE_SYMLINK\x10\x03\x12\x13\n" +
-	"\x0fFILE_TYPE_OTHER\x10\x04*\x9d\x03\n" +
+	"\x0fFILE_TYPE_OTHER\x10\x04*\xb5\x03\n" +
 	"\fRevisionKind\x12\x1d\n" +
 	"\x19REVISION_KIND_UNSPECIFIED\x10\x00\x12\x17\n" +
 	"\x13REVISION_KIND_WRITE\x10\x01\x12\x18\n" +
@@ -1625,7 +1630,8 @@ const file_safefile_v1_common_proto_rawDesc = "" +
 	"\x12\x1c\n" +
 	"\x18REVISION_KIND_ATTRIBUTES\x10\v\x12 \n" +
 	"\x1cREVISION_KIND_MAKE_DIRECTORY\x10\f\x12\"\n" +
-	"\x1eREVISION_KIND_REMOVE_DIRECTORY\x10\r*\xef\x02\n" +
+	"\x1eREVISION_KIND_REMOVE_DIRECTORY\x10\r\x12\x16\n" +
+	"\x12REVISION_KIND_LOST\x10\x0e*\xef\x02\n" +
 	"\fIncidentKind\x12\x1d\n" +
 	"\x19INCIDENT_KIND_UNSPECIFIED\x10\x00\x12\x1e\n" +
 	"\x1aINCIDENT_KIND_REPLICA_DEAD\x10\x01\x12\"\n" +

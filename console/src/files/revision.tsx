@@ -4,7 +4,7 @@ import { Badge, type Tone } from "../parts/text.js";
 
 export const hasContent = ({ sha256 }: Revision): boolean => sha256.length > 0;
 export const isRemoval = (revision: Revision): boolean =>
-  !hasContent(revision) && revision.kind !== RevisionKind.MAKE_DIRECTORY;
+  !hasContent(revision) && revision.kind !== RevisionKind.MAKE_DIRECTORY && revision.kind !== RevisionKind.LOST;
 
 export const authorOf = ({ kind, identity }: Revision): string =>
   kind === RevisionKind.EXTERNAL || kind === RevisionKind.EXTERNAL_DELETE ? "another program" : callerName(identity);
@@ -22,6 +22,7 @@ const KINDS: Partial<Record<RevisionKind, readonly [string, Tone]>> = {
   [RevisionKind.EXTERNAL_DELETE]: ["Deleted outside", "bad"],
   [RevisionKind.MAKE_DIRECTORY]: ["Directory made", "plain"],
   [RevisionKind.REMOVE_DIRECTORY]: ["Directory removed", "bad"],
+  [RevisionKind.LOST]: ["Lost", "bad"],
 };
 
 export function Kind({ revision }: { revision: Revision }) {

@@ -8,7 +8,7 @@ import {
 } from "@bufbuild/protobuf/wkt";
 import * as v1 from "#gen/common_pb.js";
 import type { FileInfo, RevisionInfo } from "../../model/file-info.js";
-import type { OperationId } from "../../model/operation.js";
+import { type OperationId, UNKNOWN_OPERATION } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import type { StageName, StageTiming } from "../../model/receipt.js";
 import { changeOf, leavesNothing, type OperationRecord, type PathChange } from "../../model/record.js";
@@ -71,13 +71,13 @@ export function toRevision(volume: string, info: RevisionInfo): v1.Revision {
     volume,
     path: info.path,
     revision: BigInt(info.revision),
-    operationId: info.operation,
+    operationId: info.operation === UNKNOWN_OPERATION ? "" : info.operation,
     kind: v1.RevisionKind[info.kind],
     baseRevision: BigInt(info.revision - 1),
     sizeBytes: BigInt(info.sizeBytes),
     sha256: info.sha256 ?? NO_BYTES,
     mode: info.mode,
-    createTime: timestampFromMs(info.timeMs),
+    createTime: info.kind === "LOST" ? undefined : timestampFromMs(info.timeMs),
     updateTime: info.mtimeNs === undefined ? undefined : timestampFromNs(info.mtimeNs),
     etag: info.sha256 ? etag : "",
     labels: made ? { ...record.labels } : {},

@@ -1,6 +1,7 @@
 import { AlreadyExistsError, BackupVersionError } from "../../errors/index.js";
 import type { RevisionInfo } from "../../model/file-info.js";
 import type { FilePath } from "../../model/path.js";
+import { RevisionLostError } from "../../read/query/lost.js";
 import type { Revisions } from "../../read/query/revisions.js";
 import { canonicalPath } from "../grpc/canonical-path.js";
 import { checkPosition, checkVolume, fromOptions, refuse } from "../grpc/fields.js";
@@ -37,7 +38,9 @@ async function newestWithContent(history: Revisions, path: FilePath): Promise<Re
   if (!(await history.head(path))) return undefined;
   for (let before = 0; ; ) {
     const { revisions, more } = await history.page(path, before, PAGE);
-    const found = revisions.find(({ content }) => content);
+    const found = revisions.find(({ content, kind }) => content || kind === "LOST");
+    // An older content must not pass for the last one.
+    if (found?.kind === "LOST") throw new RevisionLostError(path, found.revision);
     if (found || !more) return found;
     before = revisions.at(-1)?.revision ?? 1;
   }

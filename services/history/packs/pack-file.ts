@@ -146,12 +146,14 @@ async function withFile<T>(
   { name }: Pick<PackRef, "name">,
   use: (handle: Handle) => Promise<T>,
 ): Promise<T> {
+  const file = volume.control(`${PACKS_DIRECTORY}/${name}`);
   try {
-    await using handle = await volume.openRead(volume.control(`${PACKS_DIRECTORY}/${name}`));
+    await using handle = await volume.openRead(file);
     return await use(handle);
   } catch (error) {
-    // ESTALE: another host has removed the file while it was open here.
-    throw codeOf(error) === "ENOENT" || codeOf(error) === "ESTALE" ? new PackMissingError(name) : error;
+    // ESTALE: another host has removed the file while it was open here. If it is still there, that proves no loss.
+    const isGone = codeOf(error) === "ENOENT" || (codeOf(error) === "ESTALE" && !(await volume.isThere(file)));
+    throw isGone ? new PackMissingError(name) : error;
   }
 }
 

@@ -96,6 +96,20 @@ export class Packs implements PackDependencies {
     return undefined;
   }
 
+  /** The newest change of `path` below `revision` that lies in a sound block. */
+  async below(ref: PackRef, path: PathOrHash, revision: number): Promise<PackedChange | undefined> {
+    const file = await this.file(ref);
+    const keys = keysOf(path, 1, Math.min(revision - 1, Number.MAX_SAFE_INTEGER));
+    for (const block of blocksWith(file.blocksOf(BlockKind.revisions), keys).reverse()) {
+      const raw = await this.cached(file, block).catch((error: unknown) => {
+        if (!(error instanceof PackDamagedError)) throw error;
+      });
+      const entry = raw && [...entriesIn(raw, keys.firstKey)].findLast(({ key }) => key <= keys.lastKey);
+      if (entry) return decodeChange(joined([entry.value]), ref);
+    }
+    return undefined;
+  }
+
   async ranges(ref: PackRef, path: PathOrHash): Promise<readonly CoveredRange[]> {
     const [entry] = await this.entries(ref, BlockKind.revisions, keysOf(path, 0, 0));
     return entry ? decodePath(entry.value).ranges : [];

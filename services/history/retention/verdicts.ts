@@ -28,7 +28,7 @@ export class Verdicts {
 
   /**
    * Undefined while a baton does not prove it either way. `known` spares reading records again. Calls must not overlap.
-   * Throws if a later record of the path is damaged.
+   * A lost record of the path does not end the walk: its stand-in leads on.
    */
   async hasCommitted(record: OperationRecord, known: ReadonlyMap<OperationId, OperationRecord>) {
     const verdicts = new Set<boolean | undefined>();
@@ -56,7 +56,7 @@ export class Verdicts {
   }
 
   private step(at: NonNullable<Walk["at"]>): Promise<Head | undefined> {
-    return Number.isFinite(at.baseRevision) ? this.heads.before(at) : this.heads.headAt(at.path, at.baseOperation);
+    return Number.isFinite(at.baseRevision) ? this.heads.before(at) : this.heads.lastOf(at.path, at.baseOperation);
   }
 
   /** Looks at the baton of `path`, once. Calls may overlap. */

@@ -1,5 +1,6 @@
 import { BackupVersionError } from "../../errors/index.js";
 import type { IncarnationId, OperationId } from "../../model/operation.js";
+import { RevisionLostError } from "../../read/query/lost.js";
 import { RevisionRemovedError } from "../../read/query/removed.js";
 import { segmentName } from "../../storage/journal/position.js";
 import { objectNameOf } from "../../storage/objects/store.js";
@@ -67,7 +68,7 @@ async function hasCommitted(
   try {
     return (await revisions.find(path, revision)).record.operation === operation;
   } catch (error) {
-    if (isDamage(error)) return true;
+    if (isDamage(error) || error instanceof RevisionLostError) return true;
     if (error instanceof BackupVersionError || error instanceof RevisionRemovedError) return false;
     throw error;
   }

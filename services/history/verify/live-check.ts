@@ -2,7 +2,7 @@ import { isRepair, NO_OPERATION } from "../../model/operation.js";
 import { type FilePath, type PathHash, pathHash } from "../../model/path.js";
 import type { PathChange } from "../../model/record.js";
 import { type Baton, batonName, isFinished, parseBaton } from "../../storage/protocol/batons.js";
-import { isDamage } from "../../storage/protocol/heads.js";
+import { isDamage, MissingRecordError } from "../../storage/protocol/heads.js";
 import { committedName } from "../../storage/protocol/names.js";
 import { codeOf, NotPlainError } from "../../volume/volume.js";
 import type { Finding } from "./finding.js";
@@ -48,6 +48,7 @@ export async function* checkLive(scope: VerifyContext, path: FilePath): AsyncGen
   try {
     const head = await scope.revisions.head(path);
     if (!head) return;
+    if (head.change.isLost) throw new MissingRecordError(head.record.operation);
     await scope.volume.refresh(path);
     const difference = await differenceOf(scope, head.change);
     // A file that the service has changed meanwhile was verified by that change.

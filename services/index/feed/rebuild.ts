@@ -8,7 +8,7 @@ import type { Checkpoints } from "../../storage/checkpoint/checkpoints.js";
 import type { Journals } from "../../storage/journal/journals.js";
 import { JOURNAL_START, type Mark } from "../../storage/journal/position.js";
 import { type Batons, isFinished } from "../../storage/protocol/batons.js";
-import type { Heads } from "../../storage/protocol/heads.js";
+import { type Heads, ignoreDamage } from "../../storage/protocol/heads.js";
 import type { Resolver } from "../../storage/protocol/resolver.js";
 import type { Index } from "../redis/index.js";
 
@@ -115,7 +115,7 @@ export class Rebuild {
   /** Returns undefined when the claim was lost before the old index was removed completely. */
   private async rebuild(claim: string): Promise<Rebuilt | undefined> {
     const found: Found = { paths: new Map(), read: new Map(), records: 0 };
-    // Reads all journals and packs first: if one is damaged, this fails while the old index still stands.
+    // Reads all journals and packs first: if one cannot be read, this fails while the old index still stands.
     await this.readOn(found);
     if (await this.index.isReady()) for await (const _ of this.journals.packed.records());
     // The old index must go before the journals are read on. Replicas announce what they commit after this, and
@@ -180,11 +180,11 @@ export class Rebuild {
     let operation = baton?.last ?? NO_OPERATION;
     // The owner of an unfinished baton has committed if its staged name is gone and it was not stopped.
     if (baton && !isFinished(baton) && (await this.resolver.hasCommitted(baton.owner))) {
-      const record = await this.journals.find(baton.owner);
+      const record = await this.journals.find(baton.owner).catch(ignoreDamage);
       // The operation may only have checked this path.
-      if (!record || changeOf(record, path)) operation = baton.owner;
+      if (record && changeOf(record, path)) operation = baton.owner;
     }
-    for (let at = await this.heads.headAt(path, operation); at; at = await this.heads.before(at.change)) {
+    for (let at = await this.heads.lastOf(path, operation); at; at = await this.heads.before(at.change)) {
       yield at.record;
       const { baseRevision, baseOperation } = at.change;
       if (baseOperation === NO_OPERATION || (baseRevision < lowest && this.journals.packed.mayHave(baseOperation)))

@@ -111,7 +111,7 @@ export class Tails {
   private async chainSince(path: FilePath, indexed: number): Promise<OperationRecord[]> {
     const baton = await this.batons.look(pathHash(path));
     const chain: OperationRecord[] = [];
-    let head = baton && (await this.heads.headAt(path, baton.last));
+    let head = baton && (await this.heads.lastOf(path, baton.last));
     while (head && head.change.revision > indexed) {
       chain.push(withoutBytes({ ...head.record, changes: [head.change] }));
       if (head.change.baseRevision <= indexed) break; // without looking for a record that may lie far back

@@ -1,8 +1,8 @@
 import type { OperationId } from "../../model/operation.js";
 import type { ChangeKind, ExternalChange, OperationRecord, PathChange } from "../../model/record.js";
 
-/** What made a revision: a change through the service, or one from outside that the service found. */
-export type RevisionKind = ChangeKind | "EXTERNAL" | "EXTERNAL_DELETE";
+/** What made a revision: a change through the service, one from outside that the service found, or a lost one. */
+export type RevisionKind = ChangeKind | "EXTERNAL" | "EXTERNAL_DELETE" | "LOST";
 
 /** One revision, from the record of the operation that made it. */
 export interface RevisionEntry {
@@ -47,7 +47,7 @@ export function entriesOf(record: OperationRecord, change: PathChange): Revision
   entries.push({
     revision: change.revision,
     operation,
-    kind: change.kind,
+    kind: change.isLost ? "LOST" : change.kind,
     timeMs,
     mode: change.content?.mode ?? 0,
     sizeBytes: change.content?.sizeBytes ?? 0,

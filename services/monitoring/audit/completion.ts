@@ -112,7 +112,7 @@ export class Completion {
     const committed: Missing[] = [];
     try {
       const baton = await batons.look(pathHash(path));
-      for (let head = baton && (await heads.headAt(path, baton.last)); head; ) {
+      for (let head = baton && (await heads.lastOf(path, baton.last)); head; ) {
         const found = wanted.get(head.record.operation);
         if (found) committed.push(found);
         wanted.delete(head.record.operation);

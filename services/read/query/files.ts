@@ -4,7 +4,7 @@ import type { FileInfo } from "../../model/file-info.js";
 import { type FilePath, pathHash } from "../../model/path.js";
 import { batonDirectory, newestBaton } from "../../storage/protocol/baton.js";
 import type { Batons } from "../../storage/protocol/batons.js";
-import { etagOf, type Head, type Heads, ignoreMissing, isDamage, outsideEtagOf } from "../../storage/protocol/heads.js";
+import { etagOf, type Head, type Heads, ignoreDamage, outsideEtagOf } from "../../storage/protocol/heads.js";
 import { isStale } from "../../volume/steady.js";
 import {
   type Handle,
@@ -69,31 +69,20 @@ export class Files {
       }
     });
     await eachOf(open, PEEK_PARALLEL, async ([at, path, found]) => {
-      infos[at] = await this.peekCloser(path, found);
+      infos[at] = (found && (await this.seenBefore(path, found))) ?? (await this.peek(path));
     });
     return infos;
   }
 
-  /** Like `peek`, but one damaged record does not fail the whole listing: its file is reported with revision 0. */
+  /** Like `peek`, by the trips of `peekAll`. */
   async peekAnyway(path: FilePath): Promise<FileInfo | undefined> {
     return (await this.peekAll([path]))[0];
-  }
-
-  private async peekCloser(path: FilePath, found: Surveyed | undefined): Promise<FileInfo | undefined> {
-    try {
-      return (found && (await this.seenBefore(path, found))) ?? (await this.peek(path));
-    } catch (error) {
-      if (!isDamage(error)) throw error;
-    }
-    await using live = await unless(["ENOENT", "ENOTDIR"], this.volume.locate(path)).catch(gone);
-    const stats = live && (await this.volume.stat(live));
-    return stats && noRevisionOf(path, stats, true);
   }
 
   /** The revision that this replica has seen the file to be. Undefined for all other files. */
   private async seenBefore(path: FilePath, { stat, names }: Surveyed): Promise<FileInfo | undefined> {
     const baton = newestBaton(pathHash(path), names);
-    const head = baton && (await this.heads.headAt(path, baton.last).catch(ignoreMissing));
+    const head = baton && (await this.heads.headAt(path, baton.last).catch(ignoreDamage));
     return head && this.heads.hasSeen(head, stat) ? { ...plainOf(path, stat), ...revisionOf(head) } : undefined;
   }
 
@@ -133,7 +122,7 @@ export class Files {
     const [found, baton] = await Promise.all([this.volume.glance(path, bytesMax), this.batons.see(pathHash(path))]);
     if (!found || !baton) return undefined;
     const { stat, xattrs, bytes } = found;
-    const head = await this.heads.headAt(path, baton.last).catch(ignoreMissing);
+    const head = await this.heads.headAt(path, baton.last).catch(ignoreDamage);
     if (!head || !this.heads.hasSeen(head, stat)) return undefined;
     return { info: { ...plainOf(path, stat), ...revisionOf(head), xattrs }, bytes };
   }

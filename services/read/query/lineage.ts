@@ -2,7 +2,7 @@ import { pathHash } from "../../model/path.js";
 import { changeOf } from "../../model/record.js";
 import type { Journals } from "../../storage/journal/journals.js";
 import { type Baton, type Batons, isFinished } from "../../storage/protocol/batons.js";
-import { type Head, type Heads, MissingRecordError, sameRights } from "../../storage/protocol/heads.js";
+import { type Head, type Heads, ignoreDamage, isDamage, sameRights } from "../../storage/protocol/heads.js";
 import type { LiveName, Stat, Volume } from "../../volume/volume.js";
 
 /** How many changes back a file is searched for that was replaced while a reader looked at it. */
@@ -35,10 +35,13 @@ export class Lineage {
     // The baton is read after the file was found. So the change that made the file owns the baton, or owned it before.
     const baton = await this.batons.see(pathHash(live.path));
     if (!baton) return { by: "OUTSIDE", isManaged: false };
-    const newest = await this.newest(baton, live).catch(async (error: unknown) => {
+    const newest = await this.newest(baton, live).catch(async (error: unknown): Promise<Head[] | undefined> => {
       // Since the look, the path may have changed and retention may have removed what was its head (H6).
-      const now = error instanceof MissingRecordError && (await this.batons.look(baton.hash));
-      if (!now || now.last === baton.last) throw error;
+      if (!isDamage(error)) throw error;
+      // A file whose record is lost is no revision, like one from outside (I18).
+      if ((await this.batons.look(baton.hash))?.last !== baton.last) return undefined;
+      this.journals.onDamage(error);
+      return [];
     });
     if (!newest) return { by: "OVERTAKEN" };
     // The owner may have written the same bytes again. Then only the inode tells its file from the one before.
@@ -55,7 +58,7 @@ export class Lineage {
   /** The changes that may have left the live file: the last finished one, and one published but not finished yet. */
   private async newest(baton: Baton, { path }: LiveName): Promise<Head[]> {
     const last = await this.heads.headAt(path, baton.last);
-    const record = isFinished(baton) ? undefined : await this.journals.find(baton.owner, path);
+    const record = isFinished(baton) ? undefined : await this.journals.find(baton.owner, path).catch(ignoreDamage);
     const change = record && changeOf(record, path);
     return [...(last ? [last] : []), ...(record && change ? [{ record, change }] : [])];
   }

@@ -3,14 +3,15 @@ import { entriesOf, type RevisionEntry } from "../../index/redis/entries.js";
 import type { Index } from "../../index/redis/index.js";
 import type { Content } from "../../model/content.js";
 import type { RevisionInfo } from "../../model/file-info.js";
-import type { OperationId } from "../../model/operation.js";
+import { type OperationId, UNKNOWN_OPERATION } from "../../model/operation.js";
 import { type FilePath, pathHash } from "../../model/path.js";
 import { changeOf, type OperationRecord, type PathChange } from "../../model/record.js";
 import { type Gap, gapAt } from "../../storage/journal/packed.js";
 import { type Batons, batonName, isFinished } from "../../storage/protocol/batons.js";
-import { type Head, type Heads, ignoreMissing, isDamage, MissingRecordError } from "../../storage/protocol/heads.js";
+import { type Head, type Heads, ignoreDamage, MissingRecordError } from "../../storage/protocol/heads.js";
 import type { Resolver } from "../../storage/protocol/resolver.js";
 import type { Files } from "./files.js";
+import { RevisionLostError } from "./lost.js";
 import { RevisionRemovedError } from "./removed.js";
 
 /** How many records of a page are read at the same time. */
@@ -32,7 +33,7 @@ export class Revisions {
     private readonly files: Files,
   ) {}
 
-  /** The newest committed change of `path`; undefined when the service never changed it. */
+  /** The newest committed change of `path`, or its stand-in; undefined when the service never changed it. */
   async head(path: FilePath): Promise<Head | undefined> {
     const hash = pathHash(path);
     let baton = await this.batons.see(hash);
@@ -46,7 +47,7 @@ export class Revisions {
       baton = now;
     }
     try {
-      return baton && (await this.heads.headAt(path, baton.last));
+      return baton && (await this.heads.lastOf(path, baton.last));
     } catch (error) {
       // Since the look, the path may have changed and retention may have removed what was its head (H6).
       const now = error instanceof MissingRecordError && (await this.batons.look(hash));
@@ -77,7 +78,7 @@ export class Revisions {
     // Deletions and changes of several paths commit before they are published. The change is published here first,
     // because a caller that hears of it must not find the old file. If that fails, the change is reported all the same.
     await this.resolver.finish(owner, path).catch(() => undefined);
-    return this.heads.headAt(path, owner).catch(ignoreMissing);
+    return this.heads.headAt(path, owner).catch(ignoreDamage);
   }
 
   /** Up to `count` revisions, newest first, below revision `before` (0 for all). Throws PATH_NOT_FOUND. */
@@ -161,21 +162,22 @@ export class Revisions {
 
   /** Reads one revision from its record. `hint` is the operation that the index names for it, which may be wrong. */
   private async full(path: FilePath, revision: number, head: Head, hint?: OperationId): Promise<RevisionInfo> {
-    const hinted = hint && (await this.heads.headAt(path, hint, revision).catch(ignoreMissing));
+    const hinted = hint && (await this.heads.headAt(path, hint, revision).catch(ignoreDamage));
     const entry = hinted && entryOf(hinted, revision);
     const found = hinted && entry ? { entry, ...hinted } : await this.fromChain(path, revision, head);
     return infoOf(path, found);
   }
 
-  /** Finds one revision; 0 means the newest. Throws BACKUP_VERSION when the path has no such revision. */
+  /** Finds one revision; 0 means the newest. Throws BACKUP_VERSION when the path has no such revision, and RevisionLostError. */
   async find(path: FilePath, revision: number): Promise<RevisionInfo> {
     const head = await this.head(path);
     const wanted = revision === 0 ? (head?.change.revision ?? 0) : revision;
     if (!head || wanted < 1 || wanted > head.change.revision) throw new BackupVersionError({ path, revision });
     const newest = entryOf(head, wanted);
-    if (newest) return infoOf(path, { entry: newest, ...head });
-    await this.refuseRemoved(path, wanted);
-    return await this.full(path, wanted, head);
+    if (!newest) await this.refuseRemoved(path, wanted);
+    const info = newest ? infoOf(path, { entry: newest, ...head }) : await this.full(path, wanted, head);
+    if (info.kind === "LOST") throw new RevisionLostError(path, wanted);
+    return info;
   }
 
   private async refuseRemoved(path: FilePath, revision: number): Promise<void> {
@@ -193,16 +195,17 @@ export class Revisions {
     const newest = entryOf(head, revision);
     if (newest) return { entry: newest, ...head };
     if (head.change.baseRevision === revision) {
-      const base = await this.heads.headAt(path, head.change.baseOperation, revision).catch(ignoreMissing);
+      const base = await this.heads.headAt(path, head.change.baseOperation, revision).catch(ignoreDamage);
       const entry = base && entryOf(base, revision);
       if (entry) return { entry, ...base };
     }
     const near = await this.index.revisions(path, revision + 1, 2).catch(() => new Map<number, OperationId>());
     for (const operation of [near.get(revision), near.get(revision + 1)]) {
-      const hinted = operation && (await this.heads.headAt(path, operation, revision).catch(ignoreMissing));
+      const hinted = operation && (await this.heads.headAt(path, operation, revision).catch(ignoreDamage));
       const entry = hinted && entryOf(hinted, revision);
       if (entry) return { entry, ...hinted };
     }
+    // A damaged pack need not be the one that is asked for. If it is, the walk along the chain meets it again.
     const from = (await this.heads.packedAt(path, revision).catch(ignoreDamage)) ?? head;
     for (
       let at: Head | undefined = from;
@@ -217,8 +220,12 @@ export class Revisions {
   }
 }
 
-const entryOf = ({ record, change }: Head, revision: number): RevisionEntry | undefined =>
-  entriesOf(record, change).find((entry) => entry.revision === revision);
+function entryOf({ record, change }: Head, revision: number): RevisionEntry | undefined {
+  // A stand-in answers for all revisions after its base, and knows only the operation of the last one.
+  if (change.isLost && change.baseRevision < revision && revision < change.revision)
+    return entriesOf({ ...record, operation: UNKNOWN_OPERATION }, { ...change, revision })[0];
+  return entriesOf(record, change).find((entry) => entry.revision === revision);
+}
 
 const headOf = ({ path, record }: RevisionInfo): Head => ({ record, change: changeOf(record, path) as PathChange });
 
@@ -250,12 +257,6 @@ export const revisionsOf = (path: FilePath, { record, change }: Head): RevisionI
 function contentOf(change: PathChange, revision: number): Content | undefined {
   if (revision === change.revision) return change.content;
   return change.external?.deleted === false ? change.external.content : undefined;
-}
-
-/** A damaged pack need not be the one that is asked for. If it is, the walk along the chain meets it again. */
-function ignoreDamage(error: unknown): undefined {
-  if (!isDamage(error)) throw error;
-  return undefined;
 }
 
 /** Retention has removed the revision since the look at the gaps. */

@@ -6,6 +6,7 @@ import { journalDirectory } from "../../storage/journal/position.js";
 import { DIFFERENCE_MS_MAX } from "../../storage/protocol/clock.js";
 import type { Head } from "../../storage/protocol/heads.js";
 import type { Volume } from "../../volume/volume.js";
+import { RevisionLostError } from "./lost.js";
 import { RevisionRemovedError } from "./removed.js";
 import type { Revisions } from "./revisions.js";
 
@@ -45,7 +46,7 @@ export class Timeline {
     private readonly volume?: Pick<Volume, "control" | "list" | "peek" | "stat">,
   ) {}
 
-  /** Throws RevisionRemovedError if retention has removed the revision of that point: an older one would be wrong. */
+  /** Throws RevisionRemovedError if retention has removed the revision of that point: an older one would be wrong. Throws RevisionLostError if it may be a lost one. */
   async at(path: FilePath, point: Point): Promise<Then> {
     const head = await this.revisions.head(path);
     const named = point.operation && changeOf(point.operation, path)?.revision;
@@ -58,6 +59,14 @@ export class Timeline {
     };
     for await (const revision of this.revisions.back(path, head)) {
       await refuseRemoved(revision.revision);
+      if (revision.kind === "LOST") {
+        // Its time is the earliest possible one. After that, an older revision would be a guess.
+        const first = (changeOf(revision.record, path)?.baseRevision ?? 0) + 1;
+        const mayBeMade = named === undefined ? revision.timeMs <= point.timeMs : first <= named;
+        if (mayBeMade) throw new RevisionLostError(path, revision.revision);
+        next = revision;
+        continue;
+      }
       const datedMs = isPossible(revision, point.askedMs) ? revision.timeMs : await this.publishedMs(revision, head);
       // Without a possible date, only a bound is known: the last write to the journal that holds the revision.
       const madeMs = datedMs ?? Math.min(point.askedMs, await this.journaledMs(revision));
@@ -76,7 +85,7 @@ export class Timeline {
     for (const { path, revision: made } of record.changes)
       for await (const revision of this.revisions.back(path, await this.revisions.head(path))) {
         if (revision.revision <= made) break;
-        if (isPossible(revision, nowMs)) timeMs = Math.min(timeMs, revision.timeMs);
+        if (revision.kind !== "LOST" && isPossible(revision, nowMs)) timeMs = Math.min(timeMs, revision.timeMs);
       }
     return timeMs;
   }

@@ -7,13 +7,15 @@ import type { Volume } from "../../volume/volume.js";
 import { Followed } from "./followed.js";
 import { FRAME_HEADER_BYTES, FrameType } from "./frame.js";
 import { FrameReads } from "./frame-reads.js";
-import { NOTHING_PACKED, type Packed, type PackedReceipt } from "./packed.js";
+import { Holes } from "./holes.js";
+import { HistoryDamagedError, NOTHING_PACKED, type Packed, type PackedReceipt } from "./packed.js";
 import { Passing } from "./passing.js";
 import { incarnationName, JOURNAL_START, journalDirectory, type Mark, type Position, segmentOf } from "./position.js";
 import { JournalCorruptError, type JournalRange, JournalReader, type ReadMode, readFrameAt } from "./reader.js";
 import { type Checkpoint, decodeAbort, decodeOperation, encodeAbort } from "./record.js";
 import { encodeInPieces } from "./record-pieces.js";
 import { Table } from "./table.js";
+import { Unpacked } from "./unpacked.js";
 import type { Appended, JournalWriter } from "./writer.js";
 
 const FINAL_WINDOW_BYTES = 64 * 1024;
@@ -49,6 +51,10 @@ export class Journals {
   private readonly reading = new Map<OperationId, Promise<OperationRecord>>();
   /** The sequence of the record that `seal` wrote last. */
   private sealed = 0;
+  readonly holes: Holes;
+  readonly unpacked: Unpacked = new Unpacked(this);
+  /** Hears of damage that was passed over (I18), maybe many times. */
+  onDamage: (error: unknown) => void = () => undefined;
 
   constructor(
     private readonly volume: Volume,
@@ -58,6 +64,7 @@ export class Journals {
     readonly packed: Packed = NOTHING_PACKED,
   ) {
     this.frames = new FrameReads(volume, limits.recordBytesMax);
+    this.holes = new Holes(volume, limits.recordBytesMax);
     this.passing = new Passing(limits.recordsCachedBytesMax);
     this.cache = new LRUCache({
       maxSize: limits.recordsCachedBytesMax,
@@ -125,11 +132,16 @@ export class Journals {
     const { incarnation } = partsOf(operation);
     for (;;) {
       const mark = this.packed.markOf(incarnation);
-      const packed = this.packed.mayHave(operation) && (await this.packed.find(operation, path, revision));
-      if (packed && path) this.cache.set(`${operation} ${path}`, packed);
-      if (packed) return packed;
+      // A damaged pack matters only if the journal does not have the record either.
+      const packed =
+        this.packed.mayHave(operation) && (await this.packed.find(operation, path, revision).catch(asDamage));
+      if (packed && !(packed instanceof Error)) {
+        if (path) this.cache.set(`${operation} ${path}`, packed);
+        return packed;
+      }
       try {
         const record = mark?.isFinal ? undefined : await this.findInJournal(operation);
+        if (!record && packed) throw packed;
         if (record || !(await this.hasMoved(incarnation, mark))) return record;
       } catch (error) {
         if (!(await this.hasMoved(incarnation, mark))) throw error;
@@ -223,8 +235,8 @@ export class Journals {
   }
 
   /**
-   * Every record of one journal that is not packed, in the order written, after the checkpoint `from` if given. Throws
-   * JournalCorruptError. After a final checkpoint it reads only a little: hardly anything follows there, and no
+   * Every record of one journal that is not packed, in the order written, after the checkpoint `from` if given. It goes on
+   * behind damage, where the sequence jumps. After a final checkpoint it reads only a little: hardly anything follows there, and no
    * acknowledged change does.
    */
   scan(incarnation: IncarnationId, from?: Checkpoint): AsyncGenerator<Scanned> {
@@ -291,9 +303,20 @@ export class Journals {
           from = scanned.next;
           yield scanned;
         }
+        const isBroken = reading === "strict" && (await this.holes.lacksSegment(incarnation, from.segment));
+        if (isBroken) throw new JournalCorruptError({ incarnation, ...from }, "a segment after this place is missing");
         if (!(await this.hasMoved(incarnation, mark))) return;
       } catch (error) {
-        if (!(await this.hasMoved(incarnation, mark))) throw error;
+        const isHole = error instanceof JournalCorruptError;
+        const behind = isHole && reading === "strict" ? await this.holes.behind(incarnation, from) : undefined;
+        if (await this.hasMoved(incarnation, mark)) continue;
+        // A sound frame where the reading failed is one that this version does not understand.
+        const isStuck =
+          behind?.segment === from.segment && behind.offset === from.offset && behind.sequence === from.sequence;
+        if (!isHole || isStuck) throw error;
+        if (reading === "strict") this.onDamage(error);
+        if (!behind) return;
+        from = behind;
       }
     }
   }
@@ -335,6 +358,11 @@ export class Journals {
 export type Scanned =
   | { readonly type: "operation"; readonly sequence: number; readonly next: Mark; readonly record: OperationRecord }
   | { readonly type: "abort"; readonly sequence: number; readonly next: Mark; readonly operation: OperationId };
+
+function asDamage(error: unknown): HistoryDamagedError {
+  if (!(error instanceof HistoryDamagedError)) throw error;
+  return error;
+}
 
 const inlineBytes = (record: OperationRecord): number =>
   record.changes.reduce((sum, { content }) => sum + (content && "inline" in content.body ? content.sizeBytes : 0), 0);

@@ -72,9 +72,14 @@ export interface Packed {
    * Each is at least as new as the last look before the call. Deleted paths are among them.
    */
   headsIn(tree: string, after?: string): AsyncIterable<HeadEntry>;
+  /**
+   * What the sound parts of the packs have of `path` below `revision`: the newest record, and the highest revision
+   * that a range names.
+   */
+  below(path: FilePath, revision: number): Promise<{ record: OperationRecord | undefined; covered: number }>;
   /** Oldest first. "known" goes by the last look. */
   gapsOf(path: FilePath, look?: "known"): Promise<readonly Gap[]>;
-  /** The receipts of the records after `sequence` in a journal, in any order. */
+  /** The receipts of the records after `sequence` in a journal, in any order. Passes over damage, as `records` does. */
   since(incarnation: IncarnationId, sequence: number): AsyncIterable<PackedReceipt>;
   /** What the index needs: a record for each kept change, and one without changes for each valid request id. */
   records(): AsyncIterable<OperationRecord>;
@@ -93,6 +98,7 @@ export const NOTHING_PACKED: Packed = {
   at: async () => undefined,
   headOf: async () => undefined,
   headsIn: nothing,
+  below: async () => ({ record: undefined, covered: 0 }),
   gapsOf: async () => [],
   since: nothing,
   records: nothing,

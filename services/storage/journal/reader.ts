@@ -91,14 +91,27 @@ export class JournalReader {
     }
   }
 
+  /** The sound records before damage are returned first. The next call meets the damage again. */
   private async readWindow(windowBytes: number): Promise<LocatedFrame[]> {
+    const frames: LocatedFrame[] = [];
+    try {
+      return await this.readInto(frames, windowBytes);
+    } catch (error) {
+      const last = frames.at(-1);
+      if (!last || !(error instanceof JournalCorruptError)) throw error;
+      this.sequence = last.sequence;
+      this.offset = last.at.offset + FRAME_HEADER_BYTES + last.payload.length;
+      return frames;
+    }
+  }
+
+  private async readInto(frames: LocatedFrame[], windowBytes: number): Promise<LocatedFrame[]> {
     const name = this.volume.control(segmentName(this.incarnation, this.segment));
     const handle = await unless(["ENOENT"], this.volume.openFollowed(name));
     if (!handle) return [];
     await using open = handle;
     const window = Buffer.allocUnsafe(windowBytes);
     const bytes = window.subarray(0, await open.read(window, this.offset));
-    const frames: LocatedFrame[] = [];
     let at = 0;
     let sequence = this.sequence;
     for (;;) {

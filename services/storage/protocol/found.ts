@@ -11,12 +11,27 @@ export class DoubtError extends Error {
 
 /** Moves a control name to `found/`, durably, and returns its name there; undefined if it is gone already. */
 export async function keepFound(volume: Volume, name: string): Promise<string | undefined> {
-  if (await succeeded(volume.makeDirectory(volume.control(FOUND)), ["EEXIST"]))
-    await volume.syncDirectory(volume.control("."));
+  await makeFound(volume);
   // The same name may come twice, and a rename would replace the first.
   const kept = `${FOUND}/${ulid()}.${name.replaceAll("/", ".")}`;
   if (!(await succeeded(volume.rename(volume.control(name), volume.control(kept)), ["ENOENT", "ESTALE"])))
     return undefined;
   await volume.syncDirectory(volume.control(FOUND));
   return kept;
+}
+
+/** Gives files that are still in use a second name in `found/`, durably. It may be repeated. */
+export async function linkFound(volume: Volume, names: readonly string[]): Promise<void> {
+  if (names.length === 0) return;
+  await makeFound(volume);
+  for (const name of names) {
+    const linked = volume.link(volume.control(name), volume.control(`${FOUND}/${name.replaceAll("/", ".")}`));
+    await succeeded(linked, ["EEXIST", "ENOENT"]);
+  }
+  await volume.syncDirectory(volume.control(FOUND));
+}
+
+async function makeFound(volume: Volume): Promise<void> {
+  if (await succeeded(volume.makeDirectory(volume.control(FOUND)), ["EEXIST"]))
+    await volume.syncDirectory(volume.control("."));
 }

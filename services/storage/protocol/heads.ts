@@ -1,15 +1,17 @@
 import { LRUCache } from "lru-cache";
 import { type Content, sameAcl, sameBytes, sameXattrs } from "../../model/content.js";
 import { allOf } from "../../model/each.js";
-import { NO_OPERATION, type OperationId } from "../../model/operation.js";
-import type { FilePath } from "../../model/path.js";
+import { NO_OPERATION, type OperationId, UNKNOWN_OPERATION } from "../../model/operation.js";
+import { type FilePath, pathHash } from "../../model/path.js";
 import { changeOf, leavesNothing, type OperationRecord, type PathChange, withoutBytes } from "../../model/record.js";
 import { type Name, NotPlainError, type Stat, unless, type Volume } from "../../volume/volume.js";
 import type { ChangeKey, Journals } from "../journal/journals.js";
 import { type Gap, gapAt, HistoryDamagedError } from "../journal/packed.js";
 import { JournalCorruptError } from "../journal/reader.js";
 import { digestOf } from "../objects/store.js";
+import type { Batons } from "./batons.js";
 import { timeAfter } from "./clock.js";
+import { LostChanges } from "./lost-changes.js";
 
 /** The longest that a client of a network file system shows an old name by default: 60 s with NFS. */
 const CACHED_MS_MAX = 60_000;
@@ -38,12 +40,15 @@ interface Seen {
  */
 export class Heads {
   private readonly seen: LRUCache<FilePath, Seen>;
+  readonly lost: LostChanges;
 
   constructor(
     private readonly volume: Volume,
     private readonly journals: Journals,
     entriesMax: number,
+    private readonly batons: Pick<Batons, "look">,
   ) {
+    this.lost = new LostChanges(volume, journals);
     this.seen = new LRUCache({ max: entriesMax });
   }
 
@@ -54,6 +59,23 @@ export class Heads {
     const change = record && changeOf(record, path);
     if (!record || !change) throw new MissingRecordError(operation);
     return { record, change };
+  }
+
+  /**
+   * As `headAt`, for the operation that the baton of `path` names as its last. A stand-in takes the place of a lost
+   * record. `isBinding` is for a writer, whose revision follows that number.
+   */
+  async lastOf(path: FilePath, operation: OperationId, isBinding = false): Promise<Head | undefined> {
+    try {
+      return await this.headAt(path, operation);
+    } catch (error) {
+      if (!isDamage(error)) throw error;
+      const record = await this.lost.last(path, operation, isBinding);
+      // Since the look, the path may have changed and retention may have removed what was its head (H6).
+      if ((await this.batons.look(pathHash(path)))?.last !== operation) throw new MissingRecordError(operation);
+      this.journals.onDamage(error);
+      return headIn(record);
+    }
   }
 
   /** `headAt` by `Journals.findAll`. Where an answer is missing, `headAt` has it, or the cause. */
@@ -79,29 +101,38 @@ export class Heads {
     }
   }
 
-  /** The change before `change`; if retention has removed its record, the newest one before that gap. */
+  /**
+   * The change before `change`. If retention has removed its record, it is the newest one before that gap. If the record
+   * is lost, it is a stand-in.
+   */
   async before(change: Pick<PathChange, "path" | "baseOperation" | "baseRevision">): Promise<Head | undefined> {
     const { path, baseOperation, baseRevision } = change;
-    try {
-      return await this.headAt(path, baseOperation, baseRevision);
-    } catch (error) {
-      if (!(error instanceof MissingRecordError)) throw error;
-      // The gap may grow between the two looks.
-      for (let revision = baseRevision; revision > 0; ) {
-        const gap = gapAt(await this.gapsOf(path), revision);
-        if (!gap) throw error;
-        revision = gap.first - 1;
-        const found = revision > 0 && (await this.packedAt(path, revision));
-        if (found) return found;
-      }
-      return undefined;
+    if (baseOperation === NO_OPERATION) return undefined;
+    let damage: unknown;
+    const note = (error: unknown): undefined => {
+      if (!isDamage(error)) throw error;
+      damage ??= error;
+    };
+    const base = await this.headAt(path, baseOperation, baseRevision).catch(note);
+    // With another number, the record has come back after its successor was numbered without it.
+    if (base?.change.revision === baseRevision) return base;
+    let revision = baseRevision;
+    // The gap may grow between the two looks.
+    for (let gap = gapAt(await this.gapsOf(path), revision); gap; gap = gapAt(await this.gapsOf(path), revision)) {
+      revision = gap.first - 1;
+      if (revision === 0) return undefined;
+      const found = await this.packedAt(path, revision).catch(note);
+      if (found) return found;
     }
+    const operation = revision === baseRevision && !base ? baseOperation : UNKNOWN_OPERATION;
+    if (damage && operation !== UNKNOWN_OPERATION) this.journals.onDamage(damage);
+    return headIn(await this.lost.at(path, operation, revision));
   }
 
   /** The change that made `revision`, if a pack has it. */
   async packedAt(path: FilePath, revision: number): Promise<Head | undefined> {
     const record = await this.journals.packed.at(path, revision);
-    return record && { record, change: record.changes[0] as PathChange };
+    return record && headIn(record);
   }
 
   /** The revisions of `path` that retention has removed, oldest first. Their records may still be found for a while. */
@@ -119,10 +150,7 @@ export class Heads {
   /** Whether a look that found `stats`, or nothing, found what was there before `head`, as a cache may show it. */
   async isFromBefore({ record, change }: Head, stats: Stat | undefined): Promise<boolean> {
     if (record.timeMs + CACHED_MS_MAX < Date.now()) return false;
-    const before = await this.headAt(change.path, change.baseOperation).catch((error: unknown) => {
-      if (!isDamage(error)) throw error;
-      return undefined;
-    });
+    const before = await this.headAt(change.path, change.baseOperation).catch(ignoreDamage);
     const content = before?.change.content;
     if (!stats || !content) return !stats && !content;
     return before.change.inode === stats.inode && before.change.mtimeNs === stats.mtimeNs;
@@ -178,6 +206,8 @@ export class Heads {
   }
 }
 
+const headIn = (record: OperationRecord): Head => ({ record, change: record.changes[0] as PathChange });
+
 /** The record of `head` for the index, which takes `before` as its base and so passes over removed revisions. */
 export const bridged = ({ record, change }: Head, before: Head | undefined): OperationRecord =>
   withoutBytes({ ...record, changes: [{ ...change, baseRevision: before?.change.revision ?? 0 }] });
@@ -191,8 +221,11 @@ export const sameRights = ({ mode, owner }: Pick<Content, "mode" | "owner">, sta
 
 /** A baton or a record names an operation that no journal holds. */
 export class MissingRecordError extends Error {
-  constructor(readonly operation: OperationId) {
-    super(`no journal holds the record of operation ${operation}`);
+  constructor(
+    readonly operation: OperationId,
+    more = "",
+  ) {
+    super(`no journal holds the record of operation ${operation}${more}`);
     this.name = "MissingRecordError";
   }
 }
@@ -200,6 +233,11 @@ export class MissingRecordError extends Error {
 /** Whether the error means that a record is damaged or missing, so that the revision it made is unknown. */
 export const isDamage = (error: unknown): boolean =>
   error instanceof JournalCorruptError || error instanceof MissingRecordError || error instanceof HistoryDamagedError;
+
+export function ignoreDamage(error: unknown): undefined {
+  if (!isDamage(error)) throw error;
+  return undefined;
+}
 
 export function ignoreMissing(error: unknown): undefined {
   if (!(error instanceof MissingRecordError)) throw error;

@@ -5,6 +5,8 @@ import { changeOf, type PathChange } from "../../model/record.js";
 import { codeOf, type Name, NotPlainError, type Stat, succeeded, unless, type Volume } from "../../volume/volume.js";
 import type { Journals } from "../journal/journals.js";
 import { type Baton, isFinished } from "./batons.js";
+import { keepFound } from "./found.js";
+import { ignoreDamage, isDamage, MissingRecordError } from "./heads.js";
 import {
   closedName,
   committedName,
@@ -51,7 +53,7 @@ export class Resolver {
   /** Resolves the owner of `baton`, and returns the last committed operation of the path. */
   async lastAfter(baton: Baton, path: FilePath): Promise<OperationId> {
     if (isFinished(baton) || (await this.resolve(baton.owner, path)) !== "COMMITTED") return baton.last;
-    const record = await this.journals.find(baton.owner);
+    const record = await this.journals.find(baton.owner).catch(ignoreDamage);
     // A committed owner may only have checked this path, so that the operation before it is still the last one here.
     return record && !changeOf(record, path) ? baton.last : baton.owner;
   }
@@ -71,7 +73,14 @@ export class Resolver {
    * its absence proves nothing.
    */
   private async mayHaveCommitted(operation: OperationId): Promise<boolean> {
-    return this.volume.kind === "network" || (await this.journals.find(operation)) !== undefined;
+    if (this.volume.kind === "network") return true;
+    try {
+      return (await this.journals.find(operation)) !== undefined;
+    } catch (error) {
+      // A record that is damaged was there.
+      if (!isDamage(error)) throw error;
+      return true;
+    }
   }
 
   /** Fences `operation` unless it has committed, but finishes nothing. */
@@ -107,8 +116,8 @@ export class Resolver {
     const failures = new Map<FilePath, unknown>();
     const directory = committedName(operation);
     if (!isFresh && !(await this.volume.stat(this.volume.control(directory)))) return undefined;
-    const record = await this.journals.find(operation);
-    if (!record) throw new Error(`operation ${operation} passed its commit point, but no journal holds its record`);
+    const record = await this.journals.find(operation).catch(ignoreDamage);
+    if (!record) return await this.giveUp(operation);
     const steps = record.changes.map((change, index) => ({ ...change, index }));
     const goThrough = (some: Iterable<Step>, parallel: number, take: (step: Step) => Promise<void>): Promise<void> =>
       eachOf(some, parallel, (step) => take(step).catch((error: unknown) => failures.set(step.path, error)));
@@ -140,6 +149,15 @@ export class Resolver {
     const [first, ...others] = failures.keys();
     if (first) return new UnpublishedError(record, [first, ...others], failures.get(first));
     await succeeded(this.volume.removeDirectory(this.volume.control(directory)), ["ENOENT", "ENOTEMPTY", "EEXIST"]);
+    return undefined;
+  }
+
+  /** Only its record tells where the files of an operation belong. Without it they are kept for a person (I18). */
+  private async giveUp(operation: OperationId): Promise<undefined> {
+    const kept = await keepFound(this.volume, committedName(operation));
+    if (!kept) return undefined;
+    const rest = `, which has committed; the files that it had not published yet are in .safefile/${kept}`;
+    this.journals.onDamage(new MissingRecordError(operation, rest));
     return undefined;
   }
 

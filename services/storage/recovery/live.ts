@@ -12,7 +12,7 @@ import {
   type Volume,
 } from "../../volume/volume.js";
 import { digestOf } from "../objects/store.js";
-import { type Heads, isDamage, sameRights } from "../protocol/heads.js";
+import { type Heads, ignoreDamage, sameRights } from "../protocol/heads.js";
 import type { PathHistory } from "./history.js";
 
 /** How many revisions from before the checkpoint a live file is compared with. The newest of them was live then. */
@@ -49,7 +49,8 @@ export class Live {
     const stepsMax = chain.length + OLDER_MAX;
     let operation = newest;
     for (let step = 0; step < stepsMax && operation !== NO_OPERATION; step++) {
-      const head = await this.heads.headAt(path, operation).catch(ignoreDamaged);
+      // A file that cannot be compared with a damaged record is kept.
+      const head = await this.heads.headAt(path, operation).catch(ignoreDamage);
       if (head?.change.content && sameBytes(sha256, head.change.content.sha256)) return true;
       operation = head?.change.baseOperation ?? NO_OPERATION;
     }
@@ -95,12 +96,6 @@ export class Live {
     await using open = handle;
     return await digestOf(open, sizeBytes);
   }
-}
-
-/** A damaged old record must not keep a path from its repair. A file that cannot be compared with it is kept. */
-function ignoreDamaged(error: unknown): undefined {
-  if (!isDamage(error)) throw error;
-  return undefined;
 }
 
 function ignoreNotPlain(error: unknown): undefined {

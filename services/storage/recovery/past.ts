@@ -1,6 +1,13 @@
 import { hasEntries } from "../../model/acl.js";
 import { eachOf } from "../../model/each.js";
-import { type IncarnationId, isRepair, NO_OPERATION, type OperationId, partsOf } from "../../model/operation.js";
+import {
+  type IncarnationId,
+  isRepair,
+  NO_OPERATION,
+  type OperationId,
+  partsOf,
+  UNKNOWN_OPERATION,
+} from "../../model/operation.js";
 import { type FilePath, pathHash } from "../../model/path.js";
 import { bare, changeOf, type Left, type PathChange } from "../../model/record.js";
 import type { Checkpoints } from "../checkpoint/checkpoints.js";
@@ -8,7 +15,7 @@ import type { Journals } from "../journal/journals.js";
 import { JOURNAL_START, type Mark } from "../journal/position.js";
 import type { Checkpoint } from "../journal/record.js";
 import { type Baton, type Batons, isFinished } from "../protocol/batons.js";
-import { MissingRecordError } from "../protocol/heads.js";
+import { ignoreDamage, MissingRecordError } from "../protocol/heads.js";
 import { type CommitHistory, historyOf, type Recorded, type Witness } from "./history.js";
 import { type Wave, waveOf } from "./waves.js";
 
@@ -99,8 +106,9 @@ export class Past {
 
   /** Throws HistoryError when the journals contradict each other. */
   history(): CommitHistory {
+    // A base that was not read lies before a checkpoint, or is lost.
     const isUnread = (operation: OperationId): boolean =>
-      (this.readings.get(partsOf(operation).incarnation)?.from?.at.sequence ?? 0) > 0;
+      !this.records.has(operation) || (this.readings.get(partsOf(operation).incarnation)?.from?.at.sequence ?? 0) > 0;
     return historyOf([...this.records.values()], this.aborted, { witnesses: this.witnesses, isUnread });
   }
 
@@ -179,24 +187,32 @@ export class Past {
     // Every committed revision up to the last removed one is packed. A record from there did not commit (H11).
     const removed = (await this.journals.packed.gapsOf(path, "known")).at(-1)?.last ?? -1;
     const later = [...read.values()].filter(({ epoch, baseRevision }) => epoch > lowest && baseRevision > removed);
-    for (const { baseOperation } of later) await this.readBack(path, baseOperation, lowest, removed);
+    for (const { baseOperation, epoch } of later.sort((left, right) => left.epoch - right.epoch))
+      await this.readBack(path, baseOperation, epoch, lowest, removed);
     const hash = pathHash(path);
     // Most likely the baton is where the owner of the newest record left it.
     const { epoch, operation } = this.newest.get(path) as Newest;
     const baton = await this.batons.see(hash, { hash, epoch, owner: operation, last: operation });
     if (!baton) return;
-    if (baton.epoch >= lowest) await this.readBack(path, baton.last, lowest, removed);
+    const above = baton.epoch + Number(isFinished(baton));
+    if (baton.epoch >= lowest) await this.readBack(path, baton.last, above, lowest, removed);
     const witness = witnessOf(baton);
     if (witness) this.witnesses.set(path, witness);
   }
 
-  /** Adds `operation` and what it is built on, down to epoch `lowest`, until it meets one that is known or removed. */
-  private async readBack(path: FilePath, operation: OperationId, lowest: number, removed: number): Promise<void> {
+  /** Adds `operation` and what it is built on, down to epoch `lowest`, until it meets one that is known or removed. Its epoch is below `above`. */
+  private async readBack(
+    path: FilePath,
+    operation: OperationId,
+    above: number,
+    lowest: number,
+    removed: number,
+  ): Promise<void> {
     const steps = this.stepsOf(path);
-    for (let at = operation; at !== NO_OPERATION && !steps.has(at); ) {
-      const record = await this.journals.find(at, path);
+    for (let [at, below] = [operation, above]; at !== NO_OPERATION && !steps.has(at); ) {
+      const record = await this.journals.find(at, path).catch(ignoreDamage);
       const change = record && changeOf(record, path);
-      if (!change) throw new MissingRecordError(at);
+      if (!change) return this.noteLost(path, at, below, lowest);
       if (change.epoch < lowest) return;
       // Only its change of this path is added: if it proves anything on its other paths, it is read for those as well.
       const step = essenceOf(change);
@@ -204,7 +220,27 @@ export class Past {
       this.records.set(at, { operation: at, changes: [...known, step], isResolved: true });
       steps.set(at, step);
       at = change.baseRevision > removed ? change.baseOperation : NO_OPERATION;
+      below = change.epoch;
     }
+  }
+
+  /**
+   * Adds a stand-in for a committed operation whose record is lost. Without it, the records before it would count as
+   * refuted by those after it (I18). It is built on the newest earlier one that has no abort.
+   */
+  private noteLost(path: FilePath, operation: OperationId, above: number, lowest: number): void {
+    this.journals.onDamage(new MissingRecordError(operation));
+    const steps = this.stepsOf(path);
+    let epoch = above - 1;
+    for (const step of steps.values()) if (step.baseOperation === operation) epoch = Math.min(epoch, step.epoch - 1);
+    if (epoch < lowest) return;
+    let base = { operation: UNKNOWN_OPERATION, epoch: -1 };
+    for (const [earlier, step] of steps)
+      if (step.epoch < epoch && step.epoch > base.epoch && !this.aborted.has(earlier))
+        base = { operation: earlier, epoch: step.epoch };
+    const step: Change = { path, epoch, baseOperation: base.operation, baseRevision: 0, wave: "files" };
+    this.records.set(operation, { operation, changes: [...(this.records.get(operation)?.changes ?? []), step] });
+    steps.set(operation, step);
   }
 }
 

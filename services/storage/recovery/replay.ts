@@ -1,4 +1,4 @@
-import { type Meaning, meaningOf } from "../../errors/index.js";
+import { type Meaning, meaningOf, RevisionCorruptError } from "../../errors/index.js";
 import { eachOf } from "../../model/each.js";
 import { type IncarnationId, NO_OPERATION, type OperationId } from "../../model/operation.js";
 import { type FilePath, pathHash } from "../../model/path.js";
@@ -6,9 +6,9 @@ import type { Left } from "../../model/record.js";
 import { codeOf, type Volume } from "../../volume/volume.js";
 import type { Checkpoints } from "../checkpoint/checkpoints.js";
 import type { Journals } from "../journal/journals.js";
-import type { Store } from "../objects/store.js";
+import { ContentCorruptError, type Store } from "../objects/store.js";
 import type { Batons } from "../protocol/batons.js";
-import type { Heads } from "../protocol/heads.js";
+import { type Heads, ignoreDamage, isDamage } from "../protocol/heads.js";
 import type { Incarnation } from "../protocol/incarnation.js";
 import { Boots } from "./boots.js";
 import type { Closing } from "./closing.js";
@@ -228,9 +228,12 @@ export class Replay {
     return isPacked ? { chain: [], head: baton.last, epoch: baton.epoch } : undefined;
   }
 
-  /** What `operation` left at `path`, mostly without reading its record again; undefined for NO_OPERATION. */
+  /** What `operation` left at `path`, mostly without reading its record again; undefined for NO_OPERATION, and for a lost record. */
   private async leftAt(path: FilePath, operation: OperationId): Promise<Left | undefined> {
-    return this.course?.past.leftAt(path, operation) ?? (await this.heads.headAt(path, operation))?.change;
+    return (
+      this.course?.past.leftAt(path, operation) ??
+      (await this.heads.headAt(path, operation).catch(ignoreDamage))?.change
+    );
   }
 
   /**
@@ -239,7 +242,16 @@ export class Replay {
    */
   async repair(path: FilePath): Promise<boolean> {
     const known = await this.historyOf(path);
-    return known !== undefined && (await this.repairs.repair(path, known, () => this.leftAt(path, known.head)));
+    if (!known) return false;
+    try {
+      return await this.repairs.repair(path, known, () => this.leftAt(path, known.head));
+    } catch (error) {
+      if (!(error instanceof ContentCorruptError) && !isDamage(error)) throw error;
+      // The content of the head is lost. What lies at the path stays, and counts as a change from outside (I18).
+      const revision = (await this.heads.headAt(path, known.head).catch(ignoreDamage))?.change.revision ?? 0;
+      this.journals.onDamage(new RevisionCorruptError({ path, revision, where: (error as Error).message }, error));
+      return await this.repairs.repair(path, known, async () => undefined);
+    }
   }
 }
 

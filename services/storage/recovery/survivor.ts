@@ -71,7 +71,7 @@ export class Survivor {
         this.watched.delete(incarnation);
         ended.push(incarnation);
       } catch (error) {
-        // One damaged journal must not keep the others from being recovered.
+        // One journal that cannot be read must not keep the others from being recovered.
         this.onError(incarnation, error);
       }
     }

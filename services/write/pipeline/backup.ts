@@ -17,7 +17,15 @@ import type { Journals } from "../../storage/journal/journals.js";
 import type { Store } from "../../storage/objects/store.js";
 import { volumeError } from "../../storage/protocol/client-error.js";
 import { EarlierOutcome } from "../../storage/protocol/earlier-outcome.js";
-import { bridged, etagOf, type Head, type Heads, outsideEtagOf, outsideSinceMs } from "../../storage/protocol/heads.js";
+import {
+  bridged,
+  etagOf,
+  type Head,
+  type Heads,
+  ignoreDamage,
+  outsideEtagOf,
+  outsideSinceMs,
+} from "../../storage/protocol/heads.js";
 import { type LiveName, NotPlainError, type Stat, unless, type Volume } from "../../volume/volume.js";
 import type { Base, PathBase } from "./base.js";
 import { type Captured, capture } from "./capture.js";
@@ -97,7 +105,7 @@ export class Backup {
     // All paths are searched for the request id before any file is looked at. A repeated request must get its first
     // outcome (I5), and not fail because of what its first run left.
     await eachOf([...intents, ...checks], PARALLEL, async ({ path }) => {
-      const head = await this.heads.headAt(path, locked.attempt.batonOf(path).last);
+      const head = await this.heads.lastOf(path, locked.attempt.batonOf(path).last, true);
       heads.set(path, head && alone(head));
       // Only this path of the record: the others may have earlier changes that must be indexed first.
       for (const record of await this.chainNotIndexed(path, head, locked, known))
@@ -128,7 +136,11 @@ export class Backup {
         const earlier = await this.journals.receiptOf(at.record.operation);
         if (earlier !== "expired") throw new EarlierOutcome(earlier ?? at.record);
       }
-      if (chain.push(withoutBytes(at.record)) > this.limits.notIndexedMax) throw new IndexUnavailableError();
+      if (chain.push(withoutBytes(at.record)) > this.limits.notIndexedMax) {
+        // The index is ahead, with an operation whose record is lost. No chain leads to that.
+        if (indexed !== NO_OPERATION && !(await this.journals.find(indexed, path).catch(ignoreDamage))) return [];
+        throw new IndexUnavailableError();
+      }
       // The record of an operation that is indexed is not needed here, and may be damaged.
       if (at.change.baseOperation === indexed) break;
       const before = await this.heads.before(at.change);
@@ -204,7 +216,6 @@ export class Backup {
     prepared: Prepared,
   ): Promise<PathBase> {
     const { path } = intent;
-    const revision = (head?.change.revision ?? 0) + (stats.isHead ? 0 : 1);
     if (stats.found?.type === "symlink" || stats.found?.type === "other") checkType(intent, stats.found);
     // Before a change from outside is kept, so that a refused request leaves nothing in the store.
     checkPreconditions(intent, foundAs(stats, head));
@@ -215,17 +226,20 @@ export class Backup {
     if (commitsFirst && !prepared.paths[part]?.look?.isChangeable) await this.volume.dryRun(path, directionOf(intent));
     let external: ExternalChange | undefined;
     let content: Content | undefined = head?.change.content;
-    if (!stats.isHead) {
+    // Where the store has lost the bytes of the head, those of the live file are kept like a change from outside (I18).
+    const isStored = stats.isHead && (!content || (await this.store.holds(content).catch(ignoreDamage)) === true);
+    const revision = (head?.change.revision ?? 0) + (isStored ? 0 : 1);
+    if (!isStored) {
       const { id, intents } = locked.plan.operation;
       const options = { operation: id, part, inlineBytesMax: inlineBytesOf(this.limits, intents.length) };
-      const kept = live && stats.found?.type === "file" ? await this.keep(path, live, options) : undefined;
+      const kept = stats.found?.type === "file" ? await this.keep(path, live, options) : undefined;
       content = kept?.content;
       if (content && "object" in content.body) locked.attempt.objects.push(content.body.object);
       external = kept
         ? { deleted: false, ...kept, timeMs: stats.found ? outsideSinceMs(stats.found, head) : 0 }
         : { deleted: true };
     }
-    if (content && !(await this.store.holds(content)))
+    if (!isStored && content && !(await this.store.holds(content)))
       throw new BackupStorageError({ path }, new Error("the base revision is not in the store"));
     locked.assertHeld();
     return { intent, live, head, external, content, revision, mtimeNs: stats.found?.mtimeNs ?? 0n };
@@ -233,11 +247,12 @@ export class Backup {
 
   private async keep(
     path: FilePath,
-    live: LiveName,
+    live: LiveName | undefined,
     options: Parameters<typeof capture>[3],
   ): Promise<Captured | undefined> {
     try {
-      return await capture(this.volume, this.store, live, options);
+      await using located = live ? undefined : await this.volume.locate(path);
+      return await capture(this.volume, this.store, live ?? (located as LiveName), options);
     } catch (error) {
       if (error instanceof NotPlainError) throw new PathNotPlainError({ path, what: error.what });
       throw volumeError(error) ?? new BackupStorageError({ path }, error);

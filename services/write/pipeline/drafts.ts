@@ -3,7 +3,7 @@ import type { Content } from "../../model/content.js";
 import type { Intent, Operation } from "../../model/operation-request.js";
 import { pathHash } from "../../model/path.js";
 import type { Batons } from "../../storage/protocol/batons.js";
-import type { Heads } from "../../storage/protocol/heads.js";
+import { type Heads, ignoreDamage } from "../../storage/protocol/heads.js";
 import { LIKELY_MODE } from "../../storage/protocol/lane/enter.js";
 import { type Draft, LANE_BYTES_MAX, LANE_PATHS_MAX } from "../../storage/protocol/lane/jobs.js";
 import type { Attributes, Volume } from "../../volume/volume.js";
@@ -54,7 +54,7 @@ export class Drafts {
       bytes = bytesOf(like);
     } else if (source?.from === "bytes" || source?.from === "append") {
       const seen = this.batons.guess(pathHash(path));
-      like = seen && (await this.heads.headAt(path, seen.owner))?.change.content;
+      like = seen && (await this.heads.headAt(path, seen.owner).catch(ignoreDamage))?.change.content;
       const before = source.from === "append" ? bytesOf(like) : NOTHING;
       bytes = before && (before.length === 0 ? source.bytes : Buffer.concat([before, source.bytes]));
     }

@@ -49,10 +49,13 @@ const KINDS: Record<string, (target: Target, at: number, other: Target) => [Targ
 };
 
 /** Reads every revision with empty caches. Returns how many were refused; none may have other bytes. */
-async function refusedOf({ volume, incarnation, writer, history }: Core, written: readonly Written[]): Promise<number> {
+async function refusedOf(
+  { volume, incarnation, writer, history, batons }: Core,
+  written: readonly Written[],
+): Promise<number> {
   const archive = new Archive(history.manifests, history.packs.fresh());
   const journals = new Journals(volume, incarnation.id, writer, { ...SMALL, recordsCachedBytesMax: 1 }, archive);
-  const [heads, store] = [new Heads(volume, journals, 1), new Store(volume, archive)];
+  const [heads, store] = [new Heads(volume, journals, 1, batons), new Store(volume, archive)];
   let refused = 0;
   for (const { path, operation, bytes } of written)
     try {

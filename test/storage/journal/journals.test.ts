@@ -189,7 +189,7 @@ test("a scan returns the type and the end of each record, and from a checkpoint 
   }
 });
 
-test("I9: damage before a final checkpoint does not matter, and before any other checkpoint it does", async (t) => {
+test("I9: damage before a final checkpoint does not matter, and before any other checkpoint it is reported", async (t) => {
   const { ours, theirs, fileOf } = await start(t);
   for (let sequence = 1; sequence <= 3; sequence++)
     await theirs.journals.append(recordOf(theirs.incarnation, sequence));
@@ -200,7 +200,10 @@ test("I9: damage before a final checkpoint does not matter, and before any other
   await writeFile(fileOf(1), bytes);
   const scan = (isFinal: boolean, from = first) =>
     all(ours.journals.scan(theirs.incarnation, { at: from?.next as Scanned["next"], isFinal, foreignAborts: [] }));
-  await assert.rejects(scan(false), JournalCorruptError);
+  const damages: unknown[] = [];
+  ours.journals.onDamage = (error) => damages.push(error);
+  assert.equal(textOf(await scan(false)), "r3");
+  assert(damages[0] instanceof JournalCorruptError);
   assert.equal(textOf(await scan(true)), "");
   assert.equal(textOf(await scan(true, second)), "r3");
 });
@@ -227,7 +230,7 @@ test("a scan begins behind a record, and meets damage only behind that record", 
   const file = await open(fileOf(3), "r+");
   await file.write(Buffer.alloc(10), 0, 10, 5);
   await file.close();
-  await assert.rejects(since(firstOf(3) - 1), JournalCorruptError);
+  assert.deepEqual(await since(firstOf(3) - 1), [firstOf(3) + 1, 24], "I18: it goes on behind the damaged record");
   assert.deepEqual(await since(firstOf(3)), [firstOf(3) + 1, 24]);
   assert.deepEqual(await since(firstOf(4)), [firstOf(4) + 1, 24]);
 });

@@ -171,6 +171,7 @@ export class Remains {
   /** How many records were looked up one by one, rather than read in order from a checkpoint. */
   found = 0;
   scanned = 0;
+  readonly damages: unknown[] = [];
 
   constructor(
     private readonly lives: readonly Life[],
@@ -180,6 +181,7 @@ export class Remains {
   read(extent: ReadExtent): Promise<Past> {
     const journals = {
       packed: NOTHING_PACKED,
+      onDamage: (error: unknown) => this.damages.push(error),
       incarnations: async () => this.lives.filter(({ journal }) => journal.length > 0).map(({ id }) => id),
       find: async (operation: OperationId) => {
         this.found += 1;

@@ -2,34 +2,32 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { NO_OPERATION, type OperationId } from "../../../services/model/operation.js";
 import { type FilePath, pathHash } from "../../../services/model/path.js";
-import { MissingRecordError } from "../../../services/storage/protocol/heads.js";
 import { HistoryError, historyOf } from "../../../services/storage/recovery/history.js";
 import { beforeCut } from "./after-cut.js";
 import { History, INCARNATIONS, PATHS } from "./journal-model.js";
 
 const P = pathHash(PATHS[0] as FilePath);
 
-test("I9: a replay notices a lost record that no checkpoint covers", async () => {
-  const history = new History();
-  for (let n = 0; n < 3; n++) history.operate(0, [0], "commits", 0);
-  history.lives[0]?.journal.shift();
-  await assert.rejects(
-    history
-      .cut(() => 0)
-      .read("all")
-      .then((past) => past.history()),
-    HistoryError,
-  );
+test("I18: a lost record that no checkpoint covers refutes no record before it", async () => {
+  for (const lost of [0, 1]) {
+    const history = new History();
+    const operations = [0, 1, 2].map(() => history.operate(0, [0], "commits", 0));
+    history.lives[0]?.journal.splice(lost, 1);
+    const { paths, leftOut } = (await history.cut(() => 0).read("all")).history();
+    assert.deepEqual([paths.get(PATHS[0] as FilePath)?.head, leftOut], [operations[2], []]);
+  }
 });
 
-test("I9: a replay fails when a record that it needs is lost, even if a checkpoint covers it", async () => {
+test("I18: a replay goes on when a record that it needs is lost, even if a checkpoint covers it", async () => {
   const history = new History();
   history.operate(0, [0], "commits", 0);
   history.operate(1, [0], "stopped", 0);
-  history.operate(0, [0], "commits", 0);
+  const last = history.operate(0, [0], "commits", 0);
   history.checkpoint(0);
   history.lives[0]?.journal.splice(0);
-  await assert.rejects(history.cut(() => 0).read("unresolved"), MissingRecordError);
+  const remains = history.cut(() => 0);
+  const { paths } = (await remains.read("unresolved")).history();
+  assert.deepEqual([paths.get(PATHS[0] as FilePath)?.head, remains.damages.length], [last, 1]);
 });
 
 test("I7: an abort that another replayer writes during the replay counts", async () => {

@@ -68,7 +68,7 @@ test("I8: a rebuilt index contains a published change whose replica died before 
   assert.equal(await other.index.indexedRevision(F), 2);
 });
 
-test("I9: a rebuild fails when a baton names a missing record, and skips a path that has no baton", async (t) => {
+test("I18: a rebuild reports a baton that names a missing record, and skips a path that has no baton", async (t) => {
   const world = await World.start(t);
   const core = await world.core();
   for (const name of ["f", "g"]) await core.write(name, "one");
@@ -76,7 +76,8 @@ test("I9: a rebuild fails when a baton names a missing record, and skips a path 
   assert(seen);
   const lost = `${core.incarnation.id}.999` as OperationId;
   await core.batons.move(seen, { ...seen, owner: lost, last: lost });
-  await assert.rejects(core.rebuild.run(), MissingRecordError);
+  assert.equal((await core.rebuild.run()).revisions, 3);
+  assert(core.logged[0] instanceof MissingRecordError);
   const directory = path.join(world.root, ".safefile/batons", pathHash(F).slice(0, 2), pathHash(F).slice(2, 4));
   for (const name of await readdir(directory)) await rm(path.join(directory, name));
   assert.equal((await core.rebuild.run()).revisions, 1);

@@ -454,6 +454,9 @@ pub enum RevisionKind {
     MakeDirectory = 12,
     /// An empty directory was removed, by DeleteFile or MoveFile. Such a revision has no content.
     RemoveDirectory = 13,
+    /// The store is damaged, and has lost this revision. Only its number is certain; reading it fails with
+    /// REVISION_CORRUPT. Only ListRevisions returns this kind.
+    Lost = 14,
 }
 impl RevisionKind {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -476,6 +479,7 @@ impl RevisionKind {
             Self::Attributes => "REVISION_KIND_ATTRIBUTES",
             Self::MakeDirectory => "REVISION_KIND_MAKE_DIRECTORY",
             Self::RemoveDirectory => "REVISION_KIND_REMOVE_DIRECTORY",
+            Self::Lost => "REVISION_KIND_LOST",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -495,6 +499,7 @@ impl RevisionKind {
             "REVISION_KIND_ATTRIBUTES" => Some(Self::Attributes),
             "REVISION_KIND_MAKE_DIRECTORY" => Some(Self::MakeDirectory),
             "REVISION_KIND_REMOVE_DIRECTORY" => Some(Self::RemoveDirectory),
+            "REVISION_KIND_LOST" => Some(Self::Lost),
             _ => None,
         }
     }

@@ -1,0 +1,13 @@
+import { BackupError } from "../../errors/index.js";
+
+/** The record of the revision that was asked for, by its number or by a time, is damaged or missing (I18). */
+export class RevisionLostError extends BackupError {
+  constructor(path: string, revision: number) {
+    super(
+      "REVISION_CORRUPT",
+      "DATA_LOSS",
+      `Revision ${revision} of ${path} is lost: its record is damaged or missing. Nothing was changed; list the file's revisions and choose a sound one, and have an administrator check the disk.`,
+      { metadata: { path, revision, where: "its record" } },
+    );
+  }
+}

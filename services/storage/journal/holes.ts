@@ -1,0 +1,65 @@
+import { type IncarnationId, incarnationBytes } from "../../model/operation.js";
+import { unless, type Volume } from "../../volume/volume.js";
+import { decodeFrame, FRAME_HEADER_BYTES } from "./frame.js";
+import { journalDirectory, segmentName, segmentOf } from "./position.js";
+import type { JournalRange } from "./reader.js";
+
+const WINDOW_BYTES = 1024 * 1024;
+/** Where a frame has the id of its incarnation. */
+const ID_AT = 24;
+
+type Place = NonNullable<JournalRange["from"]>;
+
+/** Finds where a journal goes on behind records that are damaged, cut off, or gone with their segments. */
+export class Holes {
+  constructor(
+    private readonly volume: Volume,
+    private readonly recordBytesMax: number,
+  ) {}
+
+  /** The numbers of the segments of a journal from `first` on, in order. */
+  async segmentsOf(incarnation: IncarnationId, first: number): Promise<number[]> {
+    const names = (await this.volume.list(this.volume.control(journalDirectory(incarnation)))) ?? [];
+    const segments = names.flatMap((name) => segmentOf(name) ?? []);
+    return segments.filter((segment) => segment >= first).sort((left, right) => left - right);
+  }
+
+  /** Whether a segment is missing between `segment` and the last one. A reader takes that for the journal's end. */
+  async lacksSegment(incarnation: IncarnationId, segment: number): Promise<boolean> {
+    return (await this.segmentsOf(incarnation, segment + 1)).some((each, at) => each !== segment + 1 + at);
+  }
+
+  /** The place right before the first sound frame that is later than `from`; undefined when there is none. */
+  async behind(incarnation: IncarnationId, from: Place): Promise<Place | undefined> {
+    for (const segment of await this.segmentsOf(incarnation, from.segment)) {
+      const start = { ...from, segment, offset: segment === from.segment ? from.offset : 0 };
+      const found = await this.search(incarnation, start);
+      if (found) return found;
+    }
+    return undefined;
+  }
+
+  private async search(incarnation: IncarnationId, from: Place): Promise<Place | undefined> {
+    const { volume, recordBytesMax } = this;
+    const { segment, sequence = 0 } = from;
+    const id = incarnationBytes(incarnation);
+    const name = volume.control(segmentName(incarnation, segment));
+    await using handle = await unless(["ENOENT"], volume.openFollowed(name));
+    if (!handle) return undefined;
+    // Windows overlap by the largest record, so that none hides on a seam.
+    const window = Buffer.allocUnsafe(WINDOW_BYTES + FRAME_HEADER_BYTES + recordBytesMax);
+    for (let { offset } = from; ; offset += WINDOW_BYTES) {
+      const bytes = window.subarray(0, await handle.read(window, offset));
+      const isLast = bytes.length < window.length;
+      for (let found = bytes.indexOf(id, ID_AT); found !== -1; found = bytes.indexOf(id, found + 1)) {
+        const at = found - ID_AT;
+        if (at >= WINDOW_BYTES && !isLast) break;
+        const frame = decodeFrame(bytes, at, id, recordBytesMax);
+        // An earlier frame is part of a content: a copy of this journal.
+        if (typeof frame === "object" && frame.sequence > sequence)
+          return { sequence: frame.sequence - 1, segment, offset: offset + at };
+      }
+      if (isLast) return undefined;
+    }
+  }
+}

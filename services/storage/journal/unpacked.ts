@@ -1,0 +1,75 @@
+import type { IncarnationId, OperationId } from "../../model/operation.js";
+import type { FilePath } from "../../model/path.js";
+import type { PathChange } from "../../model/record.js";
+import type { Journals } from "./journals.js";
+import { JOURNAL_START, type Mark } from "./position.js";
+
+/** The change of a path in a journal. It need not have committed. */
+export interface UnpackedChange extends Pick<PathChange, "epoch" | "revision" | "baseOperation" | "baseRevision"> {
+  readonly operation: OperationId;
+  readonly timeMs: number;
+}
+
+interface Survey {
+  readonly generation: number;
+  readonly read: Map<IncarnationId, Mark>;
+  readonly paths: Map<FilePath, UnpackedChange[]>;
+  readonly aborted: Set<OperationId>;
+}
+
+/**
+ * Finds the records of a path in the journals. Usually each record leads to the one before it; this is for paths whose
+ * chain is broken. It reads all that is not packed once, and then only what is appended.
+ */
+export class Unpacked {
+  /** Weak, because it may be large and is rarely needed. */
+  private survey: WeakRef<Survey> | undefined;
+  private reading: Promise<unknown> = Promise.resolve();
+  /** The reading that has not begun yet. Callers share it, since it will find all that they can know of. */
+  private next: Promise<Survey> | undefined;
+
+  constructor(private readonly journals: Pick<Journals, "packed" | "incarnations" | "scan">) {}
+
+  /** The sound changes of `path` that are not packed and have no abort. Ask the packs afterwards (H6). */
+  async changesOf(path: FilePath): Promise<UnpackedChange[]> {
+    this.next ??= this.reading.then(() => {
+      this.next = undefined;
+      return this.readOn();
+    });
+    this.reading = this.next.catch(() => undefined);
+    const { paths, aborted } = await this.next;
+    return (paths.get(path) ?? []).filter(({ operation }) => !aborted.has(operation));
+  }
+
+  private async readOn(): Promise<Survey> {
+    const { journals } = this;
+    for (;;) {
+      const generation = await journals.packed.refresh();
+      let survey = this.survey?.deref();
+      if (survey?.generation !== generation)
+        survey = { generation, read: new Map(), paths: new Map(), aborted: new Set() };
+      this.survey = new WeakRef(survey);
+      for (const incarnation of await journals.incarnations()) await this.read(survey, incarnation);
+      // A compaction meanwhile may have taken an abort from behind its record.
+      if ((await journals.packed.refresh()) === generation) return survey;
+    }
+  }
+
+  private async read({ read, paths, aborted }: Survey, incarnation: IncarnationId): Promise<void> {
+    for (const operation of this.journals.packed.markOf(incarnation)?.foreignAborts ?? []) aborted.add(operation);
+    const from = { at: read.get(incarnation) ?? JOURNAL_START, isFinal: false, foreignAborts: [] };
+    for await (const scanned of this.journals.scan(incarnation, from)) {
+      read.set(incarnation, scanned.next);
+      if (scanned.type === "abort") {
+        aborted.add(scanned.operation);
+        continue;
+      }
+      const { operation, timeMs, changes } = scanned.record;
+      for (const { path, epoch, revision, baseOperation, baseRevision } of changes) {
+        const known = paths.get(path) ?? [];
+        known.push({ operation, timeMs, epoch, revision, baseOperation, baseRevision });
+        paths.set(path, known);
+      }
+    }
+  }
+}

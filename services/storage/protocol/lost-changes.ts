@@ -1,0 +1,109 @@
+import { NO_OPERATION, type OperationId, UNKNOWN_OPERATION } from "../../model/operation.js";
+import type { FilePath } from "../../model/path.js";
+import { changeOf, type OperationRecord, type PathChange } from "../../model/record.js";
+import type { Volume } from "../../volume/volume.js";
+import type { Journals } from "../journal/journals.js";
+import { HistoryDamagedError, type PackedHead } from "../journal/packed.js";
+import type { UnpackedChange } from "../journal/unpacked.js";
+import { fencedName } from "./names.js";
+import { isStaged } from "./staging.js";
+
+/** The newest revision of a path that the index has heard of. */
+export type IndexedHead = (
+  path: FilePath,
+) => Promise<{ readonly revision: number; readonly operation: OperationId | undefined }>;
+
+/** The newest change below lost ones that is known: a sound one, or one that retention has removed. */
+type Below = Pick<UnpackedChange, "operation" | "revision" | "timeMs">;
+
+const NOTHING_BELOW: Below = { operation: NO_OPERATION, revision: 0, timeMs: 0 };
+
+/**
+ * Makes stand-ins for changes whose records are damaged or missing (I18). A stand-in has no content, answers for all
+ * revisions between two sound ones, and is built on the older of those. So a walk along a path's history goes on.
+ *
+ * Stand-ins are never stored. If the record comes back from a backup, it counts again.
+ */
+export class LostChanges {
+  /** Only a number is taken from the index, and only where it is higher than what the volume tells. */
+  indexedHead: IndexedHead = async () => ({ revision: 0, operation: undefined });
+
+  constructor(
+    private readonly volume: Volume,
+    private readonly journals: Journals,
+  ) {}
+
+  /** The stand-in for `operation`, which is known to have made `revision`. */
+  async at(path: FilePath, operation: OperationId, revision: number): Promise<OperationRecord> {
+    const unpacked = await this.journals.unpacked.changesOf(path);
+    const { below } = await this.below(path, revision, unpacked);
+    return standIn(path, operation, revision, below);
+  }
+
+  /**
+   * The stand-in for the newest change of a path. Its number is the highest that anything still tells. With `isBinding`
+   * a new revision follows it, and then an index that does not answer is an error.
+   */
+  async last(path: FilePath, operation: OperationId, isBinding: boolean): Promise<OperationRecord> {
+    const unpacked = await this.journals.unpacked.changesOf(path);
+    const later = unpacked.find(({ baseOperation }) => baseOperation === operation);
+    if (later) return await this.at(path, operation, later.baseRevision);
+    const { below, covered } = await this.below(path, Number.POSITIVE_INFINITY, unpacked);
+    const indexed = await this.indexedHead(path).catch((error: unknown) => {
+      if (isBinding) throw error;
+    });
+    const told = [indexed, ...(await this.packedHeads(path, operation))].map((head) =>
+      head ? head.revision + Number(head.operation !== operation && head.operation !== undefined) : 0,
+    );
+    return standIn(path, operation, Math.max(below.revision + 1, covered, ...told), below);
+  }
+
+  /** What the head tables and the receipt of `operation` tell, as far as they are sound. */
+  private async packedHeads(path: FilePath, operation: OperationId): Promise<(PackedHead | undefined)[]> {
+    const { packed } = this.journals;
+    const receipt = await packed.find(operation).catch(ignoreDamagedPack);
+    const revision = receipt && changeOf(receipt, path)?.revision;
+    return [await packed.headOf(path).catch(ignoreDamagedPack), revision ? { operation, revision } : undefined];
+  }
+
+  private async below(path: FilePath, revision: number, unpacked: readonly UnpackedChange[]) {
+    const { record, covered } = await this.journals.packed.below(path, revision);
+    const gap = (await this.journals.packed.gapsOf(path)).findLast(({ last }) => last < revision);
+    let below = record ? { ...record, revision: (record.changes[0] as PathChange).revision } : NOTHING_BELOW;
+    if (gap && gap.last > below.revision)
+      below = { operation: UNKNOWN_OPERATION, revision: gap.last, timeMs: gap.fromMs };
+    const floor = below.revision;
+    // As in a replay, a record counts as committed unless something speaks against it, and a later epoch wins.
+    const between = unpacked.filter((each) => each.baseRevision >= floor && each.revision < revision);
+    for (const each of between.sort((left, right) => right.epoch - left.epoch))
+      if (!(await this.isUncommitted(each.operation))) return { below: each, covered };
+    return { below, covered };
+  }
+
+  private async isUncommitted(operation: OperationId): Promise<boolean> {
+    if (await isStaged(this.volume, operation)) return true;
+    const fenced = await this.volume.stat(this.volume.control(fencedName(operation)));
+    // A create is published by a link, so it can be published and fenced.
+    return fenced !== undefined && (fenced.type !== "file" || fenced.links < 2);
+  }
+}
+
+function standIn(path: FilePath, operation: OperationId, revision: number, below: Below): OperationRecord {
+  const change: PathChange = {
+    ...{ path, revision, isLost: true, kind: "WRITE", baseOperation: below.operation, baseRevision: below.revision },
+    ...{ epoch: 0, external: undefined, content: undefined, createOnly: false, inode: 0n, mtimeNs: 0n },
+    ...{ sourceRevision: 0, backupRevision: 0, directoryMode: 0 },
+  };
+  return {
+    ...{ operation, changes: [change], identity: "", requestSha256: new Uint8Array(), labels: {}, traceId: "" },
+    // No caller's id has a space.
+    requestId: "was lost",
+    // The earliest time at which the first of its revisions can have been made.
+    timeMs: below.timeMs + 1,
+  };
+}
+
+function ignoreDamagedPack(error: unknown): undefined {
+  if (!(error instanceof HistoryDamagedError)) throw error;
+  return undefined;
+}
