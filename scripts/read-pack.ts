@@ -129,6 +129,8 @@ function* revisionsIn({ kinds, rawOf }: Pack) {
 
 async function print({ rawOf }: Pack, body: Buffer, sha256: Buffer): Promise<void> {
   check(message(body).number(2) === 0, "that revision was lost to damage before it came to this pack");
+  const object = message(body).bytes(3).toString();
+  check(object === "", `that revision is not packed yet: it is the plain file .safefile/objects/*/${object}`);
   const pieces = message(body).bytes(1);
   const digest = createHash("sha256");
   for (const cursor = { at: 0 }; cursor.at < pieces.length; ) {

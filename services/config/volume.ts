@@ -1,5 +1,6 @@
 /** The settings that say which volume a replica serves, and what it logs. */
 import { z } from "zod";
+import { toWholeNumber } from "./value.js";
 
 export const volumeSettings = {
   volumeName: z
@@ -13,6 +14,19 @@ export const volumeSettings = {
     .default("auto")
     .describe(
       "`network` when other hosts mount the same directory tree, otherwise `local`. `auto` takes `local` for file systems that only one host can mount (ext4, XFS, btrfs, ZFS, F2FS and others, tmpfs, and overlayfs in containers) and `network` for all others. The log says which it took, and why. On a `network` volume a replica recovers nothing after a power cut, because the server does.",
+    ),
+  reserveBytes: z
+    .preprocess(
+      toWholeNumber,
+      z
+        .number()
+        .int()
+        .min(0)
+        .max(2 ** 40),
+    )
+    .optional()
+    .describe(
+      "The room that is [kept for emptying a full volume](troubleshooting.md#the-volume-is-full), and so the size of the largest pack. Without it, that follows the size of the volume. Set it for a quota that `df` does not show on a network volume. 0 keeps no reserve.",
     ),
   logLevel: z
     .enum(["silent", "error", "warn", "info", "debug"])

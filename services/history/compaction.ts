@@ -12,12 +12,14 @@ import { unless } from "../volume/volume.js";
 import { changeIn } from "./archive.js";
 import type { HistoryDependencies } from "./dependencies.js";
 import { headsAfter } from "./heads/new-heads.js";
+import { objectToLeave } from "./loose.js";
 import type { Manifest, PackedJournal } from "./manifest.js";
 import { isClosed } from "./members.js";
 import { NewPack, OvertakenError, sizeOf, successorOf } from "./new-pack.js";
 import type { Throttle } from "./packs/throttle.js";
 import { keepRemains } from "./remains.js";
 import { Verdicts } from "./retention/verdicts.js";
+import type { Steps } from "./steps.js";
 
 /** What goes into one new pack at most. Its records are in memory meanwhile. */
 const CHANGES_MAX = 12_000;
@@ -47,8 +49,10 @@ interface Batch {
   contentBytes: number;
 }
 
-const isFull = ({ changes, recordBytes, contentBytes }: Batch): boolean =>
-  changes >= CHANGES_MAX || recordBytes >= RECORD_BYTES_MAX || contentBytes >= CONTENT_BYTES_MAX;
+const isFull = ({ changes, recordBytes, contentBytes }: Batch, steps: Steps): boolean =>
+  changes >= CHANGES_MAX ||
+  recordBytes >= Math.min(RECORD_BYTES_MAX, steps.recordBytesMax) ||
+  contentBytes >= Math.min(CONTENT_BYTES_MAX, steps.packBytesMax);
 
 /**
  * One run that moves resolved records and their objects into packs. It removes no revision. A journal is packed only up
@@ -61,9 +65,16 @@ export class Compaction {
     private readonly verdicts: Verdicts,
     private readonly throttle: Throttle,
     private readonly nowMs: number,
+    private readonly steps: Steps,
   ) {}
 
-  static async begin(dependencies: HistoryDependencies, throttle: Throttle, nowMs: number, signal?: AbortSignal) {
+  static async begin(
+    dependencies: HistoryDependencies,
+    throttle: Throttle,
+    nowMs: number,
+    steps: Steps,
+    signal?: AbortSignal,
+  ) {
     const { volume, checkpoints, archive, batons, heads } = dependencies;
     const targets = new Set<Target>();
     for (const incarnation of (await namesIn(volume, "journal")).filter(isIncarnationId).sort()) {
@@ -77,7 +88,7 @@ export class Compaction {
       if (isLast ? !mark?.isFinal : sequence > (mark?.at.sequence ?? 0))
         targets.add({ incarnation, sequence, at: checkpoint?.at, isLast });
     }
-    return new Compaction(dependencies, targets, new Verdicts(batons, heads, signal), throttle, nowMs);
+    return new Compaction(dependencies, targets, new Verdicts(batons, heads, signal), throttle, nowMs, steps);
   }
 
   get isDone(): boolean {
@@ -88,7 +99,7 @@ export class Compaction {
   async step(manifest: Manifest): Promise<void> {
     const batch: Batch = { committed: [], marks: {}, changes: 0, recordBytes: 0, contentBytes: 0 };
     for (const target of this.targets) {
-      if (isFull(batch)) break;
+      if (isFull(batch, this.steps)) break;
       const from = manifest.journals[target.incarnation] ?? { at: JOURNAL_START, isOver: false, foreignAborts: [] };
       if (from.isOver || !(await this.take(target, from, batch))) this.targets.delete(target);
     }
@@ -144,15 +155,18 @@ export class Compaction {
     })) {
       if (scanned.sequence > at.sequence + 1) await this.keepHole(incarnation, from, at, scanned);
       if (scanned.sequence > sequence) return "lost";
+      const contentBytes = scanned.type === "operation" ? sizeOf(scanned.record) : 0;
+      // A pack that the reserve cannot hold has a single change, so retention never has to copy from it.
+      if (batch.contentBytes > 0 && batch.contentBytes + contentBytes > this.steps.packBytesMax) return "full";
       into.push(scanned);
       const sizeBytes = scanned.next.offset - (scanned.next.segment === at.segment ? at.offset : 0);
       at = scanned.next;
       batch.recordBytes += sizeBytes;
       batch.changes += scanned.type === "operation" ? scanned.record.changes.length : 1;
-      batch.contentBytes += scanned.type === "operation" ? sizeOf(scanned.record) : 0;
+      batch.contentBytes += contentBytes;
       await this.throttle.spend(sizeBytes);
       if (at.sequence >= sequence) return "target";
-      if (isFull(batch)) return "full";
+      if (isFull(batch, this.steps)) return "full";
     }
     if (!Number.isFinite(sequence) && (await this.endsInOrder(incarnation, at))) return "target";
     await this.keepHole(incarnation, from, at, undefined);
@@ -185,6 +199,8 @@ export class Compaction {
     const paths = Map.groupBy(changes, (each) => changeIn(each).path);
     for (const path of [...paths.keys()].sort())
       await pack.addPath(path, paths.get(path) ?? [], [], async (content, of, which) => {
+        const object = this.steps.isTight && (await objectToLeave(this.dependencies, manifest, of.record, content));
+        if (object) return pack.leave(content, object);
         const added = await pack.addContent(content, () => store.read(content));
         if (!(added instanceof Error)) return added;
         if ("object" in content.body) damaged.push(objectNameOf(content.body.object));

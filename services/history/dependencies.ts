@@ -5,6 +5,7 @@ import type { Store } from "../storage/objects/store.js";
 import type { Batons } from "../storage/protocol/batons.js";
 import type { Heads } from "../storage/protocol/heads.js";
 import type { Incarnation } from "../storage/protocol/incarnation.js";
+import type { Reserve } from "../volume/reserve.js";
 import type { Volume } from "../volume/volume.js";
 import type { Archive } from "./archive.js";
 
@@ -27,6 +28,7 @@ export interface HistoryDependencies {
   readonly heads: Heads;
   readonly store: Store;
   readonly limits: HistoryLimits;
+  readonly reserve: Reserve;
   /** Writes a checkpoint of this replica's journal. */
   checkpoint(): Promise<void>;
   /** Takes revisions out of the index. */

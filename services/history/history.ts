@@ -5,7 +5,7 @@ import { RevisionRemovedError } from "../read/query/removed.js";
 import { gapAt } from "../storage/journal/packed.js";
 import { openFormat } from "../storage/protocol/format.js";
 import { incarnationName } from "../storage/protocol/names.js";
-import { unless } from "../volume/volume.js";
+import { orFromReserve, unlessFull } from "../volume/spending.js";
 import type { HistoryDependencies } from "./dependencies.js";
 import { Maintenance, NO_PLAN } from "./maintenance.js";
 import type { Manifests } from "./manifests.js";
@@ -145,6 +145,7 @@ export class History {
       throw new ArgumentInvalidError({ field: "policies", problem });
     }
     return await this.maintain(signal, async (run) => {
+      if (!dryRun) run.makeRoom = () => run.withRetries(async () => run.shrink(await run.plan(path), true));
       await this.seal();
       await run.compact();
       return await run.withRetries(async () => {
@@ -187,6 +188,7 @@ export class History {
     const hasMetDamage = archive.tables.damageIn(this.manifests.known.manifest).length > 0;
     if (!hasMetDamage && !(await isOldest(volume, incarnation.id, limits.incarnationDeadMs))) return;
     await this.maintain(signal, async (run) => {
+      run.makeRoom = () => run.withRetries(async () => run.shrink(await run.plan(""), false));
       // Retention is tried after a failure, too: on a volume that is nearly full it may make the room.
       const [compacted] = await Promise.allSettled([run.compact()]);
       await run.withRetries(async () => {
@@ -213,8 +215,9 @@ export class History {
   private async seal(): Promise<void> {
     const { batons, journals, incarnation, checkpoint } = this.dependencies;
     await batons.kept.passAllOn();
-    await unless(["ENOSPC", "EDQUOT"], journals.seal(incarnation.nextOperation()));
-    await checkpoint();
+    // What earlier checkpoints cover can be packed and removed without these two.
+    for (const step of [() => journals.seal(incarnation.nextOperation()), checkpoint])
+      await orFromReserve(step).catch(unlessFull);
   }
 
   /** Runs `work` after the maintenance that is under way in this replica. */

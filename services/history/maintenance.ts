@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { OverloadedError } from "../errors/index.js";
 import { HistoryDamagedError } from "../storage/journal/packed.js";
+import { isFull } from "../volume/spending.js";
 import { DurabilityError } from "../volume/volume.js";
 import { fromPack } from "./archive.js";
 import { Compaction } from "./compaction.js";
@@ -15,6 +16,7 @@ import { Throttle } from "./packs/throttle.js";
 import type { Policy } from "./retention/policy.js";
 import { type Expired, planRetention, type RetentionPlan } from "./retention/retention.js";
 import { type CopyOf, rewrite } from "./rewrite.js";
+import { keptBytesOf, noRoomFor, Steps } from "./steps.js";
 import { Sweep } from "./sweep.js";
 
 const ATTEMPTS_MAX = 20;
@@ -29,6 +31,9 @@ export const NO_PLAN: RetentionPlan = { policies: [], revisionsSeen: 0, expired:
 export class Maintenance {
   readonly removed: Expired[] = [];
   bytesFreed = 0;
+  /** Applies retention. Packing calls it between its steps while it has no room but the reserve. */
+  makeRoom: (() => Promise<unknown>) | undefined;
+  private readonly steps: Steps;
   private readonly throttle: Throttle;
   private readonly sweep: Sweep;
   private readonly tried = new Set<string>();
@@ -42,22 +47,40 @@ export class Maintenance {
   ) {
     this.throttle = new Throttle(dependencies.limits.compactBytesPerSecond, signal);
     this.sweep = new Sweep(dependencies);
+    this.steps = new Steps(dependencies);
   }
 
   /** Moves all that is resolved into packs, and removes the sources. */
-  compact(): Promise<void> {
-    return this.withRetries(async () => {
-      // The sweep comes first, since it may make the room that all else needs.
-      await this.sweep.run(this.nowMs);
-      await this.tendTables();
-      let manifest = await this.manifest();
-      const compaction = await Compaction.begin(this.dependencies, this.throttle, this.nowMs, this.signal);
-      while (!compaction.isDone) {
-        await this.under(manifest, compaction.step(manifest));
-        await this.tendTables();
-        manifest = await this.sweep.run(this.nowMs);
+  async compact(): Promise<void> {
+    for (;;) {
+      try {
+        return await this.withRetries(() => this.packAll());
+      } catch (error) {
+        if (this.steps.shrink(error)) continue;
+        const { length } = this.removed;
+        if (isFull(error)) await this.makeRoom?.();
+        if (this.removed.length === length) throw error;
+        this.steps.widen();
       }
-    });
+    }
+  }
+
+  private async packAll(): Promise<void> {
+    const { steps, nowMs } = this;
+    // The sweep comes first, since it may make the room that all else needs.
+    await steps.run(() => this.sweep.run(nowMs));
+    if (!steps.isTight) await this.tendTables();
+    const compaction = await Compaction.begin(this.dependencies, this.throttle, nowMs, steps, this.signal);
+    while (!compaction.isDone) {
+      // What fails here is reported when retention has its own turn.
+      if (await steps.isCramped()) await this.makeRoom?.().catch(() => undefined);
+      await steps.run(async () => {
+        const manifest = await this.manifest();
+        await this.under(manifest, compaction.step(manifest));
+        await this.sweep.run(nowMs);
+      });
+      if (!steps.isTight) await this.tendTables();
+    }
   }
 
   /** Builds the head tables anew if one was found damaged, and merges them: all if `isEager`. Throws OvertakenError. */
@@ -117,27 +140,33 @@ export class Maintenance {
     const byPack = Map.groupBy(expired, ({ pack }) => pack);
     if (packs.filter(({ name }) => byPack.has(name)).length < byPack.size) throw new OvertakenError();
     const isSound = ({ name }: ListedPack): boolean => !this.damaged.has(name);
-    const groups = mergesOf(packs.filter(isSound), isEager);
+    const groups = mergesOf(packs.filter(isSound), isEager, await this.steps.mergeBytesMax());
     const merged = new Set(groups.flat());
     for (const pack of packs.filter((each) => !merged.has(each))) {
       const own = byPack.get(pack.name) ?? [];
-      if ((isEager && own.length > 0) || (isSound(pack) && this.isDue(pack, own))) groups.push([pack]);
+      const isDue = this.steps.isTight ? own.length > 0 : this.isDue(pack, own) || (await this.steps.mayGather([pack]));
+      if ((isEager && own.length > 0) || (isSound(pack) && isDue)) groups.push([pack]);
     }
+    // Each rewrite makes room for the next, so those that keep the least come first.
+    if (this.steps.isTight) groups.sort((left, right) => keptBytesOf(left, byPack) - keptBytesOf(right, byPack));
     const { nowMs, throttle } = this;
     const failures: unknown[] = [];
     for (const sources of groups) {
       const going = sources.flatMap(({ name }) => byPack.get(name) ?? []);
       const manifest = await this.manifest();
-      try {
-        const rewriting = rewrite(this.dependencies, manifest, { sources, expired: going, policies, throttle, nowMs });
-        this.bytesFreed += (await this.under(manifest, rewriting)).bytesFreed;
-        for (const change of going) this.removed.push(change);
-      } catch (error) {
-        if (!(error instanceof PackDamagedError || error instanceof PackMissingError)) throw error;
-        this.damaged.add(error.pack);
-        failures.push(error);
-      }
-      await this.removeSources();
+      const gathers = await this.steps.mayGather(sources);
+      await this.steps.run(async () => {
+        try {
+          const wanted = { sources, expired: going, policies, gathers, throttle, nowMs };
+          this.bytesFreed += (await this.under(manifest, rewrite(this.dependencies, manifest, wanted))).bytesFreed;
+          for (const change of going) this.removed.push(change);
+        } catch (error) {
+          if (error instanceof PackDamagedError || error instanceof PackMissingError) this.damaged.add(error.pack);
+          else if (!this.steps.isTight || !isFull(error)) throw error;
+          failures.push(isFull(error) ? noRoomFor(keptBytesOf(sources, byPack), error) : error);
+        }
+        await (sources.some(({ looseBytes }) => looseBytes) ? this.sweep.run(nowMs) : this.removeSources());
+      });
     }
     if (failures.length > 0) throw failures[0];
   }
@@ -153,7 +182,7 @@ export class Maintenance {
     return { repaired, lost };
   }
 
-  /** Begins `work` again when another writer was first. */
+  /** Begins `work` again when another writer was first, and with the reserve when the volume is full. */
   async withRetries<T>(work: () => Promise<T>, mapped: (error: unknown) => unknown = fromPack): Promise<T> {
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
       this.signal?.throwIfAborted();
@@ -161,7 +190,7 @@ export class Maintenance {
       try {
         return await work();
       } catch (error) {
-        if (!(error instanceof OvertakenError)) throw mapped(error);
+        if (!(error instanceof OvertakenError) && !this.steps.tighten(error)) throw mapped(error);
       }
     }
     throw new OverloadedError({ what: "attempts to change the history beside other replicas", limit: ATTEMPTS_MAX });

@@ -21,6 +21,8 @@ const ListedPack = z.object({
   /** The time of its newest receipt that still answers a request id; 0 for none. */
   requestMs: z.number(),
   hasGaps: z.boolean(),
+  /** The sizes of the contents that it has left in their objects (loose.ts). Only in format 3. */
+  looseBytes: whole.optional(),
   /** By incarnation. */
   spans: z.record(z.string(), Span),
 });

@@ -1,5 +1,6 @@
 import type { OperationId } from "../model/operation.js";
 import { removeTree } from "../storage/protocol/names.js";
+import { orFromReserve } from "../volume/spending.js";
 import { succeeded, unless, type Volume } from "../volume/volume.js";
 import { decodeManifest, EMPTY, encodeManifest, type Manifest } from "./manifest.js";
 import { ManifestLostError, Witness } from "./witness.js";
@@ -124,7 +125,7 @@ export class Manifests {
         const next = await change(seen.manifest);
         // After a power cut, a manifest that is two epochs ahead of the baton would prove a loss.
         if (next && seen.name !== this.synced) await this.sync(HISTORY, ".");
-        if (next && !(await this.replace(seen.name, next))) continue;
+        if (next && !(await orFromReserve(() => this.replace(seen.name, next)))) continue;
         const { name } = this.seen;
         await this.sync(HISTORY, ".");
         this.synced = name;

@@ -11,7 +11,7 @@ const tierOf = ({ sizeBytes }: ListedPack): number =>
   Math.ceil(Math.log(Math.max(1, sizeBytes / SMALL_BYTES)) / Math.log(FAN_IN));
 
 /** The groups of packs that are due for merging; with `isEager`, all that fit together. */
-export function mergesOf(packs: readonly ListedPack[], isEager: boolean): ListedPack[][] {
+export function mergesOf(packs: readonly ListedPack[], isEager: boolean, bytesMax = Infinity): ListedPack[][] {
   const groups: ListedPack[][] = [];
   for (const tier of Map.groupBy(packs, (pack) => (isEager ? 0 : tierOf(pack))).values()) {
     if (!isEager && tier.length < FAN_IN) continue;
@@ -19,14 +19,15 @@ export function mergesOf(packs: readonly ListedPack[], isEager: boolean): Listed
     let sizeBytes = 0;
     for (const pack of tier.toSorted((left, right) => left.sizeBytes - right.sizeBytes)) {
       const own = Math.max(pack.changes, pack.receipts);
-      if (entries + own > ENTRIES_MAX || sizeBytes + pack.sizeBytes > SIZE_BYTES_MAX) {
+      const ownBytes = pack.sizeBytes + (pack.looseBytes ?? 0);
+      if (entries + own > ENTRIES_MAX || sizeBytes + ownBytes > Math.min(SIZE_BYTES_MAX, bytesMax)) {
         groups.push([]);
         entries = 0;
         sizeBytes = 0;
       }
       groups.at(-1)?.push(pack);
       entries += own;
-      sizeBytes += pack.sizeBytes;
+      sizeBytes += ownBytes;
     }
   }
   return groups.filter((group) => group.length > 1);

@@ -12,6 +12,7 @@ import { discard, newTable, publish, rowsOf } from "./heads/new-table.js";
 import { assertKeys, PackKeyError } from "./locked-packs.js";
 import type { ListedPack, ListedTable, Manifest, Span } from "./manifest.js";
 import { ContentMismatchError, type CoveredRange, type PackedChange } from "./packs/pack.js";
+import { asKey } from "./packs/table.js";
 import type { Throttle } from "./packs/throttle.js";
 import { type AddedContent, PackWriter } from "./packs/writer.js";
 import { outlineOf, toReceipt } from "./receipt.js";
@@ -49,6 +50,7 @@ export class NewPack implements AsyncDisposable {
   private readonly facts = { changes: 0, logicalBytes: 0, receipts: 0, requestMs: 0, hasGaps: false };
   private readonly spans: Record<string, Span> = {};
   private readonly operations = new Set<string>();
+  private looseBytes = 0;
 
   private constructor(
     private readonly dependencies: HistoryDependencies,
@@ -93,6 +95,17 @@ export class NewPack implements AsyncDisposable {
         return error;
       throw error;
     }
+  }
+
+  /** Takes a content without its bytes, which stay in `object`. */
+  leave({ sha256, sizeBytes }: Content, object: string): AddedContent {
+    this.looseBytes += sizeBytes;
+    return { digest: asKey(sha256), sizeBytes, chunks: [], object };
+  }
+
+  /** Keeps the receipt of an operation whose changes are left out. By it the sweep knows that its objects can go. */
+  keepReceipt(operation: string): void {
+    this.operations.add(operation);
   }
 
   /** Adds the changes of one path that stay, and the ranges of those that were removed. */
@@ -147,7 +160,13 @@ export class NewPack implements AsyncDisposable {
   async publish(change: (manifest: Manifest) => Manifest, heads: readonly HeadEntry[] = []): Promise<ListedPack> {
     const { dependencies, generation } = this;
     const { ref } = await this.writer.finish();
-    const pack = { ...ref, ...this.facts, spans: this.spans, writtenMs: this.nowMs };
+    const pack = {
+      ...ref,
+      ...this.facts,
+      ...(this.looseBytes > 0 && { looseBytes: this.looseBytes }),
+      spans: this.spans,
+      writtenMs: this.nowMs,
+    };
     const tables: ListedTable[] = [];
     try {
       if (heads.length > 0) tables.push(await newTable(dependencies, generation, rowsOf(heads), this.throttle));

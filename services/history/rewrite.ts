@@ -2,6 +2,7 @@ import type { Content } from "../model/content.js";
 import type { FilePath } from "../model/path.js";
 import { changeIn } from "./archive.js";
 import type { HistoryDependencies } from "./dependencies.js";
+import { objectOf, objectsOf } from "./loose.js";
 import type { ListedPack, Manifest } from "./manifest.js";
 import { type Bytes, NewPack, OvertakenError, rangeOf } from "./new-pack.js";
 import { PACKS_DIRECTORY, type PackedChange, type PackedPath } from "./packs/pack.js";
@@ -20,6 +21,8 @@ export interface Rewrite {
   readonly policies: readonly Policy[];
   /** Without it, a damaged content fails the rewrite. */
   readonly copyOf?: CopyOf;
+  /** False leaves loose contents in their objects. */
+  readonly gathers?: boolean;
   readonly throttle: Throttle;
   readonly nowMs: number;
 }
@@ -40,6 +43,8 @@ export async function rewrite(dependencies: HistoryDependencies, manifest: Manif
   await using pack = await NewPack.begin(dependencies, manifest, 9, throttle, wanted.nowMs);
   const add = async (content: Content, of: PackedChange, which: "body" | "externalBody") => {
     const body = of[which];
+    const object = wanted.gathers === false && objectOf(body);
+    if (object) return pack.leave(content, object);
     const own = typeof body === "string" ? undefined : await pack.addContent(content, () => packs.read(content, body));
     if (own && !(own instanceof Error)) return own;
     if (own && !copyOf) throw own;
@@ -57,6 +62,7 @@ export async function rewrite(dependencies: HistoryDependencies, manifest: Manif
       held.flatMap(({ changes }) => changes),
       (each) => (revisions.has(changeIn(each).revision) ? "gone" : "kept"),
     );
+    for (const each of gone) if (objectsOf(each).length > 0) pack.keepReceipt(each.record.operation);
     const gaps = held.flatMap(({ ranges }) => ranges.filter(({ isRemoved }) => isRemoved));
     await pack.addPath(path, kept, [...gaps, ...gone.map(({ record }) => rangeOf(record))], add);
     // Before the pack counts, so that a crash leaves nothing in Redis. Readers find a packed revision without it.
@@ -74,5 +80,10 @@ export async function rewrite(dependencies: HistoryDependencies, manifest: Manif
     const others = now.packs.filter(({ name }) => !names.has(name));
     return { ...now, packs: others, keptForRepair: [...now.keptForRepair, ...damaged] };
   });
-  return { ...found, bytesFreed: sources.reduce((sum, { sizeBytes }) => sum + sizeBytes, -written.sizeBytes) };
+  return {
+    ...found,
+    bytesFreed: sources.reduce((sum, source) => sum + storedBytesOf(source), -storedBytesOf(written)),
+  };
 }
+
+const storedBytesOf = ({ sizeBytes, looseBytes = 0 }: ListedPack): number => sizeBytes + looseBytes;

@@ -4,10 +4,12 @@ import { journalDirectory, segmentOf } from "../storage/journal/position.js";
 import { ownerOf } from "../storage/objects/store.js";
 import { DoubtError, keepFound } from "../storage/protocol/found.js";
 import { namesIn, removeTree } from "../storage/protocol/names.js";
+import { unlessFull } from "../volume/spending.js";
 import { unless } from "../volume/volume.js";
 import type { HistoryDependencies } from "./dependencies.js";
 import { assertCurrent } from "./evidence.js";
 import { DRAFT } from "./heads/new-table.js";
+import { isLoose } from "./loose.js";
 import { type Manifest, packsOf } from "./manifest.js";
 import { MANIFESTS, numberOf } from "./manifests.js";
 import { isClosed } from "./members.js";
@@ -36,7 +38,8 @@ export class Sweep {
   async run(nowMs: number): Promise<Manifest> {
     const { manifests } = this.dependencies.archive;
     await assertCurrent(this.dependencies.volume, manifests);
-    await this.abandonPacks();
+    // On a full volume the removals below may be all that can make room.
+    await this.abandonPacks().catch(unlessFull);
     const { name, manifest } = await manifests.durable();
     await this.remove(MANIFESTS, (each) => numberOf(each) <= numberOf(name) && ![name, `${name}.copy`].includes(each));
     await this.removePacks(manifest);
@@ -46,7 +49,7 @@ export class Sweep {
     await this.removeJournals(manifest, redundancy);
     this.before = manifest;
     await this.remove("fenced", (each) => this.isOfClosed(each.split(".")[0]));
-    await this.forget(manifest, nowMs);
+    await this.forget(manifest, nowMs).catch(unlessFull);
     return manifests.known.manifest;
   }
 
@@ -99,6 +102,7 @@ export class Sweep {
         async (object) => {
           const operation = ownerOf(object)?.operation;
           if (!operation || kept.has(`objects/${shard}/${object}`)) return false;
+          if (await isLoose(this.dependencies, manifest, object)) return false;
           if (manifest.journals[partsOf(operation).incarnation]?.isOver) return true;
           return (await archive.receipt(manifest, operation).catch(() => undefined)) !== undefined;
         },

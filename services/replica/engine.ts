@@ -1,5 +1,6 @@
 import type { Config } from "../config/config.js";
 import { History } from "../history/history.js";
+import { neededBytesOf, SEGMENTS_IN_STEP, segmentBytesOf } from "../history/step-size.js";
 import { Announcer } from "../index/feed/announcer.js";
 import { Rebuild, type Rebuilt } from "../index/feed/rebuild.js";
 import { Repair } from "../index/feed/repair.js";
@@ -30,6 +31,7 @@ import { Takeover } from "../storage/protocol/takeover.js";
 import { Replay } from "../storage/recovery/replay.js";
 import { Survivor } from "../storage/recovery/survivor.js";
 import type { Host } from "../volume/process.js";
+import { Reserve } from "../volume/reserve.js";
 import type { Volume } from "../volume/volume.js";
 import type { ContentRules } from "../write/content-rules/content-rules.js";
 import { Backup } from "../write/pipeline/backup.js";
@@ -37,6 +39,7 @@ import { Commit } from "../write/pipeline/commit.js";
 import { Contents } from "../write/pipeline/contents.js";
 import { Drafts } from "../write/pipeline/drafts.js";
 import { Execute } from "../write/pipeline/execute.js";
+import { withReserve } from "../write/pipeline/freeing.js";
 import { Lock } from "../write/pipeline/lock.js";
 import { type Observer, Pipeline } from "../write/pipeline/pipeline.js";
 import { Prepare } from "../write/pipeline/prepare.js";
@@ -84,11 +87,16 @@ export type Engine = Awaited<ReturnType<typeof buildEngine>>;
 
 /** Builds all that lies between the API and the volume: stages, journal, index, reads. It recovers nothing yet. */
 export async function buildEngine(dependencies: EngineDependencies, config: Config, listener: EngineListener) {
-  const { volume, host, index, leases, observer, contentRules, lockRecords = new LockRecords(volume) } = dependencies;
+  const reserve = await Reserve.open(dependencies.volume, config);
+  const { volume } = reserve;
+  const { host, index, leases, observer, contentRules, lockRecords = new LockRecords(volume) } = dependencies;
   await assertServable(volume, dependencies.packs);
   const incarnation = await Incarnation.begin(volume, host, await layoutOf(volume));
   leases.incarnation = incarnation.id;
-  const storage = await openStorage(volume, incarnation, config, {
+  // A segment is removed only when all of it is packed, so the reserve must hold a few.
+  const segmentBytesMax = Math.min(config.segmentBytesMax, segmentBytesOf(reserve.stepBytes, config));
+  const limits = { ...config, segmentBytesMax };
+  const storage = await openStorage(volume, incarnation, limits, {
     packs: dependencies.packs ?? {},
     onJournalFailed: (error) =>
       listener.leave(`the journal cannot be made durable: ${String((error as Error).cause ?? error)}`),
@@ -104,6 +112,8 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     const revision = await index.indexedRevision(path);
     return { revision, operation: (await index.revisions(path, revision, 1)).get(revision) };
   };
+  reserve.neededBytes = () =>
+    neededBytesOf(archive.manifests.known.manifest, Math.min(writer.end.bytes, SEGMENTS_IN_STEP * segmentBytesMax));
   const resolver = new Resolver(volume, journals);
   const announcer = new Announcer(index, openOperations, incarnation.id, config, (error) =>
     listener.warn("committed changes could not be indexed; they are sent again", error),
@@ -211,12 +221,14 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     heads,
     store,
     limits: config,
+    reserve,
     checkpoint: () => checkpointer.run(),
     forget: (path, removed) => index.forget(path, removed),
     warn: listener.warn,
   });
   return {
     volume,
+    reserve,
     history,
     index,
     leases,
@@ -231,7 +243,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     store,
     announcer,
     pipeline,
-    submit: submitTo(pipeline, incarnation, resolver),
+    submit: withReserve(reserve, submitTo(pipeline, incarnation, resolver)),
     files,
     listing,
     revisions,

@@ -14,6 +14,7 @@ import { Deadlocks } from "../locks/deadlocks/deadlocks.js";
 import { toClientError } from "../storage/protocol/client-error.js";
 import { UnfinishedReplayError } from "../storage/recovery/unfinished.js";
 import { pulse } from "../volume/pulse.js";
+import { orFromReserve } from "../volume/spending.js";
 import { assemble, type Components, type ReplicaState } from "./assembly.js";
 import { tendAudit } from "./audit-upkeep.js";
 import { Loops } from "./loops.js";
@@ -171,7 +172,7 @@ export class Replica implements ReplicaState {
   private async replay(): Promise<void> {
     const { engine, notices } = this.components;
     try {
-      const replayed = await engine.replay.runIfNeeded();
+      const replayed = await orFromReserve(() => engine.replay.runIfNeeded());
       this.unfinished = undefined;
       if (!replayed) return;
       notices.replayed(replayed);
@@ -192,6 +193,9 @@ export class Replica implements ReplicaState {
     // Earlier incarnations may have committed changes that they did not send to Redis. The index and watches need them.
     await this.withRetries(() => engine.tails.indexAll());
     await tendAudit(this.components.audit, this.config, this.log, this.draining.signal, this.loops);
+    // The first round is awaited, so that no change comes before the reserve. The loop reports a failure.
+    await engine.reserve.fill().catch(() => undefined);
+    this.loops.repeat("the refill of the reserve", this.draining.signal, () => engine.reserve.fill());
     engine.checkpointer.start();
     this.loops.repeat("the check of the journal's name", this.closing.signal, () => engine.writer.keepName());
     this.takesChanges = true;

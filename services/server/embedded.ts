@@ -1,10 +1,11 @@
 import { existsSync } from "node:fs";
-import { mkdir } from "node:fs/promises";
 import path from "node:path";
 import type { Config } from "../config/config.js";
 import { FormatError, openFormat } from "../storage/protocol/format.js";
 import { PosixVolume } from "../volume/posix.js";
-import { codeOf, VolumeRefusedError } from "../volume/volume.js";
+import { Reserve } from "../volume/reserve.js";
+import { orFromReserve } from "../volume/spending.js";
+import { codeOf, succeeded, VolumeRefusedError } from "../volume/volume.js";
 import { livingReplica } from "./living-replica.js";
 import { checkListen } from "./port.js";
 import { findRedis } from "./redis-program.js";
@@ -41,7 +42,11 @@ async function takeVolume(config: Config, root: string, state: string): Promise<
   // A failed flush also rejects its call, and nothing is acknowledged here.
   const volume = await PosixVolume.open(root, config.volumeKind, () => undefined);
   await openFormat(volume);
-  await mkdir(state, { recursive: true, mode: 0o700 });
+  const { volume: reserved } = await Reserve.open(volume, config);
+  await orFromReserve(async () => {
+    await succeeded(reserved.makeDirectory(volume.control("server")), ["EEXIST"]);
+    await succeeded(reserved.createWith(volume.control("server/run.json"), "{}", false), ["EEXIST"]);
+  });
   const runFile = await RunFile.take(path.join(state, "run.json"), root, "safefile-server");
   const other = await livingReplica(volume, config.heartbeatMs);
   await volume.close();

@@ -4,6 +4,7 @@ import { constants as os } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { getSystemErrorName } from "node:util";
 import koffi from "koffi";
+import { isFull } from "../volume/spending.js";
 import { jsonFields } from "./json-fields.js";
 import { StartError } from "./start-error.js";
 
@@ -83,7 +84,12 @@ export class RunFile {
   /** One write covers the old text, so a kill leaves the old one or the new one. */
   #write(): void {
     const text = JSON.stringify({ scope: this.#scope, pid: process.pid, children: this.#children });
-    writeSync(this.fd, text.padEnd(fstatSync(this.fd).size), 0);
+    try {
+      writeSync(this.fd, text.padEnd(fstatSync(this.fd).size), 0);
+    } catch (error) {
+      // The lock holds without the text, and a run must start on a full volume (I20).
+      if (!isFull(error)) throw error;
+    }
   }
 }
 

@@ -1,13 +1,15 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { mkdir } from "node:fs/promises";
+import { mkdir, readdir, rm } from "node:fs/promises";
 import path from "node:path";
 import { createInterface } from "node:readline";
+import { finished } from "node:stream/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Config } from "../config/config.js";
 import { EXIT_CUT_OFF, EXIT_FAILED, EXIT_LEFT } from "../model/exit-codes.js";
 import { NODE_ARGUMENTS, REPLICA_MAIN } from "../node-arguments.js";
+import { isFull } from "../volume/spending.js";
 import { end, ended } from "./child.js";
 import { jsonFields } from "./json-fields.js";
 import { tryPort } from "./port.js";
@@ -25,6 +27,8 @@ const REDIS_STOP_MS_MAX = 10_000;
 /** How much longer a replica may take to stop than its settings allow for draining. */
 const REPLICA_STOP_MS_MORE = 5_000;
 const REDIS_OUTPUT_CHARS_MAX = 4_096;
+/** What Redis logs when its files find no room. It ends then, because it cannot flush a write. */
+const REDIS_FULL = /No space left on device|[Qq]uota exceeded|Short write while writing to the AOF/;
 const LEVELS = { silent: 100, fatal: 60, error: 50, warn: 40, info: 30, debug: 20 } as const;
 
 /** One replica with a Redis of its own. */
@@ -69,6 +73,8 @@ class Supervisor {
   #redis: ChildProcess | undefined;
   #replica: ChildProcess | undefined;
   #redisPort = 0;
+  /** Whether Redis runs without files, because the volume was full. */
+  #isInMemory = false;
   #address: string | undefined;
   #restartsMs: number[] = [];
 
@@ -78,7 +84,10 @@ class Supervisor {
   ) {}
 
   async start(): Promise<void> {
-    await mkdir(path.join(this.run.state, "redis"), { recursive: true, mode: 0o700 });
+    await mkdir(path.join(this.run.state, "redis"), { recursive: true, mode: 0o700 }).catch((error: unknown) => {
+      if (!isFull(error)) throw error;
+      return this.#giveUpFiles();
+    });
     for (let attempt = 1; this.#redis === undefined && !this.#stopping; attempt++) {
       this.#redisPort = await tryPort("127.0.0.1", 0);
       await this.#startRedis().catch((error: unknown) => {
@@ -105,7 +114,7 @@ class Supervisor {
   async #startRedis(): Promise<void> {
     if (this.#stopping) return;
     const dir = path.join(this.run.state, "redis");
-    const durable = ["--appendonly", "yes", "--appendfsync", "always", "--save", ""];
+    const durable = ["--appendonly", this.#isInMemory ? "no" : "yes", "--appendfsync", "always", "--save", ""];
     // All versions know this older name of hash-max-listpack-value.
     const compact = ["--hash-max-ziplist-value", "128"];
     const child = spawn(
@@ -123,7 +132,7 @@ class Supervisor {
         ...compact,
       ],
       // In its own process group: Ctrl-C signals the whole group of the terminal, but Redis must outlive the replica.
-      { cwd: dir, detached: true, argv0: "redis-server" },
+      { cwd: this.#isInMemory ? this.run.state : dir, detached: true, argv0: "redis-server" },
     );
     // A Redis that ends before it reads this is reported below.
     child.stdin.on("error", () => undefined).end(`requirepass ${this.#password}\n`);
@@ -139,18 +148,37 @@ class Supervisor {
       child.stderr?.on("data", keep);
     });
     const late = sleep(REDIS_READY_MS_MAX, "It was not ready in time.", { ref: false });
+    // Its last words may come after its exit.
+    const foundNoRoom = finished(child.stdout)
+      .catch(() => undefined)
+      .then(() => !this.#isInMemory && REDIS_FULL.test(output));
+    const again = async (): Promise<void> => {
+      if (await foundNoRoom) await this.#giveUpFiles();
+      await this.#startRedis();
+    };
     const first = await Promise.race([ready, ended(child), late]);
     if (first === "ready") {
-      void ended(child).then(() => this.#again("Redis", () => this.#startRedis()));
+      void ended(child).then(() => this.#again("Redis", again));
       return;
     }
     await end(child, 0);
     this.#redis = undefined;
     if (this.#stopping) return;
+    if (child.pid !== undefined && (await foundNoRoom)) return await again();
     throw new StartError(
       `Redis did not start (${child.spawnfile}). If its files are damaged, delete ${dir}: the replica rebuilds them ` +
         `from the volume.\n${first}\n${output}`,
     );
+  }
+
+  /** Reads and deletes need Redis, and all that it holds comes back from the volume (I8, I20). */
+  async #giveUpFiles(): Promise<void> {
+    this.#isInMemory = true;
+    say("The volume is full. Redis goes on without its files until the next start, and the index is rebuilt.");
+    // A later start must not load what is out of date by then.
+    const dir = path.join(this.run.state, "redis");
+    for (const name of await readdir(dir).catch(() => []))
+      await rm(path.join(dir, name), { recursive: true, force: true });
   }
 
   /** Restarts a process that has ended, unless that happened too often. */

@@ -19,6 +19,7 @@ import { copyFile, fsync, NOTHING } from "./pool.js";
 import { readAcl, setRights } from "./rights.js";
 import { CONTROL, openRoot } from "./root.js";
 import { NFS, withoutSillyRenames } from "./silly-renames.js";
+import { PosixSpace } from "./space.js";
 import { secondsOf } from "./stat.js";
 import { steady } from "./steady.js";
 import { thread, threadVolumes } from "./thread.js";
@@ -30,6 +31,7 @@ import {
   type LiveName,
   type Name,
   NotPlainError,
+  type Space,
   type Stat,
   type Surveyed,
   unless,
@@ -329,6 +331,10 @@ export class PosixVolume implements Volume {
     } catch (error) {
       throw failed(this.onDurabilityError, error);
     }
+  }
+
+  space(): Space {
+    return new PosixSpace(this.synced);
   }
 
   async close(): Promise<void> {

@@ -125,6 +125,27 @@ export interface Handle extends AsyncDisposable {
   sync(): Promise<void>;
 }
 
+/** What the file system, or a quota of this process, allows. Without a limit, inodes are infinite. */
+export interface Room {
+  readonly sizeBytes: number;
+  readonly freeBytes: number;
+  readonly inodes: number;
+  readonly inodesFree: number;
+}
+
+/** The calls that a reserve is made with. */
+export interface Space {
+  room(): Promise<Room>;
+  /** The size of the blocks of a file; undefined when there is none. */
+  heldBytes(name: Name): Promise<number | undefined>;
+  /** Makes a file unless it is there, and gives it blocks for `sizeBytes`. Its size stays. Throws ENOTSUP. */
+  allocate(name: Name, sizeBytes: number): Promise<void>;
+  /** As `allocate`, by writing to the file. Every file system can do that. */
+  occupy(name: Name, sizeBytes: number): Promise<void>;
+  /** A rename that replaces nothing. Throws EEXIST, or EINVAL where the file system has none. */
+  renameNew(source: Name, target: Name): Promise<void>;
+}
+
 export interface Volume {
   readonly kind: VolumeKind;
   /** Changes with every start of this host's kernel. */
@@ -219,6 +240,8 @@ export interface Volume {
   dateDirectory(directory: FilePath, mtimeNs: bigint): Promise<void>;
   /** Makes everything durable that was written so far, contents and names. Throws DurabilityError. */
   syncAll(): Promise<void>;
+  /** A volume without this keeps no reserve. */
+  space?(): Space;
   close(): Promise<void>;
 }
 

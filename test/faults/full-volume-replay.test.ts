@@ -53,7 +53,9 @@ async function afterCut(t: TestContext, change: (client: SafefileClient) => Prom
   const disk = SmallDisk.make(cleanup, "ext4", { mount: LAZY });
   const redis: Redis = await startRedis({ cleanup });
   const address = `127.0.0.1:${await freePort()}`;
-  const env = { SAFEFILE_LISTEN: address, SAFEFILE_CHECKPOINT_MS: "3600000", SAFEFILE_HEARTBEAT_MS: "250" };
+  const times = { SAFEFILE_CHECKPOINT_MS: "3600000", SAFEFILE_HEARTBEAT_MS: "250" };
+  // As when the reserve is used up.
+  const env = { SAFEFILE_LISTEN: address, ...times, SAFEFILE_RESERVE_BYTES: "0" };
   const start = (): Promise<Replica> =>
     startReplica({ cleanup, volume: disk.live, redis: [redis.url], env, readyMsMax: WAIT_MS_MAX });
   const first = await start();

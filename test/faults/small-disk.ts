@@ -48,12 +48,17 @@ export class SmallDisk {
    * Uses up all blocks and then all room for names, or only the inodes. Repeats this until a sync frees nothing more.
    */
   fill(what: "blocks" | "inodes"): void {
-    mkdirSync(this.fillers, { recursive: true });
+    this.prepare();
     const sizes = what === "inodes" ? [0] : [4 * MIB, MIB, MIB / 4, MIB / 16, MIB / 64, 4096, 2000, 0];
     for (let taken = 1; taken > 0; run("sync", "-f", this.live)) {
       taken = 0;
       for (const sizeBytes of sizes) while (this.take(sizeBytes)) taken += 1;
     }
+  }
+
+  /** Lets `fill` work on a file system that something else has nearly filled. */
+  prepare(): void {
+    mkdirSync(this.fillers, { recursive: true });
   }
 
   private take(sizeBytes: number): boolean {

@@ -25,7 +25,9 @@ import { tempVolume } from "./volume.js";
 
 /** Replacements for calls to the volume. Each gets the real volume as its first argument. */
 export type Tamper = {
-  [K in keyof Volume]?: Volume[K] extends (...args: infer A) => infer R ? (real: Volume, ...args: A) => R : never;
+  [K in keyof Volume]?: Required<Volume>[K] extends (...args: infer A) => infer R
+    ? (real: Volume, ...args: A) => R
+    : never;
 };
 
 export function tampered(real: Volume, tamper: Tamper, bootId = real.bootId): Volume {

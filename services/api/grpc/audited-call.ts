@@ -22,6 +22,8 @@ export interface Auditing {
 
 /** RPCs that change nothing. All others are always recorded, so a new RPC cannot be forgotten. */
 const READ = /^(Stat|List|Read|Get|Diff|Export|Watch|Verify|RenewLock$)/;
+/** Acts that can empty a full volume. Their entries may use its reserve (I20). */
+const FREEING = /^(SetRetention|ApplyRetention)$/;
 /** Of a call that changed no file, the trail keeps only so much. Otherwise a caller without rights could fill it. */
 const PATHS_MAX = 100;
 const PATH_LENGTHS_MAX = 4_096;
@@ -121,12 +123,15 @@ export class AuditedCall {
     if (!this.hasBegun) return undefined;
     const { trail } = this.auditing;
     const mustBeRecorded = isAct && !worksWithoutVolume(this.method);
-    if (mustBeRecorded && trail.refusal) throw trail.refusal;
+    const isFreeing = FREEING.test(this.method.name);
+    if (mustBeRecorded && !isFreeing && trail.refusal) throw trail.refusal;
     trail.record({ ...this.shortEntry(), begun: true });
     if (!isAct) return undefined;
     return new Promise((resolve, reject) => {
       if (!mustBeRecorded) setTimeout(resolve, FLUSH_MS_MAX).unref();
-      trail.flush().then(resolve, (error) => (mustBeRecorded ? reject(new AuditUnavailableError(error)) : resolve()));
+      trail
+        .flush(isFreeing)
+        .then(resolve, (error) => (mustBeRecorded ? reject(new AuditUnavailableError(error)) : resolve()));
     });
   }
 

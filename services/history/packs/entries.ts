@@ -50,12 +50,15 @@ export type StoredBody = readonly PackLocation[] | "lost";
 
 function encodeBody(body: StoredBody): stored.PackedBody | undefined {
   if (body.length === 0) return undefined;
-  const pieces = body === "lost" ? [] : body.flatMap(({ block, offset, length }) => [block, offset, length]);
-  return { $typeName: "safefile.storage.v1.PackedBody", pieces, isLost: body === "lost" };
+  const [loose] = body === "lost" || body[0]?.object === undefined ? [] : body;
+  const pieces = body === "lost" || loose ? [] : body.flatMap(({ block, offset, length }) => [block, offset, length]);
+  const [object, objectBytes] = [loose?.object ?? "", BigInt(loose?.length ?? 0)];
+  return { $typeName: "safefile.storage.v1.PackedBody", pieces, isLost: body === "lost", object, objectBytes };
 }
 
 function decodeBody(body: stored.PackedBody | undefined, pack: PackRef): PackedBody {
   if (body?.isLost) return "lost";
+  if (body?.object) return [{ pack, object: body.object, block: 0, offset: 0, length: Number(body.objectBytes) }];
   const numbers = body?.pieces ?? [];
   const pieces: Piece[] = [];
   for (let at = 0; at < numbers.length; at += 3)

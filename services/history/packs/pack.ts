@@ -20,6 +20,8 @@ export interface Piece {
   readonly block: number;
   readonly offset: number;
   readonly length: number;
+  /** The bytes lie in this object instead, and `block` means nothing (history/loose.ts). */
+  readonly object?: string;
 }
 
 /** Where the bytes of a revision are; "lost" if they were damaged before they came to this pack. */

@@ -10,6 +10,7 @@ import { joined } from "./bytes.js";
 import { Cache } from "./cache.js";
 import { decodeChange, decodePath, hashPartOf, isPathKey, revisionKey, signatureOf } from "./entries.js";
 import type { PackKey } from "./keys.js";
+import { readLoose } from "./loose-piece.js";
 import {
   type CoveredRange,
   PackDamagedError,
@@ -180,7 +181,10 @@ export class Packs implements PackDependencies {
       const part = Buffer.allocUnsafeSlow(Math.min(YIELD_BYTES, end - position));
       for (let filled = 0; filled < part.length; ) {
         while (pieceAt + pieces[index]!.length <= position + filled) pieceAt += pieces[index++]!.length;
-        filled += (await this.piece(pieces[index]!)).copy(part, filled, position + filled - pieceAt);
+        const [piece, at] = [pieces[index]!, position + filled - pieceAt];
+        filled += piece.object
+          ? await readLoose(this.volume, piece, at, part.subarray(filled))
+          : (await this.piece(piece)).copy(part, filled, at);
       }
       position += part.length;
       digest?.update(part);

@@ -38,6 +38,8 @@ export interface AddedContent {
   readonly digest: string;
   readonly sizeBytes: number;
   readonly chunks: readonly Chunk[];
+  /** The object that has its bytes instead of any chunk. */
+  readonly object?: string;
 }
 
 /** The empty list is the body of a change without content. */
@@ -178,6 +180,7 @@ export class PackWriter implements AsyncDisposable {
     if (body === "lost") return body;
     const added = "chunks" in body ? body : undefined;
     assert.equal(added?.digest, content && asKey(content.sha256), "a body is that of its content");
+    if (added?.object) return [{ object: added.object, block: 0, offset: 0, length: added.sizeBytes }];
     return placesOf(added?.chunks ?? []);
   }
 

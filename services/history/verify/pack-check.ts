@@ -5,7 +5,7 @@ import { BlockKind } from "../packs/block.js";
 import { PACKS_DIRECTORY, PackDamagedError, PackMissingError, type PackRef } from "../packs/pack.js";
 import { IntactCopies } from "./copies.js";
 import { type Finding, FROM_BACKUP } from "./finding.js";
-import { heldIn, isUnreadable, type RevisionContent, type VerifyContext } from "./scope.js";
+import { heldIn, isUnreadable, matches, type RevisionContent, type VerifyContext } from "./scope.js";
 
 interface Damage {
   /** What is wrong with the file, by offset. */
@@ -75,8 +75,14 @@ async function inspect(scope: VerifyContext, pack: PackRef, damage: Damage): Pro
     for (const held of changes.filter(({ record }) => record.changes.some(scope.takes)).flatMap(heldIn)) {
       if (held.body === "lost") damage.lost.push(held);
       let isWhole = true;
-      for (const { block } of typeof held.body === "string" ? [] : held.body)
-        if (!(await isSound(block))) isWhole = false;
+      const pieces = typeof held.body === "string" ? [] : held.body;
+      for (const { block, object } of pieces) if (!object && !(await isSound(block))) isWhole = false;
+      // No digest of a block covers what a pack has left in an object.
+      if (pieces.some(({ object }) => object))
+        await matches(scope, held.content, packs.read(held.content, pieces)).catch((error: unknown) => {
+          note(damage, error, 0);
+          isWhole = false;
+        });
       if (!isWhole) damage.hit.push(held);
     }
 }

@@ -1,5 +1,6 @@
 import { incarnationBytes } from "../../model/operation.js";
 import { encodeHeader, FRAME_HEADER_BYTES, FrameType } from "../../storage/journal/frame.js";
+import { isSpending, orFromReserve, unlessFull } from "../../volume/spending.js";
 import { type Handle, succeeded, type Volume } from "../../volume/volume.js";
 import { type Body, encodeEntry, hashOf, toAnchor } from "./entry.js";
 import { AUDIT_DIRECTORY, chainDirectory, incarnationOfChain, segmentLeaf } from "./segment.js";
@@ -20,6 +21,7 @@ interface Group {
   readonly leaf: string;
   readonly offset: number;
   readonly payloads: Buffer[];
+  readonly timesMs: number[];
   /** Set once a write has begun. A failed write is repeated with the same bytes, which readers may have seen. */
   isClosed: boolean;
 }
@@ -53,7 +55,9 @@ export class ChainWriter implements AsyncDisposable {
     const payload = encodeEntry(body, timeMs, this.sha256);
     this.sha256 = hashOf(payload);
     this.sequence += 1;
-    this.groupFor(timeMs).payloads.push(payload);
+    const group = this.groupFor(timeMs);
+    group.payloads.push(payload);
+    group.timesMs.push(timeMs);
     this.segment.sizeBytes += FRAME_HEADER_BYTES + payload.length;
     this.segment.lastMs = timeMs;
     this.pendingBytes += payload.length;
@@ -69,19 +73,63 @@ export class ChainWriter implements AsyncDisposable {
     const { leaf, sizeBytes } = this.segment;
     const last = this.groups.at(-1);
     if (last?.leaf === leaf && !last.isClosed) return last;
-    const group = { leaf, offset: sizeBytes, payloads: [], isClosed: false };
+    const group = { leaf, offset: sizeBytes, payloads: [], timesMs: [], isClosed: false };
     this.groups.push(group);
     return group;
   }
 
-  /** Resolves when all entries so far are durable. After a failure they stay in memory for the next call. */
-  async flush(): Promise<void> {
+  /**
+   * Resolves when all entries so far are durable. After a failure they stay in memory for the next call. The reserve of
+   * a full volume is used for a call that `isFreeing`, and for the first entry, without which not even a delete begins.
+   */
+  async flush(isFreeing = false): Promise<void> {
     for (const { sequence } = this; this.durableSequence < sequence; ) {
-      this.writing ??= this.write(this.groups[0] as Group).finally(() => {
+      const isOwn = !this.writing;
+      const maySpend = isFreeing || this.durableSequence === 0;
+      this.writing ??= (maySpend ? orFromReserve(() => this.writeAnywhere()) : this.writeNext()).finally(() => {
         this.writing = undefined;
       });
-      await this.writing;
+      await (isOwn || !isFreeing ? this.writing : this.writing.catch(unlessFull));
     }
+  }
+
+  private writeNext(): Promise<void> {
+    return this.write(this.groups[0] as Group);
+  }
+
+  /** The reserve stands only behind a new file, so what does not fit into the open segment goes into the next one. */
+  private async writeAnywhere(): Promise<void> {
+    const group = this.groups[0] as Group;
+    if (isSpending() && this.file?.leaf === group.leaf) await this.endSegment(group, this.file.handle);
+    await this.writeNext();
+  }
+
+  /** Ends the segment behind the last entry of `group` that a failed write has left whole. Readers may have seen those. */
+  private async endSegment(group: Group, handle: Handle): Promise<void> {
+    const { sizeBytes } = await handle.stat();
+    let [count, end] = [0, group.offset];
+    for (const { length } of group.payloads) {
+      if (end + FRAME_HEADER_BYTES + length > sizeBytes) break;
+      [count, end] = [count + 1, end + FRAME_HEADER_BYTES + length];
+    }
+    const timeMs = group.timesMs[count];
+    if (timeMs === undefined) return;
+    await handle.truncate(end);
+    await handle.sync();
+    const [old, leaf] = [group.leaf, segmentLeaf(this.durableSequence + count + 1, timeMs)];
+    const rest = {
+      ...group,
+      offset: end,
+      payloads: group.payloads.splice(count),
+      timesMs: group.timesMs.splice(count),
+    };
+    const moved = [rest, ...this.groups.splice(1)].map((each) =>
+      each.leaf === old ? { ...each, leaf, offset: each.offset - end } : each,
+    );
+    this.groups.splice(count > 0 ? 1 : 0, 1, ...moved);
+    if (this.segment.leaf === old) this.segment = { ...this.segment, leaf, sizeBytes: this.segment.sizeBytes - end };
+    if (count > 0) await this.writeNext();
+    await this[Symbol.asyncDispose]();
   }
 
   /** Appends the last entry. It has a write of its own, so that its frame says that all others were durable. */

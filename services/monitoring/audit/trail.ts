@@ -84,10 +84,10 @@ export class Trail {
     }, FLUSH_MS).unref();
   }
 
-  /** Resolves when all entries so far are durable. */
-  async flush(): Promise<void> {
+  /** Resolves when all entries so far are durable. A call that `isFreeing` may use the reserve of the volume. */
+  async flush(isFreeing = false): Promise<void> {
     try {
-      await this.writer.flush();
+      await this.writer.flush(isFreeing);
     } catch (error) {
       if (!this.isFailing) this.report.failed(error);
       this.isFailing = true;

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
-import { isRefusal, meaningOf } from "../../errors/index.js";
+import { isRefusal } from "../../errors/index.js";
 import { type IncarnationId, incarnationBytes } from "../../model/operation.js";
+import { fromReserve, isFull, isSpending, withoutReserve } from "../../volume/spending.js";
 import { codeOf, DurabilityError, type Handle, type Volume } from "../../volume/volume.js";
 import { bytesIn, encodeHeader, FRAME_HEADER_BYTES, FrameType, type Payload, piecesOf } from "./frame.js";
 import { incarnationName, journalDirectory, type Mark, type Position, segmentName } from "./position.js";
@@ -29,6 +30,9 @@ export interface JournalEnd extends Mark {
   readonly bytes: number;
 }
 
+/** How much is zeroed at a time on a full volume. */
+const LITTLE_BYTES = 32 * 1024;
+
 /** Whether a record may use the space that is kept for a full volume. */
 type Space = "ordinary" | "reserve";
 
@@ -38,6 +42,8 @@ interface Waiting {
   /** Of the whole frame. */
   readonly sizeBytes: number;
   readonly space: Space;
+  /** Whether it may use the reserve of the volume (I20). */
+  readonly isFreeing: boolean;
   readonly done: (appended: Appended) => void;
   readonly failed: (error: unknown) => void;
 }
@@ -64,6 +70,8 @@ export class JournalWriter {
   private failure: unknown;
   private closing = false;
   private sealed = 0;
+  /** Whether the group at hand was to begin a new segment. */
+  private isSealing = false;
   private sequence = 0;
   private durableSequence = 0;
   private segment = 0;
@@ -108,12 +116,12 @@ export class JournalWriter {
     return writer;
   }
 
-  private async begin(): Promise<void> {
+  private async begin(sizeBytes = this.limits.reserveBytes, stepBytes?: number): Promise<void> {
     const directory = this.volume.control(journalDirectory(this.incarnation));
     await this.volume.makeDirectory(directory);
     try {
       await this.volume.syncDirectory(this.volume.control("journal"));
-      await this.beginSegment(this.limits.reserveBytes);
+      await this.beginSegment(sizeBytes, stepBytes);
     } catch (error) {
       await this.volume.removeDirectory(directory).catch(() => undefined);
       throw error;
@@ -135,8 +143,9 @@ export class JournalWriter {
     if (payloadBytes > this.limits.recordBytesMax)
       return Promise.reject(new RangeError(`${this.limits.recordBytesMax} bytes in one journal record`));
     return new Promise((done, failed) => {
-      this.waiting.push({ type, payload, sizeBytes: FRAME_HEADER_BYTES + payloadBytes, space, done, failed });
-      this.flushing ??= this.flush();
+      const sizeBytes = FRAME_HEADER_BYTES + payloadBytes;
+      this.waiting.push({ type, payload, sizeBytes, space, isFreeing: isSpending(), done, failed });
+      this.flushing ??= withoutReserve(() => this.flush());
     });
   }
 
@@ -173,16 +182,11 @@ export class JournalWriter {
       this.waiting = [];
       try {
         if (!this.handle) await this.begin();
+        await this.makeRoom(group.filter((each) => each.space === "ordinary"));
       } catch (error) {
-        for (const each of group) each.failed(error);
-        continue;
-      }
-      const ordinary = group.filter((each) => each.space === "ordinary");
-      try {
-        await this.makeRoom(ordinary);
-      } catch (error) {
-        for (const each of ordinary) each.failed(error);
-        group = group.filter((each) => each.space === "reserve");
+        const fitting = await this.fitIntoReserves(group, error);
+        for (const each of group) if (!fitting.includes(each)) each.failed(error);
+        group = fitting;
       }
       try {
         if (group.length > 0) await this.writeGroup(group);
@@ -199,7 +203,8 @@ export class JournalWriter {
     const sizeBytes = sizeOf(group);
     if (sizeBytes === 0) return;
     const wantedBytes = sizeBytes + this.limits.reserveBytes;
-    const isSealed = this.sealed === this.segment || this.offset + sizeBytes > this.limits.segmentBytesMax;
+    this.isSealing = this.sealed === this.segment && this.offset > 0;
+    const isSealed = this.isSealing || this.offset + sizeBytes > this.limits.segmentBytesMax;
     // Tried once: on a full volume, later records may still fit into this segment.
     this.sealed = 0;
     if (this.offset > 0 && isSealed) {
@@ -207,6 +212,27 @@ export class JournalWriter {
       await this.beginSegment(wantedBytes);
     }
     await this.grow(wantedBytes);
+  }
+
+  /** The records of `group` that find room although `error` has refused the others. */
+  private async fitIntoReserves(group: readonly Waiting[], error: unknown): Promise<Waiting[]> {
+    const freeing = group.filter((each) => each.isFreeing && (each.space === "ordinary" || !this.handle));
+    const hasRoom = freeing.length > 0 && isFull(error) && (await this.makeLittleRoom(sizeOf(freeing)));
+    return group.filter((each) => (each.space === "reserve" ? this.handle : hasRoom && each.isFreeing));
+  }
+
+  /** Zeroes only what is needed: in this segment if the volume allows, or else in a new one from its reserve. */
+  private async makeLittleRoom(sizeBytes: number): Promise<boolean> {
+    const wantedBytes = sizeBytes + this.limits.reserveBytes;
+    const done = (call: Promise<void>): Promise<boolean> =>
+      call.then(
+        () => true,
+        () => false,
+      );
+    if (this.handle && !this.isSealing && (await done(this.grow(wantedBytes, LITTLE_BYTES)))) return true;
+    const begin = () =>
+      this.handle ? this.beginSegment(wantedBytes, LITTLE_BYTES) : this.begin(wantedBytes, LITTLE_BYTES);
+    return await done(fromReserve(begin));
   }
 
   private async writeGroup(group: Waiting[]): Promise<void> {
@@ -294,10 +320,10 @@ export class JournalWriter {
   }
 
   /** Zeroes ahead until `sizeBytes` more fit. Throws the volume's error when it is full; no record is lost then. */
-  private async grow(sizeBytes: number): Promise<void> {
+  private async grow(sizeBytes: number, stepBytes = this.zeros.length): Promise<void> {
     while (this.offset + sizeBytes > this.allocatedBytes) {
-      await this.open.write(this.zeros, this.allocatedBytes);
-      this.allocatedBytes += this.zeros.length;
+      await this.open.write(this.zeros.subarray(0, stepBytes), this.allocatedBytes);
+      this.allocatedBytes += Math.min(stepBytes, this.zeros.length);
     }
   }
 
@@ -305,14 +331,14 @@ export class JournalWriter {
    * Goes on in a new segment with room for `sizeBytes`. If there is no room, it throws the volume's error and stays in
    * the old segment, whose reserve is still needed for aborts.
    */
-  private async beginSegment(sizeBytes: number): Promise<void> {
+  private async beginSegment(sizeBytes: number, stepBytes = this.zeros.length): Promise<void> {
     const segment = this.segment + 1;
     const name = this.volume.control(segmentName(this.incarnation, segment));
     const handle = await this.volume.create(name);
+    const zeros = this.zeros.subarray(0, stepBytes);
     let allocatedBytes = 0;
     try {
-      for (; allocatedBytes < sizeBytes; allocatedBytes += this.zeros.length)
-        await handle.write(this.zeros, allocatedBytes);
+      for (; allocatedBytes < sizeBytes; allocatedBytes += zeros.length) await handle.write(zeros, allocatedBytes);
     } catch (error) {
       await handle[Symbol.asyncDispose]();
       await this.volume.unlink(name);
@@ -340,7 +366,5 @@ export class JournalWriter {
     return failure;
   }
 }
-
-const isFull = (error: unknown): boolean => ["full", "quota"].includes(meaningOf(codeOf(error) ?? "") ?? "");
 
 const sizeOf = (group: readonly Waiting[]): number => group.reduce((sum, each) => sum + each.sizeBytes, 0);

@@ -22,7 +22,7 @@ export interface PackedContents {
 
 /**
  * Keeps the contents of revisions. Small ones are in their journal record. Larger ones are objects: files below
- * `objects/`, never linked to a live file, so that a program that writes into a live file cannot change them.
+ * `objects/`, never linked to a live file that stays, so that a program that writes into one cannot change them.
  * Compaction moves both into packs.
  */
 export class Store {
@@ -44,6 +44,22 @@ export class Store {
     const object = `${operation}.${suffix}`;
     await this.makeShard(object);
     await this.volume.copyDurably(source, this.objectName(object));
+    return object;
+  }
+
+  /** Gives the file `source` a durable name in the store, which takes no room. Only for a file that is being deleted. */
+  async adopt(operation: OperationId, suffix: string, source: Name): Promise<string> {
+    const object = `${operation}.${suffix}`;
+    const shard = await this.makeShard(object);
+    await this.volume.link(source, this.objectName(object));
+    try {
+      await using file = await this.open(object);
+      await file.sync();
+      await this.volume.syncDirectory(shard);
+    } catch (error) {
+      await this.remove(object);
+      throw error;
+    }
     return object;
   }
 

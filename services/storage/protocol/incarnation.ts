@@ -3,6 +3,7 @@ import { z } from "zod";
 import { isRefusal, meaningOf } from "../../errors/index.js";
 import { type IncarnationId, type OperationId, operationId, repairId } from "../../model/operation.js";
 import type { Host } from "../../volume/process.js";
+import { orFromReserve } from "../../volume/spending.js";
 import { codeOf, succeeded, type Volume } from "../../volume/volume.js";
 import { toClientError } from "./client-error.js";
 import { VERSION } from "./format.js";
@@ -58,7 +59,7 @@ export class Incarnation {
 
   /** Makes the names of this incarnation unless they are there. Throws the volume's error. */
   enter(): Promise<void> {
-    this.entering ??= this.makeNames().then(
+    this.entering ??= orFromReserve(() => this.makeNames()).then(
       () => {
         this.obstacle = undefined;
       },

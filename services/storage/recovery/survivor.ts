@@ -7,6 +7,7 @@ import {
   partsOf,
 } from "../../model/operation.js";
 import { type FilePath, pathHash } from "../../model/path.js";
+import { orFromReserve } from "../../volume/spending.js";
 import { succeeded, type Volume } from "../../volume/volume.js";
 import type { Checkpoints } from "../checkpoint/checkpoints.js";
 import type { Journals } from "../journal/journals.js";
@@ -67,7 +68,8 @@ export class Survivor {
     for (const incarnation of await this.others()) {
       try {
         if (!(await this.isDead(incarnation, heardMs))) continue;
-        await this.end(incarnation);
+        // Until it is closed, the end of its journal cannot be packed.
+        await orFromReserve(() => this.end(incarnation));
         this.watched.delete(incarnation);
         ended.push(incarnation);
       } catch (error) {

@@ -1,4 +1,4 @@
-import { BackupStorageError, IndexUnavailableError, PathNotPlainError } from "../../errors/index.js";
+import { BackupStorageError, IndexUnavailableError, PathNotPlainError, VolumeFullError } from "../../errors/index.js";
 import type { Known } from "../../index/redis/index.js";
 import type { Content } from "../../model/content.js";
 import { eachOf } from "../../model/each.js";
@@ -254,6 +254,7 @@ export class Backup {
       await using located = live ? undefined : await this.volume.locate(path);
       return await capture(this.volume, this.store, live ?? (located as LiveName), options);
     } catch (error) {
+      if (error instanceof VolumeFullError) throw error;
       if (error instanceof NotPlainError) throw new PathNotPlainError({ path, what: error.what });
       throw volumeError(error) ?? new BackupStorageError({ path }, error);
     }

@@ -1,9 +1,11 @@
 import { createHash } from "node:crypto";
+import { VolumeFullError } from "../../errors/index.js";
 import type { Content } from "../../model/content.js";
 import { allOf } from "../../model/each.js";
 import type { OperationId } from "../../model/operation.js";
 import { digestOf, type Store } from "../../storage/objects/store.js";
-import type { LiveName, Stat, Volume } from "../../volume/volume.js";
+import { isSpending } from "../../volume/spending.js";
+import { type LiveName, type Stat, unless, type Volume } from "../../volume/volume.js";
 
 const ATTEMPTS_MAX = 3;
 
@@ -33,6 +35,11 @@ export async function capture(
   for (let attempt = 1; ; attempt++) {
     const before = await volume.stat(live);
     if (!before) return undefined;
+    // Only deletes may use the reserve. Through a second name, another program could change the revision.
+    if (isSpending() && before.sizeBytes > options.inlineBytesMax && before.links === 1) {
+      const adopted = await adopt(volume, store, live, before, options);
+      if (adopted) return adopted;
+    }
     const content = await keep(volume, store, live, before, { ...options, attempt });
     if (unchanged(before, await volume.stat(live)) || attempt === ATTEMPTS_MAX)
       return { content, mtimeNs: before.mtimeNs };
@@ -63,4 +70,35 @@ async function keep(
   await using kept = await store.open(object);
   const { sizeBytes } = await kept.stat();
   return { sha256: await digestOf(kept, sizeBytes), sizeBytes, ...attributes, body: { object } };
+}
+
+/**
+ * Keeps a file that a delete on a full volume removes: it becomes the object itself, since no copy fits (I4, I20).
+ * Undefined when the kernel refuses the link, as it does for another user's file that the service may not write.
+ */
+async function adopt(
+  volume: Volume,
+  store: Store,
+  live: LiveName,
+  before: Stat,
+  { operation, part }: { operation: OperationId; part: number },
+): Promise<Captured | undefined> {
+  const { mode, owner, sizeBytes, mtimeNs } = before;
+  const [xattrs, acl] = await allOf([volume.xattrs(live), volume.acl(live)]);
+  const object = await unless(["EPERM"], store.adopt(operation, `${part}x0`, live));
+  if (!object) return undefined;
+  try {
+    await using kept = await store.open(object);
+    const sha256 = await digestOf(kept, sizeBytes);
+    const after = await kept.stat();
+    // The link has changed its change time.
+    if (!unchanged({ ...before, ctimeNs: after.ctimeNs }, after)) {
+      const what = "The volume has no room for a copy of this file, and another program is writing to it.";
+      throw new VolumeFullError(undefined, what, {}, "stop that program or make room, then try again");
+    }
+    return { content: { sha256, sizeBytes, mode, owner, xattrs, acl, body: { object } }, mtimeNs };
+  } catch (error) {
+    await store.remove(object);
+    throw error;
+  }
 }

@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file safefile/storage/v1/pack.proto.
  */
 export const file_safefile_storage_v1_pack: GenFile = /*@__PURE__*/
-  fileDesc("Ch5zYWZlZmlsZS9zdG9yYWdlL3YxL3BhY2sucHJvdG8SE3NhZmVmaWxlLnN0b3JhZ2UudjEiPwoNUGFja0RpcmVjdG9yeRIuCgZibG9ja3MYASADKAsyHi5zYWZlZmlsZS5zdG9yYWdlLnYxLlBhY2tCbG9jayJ+CglQYWNrQmxvY2sSDgoGb2Zmc2V0GAEgASgEEg4KBmxlbmd0aBgCIAEoDRIMCgRraW5kGAMgASgNEg4KBnNoYTI1NhgEIAEoDBIRCglmaXJzdF9rZXkYBSABKAwSEAoIbGFzdF9rZXkYBiABKAwSDgoGZHVlX21zGAcgASgBIkwKClBhY2tlZFBhdGgSDAoEcGF0aBgBIAEoCRIwCgZyYW5nZXMYAiADKAsyIC5zYWZlZmlsZS5zdG9yYWdlLnYxLlBhY2tlZFJhbmdlInAKC1BhY2tlZFJhbmdlEg0KBWZpcnN0GAEgASgDEgwKBGxhc3QYAiABKAMSFQoNZmlyc3RfdGltZV9tcxgDIAEoAxIZChFiYXNlX29wZXJhdGlvbl9pZBgEIAEoCRISCgppc19yZW1vdmVkGAUgASgIIpkBCgxQYWNrZWRDaGFuZ2USDgoGcmVjb3JkGAEgASgMEi0KBGJvZHkYAiABKAsyHy5zYWZlZmlsZS5zdG9yYWdlLnYxLlBhY2tlZEJvZHkSNgoNZXh0ZXJuYWxfYm9keRgDIAEoCzIfLnNhZmVmaWxlLnN0b3JhZ2UudjEuUGFja2VkQm9keRISCgpnZW5lcmF0aW9uGAQgASgEIi0KClBhY2tlZEJvZHkSDgoGcGllY2VzGAEgAygNEg8KB2lzX2xvc3QYAiABKAhiBnByb3RvMw");
+  fileDesc("Ch5zYWZlZmlsZS9zdG9yYWdlL3YxL3BhY2sucHJvdG8SE3NhZmVmaWxlLnN0b3JhZ2UudjEiPwoNUGFja0RpcmVjdG9yeRIuCgZibG9ja3MYASADKAsyHi5zYWZlZmlsZS5zdG9yYWdlLnYxLlBhY2tCbG9jayJ+CglQYWNrQmxvY2sSDgoGb2Zmc2V0GAEgASgEEg4KBmxlbmd0aBgCIAEoDRIMCgRraW5kGAMgASgNEg4KBnNoYTI1NhgEIAEoDBIRCglmaXJzdF9rZXkYBSABKAwSEAoIbGFzdF9rZXkYBiABKAwSDgoGZHVlX21zGAcgASgBIkwKClBhY2tlZFBhdGgSDAoEcGF0aBgBIAEoCRIwCgZyYW5nZXMYAiADKAsyIC5zYWZlZmlsZS5zdG9yYWdlLnYxLlBhY2tlZFJhbmdlInAKC1BhY2tlZFJhbmdlEg0KBWZpcnN0GAEgASgDEgwKBGxhc3QYAiABKAMSFQoNZmlyc3RfdGltZV9tcxgDIAEoAxIZChFiYXNlX29wZXJhdGlvbl9pZBgEIAEoCRISCgppc19yZW1vdmVkGAUgASgIIpkBCgxQYWNrZWRDaGFuZ2USDgoGcmVjb3JkGAEgASgMEi0KBGJvZHkYAiABKAsyHy5zYWZlZmlsZS5zdG9yYWdlLnYxLlBhY2tlZEJvZHkSNgoNZXh0ZXJuYWxfYm9keRgDIAEoCzIfLnNhZmVmaWxlLnN0b3JhZ2UudjEuUGFja2VkQm9keRISCgpnZW5lcmF0aW9uGAQgASgEIlMKClBhY2tlZEJvZHkSDgoGcGllY2VzGAEgAygNEg8KB2lzX2xvc3QYAiABKAgSDgoGb2JqZWN0GAMgASgJEhQKDG9iamVjdF9ieXRlcxgEIAEoBGIGcHJvdG8z");
 
 /**
  * The last block of a pack.
@@ -237,6 +237,18 @@ export type PackedBody = Message<"safefile.storage.v1.PackedBody"> & {
    * @generated from field: bool is_lost = 2;
    */
   isLost: boolean;
+
+  /**
+   * Set instead of pieces when the volume was too full for a copy: the file in `objects/` that has the bytes, and its size.
+   *
+   * @generated from field: string object = 3;
+   */
+  object: string;
+
+  /**
+   * @generated from field: uint64 object_bytes = 4;
+   */
+  objectBytes: bigint;
 };
 
 /**

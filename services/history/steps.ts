@@ -1,0 +1,89 @@
+import { VolumeFullError } from "../errors/index.js";
+import { fromReserve, isFull } from "../volume/spending.js";
+import type { HistoryDependencies } from "./dependencies.js";
+import type { ListedPack } from "./manifest.js";
+import { packBytesOf } from "./step-size.js";
+
+/** A step that does not fit is followed by one of this share of its size, down to about one record. */
+const SHRINK = 1 / 4;
+const STEP_BYTES_MIN = 16 * 1024;
+const STEP_BYTES_MAX = 64 * 1024 * 1024;
+
+/**
+ * The size of the steps of one run, which follows the room that they find (I20).
+ *
+ *     roomy   a step may write as much as the reserve holds, and uses none of it
+ *       ↓     a step finds the volume full
+ *     tight   steps use the reserve, merge nothing and leave contents in their objects; each failure makes them smaller
+ */
+export class Steps {
+  isTight = false;
+  /** The most that a step copies from journals. */
+  recordBytesMax = Number.POSITIVE_INFINITY;
+
+  constructor(private readonly dependencies: Pick<HistoryDependencies, "reserve">) {}
+
+  get packBytesMax(): number {
+    return packBytesOf(this.dependencies.reserve);
+  }
+
+  run<T>(step: () => Promise<T>): Promise<T> {
+    return this.isTight ? fromReserve(step) : step();
+  }
+
+  /** Whether the work that has failed with `error` may succeed in other steps. */
+  tighten(error: unknown): boolean {
+    if (!isFull(error) || this.isTight) return false;
+    this.isTight = true;
+    return true;
+  }
+
+  /** Whether packing, which has failed with `error` in tight steps, may succeed in smaller ones. */
+  shrink(error: unknown): boolean {
+    if (!isFull(error) || this.recordBytesMax <= STEP_BYTES_MIN) return false;
+    this.recordBytesMax = SHRINK * Math.min(this.recordBytesMax, this.packBytesMax, STEP_BYTES_MAX);
+    return true;
+  }
+
+  /** Call this when room was freed. */
+  widen(): void {
+    this.recordBytesMax = Number.POSITIVE_INFINITY;
+  }
+
+  /** The largest pack that a merge may make. It frees little, so it leaves half of the room to callers. */
+  async mergeBytesMax(): Promise<number> {
+    return this.isTight ? 0 : Math.min(this.packBytesMax, (await this.dependencies.reserve.freeBytes()) / 2);
+  }
+
+  /** Whether the room outside the reserve holds no step. */
+  async isCramped(): Promise<boolean> {
+    return this.isTight && (await this.dependencies.reserve.freeBytes()) < this.packBytesMax;
+  }
+
+  /** Whether the contents that `packs` have left in objects can be packed now, with as much room to spare. */
+  async mayGather(packs: readonly ListedPack[]): Promise<boolean> {
+    const looseBytes = packs.reduce((sum, pack) => sum + (pack.looseBytes ?? 0), 0);
+    return looseBytes > 0 && !this.isTight && (await this.dependencies.reserve.freeBytes()) > 2 * looseBytes;
+  }
+}
+
+/** About how much a rewrite of `packs` has to write. */
+export function keptBytesOf(
+  packs: readonly ListedPack[],
+  expired: ReadonlyMap<string, readonly { readonly sizeBytes: number }[]>,
+): number {
+  let keptBytes = 0;
+  for (const { name, sizeBytes, logicalBytes } of packs) {
+    const goingBytes = (expired.get(name) ?? []).reduce((sum, each) => sum + each.sizeBytes, 0);
+    keptBytes += Math.min(sizeBytes, logicalBytes - goingBytes);
+  }
+  return keptBytes;
+}
+
+export function noRoomFor(keptBytes: number, cause: unknown): VolumeFullError {
+  const mib = Math.ceil(keptBytes / 1024 ** 2) || 1;
+  const what = `One pack cannot be pruned: what it keeps, about ${mib} MiB, fits neither into the volume nor into its reserve. Other packs may have been pruned.`;
+  const advice = "choose a policy that keeps less, delete files or make room, then try again";
+  const error = new VolumeFullError(cause);
+  return Object.assign(error, { message: `${what} To go on, ${advice}.` });
+}

@@ -1,0 +1,48 @@
+/** What the reserve of a volume consists of. docs/internals/compaction.md explains the sizes. */
+import type { Room } from "./volume.js";
+
+const KIB = 1024;
+const MIB = 1024 * KIB;
+const GIB = 1024 * MIB;
+/** For a manifest, a checkpoint or a baton. */
+const SMALL_BYTES = 16 * KIB;
+/** For a segment of the journal. */
+const MEDIUM_BYTES = 256 * KIB;
+const STEP_BYTES_MAX = 2.25 * GIB;
+/** A volume that is filling up keeps this much for a step, even if its history needs less so far. */
+const STEP_BYTES_USUAL = 8 * MIB;
+/** With more than this, and more than four steps, a volume is far from full. */
+const ROOMY = { freeBytes: GIB, inodesFree: 20_000 };
+
+/** A file of the reserve, or with 0 bytes a directory. */
+export interface Slot {
+  readonly name: string;
+  readonly sizeBytes: number;
+}
+
+const slots = (kind: string, count: number, sizeBytes: number): Slot[] =>
+  Array.from({ length: Math.floor(count) }, (_, at) => ({ name: `${kind}.${at}`, sizeBytes: Math.ceil(sizeBytes) }));
+
+const within = (least: number, value: number, most: number): number => Math.max(least, Math.min(value, most));
+
+/** The most that one step of compaction may write: a sixteenth of the volume, and a little more of a tiny one. */
+export const stepBytesOf = ({ sizeBytes }: Room): number =>
+  Math.floor(within(MIB, Math.max(sizeBytes / 16, Math.min(sizeBytes / 12, STEP_BYTES_USUAL)), STEP_BYTES_MAX));
+
+/** The size of the file for the largest step; 0 while the volume is far from full. */
+export function largeBytesOf(room: Room, neededBytes: number): number {
+  const stepBytes = stepBytesOf(room);
+  const isRoomy = room.freeBytes > Math.max(ROOMY.freeBytes, 4 * stepBytes) && room.inodesFree > ROOMY.inodesFree;
+  return isRoomy ? 0 : Math.min(stepBytes, Math.max(STEP_BYTES_USUAL, neededBytes));
+}
+
+/** The slots in the order in which they are filled: first what every operation needs. */
+export function slotsOf({ inodes }: Room, largeBytes: number): Slot[] {
+  const count = largeBytes === 0 ? 16 : within(24, Math.min(inodes / 32, largeBytes / 4 / SMALL_BYTES), 256);
+  return [
+    ...slots("directory", count / 2, 0),
+    ...slots("small", count, SMALL_BYTES),
+    ...slots("medium", largeBytes === 0 ? 2 : 4, MEDIUM_BYTES),
+    ...(largeBytes === 0 ? [] : slots("large", 1, largeBytes)),
+  ];
+}

@@ -1,0 +1,79 @@
+/** How much room a file system has, and how a file holds room without holding data. */
+import { randomBytes } from "node:crypto";
+import { constants } from "node:fs";
+import { lstat, open } from "node:fs/promises";
+import { callInPool, libc } from "./native.js";
+import { statfs } from "./pool.js";
+import { pulse } from "./pulse.js";
+import { type Name, type Room, type Space, unless } from "./volume.js";
+
+const fallocate = libc.func("int fallocate(int fd, int mode, int64_t offset, int64_t length)");
+const renameat2 = libc.func("int renameat2(int from, const char *source, int to, const char *target, uint32_t flags)");
+const quotactl = libc.func("long syscall(long number, int fd, uint32_t command, uint32_t id, _Out_ uint8_t *found)");
+
+const FALLOC_FL_KEEP_SIZE = 1;
+const AT_FDCWD = -100;
+const RENAME_NOREPLACE = 1;
+const QUOTACTL_FD = 443;
+/** Q_GETQUOTA for a user. One more asks for a group. */
+const GET_QUOTA = 0x80000700;
+const QUOTA_BYTES = 72;
+const BLOCK_BYTES = 512;
+const WRITTEN_BYTES = 256 * 1024;
+const OPEN = constants.O_CREAT | constants.O_RDWR | constants.O_NOFOLLOW;
+
+/** A failed close loses no data here, so these files are no `Handle`s, whose failures end the replica. */
+export class PosixSpace implements Space {
+  /** `directory` is open for reading. */
+  constructor(private readonly directory: number) {}
+
+  async room(): Promise<Room> {
+    const { bsize, blocks, bavail, files, ffree } = await statfs(`/proc/self/fd/${this.directory}`);
+    // A file system that makes inodes as it needs them reports none.
+    const [inodes, inodesFree] = files > 0 ? [files, ffree] : [Infinity, Infinity];
+    const whole = { sizeBytes: blocks * bsize, freeBytes: bavail * bsize, inodes, inodesFree };
+    // statfs shows the quota of a project, but not that of a user or group.
+    const all = [whole, ...(await this.quota(0, process.geteuid?.())), ...(await this.quota(1, process.getegid?.()))];
+    const least = (key: keyof Room): number => Math.max(0, Math.min(...all.map((each) => each[key])));
+    return {
+      sizeBytes: least("sizeBytes"),
+      freeBytes: least("freeBytes"),
+      inodes: least("inodes"),
+      inodesFree: least("inodesFree"),
+    };
+  }
+
+  /** Reads struct if_dqblk (quotactl_fd(2), Linux 5.14). Nothing where quotas are off or cannot be read. */
+  private async quota(type: number, id = 0): Promise<Room[]> {
+    const found = Buffer.alloc(QUOTA_BYTES);
+    const asked = callInPool(quotactl, QUOTACTL_FD, this.directory, GET_QUOTA + type, id, found);
+    if ((await asked.catch(() => undefined)) === undefined) return [];
+    const field = (at: number): number => Number(found.readBigUInt64LE(8 * at));
+    const limit = (at: number): number => Math.min(field(at) || Infinity, field(at + 1) || Infinity);
+    const [sizeBytes, inodes] = [1024 * limit(0), limit(3)];
+    return [{ sizeBytes, freeBytes: sizeBytes - field(2), inodes, inodesFree: inodes - field(5) }];
+  }
+
+  async heldBytes(name: Name): Promise<number | undefined> {
+    const stats = await unless(["ENOENT"], pulse.watch(lstat(name.at)));
+    return stats && stats.blocks * BLOCK_BYTES;
+  }
+
+  async allocate(name: Name, sizeBytes: number): Promise<void> {
+    await using file = await pulse.watch(open(name.at, OPEN, 0o600));
+    await callInPool(fallocate, file.fd, FALLOC_FL_KEEP_SIZE, 0, sizeBytes);
+  }
+
+  async occupy(name: Name, sizeBytes: number): Promise<void> {
+    await using file = await pulse.watch(open(name.at, OPEN, 0o600));
+    // Random, because a file system may compress or share other bytes.
+    for (let at = (await pulse.watch(file.stat())).size; at < sizeBytes; at += WRITTEN_BYTES) {
+      const bytes = randomBytes(Math.min(WRITTEN_BYTES, sizeBytes - at));
+      await pulse.watch(file.write(bytes, 0, bytes.length, at));
+    }
+  }
+
+  async renameNew(source: Name, target: Name): Promise<void> {
+    await callInPool(renameat2, AT_FDCWD, source.at, AT_FDCWD, target.at, RENAME_NOREPLACE);
+  }
+}

@@ -1,0 +1,145 @@
+import type { Slot } from "./reserve-size.js";
+import { isFull } from "./spending.js";
+import { codeOf, type Name, type Space, succeeded, type Volume } from "./volume.js";
+
+export const RESERVE = "reserve";
+/** Ends the name of a file that holds its room by written bytes. It can be released, but never taken. */
+const WRITTEN = ".written";
+const UNSUPPORTED = ["ENOTSUP", "EOPNOTSUPP", "ENOSYS", "EINVAL"];
+/** A file that does not get all its room is tried with half of what it lacks, down to this. */
+const GROWTH_BYTES_MIN = 256 * 1024;
+
+const isDirectory = (name: string): boolean => name.startsWith("directory.");
+
+/**
+ * The entries of `.safefile/reserve/`: empty directories, and empty files with allocated blocks. All replicas share
+ * them. A spare is taken by a rename, which one replica wins, and which gives no other program a chance at its room.
+ */
+export class Spares {
+  /** The bytes that each entry held when it was last looked at. */
+  private readonly held = new Map<string, number>();
+  private canAllocate: boolean;
+
+  constructor(
+    private readonly volume: Volume,
+    private readonly space: Space,
+  ) {
+    this.canAllocate = volume.kind === "local";
+  }
+
+  /** Makes what is missing of `slots`, as far as there is room. True when nothing is missing. */
+  async fill(slots: readonly Slot[]): Promise<boolean> {
+    if (!(await this.look()) && !(await fits(this.makeDirectory(RESERVE)))) return false;
+    const lacking = new Set<number>();
+    for (const slot of slots)
+      if (!lacking.has(slot.sizeBytes) && !(await this.fillSlot(slot))) lacking.add(slot.sizeBytes);
+    return lacking.size === 0;
+  }
+
+  private async fillSlot({ name, sizeBytes }: Slot): Promise<boolean> {
+    if (sizeBytes === 0) return this.held.has(name) || (await fits(this.makeDirectory(`${RESERVE}/${name}`)));
+    const heldBytes = (): number => (this.held.get(name) ?? 0) + (this.held.get(name + WRITTEN) ?? 0);
+    for (let growthBytes = sizeBytes; heldBytes() < sizeBytes; ) {
+      const wantedBytes = Math.min(sizeBytes, heldBytes() + growthBytes);
+      if (await fits(this.grow(name, wantedBytes))) continue;
+      growthBytes = Math.floor(Math.min(growthBytes, sizeBytes - heldBytes()) / 2);
+      if (growthBytes < GROWTH_BYTES_MIN) return false;
+    }
+    return true;
+  }
+
+  private async grow(slot: string, sizeBytes: number): Promise<void> {
+    if (this.canAllocate && !(await succeeded(this.space.allocate(this.nameOf(slot), sizeBytes), UNSUPPORTED)))
+      this.canAllocate = false;
+    const name = this.canAllocate ? slot : slot + WRITTEN;
+    if (!this.canAllocate) await this.space.occupy(this.nameOf(name), sizeBytes);
+    this.held.set(name, sizeBytes);
+  }
+
+  /** Gives an empty directory the name `target`. False when there is none. Throws EEXIST as mkdir does. */
+  async takeDirectory(target: Name): Promise<boolean> {
+    await this.look();
+    return await this.take([...this.held.keys()].filter(isDirectory), target);
+  }
+
+  /** Gives the name `target` to the smallest file that holds `sizeBytes`. False when there is none. Throws EEXIST. */
+  async takeFile(target: Name, sizeBytes: number, how?: "replace"): Promise<boolean> {
+    await this.look();
+    const fitting = this.files.filter((name) => !name.endsWith(WRITTEN) && (this.held.get(name) ?? 0) >= sizeBytes);
+    return await this.take(fitting, target, how);
+  }
+
+  private async take(names: readonly string[], target: Name, how?: "replace"): Promise<boolean> {
+    if (!this.canAllocate) return false;
+    for (const name of names) {
+      const source = this.nameOf(name);
+      const found = await this.volume.stat(source);
+      // Another program may have written into it, or have linked equal files to each other.
+      if (found?.type === "file" && (found.sizeBytes > 0 || found.links > 1)) continue;
+      try {
+        await (how ? this.volume.rename(source, target) : this.space.renameNew(source, target));
+        this.held.delete(name);
+        return true;
+      } catch (error) {
+        // The directory of the target would have to grow, or the file system lacks this kind of rename.
+        if (isFull(error) || UNSUPPORTED.includes(codeOf(error) ?? "")) return false;
+        // Another replica was first, or the target's directory is gone, which the caller's own call then reports.
+        if (codeOf(error) !== "ENOENT") throw error;
+      }
+    }
+    return false;
+  }
+
+  /** Removes the `count` smallest files, so that any call can use their room. False when nothing is left. */
+  async release(count: number): Promise<boolean> {
+    await this.look();
+    const { files } = this;
+    const names = (files.length > 0 ? files : [...this.held.keys()]).slice(0, count);
+    for (const name of names) {
+      const at = this.nameOf(name);
+      await succeeded(isDirectory(name) ? this.volume.removeDirectory(at) : this.volume.unlink(at), ["ENOENT"]);
+      this.held.delete(name);
+    }
+    // ext4 and btrfs hand out freed blocks only after the next commit.
+    if (names.length > 0) await this.volume.syncDirectory(this.volume.control(RESERVE));
+    return names.length > 0;
+  }
+
+  /** The smallest first. */
+  private get files(): string[] {
+    const files = [...this.held].filter(([name]) => !isDirectory(name));
+    return files.sort(([, left], [, right]) => left - right).map(([name]) => name);
+  }
+
+  /** Learns what other replicas have taken or made. False when the directory is missing. */
+  private async look(): Promise<boolean> {
+    const names = await this.volume.list(this.volume.control(RESERVE));
+    const there = new Set(names?.filter((name) => /^[a-z]+\.\d+(\.written)?$/.test(name)));
+    for (const name of this.held.keys()) if (!there.has(name)) this.held.delete(name);
+    for (const name of there) {
+      // A copy of a volume has the files without their blocks, so the name alone says nothing.
+      if (this.held.has(name) && !name.startsWith("large.")) continue;
+      const heldBytes = await this.space.heldBytes(this.nameOf(name));
+      if (heldBytes !== undefined) this.held.set(name, heldBytes);
+    }
+    return names !== undefined;
+  }
+
+  private makeDirectory(name: string): Promise<boolean> {
+    return succeeded(this.volume.makeDirectory(this.volume.control(name)), ["EEXIST"]);
+  }
+
+  private nameOf(name: string): Name {
+    return this.volume.control(`${RESERVE}/${name}`);
+  }
+}
+
+async function fits(call: Promise<unknown>): Promise<boolean> {
+  try {
+    await call;
+    return true;
+  } catch (error) {
+    if (isFull(error)) return false;
+    throw error;
+  }
+}

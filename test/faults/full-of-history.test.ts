@@ -1,0 +1,178 @@
+/** Real file systems that history has filled come back through the command alone (I20). */
+
+import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { existsSync, statfsSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import path from "node:path";
+import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { SafefileClient, type SafefileError } from "@safefile/client";
+import { startProgram } from "../demo/program.js";
+import { Cleanup } from "../support/cleanup.js";
+import { safefile } from "../support/cli.js";
+import { startRedis } from "../support/redis.js";
+import { startReplica } from "../support/replica.js";
+import { whyNoDisk } from "./disk.js";
+import { SmallDisk } from "./small-disk.js";
+
+const MIB = 1024 * 1024;
+const BACK_MS_MAX = 30_000;
+
+/** Writes revisions that do not compress, whatever is refused, until it is stopped. */
+class Caller {
+  made = 0;
+  refused = 0;
+  private last: Buffer | undefined;
+  private isStopped = false;
+  private readonly running: Promise<void>;
+
+  constructor(
+    private readonly client: SafefileClient,
+    private readonly file: string,
+    private readonly sizeBytes: number,
+  ) {
+    this.running = this.run();
+    this.running.catch(() => undefined); // `stop` reports it
+  }
+
+  private async run(): Promise<void> {
+    while (!this.isStopped) {
+      const bytes = randomBytes(this.sizeBytes);
+      try {
+        await this.client.write(this.file, bytes);
+        this.last = bytes;
+        this.made += 1;
+      } catch (error) {
+        const { reason, outcome, message } = error as SafefileError;
+        assert.deepEqual([reason, outcome], ["VOLUME_FULL", "NOT_COMMITTED"], message);
+        this.refused += 1;
+        await sleep(50);
+      }
+    }
+  }
+
+  async stop(): Promise<void> {
+    this.isStopped = true;
+    await this.running;
+  }
+
+  async check(): Promise<void> {
+    assert(this.last?.equals((await this.client.read(this.file)).bytes), this.file);
+  }
+}
+
+async function until(what: string, holds: () => boolean, msMax = BACK_MS_MAX): Promise<void> {
+  for (const untilMs = performance.now() + msMax; !holds(); await sleep(20)) assert(performance.now() < untilMs, what);
+}
+
+async function serve(cleanup: Cleanup, volume: string, redis: string) {
+  const config = { audit: "on", heartbeatMs: 200 };
+  const replica = await startReplica({ cleanup, volume, redis: [redis], config });
+  const client = new SafefileClient({ address: replica.address, retry: { attemptsMax: 1 } });
+  cleanup.defer(() => client.close());
+  const command = async (...words: string[]): Promise<void> => {
+    const { code, stderr } = await safefile(words, { address: replica.address });
+    assert.equal(code, 0, `${words.join(" ")}: ${stderr}\n${replica.logs().slice(-3000)}`);
+  };
+  return { replica, client, command };
+}
+
+const freeBytesOf = (volume: string): number => statfsSync(volume).bavail * statfsSync(volume).bsize;
+
+for (const [fileSystem, largeBytes] of [
+  ["ext4", MIB],
+  ["xfs", 6 * MIB],
+] as const)
+  test(`I20: ${fileSystem}, filled by history to the last block while callers write, comes back by retention and prune`, {
+    skip: whyNoDisk(fileSystem),
+  }, async (t) => {
+    const cleanup = Cleanup.of(t);
+    const disk = SmallDisk.make(cleanup, fileSystem);
+    disk.prepare();
+    const redis = await startRedis({ cleanup });
+    const [one, other] = await Promise.all([0, 1].map(() => serve(cleanup, disk.live, redis.url)));
+    assert(one && other);
+    const callers = [new Caller(one.client, "large", largeBytes), new Caller(other.client, "small", 60_000)];
+    cleanup.defer(() => Promise.allSettled(callers.map((caller) => caller.stop())).then(() => undefined));
+    await until("the volume does not fill up", () => callers.every(({ refused }) => refused > 2), 120_000);
+    disk.fill("blocks");
+
+    await one.command("retention", ".", "--keep-last", "2");
+    const before = callers.map(({ made }) => made);
+    await one.command("prune");
+    await until("changes stay refused", () => callers.every(({ made }, at) => made > (before[at] ?? 0)));
+    for (const caller of callers) await caller.stop();
+    // The callers have used the room meanwhile.
+    for (const each of [other, one]) await each.command("prune");
+    assert(freeBytesOf(disk.live) > 20 * largeBytes, `${freeBytesOf(disk.live)} bytes are free`);
+    for (const caller of callers) await caller.check();
+    await other.command("verify");
+    await other.command("audit", "verify");
+  });
+
+for (const [fileSystem, what] of [
+  ["ext4", "inodes"],
+  ["xfs", "blocks"],
+] as const)
+  test(`I20: a replica that starts on ${fileSystem} without free ${what} deletes files and prunes packs`, {
+    skip: whyNoDisk(fileSystem),
+  }, async (t) => {
+    const cleanup = Cleanup.of(t);
+    const disk = SmallDisk.make(cleanup, fileSystem, what === "inodes" ? { mkfs: ["-N", "1000"] } : {});
+    const redis = await startRedis({ cleanup });
+    const first = await serve(cleanup, disk.live, redis.url);
+    for (let revision = 1; revision <= 20; revision++) await first.client.write("a", randomBytes(MIB));
+    await first.client.write("tree/cold", Buffer.from("cold"));
+    await first.command("prune");
+    const outside = randomBytes(12 * MIB);
+    writeFileSync(path.join(disk.live, "outside"), outside);
+    await first.replica.kill();
+    disk.fill(what);
+
+    const { client, command } = await serve(cleanup, disk.live, redis.url);
+    for (const file of ["outside", "tree"]) {
+      disk.fill(what);
+      await client.remove(file, { recursive: true });
+      assert.equal(existsSync(path.join(disk.live, file)), false);
+    }
+    disk.fill(what);
+    await command("retention", ".", "--keep-last", "2");
+    disk.fill(what);
+    const before = freeBytesOf(disk.live);
+    await command("prune");
+    await until("prune has freed too little", () => freeBytesOf(disk.live) > before + 8 * MIB);
+    assert(outside.equals((await client.readRevision("outside", 1)).bytes));
+    await command("verify");
+  });
+
+test("I20: a server with its own Redis reads and deletes on a full volume, starts there, and writes again by itself", {
+  skip: whyNoDisk("ext4"),
+}, async (t) => {
+  const cleanup = Cleanup.of(t);
+  const disk = SmallDisk.make(cleanup, "ext4");
+  const env = { SAFEFILE_LISTEN: "127.0.0.1:0", SAFEFILE_LEASE_MS: "2000" };
+  const start = async () => {
+    const server = startProgram({ cleanup, main: "services/server/main.js", args: [disk.live], cwd: tmpdir(), env });
+    const [, address = ""] = await server.waitFor(/ready at ([\d.]+:\d+)/);
+    const client = new SafefileClient({ address, retry: { attemptsMax: 100 } });
+    cleanup.defer(() => client.close());
+    return { server, client };
+  };
+  const bytes = Buffer.from("kept");
+  const first = await start();
+  for (const file of ["kept", "one", "two"]) await first.client.write(file, bytes);
+  disk.fill("blocks");
+  await first.client.remove("one");
+  await first.server.waitFor(/Redis goes on without its files/);
+  assert.deepEqual((await first.client.readRevision("one", 1)).bytes, bytes);
+  first.server.signal("SIGTERM");
+  await first.server.exited;
+
+  disk.fill("blocks");
+  const { client } = await start();
+  assert.deepEqual((await client.read("kept")).bytes, bytes);
+  await client.remove("two");
+  disk.empty();
+  assert.equal((await client.write("one", bytes)).revision?.revision, 3n);
+});
