@@ -1,3 +1,4 @@
+import type { TrustedTime } from "./time/trusted-time.js";
 import type { FilePath } from "../model/path.js";
 import type { Checkpoints } from "../storage/checkpoint/checkpoints.js";
 import type { Journals } from "../storage/journal/journals.js";
@@ -29,6 +30,7 @@ export interface HistoryDependencies {
   readonly store: Store;
   readonly limits: HistoryLimits;
   readonly reserve: Reserve;
+  readonly time: TrustedTime;
   /** Writes a checkpoint of this replica's journal. */
   checkpoint(): Promise<void>;
   /** Takes revisions out of the index. */

@@ -4,12 +4,11 @@ import type { FilePath } from "../model/path.js";
 import { RevisionRemovedError } from "../read/query/removed.js";
 import { gapAt } from "../storage/journal/packed.js";
 import { openFormat } from "../storage/protocol/format.js";
-import { incarnationName } from "../storage/protocol/names.js";
 import { orFromReserve, unlessFull } from "../volume/spending.js";
 import type { HistoryDependencies } from "./dependencies.js";
 import { Maintenance, NO_PLAN } from "./maintenance.js";
 import type { Manifests } from "./manifests.js";
-import { beatMs, isOldest, olderMember } from "./members.js";
+import { isOldest, olderMember } from "./members.js";
 import type { Packs } from "./packs/packs.js";
 import type { Policy } from "./retention/policy.js";
 import { type Expired, revisionsIn } from "./retention/retention.js";
@@ -29,6 +28,8 @@ export interface RetentionRequest {
   readonly dryRun: boolean;
   /** For a dry run: policies to try in the place of the volume's. */
   readonly policies?: readonly Policy[] | undefined;
+  /** Agrees that the clock is right after a jump. A dry run only supposes it. */
+  readonly trustsClock?: boolean;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -110,6 +111,11 @@ export class History {
       await this.manifests.update((now) => ({ ...now, holds: now.holds.filter((each) => each.id !== id) }));
   }
 
+  /** By how much a jump of the clock holds back retention. */
+  get heldMs(): number {
+    return this.dependencies.time.heldMs;
+  }
+
   usage(): Promise<Usage> {
     return usageOf(this.dependencies);
   }
@@ -136,7 +142,7 @@ export class History {
   }
 
   /** Packs all that is resolved, then removes what the policies do not keep, or only says what that is. */
-  async applyRetention({ path, dryRun, policies, signal }: RetentionRequest): Promise<Retained> {
+  async applyRetention({ path, dryRun, policies, trustsClock, signal }: RetentionRequest): Promise<Retained> {
     // A look must not upgrade the volume, which cannot be undone.
     if (dryRun && (await openFormat(this.dependencies.volume)).version === 1) {
       if (!policies) return retained(0, [], 0);
@@ -144,12 +150,14 @@ export class History {
         "cannot be tried on a volume of format 1. `safefile prune` without a policy removes nothing and upgrades the volume, which version 0.1 then refuses";
       throw new ArgumentInvalidError({ field: "policies", problem });
     }
+    const { time } = this.dependencies;
+    if (trustsClock && !dryRun) await time.look(true);
     return await this.maintain(signal, async (run) => {
       if (!dryRun) run.makeRoom = () => run.withRetries(async () => run.shrink(await run.plan(path), true));
       await this.seal();
       await run.compact();
       return await run.withRetries(async () => {
-        const plan = await run.plan(path, dryRun ? policies : undefined);
+        const plan = await run.plan(path, dryRun ? policies : undefined, trustsClock && dryRun ? time.heldMs : 0);
         const seen = plan.revisionsSeen + revisionsIn(run.removed);
         if (!dryRun) await run.shrink(plan, true);
         return retained(seen, dryRun ? plan.expired : run.removed, run.bytesFreed);
@@ -231,11 +239,10 @@ export class History {
     return done;
   }
 
-  /** The earlier of this host's time and the volume's: one clock that is ahead makes no revision look old. */
   private async nowMs(): Promise<number> {
-    const { volume, incarnation } = this.dependencies;
-    await volume.touch(volume.control(incarnationName(incarnation.id)));
-    return Math.min(Date.now(), await beatMs(volume, incarnation.id));
+    const { time } = this.dependencies;
+    await time.look();
+    return time.nowMs;
   }
 }
 

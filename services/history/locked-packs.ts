@@ -1,4 +1,5 @@
 /** Packs that are encrypted with a key that this replica lacks. */
+import { andMore } from "../monitoring/incidents/incident.js";
 import { unless } from "../volume/volume.js";
 import type { ListedPack, Manifest } from "./manifest.js";
 import { HEADER_BYTES, keyIdOf } from "./packs/envelope.js";
@@ -9,11 +10,11 @@ import type { Packs } from "./packs/packs.js";
 export class PackKeyError extends Error {}
 
 /** Reads only headers. A pack that is missing, or whose header is damaged, says nothing about keys. */
-export async function lockedPacks(
+export async function lockedPacks<Pack extends Pick<ListedPack, "name">>(
   { volume, keys }: Pick<Packs, "volume" | "keys">,
-  { packs }: Pick<Manifest, "packs">,
-): Promise<ListedPack[]> {
-  const locked: ListedPack[] = [];
+  { packs }: { readonly packs: readonly Pack[] },
+): Promise<Pack[]> {
+  const locked: Pack[] = [];
   for (const pack of packs) {
     const name = volume.control(`${PACKS_DIRECTORY}/${pack.name}`);
     const header = await unless(["ENOENT", "ESTALE", "EIO"], volume.readPiece(name, HEADER_BYTES, 0));
@@ -23,12 +24,12 @@ export async function lockedPacks(
   return locked;
 }
 
-/** Throws PackKeyError unless the replica has the key of every pack. */
+/** Throws PackKeyError unless the replica has the key of every pack and head table. */
 export async function assertKeys(packs: Pick<Packs, "volume" | "keys">, manifest: Manifest): Promise<void> {
-  const locked = await lockedPacks(packs, manifest);
+  const locked = await lockedPacks(packs, { packs: [...manifest.packs, ...(manifest.heads ?? [])] });
   if (locked.length === 0) return;
   const why = packs.keys.length > 0 ? "a key that is not in packKeyFile" : "a key, and packKeyFile is not set";
   throw new PackKeyError(
-    `${locked.length} of the volume's ${manifest.packs.length} packs, such as ${locked[0]?.name}, are encrypted with ${why}. Give this replica a packKeyFile with all keys that the volume has used. Only if a key is gone for good, \`safefile-server repair DIR\` gives up the revisions in its packs.`,
+    `The pack ${locked[0]?.name}${andMore(locked.length)} cannot be read: it is encrypted with ${why}. Give this replica a packKeyFile with all keys that the volume has used. Only if a key is gone for good, \`safefile-server repair DIR\` gives up the revisions in its packs.`,
   );
 }

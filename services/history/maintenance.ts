@@ -124,8 +124,10 @@ export class Maintenance {
     await this.removeSources();
   }
 
-  async plan(tree: string, policies?: readonly Policy[]): Promise<RetentionPlan> {
-    const { nowMs, throttle } = this;
+  /** `policies` and `aheadMs` are for a dry run. */
+  async plan(tree: string, policies?: readonly Policy[], aheadMs = 0): Promise<RetentionPlan> {
+    const { throttle } = this;
+    const nowMs = this.nowMs + aheadMs;
     const manifest = await this.manifest();
     return await planRetention(
       this.dependencies,

@@ -31,3 +31,12 @@ export async function beatMs(volume: Volume, incarnation: IncarnationId): Promis
   const stats = await volume.stat(volume.control(incarnationName(incarnation)));
   return Number((stats?.ctimeNs ?? 0n) / 1_000_000n);
 }
+
+/** When an incarnation other than `own` was last on the volume, by the volume's clock; 0 if none ever was. */
+export async function lastSeenMs(volume: Volume, own: IncarnationId): Promise<number> {
+  let lastMs = 0;
+  for (const member of await membersOf(volume)) if (member !== own) lastMs = Math.max(lastMs, await beatMs(volume, member));
+  // The directory changes whenever one is closed.
+  const closed = (await namesIn(volume, "closed")).length > 0 ? await volume.stat(volume.control("closed")) : undefined;
+  return Math.max(lastMs, Number((closed?.ctimeNs ?? 0n) / 1_000_000n));
+}

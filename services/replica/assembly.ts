@@ -1,3 +1,4 @@
+import { ExpendableFiles } from "../volume/expendable.js";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Logger } from "pino";
 import { type Access, openAccess } from "../access/access.js";
@@ -51,7 +52,7 @@ import { thisHost } from "../volume/process.js";
 import { codeOf, type DurabilityError } from "../volume/volume.js";
 import { ContentRules } from "../write/content-rules/content-rules.js";
 import { notPublished } from "../write/pipeline/published.js";
-import { clockNotices } from "./clock-notices.js";
+import { clockNotices, noticeHeld } from "./clock-notices.js";
 import { Dependencies } from "./dependencies.js";
 import { buildEngine, type Engine } from "./engine.js";
 import { Monitoring } from "./monitoring.js";
@@ -180,8 +181,9 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
     log.warn({ incident, error: String(error) }, "an incident cannot be recorded"),
   );
   const watched = notices.observer(isMeasured ? observer : unobserved);
+  const timeNotes = new ExpendableFiles(volume, "clock");
   const engine = await buildEngine(
-    { volume, host: thisHost(volume.bootId), index, leases, lockRecords, observer: watched, contentRules, packs },
+    { volume, host: thisHost(volume.bootId), index, leases, lockRecords, observer: watched, contentRules, packs, timeNotes },
     config,
     {
       leave: failStop,
@@ -195,6 +197,7 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
         log.error({ incarnation, error: String(error) }, "a dead incarnation cannot be ended yet");
       },
       clock: clockNotices(notices.incidents),
+      held: (heldMs) => noticeHeld(notices.incidents, heldMs),
       died: (incarnation) => {
         notices.published(incarnation);
         return notices.incidents.died(incarnation);

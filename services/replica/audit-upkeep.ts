@@ -5,6 +5,7 @@ import type { Loops } from "./loops.js";
 /** Begins this replica's chain, then seals, completes and shortens the audit trail until `signal` is aborted. */
 export async function tendAudit(
   { trail, completion }: Audit,
+  time: { readonly nowMs: number },
   config: { readonly auditSealMs: number },
   log: Logger,
   signal: AbortSignal,
@@ -18,7 +19,7 @@ export async function tendAudit(
   const sealed = Promise.withResolvers<void>();
   const seal = async (): Promise<void> => {
     await trail.seal().finally(sealed.resolve);
-    const { segments, isEarly } = await trail.retain();
+    const { segments, isEarly } = await trail.retain(time.nowMs);
     if (isEarly) log.warn({ segments }, "auditBytesMax removed audit entries that are younger than auditKeepMs");
   };
   loops.repeat("completion of the audit trail", signal, complete);

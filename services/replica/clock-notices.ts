@@ -20,6 +20,14 @@ export const clockNotices = (incidents: Incidents): ClockReport => ({
     ),
 });
 
+/** Keeps an incident open while a jump of the clock holds back every expiry. */
+export function noticeHeld(incidents: Incidents, heldMs: number): void {
+  incidents.close("jump");
+  if (heldMs === 0) return;
+  const message = `The clock has jumped ${lengthOf(heldMs)} ahead, or the volume was not served for that long. Revisions, audit entries, jobs and uploads are kept that much longer. Correct the clock, or if it is right, run \`safefile prune --trust-clock\`.`;
+  incidents.open("jump", { kind: "CLOCK", message });
+}
+
 const UNITS = [
   ["days", 86_400_000],
   ["hours", 3_600_000],

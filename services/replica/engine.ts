@@ -1,3 +1,5 @@
+import { TrustedTime } from "../history/time/trusted-time.js";
+import type { ExpendableFiles } from "../volume/expendable.js";
 import type { Config } from "../config/config.js";
 import { History } from "../history/history.js";
 import { neededBytesOf, SEGMENTS_IN_STEP, segmentBytesOf } from "../history/step-size.js";
@@ -61,6 +63,8 @@ export interface EngineDependencies {
   readonly observer: Observer;
   readonly contentRules?: ContentRules | undefined;
   readonly packs?: StorageOptions["packs"];
+  /** Where replicas share what they know of the time. */
+  readonly timeNotes?: ExpendableFiles | undefined;
 }
 
 /** Receives what the engine has to report outside of any call. */
@@ -81,6 +85,8 @@ export interface EngineListener {
   published?(operation: OperationId): void;
   /** Receives what is found out about wrong clocks. */
   clock?: ClockReport;
+  /** A jump of the clock holds back every expiry by that much; by 0 when that is over. */
+  held?(heldMs: number): void;
 }
 
 export type Engine = Awaited<ReturnType<typeof buildEngine>>;
@@ -114,6 +120,14 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   };
   reserve.neededBytes = () =>
     neededBytesOf(archive.manifests.known.manifest, Math.min(writer.end.bytes, SEGMENTS_IN_STEP * segmentBytesMax));
+  const time = new TrustedTime({
+    volume,
+    incarnation: incarnation.id,
+    notes: dependencies.timeNotes,
+    onHeld: (heldMs) => listener.held?.(heldMs),
+  });
+  // Before dead incarnations are closed, which would hide how long the volume was not served.
+  if (dependencies.timeNotes) await time.look();
   const resolver = new Resolver(volume, journals);
   const announcer = new Announcer(index, openOperations, incarnation.id, config, (error) =>
     listener.warn("committed changes could not be indexed; they are sent again", error),
@@ -222,6 +236,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     store,
     limits: config,
     reserve,
+    time,
     checkpoint: () => checkpointer.run(),
     forget: (path, removed) => index.forget(path, removed),
     warn: listener.warn,
@@ -230,6 +245,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     volume,
     reserve,
     history,
+    time,
     index,
     leases,
     clientLocks,

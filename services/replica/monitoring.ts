@@ -57,7 +57,8 @@ export class Monitoring {
     const { volume, incarnation, leases } = engine;
     const pages = new ExpendableFiles(volume, "reports");
     const incarnations = (): Promise<string[]> => namesIn(volume, "incarnations");
-    this.recorder = new ReportRecorder(pages, incarnation.id, incarnation.host.identity.host, () => this.gauges());
+    const nowMs = (): number => engine.time.nowMs;
+    this.recorder = new ReportRecorder(pages, incarnation.id, incarnation.host.identity.host, () => this.gauges(), nowMs);
     const sources: Sources = {
       recorder: this.recorder,
       fileSystem: new Probe(() => fileSystemOf(volume)),
@@ -79,6 +80,7 @@ export class Monitoring {
     const outside = {
       ...parts.dependencies,
       incarnations,
+      nowMs,
       warn: (what: string, facts: object) => log.warn(facts, what),
     };
     this.webhook =

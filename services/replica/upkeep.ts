@@ -13,6 +13,7 @@ export class Upkeep {
 
   start(loops: Loops, signal: AbortSignal): void {
     const { restores, imports, verifier } = this.components;
+    loops.repeat("the check of the clock", signal, () => this.components.engine.time.look());
     loops.repeat("recovery", signal, () => this.recoverOthers());
     loops.repeat("repair of the index", signal, () => this.repairIndex());
     loops.repeat("the takeover of restores", signal, () => restores.look());
@@ -37,12 +38,12 @@ export class Upkeep {
   }
 
   private async cleanUploads(): Promise<void> {
-    const removed = await this.components.engine.uploads.clean();
+    const removed = await this.components.engine.uploads.clean(this.components.engine.time.nowMs);
     if (removed > 0) this.log.info({ removed }, "removed unfinished uploads that were not resumed in time");
   }
 
   private async cleanLocks(): Promise<void> {
-    const removed = await this.components.engine.clientLocks.clean();
+    const removed = await this.components.engine.clientLocks.clean(this.components.engine.time.nowMs);
     if (removed > 0) this.log.info({ removed }, "removed the files of expired locks");
   }
 }

@@ -24,6 +24,8 @@ export interface RestoreDependencies {
   readonly volume: Volume;
   readonly incarnation: Incarnation;
   readonly jobs: JobStore;
+  /** The time by which jobs expire. */
+  readonly time: { readonly nowMs: number };
   readonly journals: Journals;
   readonly heads: Heads;
   readonly files: Files;

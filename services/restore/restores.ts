@@ -166,7 +166,7 @@ export class Restores {
         await this.takeUp(id).catch((error: unknown) => warn("a restore cannot be taken up", id, error));
     if (performance.now() < this.expiredMs + EXPIRE_MS) return;
     this.expiredMs = performance.now();
-    await jobs.expire(Date.now(), this.draining.signal);
+    await jobs.expire(this.dependencies.time.nowMs, this.draining.signal);
   }
 
   private async takeUp(id: string): Promise<void> {

@@ -32,10 +32,10 @@ export class ExpendableFiles {
     await write();
   }
 
-  /** Replaces a file by one rename. Each name must have a single writer. */
-  async replace(name: string, text: string): Promise<void> {
-    await this.write(`${name}.draft`, text);
-    await pulse.watch(rename(`${this.at}/${name}.draft`, `${this.at}/${name}`));
+  /** Replaces a file by one rename. Each `draft` must have a single writer. */
+  async replace(name: string, text: string, draft = `${name}.draft`): Promise<void> {
+    await this.write(draft, text);
+    await pulse.watch(rename(`${this.at}/${draft}`, `${this.at}/${name}`));
   }
 
   async remove(name: string): Promise<void> {

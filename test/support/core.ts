@@ -1,4 +1,5 @@
 /** The core of a replica, in the test's process and without gRPC, over a volume whose calls a test may replace. */
+import { ExpendableFiles } from "../../services/volume/expendable.js";
 import type { PackKey } from "../../services/history/packs/keys.js";
 import "./fs-faults.js";
 
@@ -56,6 +57,8 @@ export interface CoreOptions {
   readonly config?: Partial<Config>;
   /** The Redis of its index, if it is not the world's. */
   readonly indexUrl?: string;
+  /** Whether it shares what it knows of the time with other cores, as replicas do. */
+  readonly notesTime?: true;
   readonly packKeys?: readonly PackKey[];
   /** Its lock server, if it is not the world's. */
   readonly lockUrl?: string;
@@ -116,7 +119,8 @@ export async function startCore(root: string, redisUrl: string, options: CoreOpt
     stuck: (_dead: string, error: unknown) => log(error),
   };
   const host = thisHost(volume.bootId);
-  const outside = { volume, host, index, leases, observer, packs: { keys: options.packKeys } };
+  const timeNotes = options.notesTime && new ExpendableFiles(volume, "clock");
+  const outside = { volume, host, index, leases, observer, timeNotes, packs: { keys: options.packKeys } };
   const engine = await buildEngine(outside, config, told).catch(async (error: unknown) => {
     leases.close();
     index.close();

@@ -46,15 +46,15 @@ export async function retention(
 export async function prune(
   context: CommandContext,
   typed: string | undefined,
-  options: RuleFlags & { readonly dryRun?: boolean },
+  options: RuleFlags & { readonly dryRun?: boolean; readonly trustClock?: boolean },
 ): Promise<void> {
   const { client, output, timeoutMs, signal } = context;
-  const { dryRun = false } = options;
+  const { dryRun = false, trustClock = false } = options;
   const path = volumePath(typed ?? "");
   const policies = policiesOf(path, options);
   if (policies.length > 0 && !dryRun)
     throw new CliError("rules can be tried with --dry-run; set them with `safefile retention`, then prune", EXIT.usage);
-  const answer = await client.applyRetention({ path, dryRun, policies, deadlineMs: timeoutMs, signal });
+  const answer = await client.applyRetention({ path, dryRun, policies, trustClock, deadlineMs: timeoutMs, signal });
   if (path !== "" && answer.revisionsSeen === 0n && !(await isKnown(context, path)))
     throw new CliError(`Nothing is at ${path}, and it has no revisions. Nothing was removed.`, EXIT.notFound);
   const done = dryRun ? "would remove" : "removed";
@@ -80,6 +80,10 @@ export async function prune(
     },
     `${done} ${revisionsRemoved} of ${count(revisionsSeen, "revision")}, with ${sizeText(bytesRemoved)} of content${freed}`,
   );
+  if (answer.heldBack)
+    output.note(
+      `The clock has jumped ahead, so revisions are kept longer. If it is right, run ${output.proposal`prune --trust-clock`}.`,
+    );
   if (answer.truncated)
     output.note("The list was cut, and the counts are complete. A narrower path gives a shorter list.");
 }

@@ -3079,7 +3079,10 @@ type ApplyRetentionRequest struct {
 	// Names the call in the audit trail. A repeated call applies the policies again.
 	RequestId string `protobuf:"bytes,4,opt,name=request_id,json=requestId,proto3" json:"request_id,omitempty"`
 	// Tries these policies as if SetRetention had set them. Only with `dry_run`.
-	Policies      []*RetentionPolicy `protobuf:"bytes,5,rep,name=policies,proto3" json:"policies,omitempty"`
+	Policies []*RetentionPolicy `protobuf:"bytes,5,rep,name=policies,proto3" json:"policies,omitempty"`
+	// Agrees that the clock is right after it has jumped ahead, so that all that was held back may expire, on all replicas.
+	// Only with an empty `path`. With `dry_run` it shows what would go, and agrees to nothing. An older replica ignores it.
+	TrustClock    bool `protobuf:"varint,6,opt,name=trust_clock,json=trustClock,proto3" json:"trust_clock,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3147,6 +3150,13 @@ func (x *ApplyRetentionRequest) GetPolicies() []*RetentionPolicy {
 		return x.Policies
 	}
 	return nil
+}
+
+func (x *ApplyRetentionRequest) GetTrustClock() bool {
+	if x != nil {
+		return x.TrustClock
+	}
+	return false
 }
 
 // Consecutive revisions of one path.
@@ -3240,7 +3250,9 @@ type ApplyRetentionResponse struct {
 	// The removed revisions, sorted by path, as far as they fit into 4 MiB.
 	Removed []*RevisionRange `protobuf:"bytes,7,rep,name=removed,proto3" json:"removed,omitempty"`
 	// True when `removed` has been cut. The counts are complete; a narrower `path` lists the rest.
-	Truncated     bool `protobuf:"varint,8,opt,name=truncated,proto3" json:"truncated,omitempty"`
+	Truncated bool `protobuf:"varint,8,opt,name=truncated,proto3" json:"truncated,omitempty"`
+	// How far the clock has jumped ahead of the time by which the policies were applied. Unset when it has not.
+	HeldBack      *durationpb.Duration `protobuf:"bytes,9,opt,name=held_back,json=heldBack,proto3" json:"held_back,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3329,6 +3341,13 @@ func (x *ApplyRetentionResponse) GetTruncated() bool {
 		return x.Truncated
 	}
 	return false
+}
+
+func (x *ApplyRetentionResponse) GetHeldBack() *durationpb.Duration {
+	if x != nil {
+		return x.HeldBack
+	}
+	return nil
 }
 
 // Which revisions of each file stay. One rule is enough to keep a revision, and zero turns a rule off. A policy needs at
@@ -4700,20 +4719,22 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\bprogress\x18\x01 \x01(\v2\x1b.safefile.v1.VerifyProgressH\x00R\bprogress\x126\n" +
 	"\afinding\x18\x02 \x01(\v2\x1a.safefile.v1.VerifyFindingH\x00R\afinding\x126\n" +
 	"\asummary\x18\x03 \x01(\v2\x1a.safefile.v1.VerifySummaryH\x00R\asummaryB\a\n" +
-	"\x05event\"\xb5\x01\n" +
+	"\x05event\"\xd6\x01\n" +
 	"\x15ApplyRetentionRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x17\n" +
 	"\adry_run\x18\x03 \x01(\bR\x06dryRun\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x04 \x01(\tR\trequestId\x128\n" +
-	"\bpolicies\x18\x05 \x03(\v2\x1c.safefile.v1.RetentionPolicyR\bpolicies\"\x8e\x01\n" +
+	"\bpolicies\x18\x05 \x03(\v2\x1c.safefile.v1.RetentionPolicyR\bpolicies\x12\x1f\n" +
+	"\vtrust_clock\x18\x06 \x01(\bR\n" +
+	"trustClock\"\x8e\x01\n" +
 	"\rRevisionRange\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12%\n" +
 	"\x0efirst_revision\x18\x02 \x01(\x03R\rfirstRevision\x12#\n" +
 	"\rlast_revision\x18\x03 \x01(\x03R\flastRevision\x12\x1d\n" +
 	"\n" +
-	"size_bytes\x18\x04 \x01(\x03R\tsizeBytes\"\xdc\x02\n" +
+	"size_bytes\x18\x04 \x01(\x03R\tsizeBytes\"\x94\x03\n" +
 	"\x16ApplyRetentionResponse\x12%\n" +
 	"\x0erevisions_seen\x18\x01 \x01(\x03R\rrevisionsSeen\x12+\n" +
 	"\x11revisions_removed\x18\x02 \x01(\x03R\x10revisionsRemoved\x12\x1f\n" +
@@ -4724,7 +4745,8 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"request_id\x18\x05 \x01(\tR\trequestId\x12#\n" +
 	"\rbytes_removed\x18\x06 \x01(\x03R\fbytesRemoved\x124\n" +
 	"\aremoved\x18\a \x03(\v2\x1a.safefile.v1.RevisionRangeR\aremoved\x12\x1c\n" +
-	"\ttruncated\x18\b \x01(\bR\ttruncated\"\xdd\x02\n" +
+	"\ttruncated\x18\b \x01(\bR\ttruncated\x126\n" +
+	"\theld_back\x18\t \x01(\v2\x19.google.protobuf.DurationR\bheldBack\"\xdd\x02\n" +
 	"\x0fRetentionPolicy\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x19\n" +
 	"\bkeep_all\x18\x02 \x01(\bR\akeepAll\x12\x1b\n" +
@@ -4997,67 +5019,68 @@ var file_safefile_v1_recovery_service_proto_depIdxs = []int32{
 	40, // 41: safefile.v1.ApplyRetentionRequest.policies:type_name -> safefile.v1.RetentionPolicy
 	64, // 42: safefile.v1.ApplyRetentionResponse.duration:type_name -> google.protobuf.Duration
 	38, // 43: safefile.v1.ApplyRetentionResponse.removed:type_name -> safefile.v1.RevisionRange
-	64, // 44: safefile.v1.RetentionPolicy.keep_within:type_name -> google.protobuf.Duration
-	40, // 45: safefile.v1.GetRetentionResponse.policies:type_name -> safefile.v1.RetentionPolicy
-	40, // 46: safefile.v1.SetRetentionRequest.policies:type_name -> safefile.v1.RetentionPolicy
-	40, // 47: safefile.v1.SetRetentionResponse.policies:type_name -> safefile.v1.RetentionPolicy
-	63, // 48: safefile.v1.ExportTreeRequest.as_of_time:type_name -> google.protobuf.Timestamp
-	58, // 49: safefile.v1.ExportTreeResponse.header:type_name -> safefile.v1.ContentHeader
-	59, // 50: safefile.v1.ExportTreeResponse.chunk:type_name -> safefile.v1.ContentChunk
-	60, // 51: safefile.v1.ExportTreeResponse.trailer:type_name -> safefile.v1.ContentTrailer
-	0,  // 52: safefile.v1.ImportHeader.overwrite_policy:type_name -> safefile.v1.OverwritePolicy
-	56, // 53: safefile.v1.ImportHeader.labels:type_name -> safefile.v1.ImportHeader.LabelsEntry
-	47, // 54: safefile.v1.ImportTreeRequest.header:type_name -> safefile.v1.ImportHeader
-	59, // 55: safefile.v1.ImportTreeRequest.chunk:type_name -> safefile.v1.ContentChunk
-	60, // 56: safefile.v1.ImportTreeRequest.trailer:type_name -> safefile.v1.ContentTrailer
-	23, // 57: safefile.v1.ImportTreeResponse.restore:type_name -> safefile.v1.Restore
-	64, // 58: safefile.v1.RebuildIndexResponse.duration:type_name -> google.protobuf.Duration
-	67, // 59: safefile.v1.ListIncidentsResponse.incidents:type_name -> safefile.v1.Incident
-	4,  // 60: safefile.v1.RecoveryService.ListRevisions:input_type -> safefile.v1.ListRevisionsRequest
-	6,  // 61: safefile.v1.RecoveryService.GetRevision:input_type -> safefile.v1.GetRevisionRequest
-	8,  // 62: safefile.v1.RecoveryService.ReadRevision:input_type -> safefile.v1.ReadRevisionRequest
-	10, // 63: safefile.v1.RecoveryService.DiffRevisions:input_type -> safefile.v1.DiffRevisionsRequest
-	12, // 64: safefile.v1.RecoveryService.RollbackFile:input_type -> safefile.v1.RollbackFileRequest
-	14, // 65: safefile.v1.RecoveryService.UndeleteFile:input_type -> safefile.v1.UndeleteFileRequest
-	16, // 66: safefile.v1.RecoveryService.PinRevision:input_type -> safefile.v1.PinRevisionRequest
-	19, // 67: safefile.v1.RecoveryService.StartRestore:input_type -> safefile.v1.StartRestoreRequest
-	24, // 68: safefile.v1.RecoveryService.GetRestore:input_type -> safefile.v1.GetRestoreRequest
-	26, // 69: safefile.v1.RecoveryService.ListRestores:input_type -> safefile.v1.ListRestoresRequest
-	28, // 70: safefile.v1.RecoveryService.WatchRestore:input_type -> safefile.v1.WatchRestoreRequest
-	30, // 71: safefile.v1.RecoveryService.CancelRestore:input_type -> safefile.v1.CancelRestoreRequest
-	32, // 72: safefile.v1.RecoveryService.VerifyStore:input_type -> safefile.v1.VerifyStoreRequest
-	37, // 73: safefile.v1.RecoveryService.ApplyRetention:input_type -> safefile.v1.ApplyRetentionRequest
-	41, // 74: safefile.v1.RecoveryService.GetRetention:input_type -> safefile.v1.GetRetentionRequest
-	43, // 75: safefile.v1.RecoveryService.SetRetention:input_type -> safefile.v1.SetRetentionRequest
-	45, // 76: safefile.v1.RecoveryService.ExportTree:input_type -> safefile.v1.ExportTreeRequest
-	48, // 77: safefile.v1.RecoveryService.ImportTree:input_type -> safefile.v1.ImportTreeRequest
-	50, // 78: safefile.v1.RecoveryService.RebuildIndex:input_type -> safefile.v1.RebuildIndexRequest
-	52, // 79: safefile.v1.RecoveryService.ListIncidents:input_type -> safefile.v1.ListIncidentsRequest
-	5,  // 80: safefile.v1.RecoveryService.ListRevisions:output_type -> safefile.v1.ListRevisionsResponse
-	7,  // 81: safefile.v1.RecoveryService.GetRevision:output_type -> safefile.v1.GetRevisionResponse
-	9,  // 82: safefile.v1.RecoveryService.ReadRevision:output_type -> safefile.v1.ReadRevisionResponse
-	11, // 83: safefile.v1.RecoveryService.DiffRevisions:output_type -> safefile.v1.DiffRevisionsResponse
-	13, // 84: safefile.v1.RecoveryService.RollbackFile:output_type -> safefile.v1.RollbackFileResponse
-	15, // 85: safefile.v1.RecoveryService.UndeleteFile:output_type -> safefile.v1.UndeleteFileResponse
-	17, // 86: safefile.v1.RecoveryService.PinRevision:output_type -> safefile.v1.PinRevisionResponse
-	20, // 87: safefile.v1.RecoveryService.StartRestore:output_type -> safefile.v1.StartRestoreResponse
-	25, // 88: safefile.v1.RecoveryService.GetRestore:output_type -> safefile.v1.GetRestoreResponse
-	27, // 89: safefile.v1.RecoveryService.ListRestores:output_type -> safefile.v1.ListRestoresResponse
-	29, // 90: safefile.v1.RecoveryService.WatchRestore:output_type -> safefile.v1.WatchRestoreResponse
-	31, // 91: safefile.v1.RecoveryService.CancelRestore:output_type -> safefile.v1.CancelRestoreResponse
-	36, // 92: safefile.v1.RecoveryService.VerifyStore:output_type -> safefile.v1.VerifyStoreResponse
-	39, // 93: safefile.v1.RecoveryService.ApplyRetention:output_type -> safefile.v1.ApplyRetentionResponse
-	42, // 94: safefile.v1.RecoveryService.GetRetention:output_type -> safefile.v1.GetRetentionResponse
-	44, // 95: safefile.v1.RecoveryService.SetRetention:output_type -> safefile.v1.SetRetentionResponse
-	46, // 96: safefile.v1.RecoveryService.ExportTree:output_type -> safefile.v1.ExportTreeResponse
-	49, // 97: safefile.v1.RecoveryService.ImportTree:output_type -> safefile.v1.ImportTreeResponse
-	51, // 98: safefile.v1.RecoveryService.RebuildIndex:output_type -> safefile.v1.RebuildIndexResponse
-	53, // 99: safefile.v1.RecoveryService.ListIncidents:output_type -> safefile.v1.ListIncidentsResponse
-	80, // [80:100] is the sub-list for method output_type
-	60, // [60:80] is the sub-list for method input_type
-	60, // [60:60] is the sub-list for extension type_name
-	60, // [60:60] is the sub-list for extension extendee
-	0,  // [0:60] is the sub-list for field type_name
+	64, // 44: safefile.v1.ApplyRetentionResponse.held_back:type_name -> google.protobuf.Duration
+	64, // 45: safefile.v1.RetentionPolicy.keep_within:type_name -> google.protobuf.Duration
+	40, // 46: safefile.v1.GetRetentionResponse.policies:type_name -> safefile.v1.RetentionPolicy
+	40, // 47: safefile.v1.SetRetentionRequest.policies:type_name -> safefile.v1.RetentionPolicy
+	40, // 48: safefile.v1.SetRetentionResponse.policies:type_name -> safefile.v1.RetentionPolicy
+	63, // 49: safefile.v1.ExportTreeRequest.as_of_time:type_name -> google.protobuf.Timestamp
+	58, // 50: safefile.v1.ExportTreeResponse.header:type_name -> safefile.v1.ContentHeader
+	59, // 51: safefile.v1.ExportTreeResponse.chunk:type_name -> safefile.v1.ContentChunk
+	60, // 52: safefile.v1.ExportTreeResponse.trailer:type_name -> safefile.v1.ContentTrailer
+	0,  // 53: safefile.v1.ImportHeader.overwrite_policy:type_name -> safefile.v1.OverwritePolicy
+	56, // 54: safefile.v1.ImportHeader.labels:type_name -> safefile.v1.ImportHeader.LabelsEntry
+	47, // 55: safefile.v1.ImportTreeRequest.header:type_name -> safefile.v1.ImportHeader
+	59, // 56: safefile.v1.ImportTreeRequest.chunk:type_name -> safefile.v1.ContentChunk
+	60, // 57: safefile.v1.ImportTreeRequest.trailer:type_name -> safefile.v1.ContentTrailer
+	23, // 58: safefile.v1.ImportTreeResponse.restore:type_name -> safefile.v1.Restore
+	64, // 59: safefile.v1.RebuildIndexResponse.duration:type_name -> google.protobuf.Duration
+	67, // 60: safefile.v1.ListIncidentsResponse.incidents:type_name -> safefile.v1.Incident
+	4,  // 61: safefile.v1.RecoveryService.ListRevisions:input_type -> safefile.v1.ListRevisionsRequest
+	6,  // 62: safefile.v1.RecoveryService.GetRevision:input_type -> safefile.v1.GetRevisionRequest
+	8,  // 63: safefile.v1.RecoveryService.ReadRevision:input_type -> safefile.v1.ReadRevisionRequest
+	10, // 64: safefile.v1.RecoveryService.DiffRevisions:input_type -> safefile.v1.DiffRevisionsRequest
+	12, // 65: safefile.v1.RecoveryService.RollbackFile:input_type -> safefile.v1.RollbackFileRequest
+	14, // 66: safefile.v1.RecoveryService.UndeleteFile:input_type -> safefile.v1.UndeleteFileRequest
+	16, // 67: safefile.v1.RecoveryService.PinRevision:input_type -> safefile.v1.PinRevisionRequest
+	19, // 68: safefile.v1.RecoveryService.StartRestore:input_type -> safefile.v1.StartRestoreRequest
+	24, // 69: safefile.v1.RecoveryService.GetRestore:input_type -> safefile.v1.GetRestoreRequest
+	26, // 70: safefile.v1.RecoveryService.ListRestores:input_type -> safefile.v1.ListRestoresRequest
+	28, // 71: safefile.v1.RecoveryService.WatchRestore:input_type -> safefile.v1.WatchRestoreRequest
+	30, // 72: safefile.v1.RecoveryService.CancelRestore:input_type -> safefile.v1.CancelRestoreRequest
+	32, // 73: safefile.v1.RecoveryService.VerifyStore:input_type -> safefile.v1.VerifyStoreRequest
+	37, // 74: safefile.v1.RecoveryService.ApplyRetention:input_type -> safefile.v1.ApplyRetentionRequest
+	41, // 75: safefile.v1.RecoveryService.GetRetention:input_type -> safefile.v1.GetRetentionRequest
+	43, // 76: safefile.v1.RecoveryService.SetRetention:input_type -> safefile.v1.SetRetentionRequest
+	45, // 77: safefile.v1.RecoveryService.ExportTree:input_type -> safefile.v1.ExportTreeRequest
+	48, // 78: safefile.v1.RecoveryService.ImportTree:input_type -> safefile.v1.ImportTreeRequest
+	50, // 79: safefile.v1.RecoveryService.RebuildIndex:input_type -> safefile.v1.RebuildIndexRequest
+	52, // 80: safefile.v1.RecoveryService.ListIncidents:input_type -> safefile.v1.ListIncidentsRequest
+	5,  // 81: safefile.v1.RecoveryService.ListRevisions:output_type -> safefile.v1.ListRevisionsResponse
+	7,  // 82: safefile.v1.RecoveryService.GetRevision:output_type -> safefile.v1.GetRevisionResponse
+	9,  // 83: safefile.v1.RecoveryService.ReadRevision:output_type -> safefile.v1.ReadRevisionResponse
+	11, // 84: safefile.v1.RecoveryService.DiffRevisions:output_type -> safefile.v1.DiffRevisionsResponse
+	13, // 85: safefile.v1.RecoveryService.RollbackFile:output_type -> safefile.v1.RollbackFileResponse
+	15, // 86: safefile.v1.RecoveryService.UndeleteFile:output_type -> safefile.v1.UndeleteFileResponse
+	17, // 87: safefile.v1.RecoveryService.PinRevision:output_type -> safefile.v1.PinRevisionResponse
+	20, // 88: safefile.v1.RecoveryService.StartRestore:output_type -> safefile.v1.StartRestoreResponse
+	25, // 89: safefile.v1.RecoveryService.GetRestore:output_type -> safefile.v1.GetRestoreResponse
+	27, // 90: safefile.v1.RecoveryService.ListRestores:output_type -> safefile.v1.ListRestoresResponse
+	29, // 91: safefile.v1.RecoveryService.WatchRestore:output_type -> safefile.v1.WatchRestoreResponse
+	31, // 92: safefile.v1.RecoveryService.CancelRestore:output_type -> safefile.v1.CancelRestoreResponse
+	36, // 93: safefile.v1.RecoveryService.VerifyStore:output_type -> safefile.v1.VerifyStoreResponse
+	39, // 94: safefile.v1.RecoveryService.ApplyRetention:output_type -> safefile.v1.ApplyRetentionResponse
+	42, // 95: safefile.v1.RecoveryService.GetRetention:output_type -> safefile.v1.GetRetentionResponse
+	44, // 96: safefile.v1.RecoveryService.SetRetention:output_type -> safefile.v1.SetRetentionResponse
+	46, // 97: safefile.v1.RecoveryService.ExportTree:output_type -> safefile.v1.ExportTreeResponse
+	49, // 98: safefile.v1.RecoveryService.ImportTree:output_type -> safefile.v1.ImportTreeResponse
+	51, // 99: safefile.v1.RecoveryService.RebuildIndex:output_type -> safefile.v1.RebuildIndexResponse
+	53, // 100: safefile.v1.RecoveryService.ListIncidents:output_type -> safefile.v1.ListIncidentsResponse
+	81, // [81:101] is the sub-list for method output_type
+	61, // [61:81] is the sub-list for method input_type
+	61, // [61:61] is the sub-list for extension type_name
+	61, // [61:61] is the sub-list for extension extendee
+	0,  // [0:61] is the sub-list for field type_name
 }
 
 func init() { file_safefile_v1_recovery_service_proto_init() }

@@ -131,14 +131,18 @@ class History:
         *,
         dry_run: bool = False,
         policies: Iterable[v1.RetentionPolicy] = (),
+        trust_clock: bool = False,
         **options: Unpack[CallOptions],
     ) -> v1.ApplyRetentionResponse:
         """Removes the revisions that the policies do not keep, for good. The default timeout is an hour.
 
-        A dry run lists them instead, and may try `policies` as if they were set.
+        A dry run lists them instead, and may try `policies` as if they were set. `trust_clock` agrees that the clock
+        is right after it has jumped ahead, so that what was held back may expire.
         """
         options.setdefault("timeout", _RETENTION_SECONDS)
-        request = v1.ApplyRetentionRequest(volume=self._volume(options), path=path, dry_run=dry_run, policies=policies)
+        request = v1.ApplyRetentionRequest(
+            volume=self._volume(options), path=path, dry_run=dry_run, policies=policies, trust_clock=trust_clock
+        )
         return self._ask(self._recovery.ApplyRetention, request, options)
 
     def verify_store(

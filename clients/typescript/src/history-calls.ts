@@ -106,9 +106,9 @@ export abstract class HistoryCalls {
 
   /** Removes the revisions that the policies do not keep, for good. The default deadline is an hour. */
   applyRetention(options: ApplyRetentionOptions = {}): Promise<v1.ApplyRetentionResponse> {
-    const { path, dryRun, policies = [], deadlineMs = MAINTENANCE_DEADLINE_MS } = options;
+    const { path, dryRun, trustClock, policies = [], deadlineMs = MAINTENANCE_DEADLINE_MS } = options;
     const { volume } = this.calling(options);
-    const request = { volume, path, dryRun, policies: [...policies], requestId: randomUUID() };
+    const request = { volume, path, dryRun, trustClock, policies: [...policies], requestId: randomUUID() };
     return this.call(methods().applyRetention, request, { ...options, deadlineMs });
   }
 

@@ -33,6 +33,8 @@ export interface ApplyRetentionOptions extends CallOptions {
   readonly dryRun?: boolean;
   /** With `dryRun`, policies to try as if they were set. */
   readonly policies?: readonly PolicyFields[];
+  /** Agree that the clock is right after it has jumped ahead, so that what was held back may expire. Only without `path`. */
+  readonly trustClock?: boolean;
 }
 
 export interface VerifyOptions extends Pick<CallOptions, "volume" | "signal"> {

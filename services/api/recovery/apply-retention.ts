@@ -12,17 +12,18 @@ export const applyRetention =
   ({ mutations, history, restores }: RecoveryDependencies): RecoveryHandler<"applyRetention"> =>
   async (request, { signal, rights }) => {
     const startMs = performance.now();
-    const { dryRun } = request;
+    const { dryRun, trustClock } = request;
     checkVolume(request.volume, mutations.volumeName);
     const path = canonicalDirectory(request.path);
     const requestId = checkRequestId(request.requestId, "request_id") || randomUUID();
+    if (trustClock && path !== "") refuse("trust_clock", "holds for the whole volume, so path must be empty");
     const tried = fromPolicies(request.policies);
     if (tried.length > 0 && !dryRun) refuse("policies", "is allowed only with dry_run; set them with SetRetention");
     for (const [at, policy] of tried.entries()) await refuseGlob(policy.path, `policies[${at}].path`, restores);
     // A mistyped path must not pass for one that has nothing to remove.
     if (path !== "" && !(await restores.isKnown(path))) throw new PathNotFoundError({ path });
     const policies = tried.length > 0 ? changedPolicies(await history.policies(), tried) : undefined;
-    const retained = await history.applyRetention({ path, dryRun, policies, signal });
+    const retained = await history.applyRetention({ path, dryRun, policies, trustsClock: trustClock, signal });
     const ranges = retained.removed
       .filter((range) => rights.mayRead(range.path))
       .map(({ first, last, sizeBytes, ...range }) => ({
@@ -41,5 +42,6 @@ export const applyRetention =
       truncated: removed.length < ranges.length,
       duration: toDuration(performance.now() - startMs),
       requestId,
+      ...(history.heldMs > 0 && !trustClock && { heldBack: toDuration(history.heldMs) }),
     };
   };

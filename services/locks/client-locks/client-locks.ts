@@ -262,9 +262,9 @@ export class ClientLocks {
 
   /**
    * Removes the files of expired locks. A lock has certainly expired when another lease on all its paths is granted,
-   * since servers that have forgotten locks do not vote.
+   * since servers that have forgotten locks do not vote. With `nowMs`, old results of BreakLock go, too.
    */
-  async clean(): Promise<number> {
+  async clean(nowMs = 0): Promise<number> {
     let removed = 0;
     for (const { entry } of await this.records.all()) {
       const path = pathOf(entry.targets);
@@ -277,7 +277,7 @@ export class ClientLocks {
       removed += (await this.records.remove([entry.id])).length;
       hold.release();
     }
-    await this.records.removeRest(this.limits.requestIdKeepMs);
+    await this.records.removeRest(this.limits.requestIdKeepMs, nowMs);
     return removed;
   }
 }

@@ -190,14 +190,14 @@ export class LockRecords {
   /**
    * Removes what is left of locks without a file, results that have been kept long enough, and drafts of dead replicas.
    */
-  async removeRest(brokenKeepMs: number): Promise<void> {
+  async removeRest(brokenKeepMs: number, nowMs: number): Promise<void> {
     const leaves = await this.leaves();
     const ids = new Set(leaves.filter(isLockId));
     for (const leaf of leaves) {
       const [, of = ""] = TERM.exec(leaf) ?? [];
       const keepMs = leaf.startsWith(DRAFT) ? DRAFT_MS_MAX : leaf.endsWith(BROKEN) ? brokenKeepMs : undefined;
       const stats = keepMs === undefined ? undefined : await this.volume.stat(this.name(leaf));
-      const isOld = stats !== undefined && Date.now() - Number(stats.ctimeNs / 1_000_000n) > (keepMs ?? 0);
+      const isOld = stats !== undefined && nowMs - Number(stats.ctimeNs / 1_000_000n) > (keepMs ?? 0);
       if ((isLockId(of) && !ids.has(of)) || isOld) await succeeded(this.volume.unlink(this.name(leaf)), ["ENOENT"]);
     }
   }

@@ -22,10 +22,11 @@ export async function applyRetention(
   writer: ChainWriter,
   ownSequence: number,
   limits: RetentionLimits,
+  nowMs: number,
 ): Promise<AuditRetention> {
   const { volume } = catalog;
   const chains = await catalog.chains({ isExact: true });
-  const nowMs = Date.now();
+  const removedMs = Date.now();
   const removable = new Set(chains.filter(({ isComplete }) => isComplete).map(({ name }) => name));
   // A recovered chain outlasts the one that it completes, which would otherwise be completed again.
   for (const { name } of chains) removable.delete(recoveredChainOf(name));
@@ -35,7 +36,7 @@ export async function applyRetention(
   if (old.length === 0) return { segments: 0, isEarly: false };
   const removals = [
     ...(await stillNeeded(volume, old, chains)),
-    ...old.map(({ chain, lastSequence, lastMs }) => ({ chain, sequence: lastSequence, lastMs, removedMs: nowMs })),
+    ...old.map(({ chain, lastSequence, lastMs }) => ({ chain, sequence: lastSequence, lastMs, removedMs })),
   ];
   writer.append({ kind: "retention", removals: [...furthest(removals).values()] });
   await writer.flush();

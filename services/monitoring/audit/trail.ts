@@ -122,8 +122,8 @@ export class Trail {
     return anchor;
   }
 
-  retain(): Promise<AuditRetention> {
-    return applyRetention(this.catalog, this.writer, this.coveredEntry, this.limits);
+  retain(nowMs: number): Promise<AuditRetention> {
+    return applyRetention(this.catalog, this.writer, this.coveredEntry, this.limits, nowMs);
   }
 
   /** Ends the chain. While the outcome of a change is open, it gets no end, so that a survivor completes it. */

@@ -43,6 +43,8 @@ export class ReportRecorder {
     readonly incarnation: string,
     private readonly host: string,
     readonly gauges: () => Gauges,
+    /** The time by which pages expire. */
+    private readonly nowMs = (): number => Date.now(),
   ) {
     this.loop.enable();
   }
@@ -121,7 +123,7 @@ export class ReportRecorder {
   private async prune(): Promise<void> {
     if (performance.now() < this.pruneDueMs) return;
     this.pruneDueMs = performance.now() + HOUR_MS;
-    const oldestMs = startOf(Date.now() - WINDOW_MS_MAX, HOUR_MS) - HOUR_MS;
+    const oldestMs = startOf(this.nowMs() - WINDOW_MS_MAX, HOUR_MS) - HOUR_MS;
     const names = (await this.files.list()).sort().reverse();
     for (const [at, name] of names.entries())
       if (at >= PAGES_MAX || Number.parseInt(name, 10) < oldestMs) await this.files.remove(name);

@@ -18,6 +18,8 @@ const OWN_INCIDENT = "The receiver of the webhook";
 export interface WebhookDependencies extends DependencyReport {
   /** The incarnations that are not closed. */
   incarnations(): Promise<readonly string[]>;
+  /** The time by which events are given up. */
+  nowMs(): number;
   warn(what: string, facts: object): void;
 }
 
@@ -83,7 +85,7 @@ export class Webhook {
     const waiting = new Set<string>();
     for (const [id, each] of this.pending) {
       const { event } = each;
-      if (Date.now() - event.timeMs > AGE_MS_MAX) {
+      if (this.dependencies.nowMs() - event.timeMs > AGE_MS_MAX) {
         this.pending.delete(id);
         this.dependencies.warn("the webhook has not taken an event for a day; it is given up", { event: id });
       } else if (Math.max(each.dueMs, this.pausedUntilMs) <= performance.now() && !waiting.has(event.incident.id)) {
@@ -125,7 +127,7 @@ export class Webhook {
     const entries = await ledger.all();
     const starts = [...noted].filter((name) => name.startsWith(SINCE)).map((name) => Number(name.slice(SINCE.length)));
     if (starts.length === 0) await this.notes.write(`${SINCE}${this.startMs}`, "");
-    const sinceMs = Math.max(Date.now() - AGE_MS_MAX, Math.min(this.startMs, ...starts));
+    const sinceMs = Math.max(this.dependencies.nowMs() - AGE_MS_MAX, Math.min(this.startMs, ...starts));
     // The newest replica sends for those that have ended: during a rollout it has the newest settings.
     const isHeir = open.every((other) => other <= incarnation);
     for (const { incident, resolvedMs } of entries.toReversed()) {
@@ -139,7 +141,7 @@ export class Webhook {
       this.pending.delete(name);
       const id = /^([0-7][0-9A-HJKMNP-TV-Z]{25})_/.exec(name)?.[1];
       // A recent incident may be noted before it is recorded.
-      if (id && !kept.has(id) && Date.now() - decodeTime(id) > AGE_MS_MAX) await this.notes.remove(name);
+      if (id && !kept.has(id) && this.dependencies.nowMs() - decodeTime(id) > AGE_MS_MAX) await this.notes.remove(name);
     }
   }
 }

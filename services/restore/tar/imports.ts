@@ -1,3 +1,4 @@
+import { hasEnded } from "../job.js";
 import { isOperationId, partsOf } from "../../model/operation.js";
 import type { Intent, Source } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/path.js";
@@ -65,7 +66,9 @@ export class Imports implements Archives {
       if (isOperationId(id) && !(await volume.isThere(volume.control(incarnationName(partsOf(id).incarnation)))))
         left.add(`${DIRECTORY}/${id}`);
     if (left.size === 0) return;
-    for await (const { job } of restores.list("", true, () => true)) left.delete(job.request.archive?.name ?? "");
+    // All jobs: the empty file that marks one as active may be lost.
+    for await (const { job, status } of restores.list("", false, () => true))
+      if (!hasEnded(status)) left.delete(job.request.archive?.name ?? "");
     for (const name of left) await this.discard(name);
   }
 

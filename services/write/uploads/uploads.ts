@@ -81,7 +81,7 @@ export class Uploads {
   }
 
   /** Removes uploads older than `uploadKeepMs`. Streams under way are safe, since they keep writing. */
-  clean(nowMs = Date.now()): Promise<number> {
+  clean(nowMs: number): Promise<number> {
     return this.files.removeOlder(nowMs - this.limits.uploadKeepMs);
   }
 }

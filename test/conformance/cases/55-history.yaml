@@ -31,6 +31,9 @@
     - do: applyRetention
       with: { path: a, dryRun: true, policies: [{ path: a, keepLast: -1 }] }
       error: { reason: ARGUMENT_INVALID, fieldViolations: [{ field: "policies[0].keep_last" }] }
+    - do: applyRetention
+      with: { path: a, trustClock: true }
+      error: { reason: ARGUMENT_INVALID, fieldViolations: [{ field: trust_clock }] }
   plants:
     - { on: PinRevision, set: { revision.pinned: false } }
 

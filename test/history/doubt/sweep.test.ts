@@ -137,12 +137,13 @@ test("I19: a wrong or missing pack key is refused, and a key can be changed", as
   await core.write("b", textOf("b", 1));
   await core.batons.kept.passAllOn();
   await core.checkpointer.run();
+  const packs = await list("history/packs");
   await assert.rejects(early.history.compact(), /packKeyFile/);
-  assert.equal((await list("history/packs")).length, 1);
+  assert.deepEqual(await list("history/packs"), packs);
 
   await open(having(old, fresh));
   const rotated = await open(having(fresh, old));
   await pack(rotated, [2]);
-  await rotated.history.compact({ mergeAll: true });
-  assert.deepEqual(await keptOf(await open(having(fresh)), "a"), [1, 2]);
+  await assert.rejects(open(having(old)), PackKeyError);
+  assert.deepEqual(await keptOf(await open(having(old, fresh)), "a"), [1, 2]);
 });

@@ -186,7 +186,7 @@ test("retention keeps the limits through restarts, and is told from a manipulati
     t.mock.timers.tick(round <= 15 ? 3_600_000 : 3 * DAY_MS);
     if (round % 4 === 0) other = await other.trail.close().then(() => begin(0));
     for (const { record } of [steady, other]) await record(round <= 15 ? 40 : 1);
-    const [during] = await Promise.all([problems(), steady.trail.retain(), other.trail.retain()]);
+    const [during] = await Promise.all([problems(), steady.trail.retain(Date.now()), other.trail.retain(Date.now())]);
     assert.equal(during + (await problems()), "", `round ${round}`);
     const sizeBytes = readdirSync(directory)
       .flatMap(filesOf)
@@ -203,7 +203,7 @@ test("retention keeps the limits through restarts, and is told from a manipulati
     "ended chains are left out",
   );
   rmSync(filesOf(steady.chain)[0] as string);
-  await steady.record(1).then(() => steady.trail.retain());
+  await steady.record(1).then(() => steady.trail.retain(Date.now()));
   assert.match(await problems(), /are missing/);
 });
 
@@ -215,7 +215,7 @@ test("the record of a removal outlasts its own chain while a seal names what was
   for (let round = 0; round < 3; round++) {
     t.mock.timers.tick(LIMITS.auditKeepMs + 1);
     const { chain, trail } = await begin(1);
-    await trail.retain();
+    await trail.retain(Date.now());
     await trail.close();
     assert.deepEqual([readdirSync(directory).sort(), await problems()], [[witness.chain, chain], ""]);
   }

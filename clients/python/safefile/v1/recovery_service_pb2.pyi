@@ -524,18 +524,20 @@ class VerifyStoreResponse(_message.Message):
     def __init__(self, progress: _Optional[_Union[VerifyProgress, _Mapping]] = ..., finding: _Optional[_Union[VerifyFinding, _Mapping]] = ..., summary: _Optional[_Union[VerifySummary, _Mapping]] = ...) -> None: ...
 
 class ApplyRetentionRequest(_message.Message):
-    __slots__ = ("volume", "path", "dry_run", "request_id", "policies")
+    __slots__ = ("volume", "path", "dry_run", "request_id", "policies", "trust_clock")
     VOLUME_FIELD_NUMBER: _ClassVar[int]
     PATH_FIELD_NUMBER: _ClassVar[int]
     DRY_RUN_FIELD_NUMBER: _ClassVar[int]
     REQUEST_ID_FIELD_NUMBER: _ClassVar[int]
     POLICIES_FIELD_NUMBER: _ClassVar[int]
+    TRUST_CLOCK_FIELD_NUMBER: _ClassVar[int]
     volume: str
     path: str
     dry_run: bool
     request_id: str
     policies: _containers.RepeatedCompositeFieldContainer[RetentionPolicy]
-    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., dry_run: _Optional[bool] = ..., request_id: _Optional[str] = ..., policies: _Optional[_Iterable[_Union[RetentionPolicy, _Mapping]]] = ...) -> None: ...
+    trust_clock: bool
+    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., dry_run: _Optional[bool] = ..., request_id: _Optional[str] = ..., policies: _Optional[_Iterable[_Union[RetentionPolicy, _Mapping]]] = ..., trust_clock: _Optional[bool] = ...) -> None: ...
 
 class RevisionRange(_message.Message):
     __slots__ = ("path", "first_revision", "last_revision", "size_bytes")
@@ -550,7 +552,7 @@ class RevisionRange(_message.Message):
     def __init__(self, path: _Optional[str] = ..., first_revision: _Optional[int] = ..., last_revision: _Optional[int] = ..., size_bytes: _Optional[int] = ...) -> None: ...
 
 class ApplyRetentionResponse(_message.Message):
-    __slots__ = ("revisions_seen", "revisions_removed", "bytes_freed", "duration", "request_id", "bytes_removed", "removed", "truncated")
+    __slots__ = ("revisions_seen", "revisions_removed", "bytes_freed", "duration", "request_id", "bytes_removed", "removed", "truncated", "held_back")
     REVISIONS_SEEN_FIELD_NUMBER: _ClassVar[int]
     REVISIONS_REMOVED_FIELD_NUMBER: _ClassVar[int]
     BYTES_FREED_FIELD_NUMBER: _ClassVar[int]
@@ -559,6 +561,7 @@ class ApplyRetentionResponse(_message.Message):
     BYTES_REMOVED_FIELD_NUMBER: _ClassVar[int]
     REMOVED_FIELD_NUMBER: _ClassVar[int]
     TRUNCATED_FIELD_NUMBER: _ClassVar[int]
+    HELD_BACK_FIELD_NUMBER: _ClassVar[int]
     revisions_seen: int
     revisions_removed: int
     bytes_freed: int
@@ -567,7 +570,8 @@ class ApplyRetentionResponse(_message.Message):
     bytes_removed: int
     removed: _containers.RepeatedCompositeFieldContainer[RevisionRange]
     truncated: bool
-    def __init__(self, revisions_seen: _Optional[int] = ..., revisions_removed: _Optional[int] = ..., bytes_freed: _Optional[int] = ..., duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., request_id: _Optional[str] = ..., bytes_removed: _Optional[int] = ..., removed: _Optional[_Iterable[_Union[RevisionRange, _Mapping]]] = ..., truncated: _Optional[bool] = ...) -> None: ...
+    held_back: _duration_pb2.Duration
+    def __init__(self, revisions_seen: _Optional[int] = ..., revisions_removed: _Optional[int] = ..., bytes_freed: _Optional[int] = ..., duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., request_id: _Optional[str] = ..., bytes_removed: _Optional[int] = ..., removed: _Optional[_Iterable[_Union[RevisionRange, _Mapping]]] = ..., truncated: _Optional[bool] = ..., held_back: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
 
 class RetentionPolicy(_message.Message):
     __slots__ = ("path", "keep_all", "keep_last", "keep_hourly", "keep_daily", "keep_weekly", "keep_monthly", "keep_yearly", "keep_within", "keep_bytes")

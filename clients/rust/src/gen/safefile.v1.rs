@@ -3356,6 +3356,10 @@ pub struct ApplyRetentionRequest {
     /// Tries these policies as if SetRetention had set them. Only with `dry_run`.
     #[prost(message, repeated, tag="5")]
     pub policies: ::prost::alloc::vec::Vec<RetentionPolicy>,
+    /// Agrees that the clock is right after it has jumped ahead, so that all that was held back may expire, on all replicas.
+    /// Only with an empty `path`. With `dry_run` it shows what would go, and agrees to nothing. An older replica ignores it.
+    #[prost(bool, tag="6")]
+    pub trust_clock: bool,
 }
 /// Consecutive revisions of one path.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -3400,6 +3404,9 @@ pub struct ApplyRetentionResponse {
     /// True when `removed` has been cut. The counts are complete; a narrower `path` lists the rest.
     #[prost(bool, tag="8")]
     pub truncated: bool,
+    /// How far the clock has jumped ahead of the time by which the policies were applied. Unset when it has not.
+    #[prost(message, optional, tag="9")]
+    pub held_back: ::core::option::Option<::prost_types::Duration>,
 }
 /// Which revisions of each file stay. One rule is enough to keep a revision, and zero turns a rule off. A policy needs at
 /// least one rule. Negative values are INVALID_ARGUMENT.
