@@ -1,4 +1,3 @@
-import type { TrustedTime } from "./time/trusted-time.js";
 import type { FilePath } from "../model/path.js";
 import type { Checkpoints } from "../storage/checkpoint/checkpoints.js";
 import type { Journals } from "../storage/journal/journals.js";
@@ -9,6 +8,7 @@ import type { Incarnation } from "../storage/protocol/incarnation.js";
 import type { Reserve } from "../volume/reserve.js";
 import type { Volume } from "../volume/volume.js";
 import type { Archive } from "./archive.js";
+import type { TrustedTime } from "./time/trusted-time.js";
 
 export interface HistoryLimits {
   readonly compactMs: number;

@@ -4,7 +4,7 @@ import { knowsPacks } from "../storage/protocol/incarnation.js";
 import { closedName, incarnationName, namesIn } from "../storage/protocol/names.js";
 import type { Volume } from "../volume/volume.js";
 
-const membersOf = async (volume: Volume): Promise<IncarnationId[]> =>
+export const membersOf = async (volume: Volume): Promise<IncarnationId[]> =>
   (await namesIn(volume, "incarnations")).filter(isIncarnationId).sort();
 
 /** Whether all operations of an incarnation are resolved, and no survivor has anything left to do for it. */
@@ -35,7 +35,8 @@ export async function beatMs(volume: Volume, incarnation: IncarnationId): Promis
 /** When an incarnation other than `own` was last on the volume, by the volume's clock; 0 if none ever was. */
 export async function lastSeenMs(volume: Volume, own: IncarnationId): Promise<number> {
   let lastMs = 0;
-  for (const member of await membersOf(volume)) if (member !== own) lastMs = Math.max(lastMs, await beatMs(volume, member));
+  for (const member of await membersOf(volume))
+    if (member !== own) lastMs = Math.max(lastMs, await beatMs(volume, member));
   // The directory changes whenever one is closed.
   const closed = (await namesIn(volume, "closed")).length > 0 ? await volume.stat(volume.control("closed")) : undefined;
   return Math.max(lastMs, Number((closed?.ctimeNs ?? 0n) / 1_000_000n));

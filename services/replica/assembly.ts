@@ -1,4 +1,3 @@
-import { ExpendableFiles } from "../volume/expendable.js";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Logger } from "pino";
 import { type Access, openAccess } from "../access/access.js";
@@ -43,9 +42,9 @@ import { Servers } from "../redis/servers.js";
 import type { Restores } from "../restore/restores.js";
 import { Exports } from "../restore/tar/exports.js";
 import { Imports } from "../restore/tar/imports.js";
-import { openFormat } from "../storage/protocol/format.js";
 import { isAlone } from "../storage/protocol/incarnation.js";
 import { UnpublishedError } from "../storage/protocol/unpublished.js";
+import { ExpendableFiles } from "../volume/expendable.js";
 import type { OnDurabilityError } from "../volume/handle.js";
 import { PosixVolume } from "../volume/posix.js";
 import { thisHost } from "../volume/process.js";
@@ -55,6 +54,7 @@ import { notPublished } from "../write/pipeline/published.js";
 import { clockNotices, noticeHeld } from "./clock-notices.js";
 import { Dependencies } from "./dependencies.js";
 import { buildEngine, type Engine } from "./engine.js";
+import { KeySpace } from "./key-space.js";
 import { Monitoring } from "./monitoring.js";
 import { Notices } from "./notices.js";
 import { readPackKeys } from "./pack-keys.js";
@@ -77,6 +77,7 @@ export interface Components {
   readonly notices: Notices;
   readonly monitoring: Monitoring;
   readonly redis: Servers;
+  readonly keySpace: KeySpace;
   readonly files: NamedFiles;
   readonly audit: Audit;
   readonly verifier: Verifier;
@@ -151,12 +152,16 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
     failStop(`a file cannot be made durable: ${String(error.cause)}`);
   const volume = await openVolume(config, log, onDurabilityError);
   log.info({ kind: volume.kind, why: volume.kindReason }, `the volume counts as a ${volume.kind} one`);
-  const { volumeId } = await openFormat(volume);
-  const connect = connectAs(() => redisLogin.value, volumeId);
   const onRedisError = (error: Error): void => log.warn({ error: error.message }, "redis");
   const indexUrl = config.indexUrl ?? (config.redisUrls[0] as string);
   const indexLimits = { ...config, commandTimeoutMs: config.indexTimeoutMs };
-  const index = new Index(indexUrl, volumeId, indexLimits, onRedisError, connect);
+  const connectFor = (id: string) => connectAs(() => redisLogin.value, id);
+  const openIndex = (id: string, onError: (error: Error) => void, connect = connectFor(id)): Index =>
+    new Index(indexUrl, id, indexLimits, onError, connect);
+  const keySpace = await KeySpace.open(volume, config, openIndex);
+  const { volumeId } = keySpace;
+  const connect = connectFor(volumeId);
+  const index = openIndex(volumeId, onRedisError, connect);
   const redis = new Servers(
     { ...config, indexUrl, timeoutMs: config.redisTimeoutMs },
     volumeId,
@@ -183,7 +188,17 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
   const watched = notices.observer(isMeasured ? observer : unobserved);
   const timeNotes = new ExpendableFiles(volume, "clock");
   const engine = await buildEngine(
-    { volume, host: thisHost(volume.bootId), index, leases, lockRecords, observer: watched, contentRules, packs, timeNotes },
+    {
+      volume,
+      host: thisHost(volume.bootId),
+      index,
+      leases,
+      lockRecords,
+      observer: watched,
+      contentRules,
+      packs,
+      timeNotes,
+    },
     config,
     {
       leave: failStop,
@@ -210,6 +225,10 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
     },
   );
   notices.incidents.incarnation = engine.incarnation.id;
+  if (volumeId !== keySpace.formerId) {
+    log.warn({ volumeId, formerId: keySpace.formerId }, "another copy of the volume has used its keys in Redis");
+    notices.copied(keySpace);
+  }
   engine.submit = measuring(engine.submit);
   const underWay = () => ({ streams: parts?.server.calls.streams ?? 0, restores: parts?.restores.active ?? 0 });
   const { incidents } = notices;
@@ -230,6 +249,7 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
     notices,
     monitoring,
     redis,
+    keySpace,
     files,
     ...serve(engine, notices, monitoring.reports, config, log, state, access),
   };

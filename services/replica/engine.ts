@@ -1,8 +1,7 @@
-import { TrustedTime } from "../history/time/trusted-time.js";
-import type { ExpendableFiles } from "../volume/expendable.js";
 import type { Config } from "../config/config.js";
 import { History } from "../history/history.js";
 import { neededBytesOf, SEGMENTS_IN_STEP, segmentBytesOf } from "../history/step-size.js";
+import { TrustedTime } from "../history/time/trusted-time.js";
 import { Announcer } from "../index/feed/announcer.js";
 import { Rebuild, type Rebuilt } from "../index/feed/rebuild.js";
 import { Repair } from "../index/feed/repair.js";
@@ -32,6 +31,7 @@ import { stagedNameIn } from "../storage/protocol/staging.js";
 import { Takeover } from "../storage/protocol/takeover.js";
 import { Replay } from "../storage/recovery/replay.js";
 import { Survivor } from "../storage/recovery/survivor.js";
+import type { ExpendableFiles } from "../volume/expendable.js";
 import type { Host } from "../volume/process.js";
 import { Reserve } from "../volume/reserve.js";
 import type { Volume } from "../volume/volume.js";

@@ -58,7 +58,13 @@ export class Monitoring {
     const pages = new ExpendableFiles(volume, "reports");
     const incarnations = (): Promise<string[]> => namesIn(volume, "incarnations");
     const nowMs = (): number => engine.time.nowMs;
-    this.recorder = new ReportRecorder(pages, incarnation.id, incarnation.host.identity.host, () => this.gauges(), nowMs);
+    this.recorder = new ReportRecorder(
+      pages,
+      incarnation.id,
+      incarnation.host.identity.host,
+      () => this.gauges(),
+      nowMs,
+    );
     const sources: Sources = {
       recorder: this.recorder,
       fileSystem: new Probe(() => fileSystemOf(volume)),

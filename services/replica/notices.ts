@@ -108,6 +108,11 @@ export class Notices {
     this.incidents.report({ kind: "INDEX", message });
   }
 
+  copied({ volumeId, formerId }: { readonly volumeId: string; readonly formerId: string }): void {
+    const message = `The keys of volume ${formerId} in Redis describe another copy of it, or a later state. This one has the id ${volumeId} from here on, and keys of its own. The old keys may be deleted once no other copy is served.`;
+    this.incidents.report({ kind: "INDEX", message });
+  }
+
   /** Records that a lock was broken. Resolves once the incident is written, or cannot be. */
   async lockBroken({ line, record, outcome, reason }: Broken, traceId: string): Promise<void> {
     const { id, targets, owner } = line.entry;

@@ -142,6 +142,9 @@ export class Replica implements ReplicaState {
     await this.replay();
     await this.components.redis.usable();
     await index.connected();
+    // Before the first heartbeat in Redis, which vouches for the keys to replicas that start later.
+    await this.claimKeys();
+    this.loops.repeat("the claim of the keys in Redis", this.closing.signal, () => this.claimKeys(), FILES_MS);
     this.isConnected = true;
     await leases.connected();
     const deadlocks = new Deadlocks(leases, this.config);
@@ -159,6 +162,12 @@ export class Replica implements ReplicaState {
     server.setServing(!this.silent);
     this.components.monitoring.announce();
     return addresses;
+  }
+
+  private async claimKeys(): Promise<void> {
+    const { keySpace, engine } = this.components;
+    const reason = await keySpace.claim(engine.index, engine.incarnation.id);
+    if (reason) this.leave(reason);
   }
 
   private async giveWayTo(old: OldReplicas): Promise<void> {
@@ -197,7 +206,6 @@ export class Replica implements ReplicaState {
     await engine.reserve.fill().catch(() => undefined);
     this.loops.repeat("the refill of the reserve", this.draining.signal, () => engine.reserve.fill());
     engine.checkpointer.start();
-    this.loops.repeat("the check of the journal's name", this.closing.signal, () => engine.writer.keepName());
     this.takesChanges = true;
     this.loops.add(engine.history.run(this.draining.signal));
     this.loops.repeat("the check of Redis' settings", this.closing.signal, () => this.components.redis.look());

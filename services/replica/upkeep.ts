@@ -14,6 +14,7 @@ export class Upkeep {
   start(loops: Loops, signal: AbortSignal): void {
     const { restores, imports, verifier } = this.components;
     loops.repeat("the check of the clock", signal, () => this.components.engine.time.look());
+    loops.repeat("the check of the journal's name", signal, () => this.components.engine.writer.keepName());
     loops.repeat("recovery", signal, () => this.recoverOthers());
     loops.repeat("repair of the index", signal, () => this.repairIndex());
     loops.repeat("the takeover of restores", signal, () => restores.look());

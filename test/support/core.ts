@@ -1,6 +1,7 @@
 /** The core of a replica, in the test's process and without gRPC, over a volume whose calls a test may replace. */
-import { ExpendableFiles } from "../../services/volume/expendable.js";
+
 import type { PackKey } from "../../services/history/packs/keys.js";
+import { ExpendableFiles } from "../../services/volume/expendable.js";
 import "./fs-faults.js";
 
 import assert from "node:assert/strict";

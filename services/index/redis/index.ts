@@ -9,6 +9,7 @@ import { reconnectToPrimary, Trouble } from "../../redis/trouble.js";
 import { ChangesReader, ChangesTail, runOf } from "./changes.js";
 import { packOperation, unpackOperation } from "./entry.js";
 import { type Known, LookUps } from "./look-ups.js";
+import { Roll } from "./roll.js";
 import {
   ANNOUNCE,
   CLAIM_REBUILD,
@@ -215,6 +216,10 @@ export class Index {
       // After a reconnect, Redis may have restarted and lost what was just written.
       if (this.connections !== connections) throw new IndexUnavailableError();
     }
+  }
+
+  get roll(): Roll {
+    return new Roll(this.prefix, (call) => this.ask(() => call(this.redis)));
   }
 
   /** Reads the log of changes without waiting. */

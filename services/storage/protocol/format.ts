@@ -64,6 +64,21 @@ export async function upgradeFormat(volume: Volume, operation: OperationId): Pro
   await volume.syncDirectory(volume.control("."));
 }
 
+/** Gives a copy of a volume an id of its own, durably. Older packs keep the id in their headers. */
+export async function changeVolumeId(volume: Volume, volumeId: string): Promise<void> {
+  const format = await openFormat(volume);
+  if (format.volumeId === volumeId) return;
+  const draft = volume.control(`format.${ulid()}`);
+  try {
+    await volume.createWith(draft, `${JSON.stringify({ ...format, volumeId })}\n`, true);
+    await volume.rename(draft, volume.control("format"));
+  } catch (error) {
+    await volume.unlink(draft).catch(() => undefined);
+    throw error;
+  }
+  await volume.syncDirectory(volume.control("."));
+}
+
 /** How a new incarnation lays out its staged names on this volume. */
 export async function layoutOf(volume: Volume): Promise<Layout> {
   return volume.kind === "network" && (await openFormat(volume)).features.includes(SPREAD_STAGING) ? "spread" : "flat";

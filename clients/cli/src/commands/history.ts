@@ -34,7 +34,10 @@ export function addHistory(program: Command, { connected }: Invocation): void {
   withRules(program.command("prune [path]"))
     .description("remove the revisions that the retention policies do not keep, now and for good")
     .option("--dry-run", "only list what would be removed; with rules, as if they were the policy of the path")
-    .option("--trust-clock", "agree that the clock is right after it has jumped ahead, so that what was held back expires")
+    .option(
+      "--trust-clock",
+      "agree that the clock is right after it has jumped ahead, so that what was held back expires",
+    )
     .action(connected(prune));
 }
 

@@ -1,0 +1,34 @@
+import type { Redis } from "ioredis";
+import { type IncarnationId, isIncarnationId } from "../../model/operation.js";
+
+/** Who has used the keys of a volume. */
+export interface Users {
+  /** Where each incarnation found the volume. Version 0.2.0 does not say. */
+  readonly mounts: ReadonlyMap<IncarnationId, string>;
+  readonly watermarks: ReadonlyMap<IncarnationId, number>;
+}
+
+/** The hash `members`, by which a copy of a volume sees that these keys are not its own (I19). */
+export class Roll {
+  constructor(
+    private readonly prefix: string,
+    private readonly ask: <T>(call: (redis: Redis) => Promise<T>) => Promise<T>,
+  ) {}
+
+  async read(): Promise<Users> {
+    const fieldsOf = async (name: string) =>
+      Object.entries(await this.ask((redis) => redis.hgetall(this.prefix + name))).filter(
+        (field): field is [IncarnationId, string] => isIncarnationId(field[0]),
+      );
+    const [mounts, watermarks] = await Promise.all([fieldsOf("members"), fieldsOf("watermarks")]);
+    return { mounts: new Map(mounts), watermarks: new Map(watermarks.map(([id, mark]) => [id, Number(mark)])) };
+  }
+
+  async add(incarnation: IncarnationId, mount: string): Promise<void> {
+    await this.ask((redis) => redis.hset(`${this.prefix}members`, incarnation, mount));
+  }
+
+  async remove(incarnations: readonly IncarnationId[]): Promise<void> {
+    if (incarnations.length > 0) await this.ask((redis) => redis.hdel(`${this.prefix}members`, ...incarnations));
+  }
+}

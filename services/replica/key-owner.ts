@@ -1,0 +1,101 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import type { Config } from "../config/config.js";
+import { beatMs, membersOf } from "../history/members.js";
+import type { Index } from "../index/redis/index.js";
+import type { IncarnationId } from "../model/operation.js";
+import { journalDirectory, segmentOf } from "../storage/journal/position.js";
+import { JournalReader } from "../storage/journal/reader.js";
+import { ignoreDamage } from "../storage/protocol/heads.js";
+import { identityOf } from "../storage/protocol/incarnation.js";
+import { thisHost } from "../volume/process.js";
+import type { Volume } from "../volume/volume.js";
+
+/** For how many heartbeats another replica is watched, and how often within each. */
+const BEATS = 3;
+const LOOKS_PER_BEAT = 20;
+
+/**
+ * Decides whether the keys of a volume id in Redis belong to this directory or to another copy of it (I19).
+ *
+ * No name or number proves that: a snapshot keeps every inode, and a remount changes the device. So a replica that is
+ * running decides it, by whether its heartbeat shows here. With none running, the keys are another's if they know of
+ * an incarnation or a record that is not here, or of another inode. A wrong guess then costs a rebuild of the index.
+ */
+export class KeyOwner {
+  /** Incarnations that an earlier look has judged. */
+  private readonly cleared = new Set<IncarnationId>();
+
+  constructor(
+    private readonly volume: Volume,
+    /** `<boot id> <device> <inode>` of `.safefile`. */
+    private readonly mount: string,
+    private readonly limits: Pick<Config, "heartbeatMs" | "recordBytesMax">,
+  ) {}
+
+  /** Throws INDEX_UNAVAILABLE. */
+  async isThisVolume(index: Index, own?: IncarnationId): Promise<boolean> {
+    // Redis comes first: an incarnation is on the volume before it is there.
+    const { mounts, watermarks } = await index.roll.read();
+    const isNew = (id: IncarnationId): boolean => id !== own && !this.cleared.has(id);
+    const open = (await membersOf(this.volume)).filter(isNew);
+    const known = new Set<string>([...open, ...((await this.volume.list(this.volume.control("closed"))) ?? [])]);
+    const users = [...mounts.keys(), ...watermarks.keys()].filter(isNew);
+    const isSuspect = async (): Promise<boolean> =>
+      users.some((id) => !known.has(id) || inodeOf(mounts.get(id) ?? this.mount) !== inodeOf(this.mount)) ||
+      (await this.lacksRecords(open, watermarks));
+    const { near = [], far = [] } = Object.groupBy(open, (id) => (mounts.get(id) === this.mount ? "near" : "far"));
+    const isOwn = (await this.runsHere(index, far)) ?? (!(await isSuspect()) || (await this.runsHere(index, near)));
+    if (isOwn) for (const id of users) this.cleared.add(id);
+    return isOwn === true;
+  }
+
+  /** Whether these incarnations run on this directory or on another; undefined if none of them runs. */
+  private async runsHere(index: Index, incarnations: readonly IncarnationId[]): Promise<boolean | undefined> {
+    const watched = [];
+    for (const id of incarnations) {
+      const touchedMs = await beatMs(this.volume, id);
+      const beat = await index.lastBeat(id);
+      if (beat !== undefined) watched.push({ id, touchedMs, beats: new Set([beat]) });
+    }
+    for (let look = 0; look < BEATS * LOOKS_PER_BEAT && watched.length > 0; look++) {
+      await sleep(this.limits.heartbeatMs / LOOKS_PER_BEAT);
+      for (const { id, touchedMs, beats } of watched) {
+        const beat = await index.lastBeat(id);
+        if (beat !== undefined) beats.add(beat);
+        if ((await beatMs(this.volume, id)) !== touchedMs) return true;
+      }
+      // Between two of its beats in Redis, a replica touches its volume.
+      if (watched.some(({ beats }) => beats.size > 2)) return false;
+    }
+    return undefined;
+  }
+
+  /** Whether Redis has heard of records after the end of a journal, as when a snapshot of a served volume is restored. */
+  private async lacksRecords(open: readonly IncarnationId[], watermarks: ReadonlyMap<IncarnationId, number>) {
+    const { volume } = this;
+    for (const id of open.filter((each) => watermarks.has(each))) {
+      const identity = await identityOf(volume, id);
+      if (identity && thisHost(volume.bootId).isProvenAlive(identity)) continue;
+      const last = await this.lastSequenceOf(id).catch(ignoreDamage);
+      if (last !== undefined && last < (watermarks.get(id) ?? 0)) return true;
+    }
+    return false;
+  }
+
+  /** Undefined where the journal does not tell. */
+  private async lastSequenceOf(id: IncarnationId): Promise<number | undefined> {
+    const { volume, limits } = this;
+    const names = (await volume.list(volume.control(journalDirectory(id)))) ?? [];
+    const from = {
+      sequence: undefined,
+      segment: Math.max(1, ...names.flatMap((name) => segmentOf(name) ?? [])),
+      offset: 0,
+    };
+    let last: number | undefined;
+    for await (const frames of new JournalReader(volume, id, limits.recordBytesMax, "salvaging", { from }).readOn())
+      last = frames.at(-1)?.sequence;
+    return last;
+  }
+}
+
+const inodeOf = (mount: string): string | undefined => mount.split(" ").at(-1);

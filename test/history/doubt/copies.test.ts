@@ -1,0 +1,116 @@
+import assert from "node:assert/strict";
+import { cp, readdir, rename, rm } from "node:fs/promises";
+import { join } from "node:path";
+import { type TestContext, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { schema } from "../../../services/config/config.js";
+import { Index } from "../../../services/index/redis/index.js";
+import { KeySpace } from "../../../services/replica/key-space.js";
+import { openFormat } from "../../../services/storage/protocol/format.js";
+import { PosixVolume } from "../../../services/volume/posix.js";
+import { type Core, type Tamper, tampered, World } from "../../support/core.js";
+import { tempVolume } from "../../support/volume.js";
+
+const CONFIG = { ...schema.parse({}), heartbeatMs: 300, commandTimeoutMs: 5000 };
+
+/** `.safefile` as another mount shows it. */
+const mountedAs = (device: bigint, inode: bigint): Tamper => ({
+  stat: async (real, name) => {
+    const stats = await real.stat(name);
+    return stats && name.at.endsWith("/.") ? { ...stats, device, inode } : stats;
+  },
+});
+
+async function start(t: TestContext) {
+  const world = await World.start(t);
+  const openIndex = (id: string, onError: (error: Error) => void) => new Index(world.redis.url, id, CONFIG, onError);
+  const open = async (root: string, tamper: Tamper = {}) => {
+    const volume = await PosixVolume.open(root, "local", assert.ifError);
+    world.cleanup.defer(() => volume.close());
+    return await KeySpace.open(tampered(volume, tamper), CONFIG, openIndex);
+  };
+  /** Begins a replica's work as `Replica` does. */
+  const serve = async (root: string, tamper: Tamper = {}) => {
+    const space = await open(root, tamper);
+    const core = await world.on(root).core();
+    assert.equal(await space.claim(core.index, core.incarnation.id), undefined);
+    return { core, space, id: space.volumeId };
+  };
+  const copy = async (): Promise<string> => {
+    const root = await tempVolume(world.cleanup);
+    await cp(world.root, root, { recursive: true });
+    return root;
+  };
+  return { world, open, serve, copy };
+}
+
+/** Runs `work` while `core` has a heartbeat. */
+async function whileAlive<T>({ incarnation, index }: Core, work: () => Promise<T>): Promise<T> {
+  let isDone = false;
+  await index.beat(incarnation.id, 0, 60_000);
+  const beating = (async () => {
+    for (let count = 1; !isDone; count++) {
+      await incarnation.beat();
+      await index.beat(incarnation.id, count, 60_000);
+      await sleep(10);
+    }
+  })();
+  return await work().finally(() => {
+    isDone = true;
+    return beating;
+  });
+}
+
+async function write(core: Core): Promise<void> {
+  await core.write("a", "text");
+  await core.batons.kept.passAllOn();
+  await core.announced();
+}
+
+test("I19: a copy takes keys of its own, and a volume that is moved or mounted again keeps them", async (t) => {
+  const { world, open, serve, copy } = await start(t);
+  const { core, id } = await serve(world.root);
+  const [one, other] = [await serve(await copy()), await serve(await copy())];
+  assert.equal(new Set([id, one.id, other.id]).size, 3);
+  assert.equal((await openFormat(one.core.volume)).volumeId, one.id);
+  const moved = join(await tempVolume(world.cleanup), "moved");
+  await rename(world.root, moved);
+  const { inode } = (await core.volume.stat(core.volume.control("."))) ?? assert.fail();
+  assert.equal((await open(moved, mountedAs(99n, inode))).volumeId, id);
+  await rename(moved, world.root);
+});
+
+test("I19: the heartbeat tells a snapshot from another host's mount, whatever the inodes say", async (t) => {
+  const { world, open, serve, copy } = await start(t);
+  const { core, id } = await serve(world.root, mountedAs(1n, 7n));
+  const snapshot = await copy();
+  await whileAlive(core, async () => {
+    assert.notEqual((await open(snapshot, mountedAs(2n, 7n))).volumeId, id);
+    assert.equal((await open(world.root, mountedAs(2n, 8n))).volumeId, id);
+  });
+});
+
+test("I19: a volume that is set back in place leaves the keys of its future", async (t) => {
+  const { world, open, serve, copy } = await start(t);
+  const { core, space, id } = await serve(world.root);
+  await write(core);
+  const [backup, control] = [await copy(), join(world.root, ".safefile")];
+  await write(core);
+  for (const name of await readdir(control)) await rm(join(control, name), { recursive: true });
+  await cp(join(backup, ".safefile"), control, { recursive: true });
+  assert.notEqual((await open(world.root)).volumeId, id);
+  assert.match((await space.claim(core.index, core.incarnation.id)) ?? "", /new id/);
+});
+
+test("I19: of two snapshots that start at once, one gives way", async (t) => {
+  const { world, open, copy } = await start(t);
+  const same = mountedAs(1n, 7n);
+  const first = await open(world.root, same);
+  const root = await copy();
+  const second = await open(root, same);
+  const [one, other] = [await world.core(), await world.on(root).core()];
+  assert.equal(await first.claim(one.index, one.incarnation.id), undefined);
+  assert.match((await second.claim(other.index, other.incarnation.id)) ?? "", /another copy/);
+  assert.notEqual((await open(root, same)).volumeId, first.volumeId);
+  assert.equal((await open(world.root, same)).volumeId, first.volumeId);
+});
