@@ -1,8 +1,10 @@
 import { RevisionCorruptError } from "../errors/index.js";
 import { eachOf } from "../model/each.js";
 import { type IncarnationId, isIncarnationId, partsOf } from "../model/operation.js";
+import type { FilePath } from "../model/path.js";
 import { FrameType } from "../storage/journal/frame.js";
 import type { Scanned } from "../storage/journal/journals.js";
+import type { HeadEntry } from "../storage/journal/packed.js";
 import { JOURNAL_START, type Mark } from "../storage/journal/position.js";
 import { readFrameAt } from "../storage/journal/reader.js";
 import { objectNameOf } from "../storage/objects/store.js";
@@ -10,8 +12,9 @@ import { ignoreDamage, isDamage } from "../storage/protocol/heads.js";
 import { namesIn } from "../storage/protocol/names.js";
 import { unless } from "../volume/volume.js";
 import { changeIn } from "./archive.js";
+import { Cuts } from "./cut.js";
 import type { HistoryDependencies } from "./dependencies.js";
-import { headsAfter } from "./heads/new-heads.js";
+import { headAfter, headsOf } from "./heads/new-heads.js";
 import { objectToLeave } from "./loose.js";
 import type { Manifest, PackedJournal } from "./manifest.js";
 import { isClosed } from "./members.js";
@@ -39,26 +42,37 @@ interface Target {
 }
 
 type Recorded = Extract<Scanned, { type: "operation" }>;
+type Heads = ReadonlyMap<FilePath, HeadEntry>;
 
 /** The next records of some journals. */
 interface Batch {
-  readonly committed: Recorded[];
+  committed: Recorded[];
   readonly marks: Record<string, PackedJournal>;
+  /** For each committed record, the mark of its journal just before it. */
+  readonly before: Map<Recorded, PackedJournal>;
+  /** How much of the limits the journals read so far may fill. Each journal gets a share, since they wait for each other. */
+  share: number;
   changes: number;
   recordBytes: number;
   contentBytes: number;
 }
 
-const isFull = ({ changes, recordBytes, contentBytes }: Batch, steps: Steps): boolean =>
-  changes >= CHANGES_MAX ||
-  recordBytes >= Math.min(RECORD_BYTES_MAX, steps.recordBytesMax) ||
-  contentBytes >= Math.min(CONTENT_BYTES_MAX, steps.packBytesMax);
+const loadOf = ({ changes, recordBytes, contentBytes }: Batch, steps: Steps): number =>
+  Math.max(
+    changes / CHANGES_MAX,
+    recordBytes / Math.min(RECORD_BYTES_MAX, steps.recordBytesMax),
+    contentBytes / Math.min(CONTENT_BYTES_MAX, steps.packBytesMax),
+  );
+
+const isFull = (batch: Batch, steps: Steps): boolean => loadOf(batch, steps) >= batch.share;
 
 /**
  * One run that moves resolved records and their objects into packs. It removes no revision. A journal is packed only up
  * to a record that is undecided. Where records are lost it goes on behind them, and their remains go to `found/` (I18).
  */
 export class Compaction {
+  private readonly cuts: Cuts;
+
   private constructor(
     private readonly dependencies: HistoryDependencies,
     private readonly targets: Set<Target>,
@@ -66,7 +80,9 @@ export class Compaction {
     private readonly throttle: Throttle,
     private readonly nowMs: number,
     private readonly steps: Steps,
-  ) {}
+  ) {
+    this.cuts = new Cuts(dependencies.journals);
+  }
 
   static async begin(
     dependencies: HistoryDependencies,
@@ -97,17 +113,58 @@ export class Compaction {
 
   /** Packs the next records. Throws OvertakenError. */
   async step(manifest: Manifest): Promise<void> {
-    const batch: Batch = { committed: [], marks: {}, changes: 0, recordBytes: 0, contentBytes: 0 };
-    for (const target of this.targets) {
-      if (isFull(batch, this.steps)) break;
+    const batch: Batch = {
+      committed: [],
+      marks: {},
+      before: new Map(),
+      share: 1,
+      changes: 0,
+      recordBytes: 0,
+      contentBytes: 0,
+    };
+    const read = [...this.targets];
+    for (const [at, target] of read.entries()) {
+      const load = loadOf(batch, this.steps);
+      batch.share = load + (1 - load) / (read.length - at);
       const from = manifest.journals[target.incarnation] ?? { at: JOURNAL_START, isOver: false, foreignAborts: [] };
       if (from.isOver || !(await this.take(target, from, batch))) this.targets.delete(target);
     }
-    if (batch.committed.length > 0) await this.write(manifest, batch);
+    const paths = new Set(batch.committed.flatMap(({ record }) => record.changes.map(({ path }) => path)));
+    const heads = await headsOf(this.dependencies.archive.tables, manifest, paths, this.throttle);
+    if (manifest.format === 3) await this.close(batch, read, manifest, heads);
+    if (batch.committed.length > 0) await this.write(manifest, batch, heads);
     else if (Object.keys(batch.marks).length > 0)
       await this.dependencies.archive.manifests.update((now) =>
         marked(successorOf(now, manifest.generation), batch.marks),
       );
+  }
+
+  /** Cuts the batch down to the records whose bases are packed with them or before (H12). */
+  private async close(batch: Batch, read: readonly Target[], manifest: Manifest, heads: Heads): Promise<void> {
+    const byJournal = Map.groupBy(batch.committed, ({ record }) => partsOf(record.operation).incarnation);
+    const lengths = await this.cuts.lengthsOf({
+      strands: [...byJournal].map(([incarnation, own]) => ({ incarnation, records: own.map(({ record }) => record) })),
+      ends: { ...manifest.journals, ...batch.marks },
+      continuing: new Set([...this.targets].map(({ incarnation }) => incarnation)),
+      heads,
+    });
+    const waiting = new Set<IncarnationId>();
+    batch.committed = [...byJournal].flatMap(([incarnation, own], at) => {
+      const first = own[lengths[at]!];
+      if (!first) return own;
+      waiting.add(incarnation);
+      const mark = batch.before.get(first)!;
+      if (mark.at.sequence > (manifest.journals[incarnation]?.at.sequence ?? 0)) batch.marks[incarnation] = mark;
+      else delete batch.marks[incarnation];
+      return own.slice(0, lengths[at]);
+    });
+    // What waits now can go on only if another journal brings more. Otherwise a later run packs it.
+    const isMoreToCome =
+      this.targets.size > 0 &&
+      (Object.keys(batch.marks).length > 0 || [...this.targets].some(({ incarnation }) => !waiting.has(incarnation)));
+    for (const target of read.filter(({ incarnation }) => waiting.has(incarnation)))
+      if (isMoreToCome) this.targets.add(target);
+      else this.targets.delete(target);
   }
 
   /** Adds records of one journal to the batch. True if more of them can follow in the next one. */
@@ -123,7 +180,7 @@ export class Compaction {
     const known = new Map(records.map((record) => [record.operation, record]));
     const paths = new Set(records.flatMap(({ changes }) => changes.map(({ path }) => path)));
     await eachOf(paths, PARALLEL, (path) => this.verdicts.walkOf(path));
-    const foreignAborts = [...from.foreignAborts];
+    let { foreignAborts } = from;
     for (const scanned of read) {
       await this.throttle.spend(0);
       if (scanned.type === "operation") {
@@ -133,8 +190,12 @@ export class Compaction {
           this.dependencies.warn(`the rest of the journal ${incarnation} is compacted later`, why);
           return false;
         }
-        if (hasCommitted) batch.committed.push(scanned);
-      } else if (partsOf(scanned.operation).incarnation !== incarnation) foreignAborts.push(scanned.operation);
+        if (hasCommitted) {
+          batch.committed.push(scanned);
+          batch.before.set(scanned, batch.marks[incarnation] ?? from);
+        }
+      } else if (partsOf(scanned.operation).incarnation !== incarnation)
+        foreignAborts = [...foreignAborts, scanned.operation];
       batch.marks[incarnation] = { at: scanned.next, isOver: false, foreignAborts };
     }
     if (end === "lost")
@@ -188,7 +249,7 @@ export class Compaction {
     return frame?.type === FrameType.end;
   }
 
-  private async write(manifest: Manifest, { committed, marks }: Batch): Promise<void> {
+  private async write(manifest: Manifest, { committed, marks }: Batch, before: Heads): Promise<void> {
     const { store, warn } = this.dependencies;
     await using pack = await NewPack.begin(this.dependencies, manifest, 3, this.throttle, this.nowMs);
     const damaged: string[] = [];
@@ -214,7 +275,7 @@ export class Compaction {
       pack.addReceipt(each);
       pack.addSpan(incarnation, { first: sequence, last: sequence, record: each.sequence });
     }
-    const heads = manifest.heads && (await headsAfter(this.dependencies.archive.tables, manifest, paths));
+    const heads = manifest.heads && [...paths].map(([path, own]) => headAfter(manifest, before.get(path), own));
     await pack.publish((now) => ({ ...marked(now, marks), keptForRepair: [...now.keptForRepair, ...damaged] }), heads);
   }
 }

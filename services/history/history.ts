@@ -6,12 +6,12 @@ import { gapAt } from "../storage/journal/packed.js";
 import { openFormat } from "../storage/protocol/format.js";
 import { orFromReserve, unlessFull } from "../volume/spending.js";
 import type { HistoryDependencies } from "./dependencies.js";
-import { Maintenance, NO_PLAN } from "./maintenance.js";
+import { Maintenance } from "./maintenance.js";
 import type { Manifests } from "./manifests.js";
 import { isOldest, olderMember } from "./members.js";
 import type { Packs } from "./packs/packs.js";
 import type { Policy } from "./retention/policy.js";
-import { type Expired, revisionsIn } from "./retention/retention.js";
+import { Removals, type RemovedRun } from "./retention/removals.js";
 import type { CopyOf } from "./rewrite.js";
 import { firstPolicies, isFromFormat1, upgrade } from "./upgrade.js";
 import { type Usage, usageOf } from "./usage.js";
@@ -19,7 +19,7 @@ import { type Usage, usageOf } from "./usage.js";
 /** Each change of the manifest writes all of these. */
 const POLICIES_MAX = 1000;
 const PINS_MAX = 10_000;
-/** A plan reads all packed records. The pause after one is this many times as long as it took. */
+/** The pause after a search for expired revisions is this many times as long as it took. */
 const PLAN_PAUSE_FACTOR = 20;
 
 export interface RetentionRequest {
@@ -41,7 +41,9 @@ export interface Retained {
   /** By how much the packs have shrunk; 0 in a dry run. */
   readonly bytesFreed: number;
   /** Runs of consecutive revisions, by path and oldest first. */
-  readonly removed: readonly Pick<Expired, "path" | "first" | "last" | "sizeBytes">[];
+  readonly removed: readonly RemovedRun[];
+  /** There were more runs than `removed` lists. */
+  readonly isCut: boolean;
 }
 
 /** Keeps the history small: compaction and retention, and the policies, pins and holds that steer them. */
@@ -125,7 +127,7 @@ export class History {
     return this.maintain(signal, async (run) => {
       await this.seal();
       await run.compact();
-      await run.withRetries(() => run.shrink(NO_PLAN, mergeAll));
+      await run.withRetries(() => run.shrink(undefined, mergeAll));
       if (mergeAll) await run.withRetries(() => run.tendTables(true));
     });
   }
@@ -145,7 +147,7 @@ export class History {
   async applyRetention({ path, dryRun, policies, trustsClock, signal }: RetentionRequest): Promise<Retained> {
     // A look must not upgrade the volume, which cannot be undone.
     if (dryRun && (await openFormat(this.dependencies.volume)).version === 1) {
-      if (!policies) return retained(0, [], 0);
+      if (!policies) return retained(0, new Removals(), 0);
       const problem =
         "cannot be tried on a volume of format 1. `safefile prune` without a policy removes nothing and upgrades the volume, which version 0.1 then refuses";
       throw new ArgumentInvalidError({ field: "policies", problem });
@@ -158,9 +160,13 @@ export class History {
       await run.compact();
       return await run.withRetries(async () => {
         const plan = await run.plan(path, dryRun ? policies : undefined, trustsClock && dryRun ? time.heldMs : 0);
-        const seen = plan.revisionsSeen + revisionsIn(run.removed);
-        if (!dryRun) await run.shrink(plan, true);
-        return retained(seen, dryRun ? plan.expired : run.removed, run.bytesFreed);
+        const found = new Removals();
+        await run.survey(plan, dryRun ? (change) => found.add(change) : undefined);
+        const seen = plan.revisionsSeen + run.removed.revisions;
+        if (dryRun) return retained(seen, found, 0);
+        await run.shrink(plan, true);
+        if (path === "") await run.tendTables(true);
+        return retained(seen, run.removed, run.bytesFreed);
       });
     });
   }
@@ -196,14 +202,21 @@ export class History {
     const hasMetDamage = archive.tables.damageIn(this.manifests.known.manifest).length > 0;
     if (!hasMetDamage && !(await isOldest(volume, incarnation.id, limits.incarnationDeadMs))) return;
     await this.maintain(signal, async (run) => {
-      run.makeRoom = () => run.withRetries(async () => run.shrink(await run.plan(""), false));
+      run.makeRoom = () =>
+        run.withRetries(async () => {
+          const plan = await run.plan("");
+          await run.findExpired(plan);
+          await run.shrink(plan, false);
+        });
       // Retention is tried after a failure, too: on a volume that is nearly full it may make the room.
       const [compacted] = await Promise.allSettled([run.compact()]);
       await run.withRetries(async () => {
         const startMs = performance.now();
-        const isDue = startMs >= this.planMs && (await this.policies()).some(({ keepAll }) => !keepAll);
-        const plan = isDue ? await run.plan("") : NO_PLAN;
-        if (isDue) this.planMs = startMs + PLAN_PAUSE_FACTOR * (performance.now() - startMs);
+        const plan = await run.plan("");
+        if (startMs >= this.planMs) {
+          await run.findExpired(plan);
+          this.planMs = startMs + PLAN_PAUSE_FACTOR * (performance.now() - startMs);
+        }
         await run.shrink(plan, false);
       });
       if (compacted.status === "rejected") throw compacted.reason;
@@ -246,18 +259,8 @@ export class History {
   }
 }
 
-function retained(revisionsSeen: number, expired: readonly Expired[], bytesFreed: number): Retained {
-  const removed: { path: FilePath; first: number; last: number; sizeBytes: number }[] = [];
-  const sorted = expired.toSorted(
-    (left, right) => Number(left.path > right.path) - Number(left.path < right.path) || left.first - right.first,
-  );
-  for (const { path, first, last, sizeBytes } of sorted) {
-    const run = removed.at(-1);
-    if (run?.path === path && run.last + 1 === first)
-      Object.assign(run, { last, sizeBytes: run.sizeBytes + sizeBytes });
-    else removed.push({ path, first, last, sizeBytes });
-  }
-  const bytesRemoved = removed.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
-  const revisionsRemoved = revisionsIn(removed);
-  return { revisionsSeen, revisionsRemoved, bytesRemoved, bytesFreed: Math.max(0, bytesFreed), removed };
+function retained(revisionsSeen: number, removals: Removals, bytesFreed: number): Retained {
+  const { revisions: revisionsRemoved, sizeBytes: bytesRemoved } = removals;
+  const { runs: removed, isCut } = removals.list();
+  return { revisionsSeen, revisionsRemoved, bytesRemoved, bytesFreed: Math.max(0, bytesFreed), removed, isCut };
 }

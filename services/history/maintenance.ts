@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { OverloadedError } from "../errors/index.js";
 import { HistoryDamagedError } from "../storage/journal/packed.js";
+import { DoubtError } from "../storage/protocol/found.js";
 import { isFull } from "../volume/spending.js";
 import { DurabilityError } from "../volume/volume.js";
 import { fromPack } from "./archive.js";
@@ -8,13 +9,16 @@ import { Compaction } from "./compaction.js";
 import type { HistoryDependencies } from "./dependencies.js";
 import { buildHeads } from "./heads/build.js";
 import { mergeTables, tablesToMerge } from "./heads/table-merges.js";
-import type { ListedPack, Manifest } from "./manifest.js";
+import type { ListedPack, Manifest, Tally } from "./manifest.js";
 import { mergesOf } from "./merges.js";
 import { hasExpired, OvertakenError } from "./new-pack.js";
 import { PackDamagedError, PackMissingError } from "./packs/pack.js";
 import { Throttle } from "./packs/throttle.js";
+import { RetentionPlan, sumOf } from "./retention/plan.js";
 import type { Policy } from "./retention/policy.js";
-import { type Expired, planRetention, type RetentionPlan } from "./retention/retention.js";
+import { Removals } from "./retention/removals.js";
+import type { Expired } from "./retention/retention.js";
+import { isVisitDue, Visit } from "./retention/visit.js";
 import { type CopyOf, rewrite } from "./rewrite.js";
 import { keptBytesOf, noRoomFor, Steps } from "./steps.js";
 import { Sweep } from "./sweep.js";
@@ -25,18 +29,16 @@ const RETRY_MS = 25;
 const EXPIRED_SHARE = 1 / 3;
 const DAY_MS = 24 * 3_600_000;
 
-export const NO_PLAN: RetentionPlan = { policies: [], revisionsSeen: 0, expired: [] };
-
 /** The steps of one run over the history. Each may break off anywhere, and run beside those of another replica. */
 export class Maintenance {
-  readonly removed: Expired[] = [];
+  readonly removed = new Removals();
   bytesFreed = 0;
   /** Applies retention. Packing calls it between its steps while it has no room but the reserve. */
   makeRoom: (() => Promise<unknown>) | undefined;
   private readonly steps: Steps;
   private readonly throttle: Throttle;
   private readonly sweep: Sweep;
-  private readonly tried = new Set<string>();
+  private hasBuilt = false;
 
   constructor(
     private readonly dependencies: HistoryDependencies,
@@ -57,9 +59,9 @@ export class Maintenance {
         return await this.withRetries(() => this.packAll());
       } catch (error) {
         if (this.steps.shrink(error)) continue;
-        const { length } = this.removed;
+        const { revisions } = this.removed;
         if (isFull(error)) await this.makeRoom?.();
-        if (this.removed.length === length) throw error;
+        if (this.removed.revisions === revisions) throw error;
         this.steps.widen();
       }
     }
@@ -69,7 +71,7 @@ export class Maintenance {
     const { steps, nowMs } = this;
     // The sweep comes first, since it may make the room that all else needs.
     await steps.run(() => this.sweep.run(nowMs));
-    if (!steps.isTight) await this.tendTables();
+    await this.tendTables();
     const compaction = await Compaction.begin(this.dependencies, this.throttle, nowMs, steps, this.signal);
     while (!compaction.isDone) {
       // What fails here is reported when retention has its own turn.
@@ -79,7 +81,7 @@ export class Maintenance {
         await this.under(manifest, compaction.step(manifest));
         await this.sweep.run(nowMs);
       });
-      if (!steps.isTight) await this.tendTables();
+      await this.tendTables();
     }
   }
 
@@ -87,12 +89,16 @@ export class Maintenance {
   async tendTables(isEager = false): Promise<void> {
     const { dependencies, throttle } = this;
     const { tables } = dependencies.archive;
+    if (this.steps.isTight) return;
     await this.mendTables();
     const manifest = await this.manifest();
     const { heads = [] } = manifest;
     const sound = heads.slice(heads.findLastIndex(({ name }) => tables.isDamaged(name)) + 1);
     const sources = isEager ? sound : tablesToMerge(sound);
     if (sources.length < 2) return;
+    // As a merge of packs, it frees little, so it leaves half of the room to callers.
+    if (2 * sources.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0) > (await dependencies.reserve.freeBytes()))
+      return;
     try {
       await this.under(manifest, mergeTables(dependencies, manifest, sources, throttle));
     } catch (error) {
@@ -102,15 +108,18 @@ export class Maintenance {
     await this.removeSources();
   }
 
-  /** While this fails, the packs answer for the damaged table. Each table is tried once in a run. */
+  /** Builds tables that are damaged, or missing from format 3. The packs answer while that fails. A run tries once. */
   private async mendTables(): Promise<void> {
     const { dependencies } = this;
-    const damage = dependencies.archive.tables
-      .damageIn(await this.manifest())
-      .find(({ pack }) => !this.tried.has(pack));
-    if (!damage) return;
-    this.tried.add(damage.pack);
-    dependencies.warn("a head table is damaged; the tables are built again from the packs", fromPack(damage));
+    const manifest = await this.manifest();
+    const [damage] = dependencies.archive.tables.damageIn(manifest);
+    if (this.hasBuilt || manifest.format !== 3 || (manifest.heads && !damage)) return;
+    this.hasBuilt = true;
+    if (damage)
+      dependencies.warn(
+        "a head table is damaged",
+        new DoubtError(`A head table is built again from the packs, because ${damage.message}. Check the disk.`),
+      );
     try {
       await this.buildHeads(false);
     } catch (error) {
@@ -124,53 +133,87 @@ export class Maintenance {
     await this.removeSources();
   }
 
-  /** `policies` and `aheadMs` are for a dry run. */
+  /** A plan that has judged nothing yet. `policies` and `aheadMs` are for a dry run. */
   async plan(tree: string, policies?: readonly Policy[], aheadMs = 0): Promise<RetentionPlan> {
-    const { throttle } = this;
-    const nowMs = this.nowMs + aheadMs;
-    const manifest = await this.manifest();
-    return await planRetention(
-      this.dependencies,
-      { ...manifest, ...(policies && { policies }) },
-      { tree, nowMs, throttle },
-    );
+    const manifest = { ...(await this.manifest()), ...(policies && { policies }) };
+    return new RetentionPlan(this.dependencies, manifest, tree, this.nowMs + aheadMs, this.throttle);
+  }
+
+  /** Finds what has expired in the background: among the paths that are due, or without head tables among all. */
+  async findExpired(plan: RetentionPlan): Promise<void> {
+    const { manifest } = plan;
+    // A visit writes, and would use up the room that the rewrites need.
+    if (!manifest.heads || this.steps.isTight)
+      return manifest.policies.some(({ keepAll }) => !keepAll) ? await this.survey(plan) : undefined;
+    if (!isVisitDue(manifest, this.nowMs)) return;
+    const visit = new Visit(this.dependencies, plan);
+    try {
+      await visit.run();
+    } catch (error) {
+      if (!(error instanceof DurabilityError) && (await this.manifest()).generation !== visit.generation)
+        throw new OvertakenError();
+      await this.dependencies.archive.tables.note(error);
+    }
+    await this.tendTables();
+  }
+
+  survey(plan: RetentionPlan, onExpired?: (change: Expired) => void): Promise<void> {
+    return this.under(plan.manifest, plan.survey(onExpired));
   }
 
   /** Merges packs and leaves out what has expired: all of it if `isEager`, or else where it is worth the copying. */
-  async shrink({ expired, policies }: RetentionPlan, isEager: boolean): Promise<void> {
-    const { packs } = await this.manifest();
-    const byPack = Map.groupBy(expired, ({ pack }) => pack);
-    if (packs.filter(({ name }) => byPack.has(name)).length < byPack.size) throw new OvertakenError();
-    const isSound = ({ name }: ListedPack): boolean => !this.damaged.has(name);
-    const groups = mergesOf(packs.filter(isSound), isEager, await this.steps.mergeBytesMax());
+  async shrink(plan: RetentionPlan | undefined, isEager: boolean): Promise<void> {
+    const { packs, heads } = await this.manifest();
+    const tallies = plan?.tallies ?? new Map();
+    if (packs.filter(({ name }) => tallies.has(name)).length < tallies.size) throw new OvertakenError();
+    // A call for one tree touches only the packs from which it removes something.
+    const isTended = ({ name }: ListedPack): boolean => !this.damaged.has(name) && !(heads && plan?.tree);
+    const groups = mergesOf(packs.filter(isTended), isEager, await this.steps.mergeBytesMax());
     const merged = new Set(groups.flat());
     for (const pack of packs.filter((each) => !merged.has(each))) {
-      const own = byPack.get(pack.name) ?? [];
-      const isDue = this.steps.isTight ? own.length > 0 : this.isDue(pack, own) || (await this.steps.mayGather([pack]));
-      if ((isEager && own.length > 0) || (isSound(pack) && isDue)) groups.push([pack]);
+      const tally = plan?.tallyOf(pack);
+      if ((isEager && tally) || (isTended(pack) && (await this.isDue(pack, tally)))) groups.push([pack]);
     }
+    const keptOf = (sources: readonly ListedPack[]): number => keptBytesOf(sources, (pack) => plan?.tallyOf(pack));
     // Each rewrite makes room for the next, so those that keep the least come first.
-    if (this.steps.isTight) groups.sort((left, right) => keptBytesOf(left, byPack) - keptBytesOf(right, byPack));
-    const { nowMs, throttle } = this;
+    if (this.steps.isTight) groups.sort((left, right) => keptOf(left) - keptOf(right));
     const failures: unknown[] = [];
     for (const sources of groups) {
-      const going = sources.flatMap(({ name }) => byPack.get(name) ?? []);
       const manifest = await this.manifest();
-      const gathers = await this.steps.mayGather(sources);
       await this.steps.run(async () => {
         try {
-          const wanted = { sources, expired: going, policies, gathers, throttle, nowMs };
-          this.bytesFreed += (await this.under(manifest, rewrite(this.dependencies, manifest, wanted))).bytesFreed;
-          for (const change of going) this.removed.push(change);
+          await this.under(manifest, this.replace(manifest, sources, plan, isEager));
         } catch (error) {
           if (error instanceof PackDamagedError || error instanceof PackMissingError) this.damaged.add(error.pack);
           else if (!this.steps.isTight || !isFull(error)) throw error;
-          failures.push(isFull(error) ? noRoomFor(keptBytesOf(sources, byPack), error) : error);
+          failures.push(isFull(error) ? noRoomFor(keptOf(sources), error) : error);
         }
-        await (sources.some(({ looseBytes }) => looseBytes) ? this.sweep.run(nowMs) : this.removeSources());
+        await (sources.some(({ looseBytes }) => looseBytes) ? this.sweep.run(this.nowMs) : this.removeSources());
       });
     }
     if (failures.length > 0) throw failures[0];
+  }
+
+  private async replace(manifest: Manifest, sources: ListedPack[], plan: RetentionPlan | undefined, isEager: boolean) {
+    const { dependencies, nowMs, throttle } = this;
+    const expired = plan && sources.some((each) => plan.tallyOf(each)) ? await plan.expiredIn(manifest, sources) : [];
+    const [pack, another] = sources as [ListedPack, ListedPack?];
+    const exact = sumOf(expired.map(({ sizeBytes }) => ({ changes: 1, sizeBytes, atMs: nowMs })));
+    if (plan && !another && !(isEager && exact) && !(await this.isDue(pack, exact)))
+      return await this.correct(plan, pack, exact);
+    const gathers = await this.steps.mayGather(sources);
+    const { bytesFreed } = await rewrite(dependencies, manifest, { sources, expired, plan, gathers, throttle, nowMs });
+    this.bytesFreed += bytesFreed;
+    for (const change of expired) this.removed.add(change);
+  }
+
+  /** Replaces an estimate that was too high: it counted changes twice, or a policy or pin has come since. */
+  private async correct(plan: RetentionPlan, pack: ListedPack, expired: Tally | undefined): Promise<void> {
+    await this.dependencies.archive.manifests.update((now) => {
+      const at = now.packs.findIndex(({ name }) => name === pack.name);
+      const isSame = pack.expired && JSON.stringify(now.packs[at]?.expired) === JSON.stringify(pack.expired);
+      return isSame && plan.covers(now, pack) ? { ...now, packs: now.packs.with(at, { ...pack, expired }) } : undefined;
+    });
   }
 
   async repack(name: string, copyOf: CopyOf): Promise<{ repaired: number; lost: number }> {
@@ -178,7 +221,7 @@ export class Maintenance {
     const manifest = await this.manifest();
     const sources = manifest.packs.filter((pack) => pack.name === name);
     if (sources.length === 0) return { repaired: 0, lost: 0 };
-    const rewriting = rewrite(this.dependencies, manifest, { ...NO_PLAN, sources, copyOf, throttle, nowMs });
+    const rewriting = rewrite(this.dependencies, manifest, { expired: [], sources, copyOf, throttle, nowMs });
     const { repaired, lost } = await this.under(manifest, rewriting);
     await this.removeSources();
     return { repaired, lost };
@@ -198,11 +241,12 @@ export class Maintenance {
     throw new OverloadedError({ what: "attempts to change the history beside other replicas", limit: ATTEMPTS_MAX });
   }
 
-  private isDue(pack: ListedPack, expired: readonly Expired[]): boolean {
+  private async isDue(pack: ListedPack, expired: Tally | undefined): Promise<boolean> {
+    if (this.steps.isTight) return expired !== undefined;
+    if (await this.steps.mayGather([pack])) return true;
     if (pack.requestMs > 0 && hasExpired(pack.requestMs, this.nowMs, this.dependencies)) return true;
-    if (expired.length === 0) return false;
-    const sizeBytes = expired.reduce((sum, each) => sum + each.sizeBytes, 0);
-    const share = Math.max(expired.length / pack.changes, sizeBytes / Math.max(1, pack.logicalBytes));
+    if (!expired) return false;
+    const share = Math.max(expired.changes / pack.changes, expired.sizeBytes / Math.max(1, pack.logicalBytes));
     return share >= EXPIRED_SHARE || pack.writtenMs + DAY_MS < this.nowMs;
   }
 

@@ -9,6 +9,10 @@ const whole = z.number().int().nonnegative();
 const Span = z.object({ first: whole, last: whole, record: whole });
 export type Span = z.infer<typeof Span>;
 
+/** An estimate of what has expired in a pack, by retention's looks up to `atMs`. A change may be counted twice. */
+const Tally = z.object({ changes: whole, sizeBytes: whole, atMs: z.number() });
+export type Tally = z.infer<typeof Tally>;
+
 const ListedPack = z.object({
   name: z.string().regex(/^[0-9A-Z.]+$/),
   sizeBytes: whole,
@@ -23,6 +27,7 @@ const ListedPack = z.object({
   hasGaps: z.boolean(),
   /** The sizes of the contents that it has left in their objects (loose.ts). Only in format 3. */
   looseBytes: whole.optional(),
+  expired: Tally.optional(),
   /** By incarnation. */
   spans: z.record(z.string(), Span),
 });
@@ -35,6 +40,8 @@ const ListedTable = z.object({
   entries: whole,
   /** No entry is due before this time, but for those that a newer table has replaced. */
   dueMs: z.number(),
+  /** How many entries retention has read because of such replaced ones. A merge ends that. */
+  rereads: whole.optional(),
 });
 export type ListedTable = z.infer<typeof ListedTable>;
 
@@ -56,6 +63,8 @@ const Manifest = z.strictObject({
   packs: z.array(ListedPack),
   /** The head tables, oldest first; undefined until they are built. They change only with the generation. */
   heads: z.array(ListedTable).optional(),
+  /** The trees of which retention has to look at every path (retention/due.ts). */
+  dueTrees: z.array(z.object({ path: z.string(), mark: whole })).optional(),
   /** By incarnation. */
   journals: z.record(z.string(), PackedJournal),
   /** Journals of format 1 that are not packed yet. Their records may name the objects of other operations. */

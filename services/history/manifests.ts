@@ -3,6 +3,7 @@ import { removeTree } from "../storage/protocol/names.js";
 import { orFromReserve } from "../volume/spending.js";
 import { succeeded, unless, type Volume } from "../volume/volume.js";
 import { decodeManifest, EMPTY, encodeManifest, type Manifest } from "./manifest.js";
+import { treesFreed, withDue } from "./retention/due.js";
 import { ManifestLostError, Witness } from "./witness.js";
 
 export const HISTORY = "history";
@@ -122,7 +123,8 @@ export class Manifests {
     const updated = this.updating.then(async () => {
       for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
         const seen = await this.current();
-        const next = await change(seen.manifest);
+        const changed = await change(seen.manifest);
+        const next = changed && withDue(changed, treesFreed(seen.manifest, changed));
         // After a power cut, a manifest that is two epochs ahead of the baton would prove a loss.
         if (next && seen.name !== this.synced) await this.sync(HISTORY, ".");
         if (next && !(await orFromReserve(() => this.replace(seen.name, next)))) continue;

@@ -10,7 +10,7 @@ import { changeIn, externalOf, isPackDamage, joined } from "./archive.js";
 import type { HistoryDependencies } from "./dependencies.js";
 import { discard, newTable, publish, rowsOf } from "./heads/new-table.js";
 import { assertKeys, PackKeyError } from "./locked-packs.js";
-import type { ListedPack, ListedTable, Manifest, Span } from "./manifest.js";
+import type { ListedPack, ListedTable, Manifest, Span, Tally } from "./manifest.js";
 import { ContentMismatchError, type CoveredRange, type PackedChange } from "./packs/pack.js";
 import { asKey } from "./packs/table.js";
 import type { Throttle } from "./packs/throttle.js";
@@ -47,6 +47,8 @@ export const hasExpired = (timeMs: number, nowMs: number, { limits }: HistoryDep
 
 /** A pack that is being written, and the manifest that makes it count. */
 export class NewPack implements AsyncDisposable {
+  /** What retention has found expired in the sources, and this pack still has. */
+  expired: Tally | undefined;
   private readonly facts = { changes: 0, logicalBytes: 0, receipts: 0, requestMs: 0, hasGaps: false };
   private readonly spans: Record<string, Span> = {};
   private readonly operations = new Set<string>();
@@ -164,6 +166,7 @@ export class NewPack implements AsyncDisposable {
       ...ref,
       ...this.facts,
       ...(this.looseBytes > 0 && { looseBytes: this.looseBytes }),
+      ...(this.expired && { expired: this.expired }),
       spans: this.spans,
       writtenMs: this.nowMs,
     };

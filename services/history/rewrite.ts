@@ -8,7 +8,7 @@ import { type Bytes, NewPack, OvertakenError, rangeOf } from "./new-pack.js";
 import { PACKS_DIRECTORY, type PackedChange, type PackedPath } from "./packs/pack.js";
 import type { Throttle } from "./packs/throttle.js";
 import { fromReceipt } from "./receipt.js";
-import type { Policy } from "./retention/policy.js";
+import { type RetentionPlan, sumOf } from "./retention/plan.js";
 import { type Expired, protectionOf } from "./retention/retention.js";
 
 /** Finds another copy of a damaged content. Its bytes are checked when they are read. */
@@ -16,9 +16,9 @@ export type CopyOf = (content: Content, path: FilePath) => Promise<Bytes | undef
 
 export interface Rewrite {
   readonly sources: readonly ListedPack[];
-  /** The changes of the sources to leave out, and the policies by which they have expired. */
+  /** The changes of the sources to leave out, and the plan by which they have expired. */
   readonly expired: readonly Expired[];
-  readonly policies: readonly Policy[];
+  readonly plan?: RetentionPlan | undefined;
   /** Without it, a damaged content fails the rewrite. */
   readonly copyOf?: CopyOf;
   /** False leaves loose contents in their objects. */
@@ -29,7 +29,7 @@ export interface Rewrite {
 
 /** Replaces packs by one: that is how packs are merged, revisions removed and damage repaired. Throws OvertakenError. */
 export async function rewrite(dependencies: HistoryDependencies, manifest: Manifest, wanted: Rewrite) {
-  const { sources, expired, copyOf, throttle } = wanted;
+  const { sources, expired, plan, copyOf, throttle } = wanted;
   const { packs } = dependencies.archive;
   const names = new Set(sources.map(({ name }) => name));
   if (manifest.packs.filter(({ name }) => names.has(name)).length < names.size) throw new OvertakenError();
@@ -72,9 +72,12 @@ export async function rewrite(dependencies: HistoryDependencies, manifest: Manif
     for await (const stored of packs.receipts(source, { throttle })) pack.addReceipt(fromReceipt(stored));
     for (const [incarnation, span] of Object.entries(source.spans)) pack.addSpan(incarnation, span);
   }
+  // The entries of these paths no longer lead retention to what has expired, so only the estimate remembers it.
+  const left = manifest.packs.filter((each) => names.has(each.name) && !plan?.covers(manifest, each));
+  pack.expired = sumOf(left.map((each) => each.expired));
   const written = await pack.publish((now) => {
     // A pin, a hold or a policy that came since the plan has been answered, so it wins (H4).
-    const isSame = JSON.stringify(now.policies) === JSON.stringify(wanted.policies);
+    const isSame = JSON.stringify(now.policies) === JSON.stringify(plan?.manifest.policies);
     if (expired.length > 0 && (!isSame || expired.some(protectionOf(now)))) throw new OvertakenError();
     const damaged = isNewlyLost ? [...names].map((name) => `${PACKS_DIRECTORY}/${name}`) : [];
     const others = now.packs.filter(({ name }) => !names.has(name));

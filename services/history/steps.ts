@@ -1,7 +1,7 @@
 import { VolumeFullError } from "../errors/index.js";
 import { fromReserve, isFull } from "../volume/spending.js";
 import type { HistoryDependencies } from "./dependencies.js";
-import type { ListedPack } from "./manifest.js";
+import type { ListedPack, Tally } from "./manifest.js";
 import { packBytesOf } from "./step-size.js";
 
 /** A step that does not fit is followed by one of this share of its size, down to about one record. */
@@ -68,15 +68,10 @@ export class Steps {
 }
 
 /** About how much a rewrite of `packs` has to write. */
-export function keptBytesOf(
-  packs: readonly ListedPack[],
-  expired: ReadonlyMap<string, readonly { readonly sizeBytes: number }[]>,
-): number {
+export function keptBytesOf(packs: readonly ListedPack[], expiredIn: (pack: ListedPack) => Tally | undefined): number {
   let keptBytes = 0;
-  for (const { name, sizeBytes, logicalBytes } of packs) {
-    const goingBytes = (expired.get(name) ?? []).reduce((sum, each) => sum + each.sizeBytes, 0);
-    keptBytes += Math.min(sizeBytes, logicalBytes - goingBytes);
-  }
+  for (const pack of packs)
+    keptBytes += Math.min(pack.sizeBytes, pack.logicalBytes - (expiredIn(pack)?.sizeBytes ?? 0));
   return keptBytes;
 }
 

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import type { FilePath } from "../../services/model/path.js";
 import type { Engine } from "../../services/replica/engine.js";
 import { toWrite } from "../support/core.js";
-import { assertTidy, keptOf, policy, prune, textOf, upTo } from "./kept.js";
+import { assertClosed, assertHeads, assertTidy, keptOf, policy, prune, textOf, upTo } from "./kept.js";
 
 const PATHS = ["a", "b"];
 const A = "a" as FilePath;
@@ -46,6 +46,8 @@ export async function follow(engine: Engine, tell: (answered: string) => void): 
 
 /** Checks a recovered volume against what was answered, and that the next run completes the work and leaves nothing. */
 export async function check(engine: Engine, answered: readonly string[]): Promise<void> {
+  await assertHeads(engine.history);
+  await assertClosed(engine.history);
   const newest = answered.includes("written") ? 6 : 4;
   const kept = [await keptOf(engine, "a"), await keptOf(engine, "b")];
   const isPruned = answered.includes("pruned") || (answered.includes("policy") && kept[0]?.[0] !== 1);

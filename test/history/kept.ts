@@ -1,8 +1,10 @@
 /** What the tests of the history write, and how they read it back. */
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
+import { changeIn, joined } from "../../services/history/archive.js";
 import { HeadTables } from "../../services/history/heads/head-tables.js";
 import type { Manifest } from "../../services/history/manifest.js";
+import type { PackedPath } from "../../services/history/packs/pack.js";
 import { DEFAULT_POLICY, type Policy } from "../../services/history/retention/policy.js";
 import type { Content } from "../../services/model/content.js";
 import type { FilePath } from "../../services/model/path.js";
@@ -58,6 +60,33 @@ export async function assertHeads({ manifests, packs }: Engine["history"]): Prom
   assert.deepEqual(tables.damageIn(manifest), []);
 }
 
+/** Checks that the packs of format 3 have the revisions of each path from the first on, none before an earlier one (H12). */
+export async function assertClosed({ manifests, packs }: Engine["history"]): Promise<void> {
+  const { manifest } = await manifests.current();
+  if (manifest.format !== 3) return;
+  const held: PackedPath[] = [];
+  for (const pack of manifest.packs) held.push(...(await listOf(packs.paths(pack))));
+  for (const [path, own] of Map.groupBy(held, (each) => each.path)) {
+    const ranges = joined(
+      own.flatMap((each) => each.ranges),
+      () => true,
+    );
+    assert.deepEqual(
+      ranges.map(({ first }) => first),
+      [1],
+      `H12: ${path} has a hole`,
+    );
+    const changes = own
+      .flatMap((each) => each.changes)
+      .sort((left, right) => changeIn(left).revision - changeIn(right).revision);
+    const generations = changes.map(({ generation }) => generation ?? 0);
+    assert.deepEqual(
+      generations,
+      generations.toSorted((left, right) => left - right),
+    );
+  }
+}
+
 /** Checks that the only replica of a volume has left no file that its manifest does not need (H7). */
 export async function assertTidy({ volume, history, incarnation }: Engine): Promise<void> {
   const list = async (name: string) => ((await volume.list(volume.control(name))) ?? []).sort();
@@ -69,6 +98,7 @@ export async function assertTidy({ volume, history, incarnation }: Engine): Prom
     [...manifest.packs, ...(manifest.heads ?? [])].map((file) => file.name).sort(),
   );
   await assertHeads(history);
+  await assertClosed(history);
   assert.deepEqual(await list("journal"), [incarnation.id]);
   assert.equal((await list(`journal/${incarnation.id}`)).length, 1);
   for (const directory of ["checkpoints", "fenced"])

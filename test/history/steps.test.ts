@@ -15,7 +15,7 @@ import { FakeRedis, FakeRedisClient } from "../sim/fake-redis.js";
 import { FakeVolume, type Meddling, UNDISTURBED } from "../sim/fake-volume.js";
 import { randomFrom } from "../storage/protocol/scheduler.js";
 import { check, checkAgain, checkRequest, follow, prepare, write } from "./course.js";
-import { INLINE, keptOf, policy, prune, upTo } from "./kept.js";
+import { assertHeads, assertTidy, INLINE, keptOf, policy, prune, upTo } from "./kept.js";
 
 /** With "all", reading calls are steps, too, and no step is left out. */
 const IS_FULL = process.env.SAFEFILE_TEST_HISTORY_STEPS === "all";
@@ -40,6 +40,8 @@ class Site implements Disposable {
   private bootId = "first";
   private readonly leases: Leases[] = [];
 
+  constructor(private readonly format = 1) {}
+
   cut(seed: number): void {
     this.disk = this.disk.powerCut(randomFrom(seed));
     this.redis = new FakeRedis(Date.now);
@@ -49,7 +51,7 @@ class Site implements Disposable {
   async start(meddling: Partial<Meddling> = {}): Promise<Engine> {
     const { redis, bootId } = this;
     const volume = new FakeVolume(this.disk, "local", bootId, { ...UNDISTURBED, ...meddling });
-    const { volumeId } = await openFormat(volume, 1);
+    const { volumeId } = await openFormat(volume, this.format);
     const none = async () => undefined;
     const warn = (...what: unknown[]) => void this.warned.push(what);
     const connect = () =>
@@ -97,6 +99,7 @@ interface Stopped {
 }
 
 interface Work {
+  readonly format?: number;
   prepare(engine: Engine): Promise<void>;
   follow(engine: Engine, tell: (answered: string) => void): Promise<unknown>;
 }
@@ -106,7 +109,7 @@ function atEachStep(name: string, work: Work, stride: number, then: (stopped: St
     // The timers of replicas do not keep a process alive.
     using _alive = setInterval(() => undefined, 1000);
     for (let step = 1, tried = 0; ; step += IS_FULL ? 1 : stride, tried++) {
-      using site = new Site();
+      using site = new Site(work.format);
       const answered = ["writing"];
       const reached = Promise.withResolvers<string>();
       const resumed = Promise.withResolvers<Error | undefined>();
@@ -197,6 +200,38 @@ atEachStep("H1-H8: nor does a volume that is full from any step on", COURSE, 3, 
   site.disk.isFull = false;
   await check(await site.survivor(), answered);
 });
+
+/** Merges of head tables, a build of them, and retention by `due`. */
+const TENDING: Work = {
+  format: 3,
+  prepare: async (engine) => {
+    await engine.history.setPolicies(() => [policy({ last: 2 })]);
+    await write(engine, 1);
+    await engine.history.compact();
+    for (const revision of upTo(4, 2)) await write(engine, revision);
+  },
+  follow: async (engine) => {
+    await engine.history.tend();
+    await engine.history.buildHeads();
+    await engine.history.compact({ mergeAll: true });
+  },
+};
+
+atEachStep(
+  "H12-H14: nor does a power cut at any step of the work on head tables",
+  TENDING,
+  5,
+  async ({ site, step }) => {
+    site.cut(step);
+    const next = await site.survivor();
+    await assertHeads(next.history);
+    await next.history.tend();
+    assert.deepEqual(await keptOf(next, "a"), [3, 4]);
+    await next.history.compact();
+    await assertTidy(next);
+    assert.deepEqual(site.warned, []);
+  },
+);
 
 const PRUNING: Work = {
   prepare: async (engine) => {

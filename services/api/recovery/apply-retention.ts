@@ -39,7 +39,7 @@ export const applyRetention =
       bytesRemoved: BigInt(retained.bytesRemoved),
       bytesFreed: BigInt(retained.bytesFreed),
       removed,
-      truncated: removed.length < ranges.length,
+      truncated: retained.isCut || removed.length < ranges.length,
       duration: toDuration(performance.now() - startMs),
       requestId,
       ...(history.heldMs > 0 && !trustClock && { heldBack: toDuration(history.heldMs) }),

@@ -7,6 +7,7 @@ import type { ListedPack, ListedTable, Manifest } from "../manifest.js";
 import { OvertakenError, successorOf } from "../new-pack.js";
 import { PACKS_DIRECTORY } from "../packs/pack.js";
 import { Throttle } from "../packs/throttle.js";
+import { withDue } from "../retention/due.js";
 import { laterOf, type Row } from "./entry.js";
 import { headsOfPack, laterRow } from "./from-packs.js";
 import { merged } from "./merged.js";
@@ -93,7 +94,8 @@ class Build implements AsyncDisposable {
       heads.push({ ...draft, name });
     }
     await volume.syncDirectory(volume.control(PACKS_DIRECTORY));
-    await publish(this.dependencies, heads, (now) => ({ ...successorOf(now, generation), heads }));
+    // The entries may come from a time before a policy changed.
+    await publish(this.dependencies, heads, (now) => withDue({ ...successorOf(now, generation), heads }, [""]));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -1,21 +1,44 @@
+/** What a compaction reads from the head tables, and what it adds to them. */
 import type { FilePath } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
+import { isPackDamage } from "../archive.js";
 import type { Manifest } from "../manifest.js";
-import { entryOf, laterOf } from "./entry.js";
+import type { Throttle } from "../packs/throttle.js";
+import { dueMsAfter } from "../retention/due.js";
+import { policyOf } from "../retention/policy.js";
+import { entryOf } from "./entry.js";
 import type { HeadTables } from "./head-tables.js";
 
-/** The entries of the paths of which a compaction packs these changes. None goes backwards. */
-export async function headsAfter(
-  tables: HeadTables,
-  manifest: Manifest,
-  paths: ReadonlyMap<FilePath, readonly { readonly record: OperationRecord }[]>,
-): Promise<HeadEntry[]> {
-  const heads: HeadEntry[] = [];
-  for (const path of [...paths.keys()].sort()) {
-    let head = await tables.find(manifest, path);
-    for (const { record } of paths.get(path)!) head = laterOf(head, entryOf(record));
-    heads.push(head!);
+/** The entries of `paths`. One that is lost with its table and its pack is left out, so that compaction goes on. */
+export async function headsOf(tables: HeadTables, manifest: Manifest, paths: Iterable<FilePath>, throttle: Throttle) {
+  const heads = new Map<FilePath, HeadEntry>();
+  // In order, so that each leaf is read once.
+  for (const path of manifest.heads?.length ? [...paths].sort() : []) {
+    await throttle.spend(0);
+    try {
+      const head = await tables.find(manifest, path);
+      if (head) heads.set(path, head);
+    } catch (error) {
+      // If the manifest is merely out of date, the swap of this compaction fails.
+      if (!isPackDamage(error)) throw error;
+    }
   }
   return heads;
+}
+
+/** The entry of a path after these changes are packed. It never goes backwards. */
+export function headAfter(
+  { policies }: Manifest,
+  before: HeadEntry | undefined,
+  changes: readonly { readonly record: OperationRecord }[],
+): HeadEntry {
+  const added = changes.map(({ record }) => entryOf(record));
+  const head = added.reduce((kept, each) => (each.revision > kept.revision ? each : kept), before ?? added[0]!);
+  const baseRevision = changes.reduce(
+    (least, { record }) => Math.min(least, record.changes[0]!.baseRevision),
+    Infinity,
+  );
+  const follows = baseRevision === (before?.revision ?? 0);
+  return { ...head, dueMs: dueMsAfter(policyOf(policies, head.path), head, follows && { before, added }) };
 }

@@ -15,9 +15,11 @@ const FAN_IN = 4;
  */
 export function tablesToMerge(tables: readonly ListedTable[]): readonly ListedTable[] {
   let newer = tables.reduce((sum, { entries }) => sum + entries, 0);
-  for (const [at, { entries }] of tables.entries()) {
+  for (const [at, { entries, rereads = 0 }] of tables.entries()) {
     newer -= entries;
     if (entries <= newer && tables.length - at >= FAN_IN) return tables.slice(at);
+    // Retention has spent as much on the entries that newer tables replace as the merge costs.
+    if (rereads > entries && at < tables.length - 1) return tables.slice(at);
   }
   return [];
 }

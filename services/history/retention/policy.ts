@@ -53,6 +53,16 @@ const PERIODS = Object.entries({
   yearly: (ms: number) => new Date(ms).getUTCFullYear(),
 }) as ["hourly" | "daily" | "weekly" | "monthly" | "yearly", (ms: number) => number][];
 
+/** When the period of a number begins. */
+const STARTS = {
+  hourly: (period: number) => period * HOUR_MS,
+  daily: (period: number) => period * DAY_MS,
+  weekly: (period: number) => (7 * period - 3) * DAY_MS,
+  // A date beyond the calendar is NaN.
+  monthly: (period: number) => Date.UTC(1970, period - 12 * 1970) || Number.POSITIVE_INFINITY,
+  yearly: (period: number) => Date.UTC(1970, 12 * (period - 1970)) || Number.POSITIVE_INFINITY,
+};
+
 /** The revisions that one change made, and the time in which its path held them. */
 export interface Lifetime {
   readonly first: number;
@@ -64,7 +74,7 @@ export interface Lifetime {
 }
 
 /** A baton names the newest change of its path, and an undo needs the one before it (H3). */
-const NEWEST_KEPT = 2;
+export const NEWEST_KEPT = 2;
 
 /** The changes of one path that `policy` does not keep. Both lists are newest first. */
 export function expiredOf<T extends Lifetime>(policy: Policy, changes: readonly T[], nowMs: number): T[] {
@@ -83,6 +93,21 @@ export function expiredOf<T extends Lifetime>(policy: Policy, changes: readonly 
     keptBytes += change.sizeBytes;
     return at >= NEWEST_KEPT && bytesMax > 0 && keptBytes > bytesMax;
   });
+}
+
+/** The first time after `nowMs` at which `expiredOf` gives one more of these changes; infinite if there is none. */
+export function nextExpiryMsOf(policy: Policy, changes: readonly Lifetime[], nowMs: number): number {
+  let nextMs = Number.POSITIVE_INFINITY;
+  const newest = changes[0]?.last ?? 0;
+  for (const { last, fromMs, untilMs } of policy.keepAll ? [] : changes.slice(NEWEST_KEPT)) {
+    if (last > newest - policy.last) continue;
+    let expiryMs = policy.withinMs > 0 ? untilMs + policy.withinMs : 0;
+    for (const [rule, periodOf] of PERIODS)
+      if (policy[rule] > 0 && periodOf(untilMs - 1) > periodOf(fromMs - 1))
+        expiryMs = Math.max(expiryMs, STARTS[rule](periodOf(untilMs - 1) + policy[rule]));
+    if (expiryMs > nowMs) nextMs = Math.min(nextMs, expiryMs);
+  }
+  return nextMs;
 }
 
 /** Whether the path held this change at the start of a period that the policy keeps. */

@@ -1,30 +1,28 @@
+import { isOperationId } from "../../model/operation.js";
 import { type FilePath, isWithin, pathHash } from "../../model/path.js";
 import { FIRST_MS } from "../../read/query/timeline.js";
+import type { PackedHead } from "../../storage/journal/packed.js";
 import { fromPack, isPackDamage, joined } from "../archive.js";
 import type { HistoryDependencies } from "../dependencies.js";
-import type { ListedPack, Manifest } from "../manifest.js";
+import { type ListedPack, type Manifest, packsOf } from "../manifest.js";
 import { OvertakenError, rangeOf, sizeOf } from "../new-pack.js";
-import type { CoveredRange } from "../packs/pack.js";
+import type { CoveredRange, PackedPath } from "../packs/pack.js";
 import type { Throttle } from "../packs/throttle.js";
-import { expiredOf, type Lifetime, type Policy, policyOf } from "./policy.js";
+import type { Lifetime } from "./policy.js";
 
 /** A packed change, or a range of removed ones. */
-interface Stretch extends Pick<CoveredRange, "first" | "last" | "firstTimeMs"> {
+export interface Stretch extends Pick<CoveredRange, "first" | "last" | "firstTimeMs"> {
   /** The pack that has the change; undefined for removed ones. */
   readonly pack: string | undefined;
   readonly sizeBytes: number;
+  /** It was packed in a closed cut, or judged before. */
+  readonly isClosed: boolean;
 }
 
 /** A change that retention does not keep. */
 export interface Expired extends Lifetime {
   readonly path: FilePath;
   readonly pack: string;
-}
-
-export interface RetentionPlan {
-  readonly policies: readonly Policy[];
-  readonly revisionsSeen: number;
-  readonly expired: readonly Expired[];
 }
 
 /** Tells whether a pin or a hold of `manifest` keeps a change. */
@@ -36,44 +34,28 @@ export function protectionOf({ pins, holds }: Manifest): (change: Expired) => bo
     holds.some((hold) => isWithin(path, hold.path) && untilMs >= hold.timeMs);
 }
 
-/** Finds the packed changes in `tree` that the policies, pins and holds of `manifest` do not keep. Changes nothing. */
-export async function planRetention(
-  dependencies: HistoryDependencies,
-  manifest: Manifest,
-  { tree, nowMs, throttle }: { tree: string; nowMs: number; throttle: Throttle },
-): Promise<RetentionPlan> {
-  const { policies } = manifest;
-  const isProtected = protectionOf(manifest);
-  const expired: Expired[] = [];
-  let revisionsSeen = 0;
-  for await (const { path, stretches } of packedPaths(dependencies, manifest, throttle)) {
-    if (!isWithin(path, tree)) continue;
-    revisionsSeen += revisionsIn(stretches.filter(({ pack }) => pack));
-    const policy = policyOf(policies, path);
-    // A journal of format 1 may need the content of any packed revision.
-    if (!policy || manifest.sharing.length > 0) continue;
-    for (const change of expiredOf(policy, tenuresOf(path, stretches), nowMs))
-      if (!isProtected(change)) expired.push(change);
-  }
-  return { policies, revisionsSeen, expired };
-}
-
 export const revisionsIn = (ranges: readonly Pick<Lifetime, "first" | "last">[]): number =>
   ranges.reduce((sum, { first, last }) => sum + last - first + 1, 0);
 
 /**
  * The changes that retention may judge, newest first: those before the first revision that is not packed. So a replay
- * finds an unbroken chain from any record of a journal to the head (H11).
+ * finds an unbroken chain from any record of a journal to the head (H11). Below a closed cut, a missing revision is lost
+ * and will never be packed, so retention goes on above it (I18).
  */
-function tenuresOf(path: FilePath, stretches: readonly Stretch[]): Expired[] {
-  const [packed] = joined(stretches, () => true);
-  if (packed?.first !== 1) return [];
+export function tenuresOf(manifest: Manifest, path: FilePath, stretches: readonly Stretch[]): Expired[] {
+  // The upgrade has packed all that came before closed cuts by the time it sets this floor.
+  const isAllClosed = manifest.epochFloor !== undefined;
+  let packedLast = 0;
+  for (const { first, last, isClosed } of stretches.toSorted((left, right) => left.first - right.first)) {
+    if (first > packedLast + 1 && !isClosed && !isAllClosed) break;
+    packedLast = last;
+  }
   const tenures: Expired[] = [];
   let untilMs = LAST_MS;
   for (const { first, last, firstTimeMs, pack, sizeBytes } of stretches.toSorted(
     (left, right) => right.first - left.first,
   )) {
-    if (last > packed.last) continue;
+    if (last > packedLast) continue;
     // Where dates contradict the order of revisions, the later date counts: a wrong clock must not age a revision.
     if (pack)
       tenures.push({
@@ -124,18 +106,74 @@ async function* pathsOf(
   pack: ListedPack,
   throttle: Throttle,
 ): AsyncGenerator<PathOfPack, undefined> {
-  const { packs, manifests } = dependencies.archive;
+  let damage: Error | undefined;
+  const onDamage = (error: Error): void => {
+    damage ??= error;
+  };
   try {
-    for await (const { path, ranges, changes } of packs.paths(pack, { throttle })) {
-      const kept = changes.map(({ record }) => ({ ...rangeOf(record), pack: pack.name, sizeBytes: sizeOf(record) }));
-      const gaps = ranges
-        .filter(({ isRemoved }) => isRemoved)
-        .map((gap) => ({ ...gap, pack: undefined, sizeBytes: 0 }));
-      yield { path, hash: pathHash(path), stretches: [...kept, ...gaps] };
-    }
+    for await (const held of dependencies.archive.packs.paths(pack, { throttle, onDamage }))
+      yield { path: held.path, hash: pathHash(held.path), stretches: stretchesOf(held, pack) };
+    if (damage) throw damage;
   } catch (error) {
-    if (!(await manifests.current()).manifest.packs.some(({ name }) => name === pack.name)) throw new OvertakenError();
-    if (!isPackDamage(error)) throw error;
-    dependencies.warn("retention passes over a damaged pack", fromPack(error));
+    await passOver(dependencies, pack, error);
   }
+}
+
+/**
+ * What the packs have of one path. From a known head it follows the bases from pack to pack, and asks all packs only where
+ * that leads nowhere. What is damaged is reported and left out.
+ */
+export async function packedPath(
+  dependencies: HistoryDependencies,
+  manifest: Manifest,
+  path: FilePath,
+  head: PackedHead | undefined,
+  throttle: Throttle,
+): Promise<{ stretches: Stretch[]; isWhole: boolean }> {
+  const found: Stretch[][] = [];
+  const ranges: CoveredRange[] = [];
+  const asked = new Set<ListedPack>();
+  let isWhole = true;
+  for (let operation = head?.operation; asked.size < manifest.packs.length; ) {
+    const likely = operation && isOperationId(operation) ? packsOf(manifest, operation) : [];
+    for (const pack of likely.some((each) => !asked.has(each)) ? likely : manifest.packs) {
+      if (asked.has(pack)) continue;
+      asked.add(pack);
+      const held = await dependencies.archive.packs.path(pack, path).catch(async (error: unknown) => {
+        await passOver(dependencies, pack, error);
+        isWhole = false;
+      });
+      await throttle.spend(CHANGE_BYTES * (held?.changes.length ?? 0));
+      if (!held) continue;
+      found.push(stretchesOf(held, pack));
+      for (const range of held.ranges) ranges.push(range);
+    }
+    const newest = joined(ranges, () => true).at(-1);
+    if (newest?.first === 1 && newest.last === head?.revision) break;
+    operation = newest?.baseOperation;
+  }
+  return { stretches: found.flat(), isWhole };
+}
+
+/** About what a packed change takes, for the throttle. */
+const CHANGE_BYTES = 150;
+
+const stretchesOf = ({ ranges, changes }: PackedPath, { name }: ListedPack): Stretch[] => [
+  ...changes.map(({ record, generation }) => ({
+    ...rangeOf(record),
+    pack: name,
+    sizeBytes: sizeOf(record),
+    isClosed: Boolean(generation),
+  })),
+  ...ranges
+    .filter(({ isRemoved }) => isRemoved)
+    .map((gap) => ({ ...gap, pack: undefined, sizeBytes: 0, isClosed: true })),
+];
+
+/** Reports a damaged pack. Throws any other error, and OvertakenError for a pack that no longer counts. */
+async function passOver({ archive, warn }: HistoryDependencies, pack: ListedPack, error: unknown): Promise<void> {
+  const { manifest } = await archive.manifests.current();
+  if (!manifest.packs.some(({ name }) => name === pack.name)) throw new OvertakenError();
+  if (!isPackDamage(error)) throw error;
+  warn("retention passes over a damaged pack", fromPack(error));
 }

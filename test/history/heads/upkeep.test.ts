@@ -109,7 +109,6 @@ test("H13: where a table and a pack are both lost, a lookup fails until the loss
 
 test("a build catches up with the compactions and merges that overtake it", async (t) => {
   const { world, core } = await start(t);
-  await core.history.manifests.update(({ heads: _, ...now }) => successorOf(now, now.generation));
   let overtakes = 0;
   const other = await world.core({
     tamper: {

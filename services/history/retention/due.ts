@@ -1,0 +1,64 @@
+/** When retention has to look at a path. That only schedules its work: the policy decides what goes. */
+import { isWithin } from "../../model/path.js";
+import type { HeadEntry } from "../../storage/journal/packed.js";
+import { NEVER_MS } from "../heads/entry.js";
+import type { Manifest } from "../manifest.js";
+import { NEWEST_KEPT, type Policy } from "./policy.js";
+
+/** More marked trees than this become one mark of the whole volume. Each swap writes them all. */
+const TREES_MAX = 100;
+
+/** False if nothing of a path with this head can expire until it changes. Its packs need not be read then. */
+export const mayExpire = (policy: Policy | undefined, { revision }: HeadEntry): policy is Policy =>
+  policy !== undefined &&
+  !policy.keepAll &&
+  revision > (policy.bytesMax > 0 ? NEWEST_KEPT : Math.max(NEWEST_KEPT, policy.last));
+
+/**
+ * A time before which nothing of a path can expire, from its entries alone. `step` has the entry before a compaction and
+ * those of the changes that it adds; it is false unless they follow each other.
+ */
+export function dueMsAfter(
+  policy: Policy | undefined,
+  head: HeadEntry,
+  step: false | { readonly before: HeadEntry | undefined; readonly added: readonly HeadEntry[] },
+): number {
+  if (!mayExpire(policy, head)) return NEVER_MS;
+  // These rules let a new change push out one of any age.
+  if (!step || policy.bytesMax > 0 || policy.last > NEWEST_KEPT) return 0;
+  // The changes that are no longer among the newest ended when the old head or a new change began.
+  const { before, added } = step;
+  let endedMs = before && before.revision > 1 ? before.firstTimeMs : NEVER_MS;
+  for (const { firstTimeMs } of added) endedMs = Math.min(endedMs, firstTimeMs);
+  return Math.min(before?.dueMs ?? NEVER_MS, endedMs + policy.withinMs);
+}
+
+/** Makes retention look at every path of `trees`, whatever its entry says. */
+export function withDue(manifest: Manifest, trees: readonly string[]): Manifest {
+  if (trees.length === 0 || !manifest.heads) return manifest;
+  const marked = manifest.dueTrees ?? [];
+  // A new number, so that a visit under way does not take the mark for the one that it began with.
+  const mark = 1 + Math.max(0, ...marked.map((each) => each.mark));
+  const dueTrees = [
+    ...marked.filter(({ path }) => !trees.some((tree) => isWithin(path, tree))),
+    ...[...new Set(trees)].map((path) => ({ path, mark })),
+  ];
+  return { ...manifest, dueTrees: dueTrees.length > TREES_MAX ? [{ path: "", mark }] : dueTrees };
+}
+
+/** The trees in which a swap from `before` to `after` may let more expire, or sooner. */
+export function treesFreed(before: Manifest, after: Manifest): string[] {
+  return [
+    ...pathsGone(before.policies, after.policies),
+    ...pathsGone(after.policies, before.policies),
+    ...pathsGone(before.pins, after.pins),
+    ...pathsGone(before.holds, after.holds),
+    ...(before.sharing.length > 0 && after.sharing.length === 0 ? [""] : []),
+  ];
+}
+
+function pathsGone(before: readonly { path: string }[], after: readonly { path: string }[]): string[] {
+  if (before === after) return [];
+  const kept = new Set(after.map((each) => JSON.stringify(each)));
+  return before.filter((each) => !kept.has(JSON.stringify(each))).map(({ path }) => path);
+}

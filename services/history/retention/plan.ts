@@ -1,0 +1,151 @@
+import { type FilePath, isWithin } from "../../model/path.js";
+import type { HeadEntry } from "../../storage/journal/packed.js";
+import type { HistoryDependencies } from "../dependencies.js";
+import { NEVER_MS } from "../heads/entry.js";
+import type { ListedPack, Manifest, Tally } from "../manifest.js";
+import type { Throttle } from "../packs/throttle.js";
+import { mayExpire, treesFreed } from "./due.js";
+import { expiredOf, nextExpiryMsOf, policyOf } from "./policy.js";
+import {
+  type Expired,
+  packedPath,
+  packedPaths,
+  protectionOf,
+  revisionsIn,
+  type Stretch,
+  tenuresOf,
+} from "./retention.js";
+
+/** A plan remembers about this many expired changes. It judges the paths of the others again when their pack is rewritten. */
+const REMEMBERED_MAX = 200_000;
+/** A path with changes in a damaged pack is looked at again after this time. */
+const RETRY_MS = 24 * 3_600_000;
+
+/** By the name of a pack. */
+export type Tallies = Map<string, Tally>;
+
+export function sumOf(tallies: readonly (Tally | undefined)[]): Tally | undefined {
+  return tallies.reduce((sum, each) => {
+    if (!sum || !each) return sum ?? each;
+    const [changes, sizeBytes] = [sum.changes + each.changes, sum.sizeBytes + each.sizeBytes];
+    return { changes, sizeBytes, atMs: Math.max(sum.atMs, each.atMs) };
+  }, undefined);
+}
+
+export function addTo(tallies: Tallies, { pack, sizeBytes }: Expired, atMs: number): void {
+  tallies.set(pack, sumOf([tallies.get(pack), { changes: 1, sizeBytes, atMs }])!);
+}
+
+interface Verdict {
+  readonly expired: readonly Expired[];
+  readonly dueMs: number;
+  /** The revisions that the packs have. */
+  readonly revisions: number;
+}
+
+/**
+ * Says which packed changes in `tree` the policies, pins and holds of `manifest` do not keep at `nowMs`. It changes
+ * nothing, and holds one path at a time besides what it remembers.
+ */
+export class RetentionPlan {
+  /** What `survey` has found. */
+  readonly tallies: Tallies = new Map();
+  revisionsSeen = 0;
+  isSurveyed = false;
+  private readonly isProtected: (change: Expired) => boolean;
+  private readonly remembered = new Map<FilePath, readonly Expired[]>();
+  private rememberedCount = 0;
+
+  constructor(
+    private readonly dependencies: HistoryDependencies,
+    readonly manifest: Manifest,
+    readonly tree: string,
+    readonly nowMs: number,
+    readonly throttle: Throttle,
+  ) {
+    this.isProtected = protectionOf(manifest);
+  }
+
+  /** Judges every path of the tree. With head tables it reads no other; the whole volume is read in the order of packs. */
+  async survey(onExpired?: (change: Expired) => void): Promise<void> {
+    const { dependencies, manifest, tree, throttle } = this;
+    const count = ({ expired, revisions }: Verdict): void => {
+      this.revisionsSeen += revisions;
+      for (const change of expired) {
+        addTo(this.tallies, change, this.nowMs);
+        onExpired?.(change);
+      }
+    };
+    if (manifest.heads && tree !== "") {
+      // Nothing was ever removed of so few revisions, so the entry knows their number.
+      for await (const head of dependencies.archive.tables.within(manifest, tree, "", { throttle }))
+        count(await this.judge(head, head.revision > 2));
+    } else
+      for await (const { path, stretches } of packedPaths(dependencies, manifest, throttle))
+        if (isWithin(path, tree)) count(this.verdictOf(path, stretches));
+    this.isSurveyed = true;
+  }
+
+  /** Reads the packs of the path only if something of it may expire, or `mustCount`. */
+  async judge(head: HeadEntry, mustCount = false, packs = this.manifest): Promise<Verdict> {
+    if (!mustCount && !mayExpire(this.policyOf(head.path), head))
+      return { expired: [], dueMs: NEVER_MS, revisions: head.revision };
+    const { stretches, isWhole } = await packedPath(this.dependencies, packs, head.path, head, this.throttle);
+    const verdict = this.verdictOf(head.path, stretches);
+    return isWhole ? verdict : { ...verdict, dueMs: Math.min(verdict.dueMs, this.nowMs + RETRY_MS) };
+  }
+
+  /** The expired changes of some packs of `now`, which is the plan's manifest or a later one. */
+  async expiredIn(now: Manifest, sources: readonly ListedPack[]): Promise<Expired[]> {
+    const { packs } = this.dependencies.archive;
+    const names = new Set(sources.map(({ name }) => name));
+    const paths = new Set<FilePath>();
+    if (this.isSurveyed && this.rememberedCount < REMEMBERED_MAX)
+      for (const path of this.remembered.keys()) paths.add(path);
+    else
+      for (const source of sources)
+        for await (const { path } of packs.paths(source, { throttle: this.throttle }))
+          if (isWithin(path, this.tree)) paths.add(path);
+    const expired: Expired[] = [];
+    for (const path of paths)
+      for (const change of this.remembered.get(path) ?? (await this.expiredAt(now, path)))
+        if (names.has(change.pack)) expired.push(change);
+    return expired;
+  }
+
+  /** What has expired in a pack: exactly after a survey, and otherwise by the manifest's estimate. */
+  tallyOf({ name, expired }: ListedPack): Tally | undefined {
+    if (this.isSurveyed) return this.tallies.get(name);
+    return expired && expired.atMs <= this.nowMs ? expired : undefined;
+  }
+
+  /** Whether this plan finds all that the estimate of a pack of `now` has counted. */
+  covers(now: Manifest, { expired }: ListedPack): boolean {
+    return this.tree === "" && (expired?.atMs ?? 0) <= this.nowMs && treesFreed(this.manifest, now).length === 0;
+  }
+
+  private async expiredAt(now: Manifest, path: FilePath): Promise<readonly Expired[]> {
+    const { dependencies, throttle } = this;
+    const head = now.heads && (await dependencies.archive.tables.find(now, path));
+    if (head) return (await this.judge(head, false, now)).expired;
+    return this.verdictOf(path, (await packedPath(dependencies, now, path, undefined, throttle)).stretches).expired;
+  }
+
+  /** A journal of format 1 may need the content of any packed revision. */
+  private policyOf(path: FilePath) {
+    return this.manifest.sharing.length > 0 ? undefined : policyOf(this.manifest.policies, path);
+  }
+
+  private verdictOf(path: FilePath, stretches: readonly Stretch[]): Verdict {
+    const revisions = revisionsIn(stretches.filter(({ pack }) => pack));
+    const policy = this.policyOf(path);
+    if (!policy) return { expired: [], dueMs: NEVER_MS, revisions };
+    const tenures = tenuresOf(this.manifest, path, stretches);
+    const expired = expiredOf(policy, tenures, this.nowMs).filter((change) => !this.isProtected(change));
+    if (expired.length > 0 && this.rememberedCount < REMEMBERED_MAX) {
+      this.remembered.set(path, expired);
+      this.rememberedCount += expired.length;
+    }
+    return { expired, dueMs: Math.min(NEVER_MS, nextExpiryMsOf(policy, tenures, this.nowMs)), revisions };
+  }
+}

@@ -1,0 +1,101 @@
+import type { HeadEntry } from "../../storage/journal/packed.js";
+import type { HistoryDependencies } from "../dependencies.js";
+import { dueMsOf, fromRow, NEVER_MS, type Row } from "../heads/entry.js";
+import { merged } from "../heads/merged.js";
+import { newTable, publish, rowsOf } from "../heads/new-table.js";
+import type { ListedTable, Manifest } from "../manifest.js";
+import { OvertakenError, successorOf } from "../new-pack.js";
+import type { Block } from "../packs/pack-file.js";
+import { addTo, type RetentionPlan, sumOf, type Tallies } from "./plan.js";
+
+/** So many new entries are in memory at most. Then they become a table. */
+const ENTRIES_MAX = 20_000;
+
+export const isVisitDue = ({ heads = [], dueTrees = [] }: Manifest, nowMs: number): boolean =>
+  dueTrees.length > 0 || heads.some(({ dueMs }) => dueMs <= nowMs);
+
+/**
+ * One look of retention at the paths that are due. It removes nothing. It notes in the manifest how much of each pack has
+ * expired, and gives each path a new entry with the time of its next expiry, in the same swap. Throws OvertakenError.
+ */
+export class Visit {
+  /** The manifest of the plan, then that of this visit's last swap. */
+  private manifest: Manifest;
+  private entries: HeadEntry[] = [];
+  private readonly tallies: Tallies = new Map();
+
+  constructor(
+    private readonly dependencies: HistoryDependencies,
+    private readonly plan: RetentionPlan,
+  ) {
+    this.manifest = plan.manifest;
+  }
+
+  /** The generation that this visit builds on by now. */
+  get generation(): number {
+    return this.manifest.generation;
+  }
+
+  async run(): Promise<void> {
+    const { tables } = this.dependencies.archive;
+    const { nowMs, throttle } = this.plan;
+    // Those of the plan, whose policies, pins and holds judge the paths.
+    const { dueTrees = [] } = this.manifest;
+    for (const { path, mark } of dueTrees) {
+      for await (const head of tables.within(this.manifest, path, "", { throttle })) await this.judge(head);
+      const isOther = (each: { path: string; mark: number }): boolean => each.path !== path || each.mark !== mark;
+      await this.swap((now) => ({ ...now, dueTrees: now.dueTrees?.filter(isOther) }));
+    }
+    const { manifest } = this;
+    const visited = (manifest.heads ?? []).filter(({ dueMs }) => dueMs <= nowMs);
+    if (visited.length === 0) return;
+    const after = new Map<string, ListedTable>();
+    for await (const rows of merged(visited.map((table) => this.dueIn(table, after))))
+      for (const row of rows) {
+        const head = await tables.find(manifest, fromRow(row).path);
+        if (head && head.dueMs <= nowMs) await this.judge(head);
+      }
+    await this.swap((now) => ({ ...now, heads: now.heads?.map((table) => after.get(table.name) ?? table) }));
+  }
+
+  /** The rows of a table that have become due since its last visit. At the end it notes what the table is then. */
+  private async *dueIn(table: ListedTable, after: Map<string, ListedTable>): AsyncGenerator<Row[]> {
+    const { nowMs, throttle } = this.plan;
+    let [nextMs, rereads] = [NEVER_MS, table.rereads ?? 0];
+    const isDue = (dueMs: number): boolean => {
+      if (dueMs > nowMs) nextMs = Math.min(nextMs, dueMs);
+      return dueMs <= nowMs;
+    };
+    const wants = ({ dueMs }: Block): boolean => isDue(dueMs);
+    for await (const rows of this.dependencies.archive.tables.reader.scan(table, { wants, throttle })) {
+      const due = rows.filter((row) => isDue(dueMsOf(row)));
+      const fresh = due.filter((row) => dueMsOf(row) >= table.dueMs);
+      if (fresh.length < due.length) rereads += rows.length;
+      yield fresh;
+    }
+    after.set(table.name, { ...table, dueMs: nextMs, rereads });
+  }
+
+  private async judge(head: HeadEntry): Promise<void> {
+    const { expired, dueMs } = await this.plan.judge(head);
+    for (const change of expired) addTo(this.tallies, change, this.plan.nowMs);
+    if (dueMs !== head.dueMs) this.entries.push({ ...head, dueMs });
+    if (this.entries.length >= ENTRIES_MAX) await this.swap((same) => same);
+  }
+
+  private async swap(change: (manifest: Manifest) => Manifest): Promise<void> {
+    const { dependencies, entries, tallies } = this;
+    const { generation } = this.manifest;
+    const added =
+      entries.length > 0 ? [await newTable(dependencies, generation, rowsOf(entries), this.plan.throttle)] : [];
+    await publish(dependencies, added, (now) => {
+      const next = change(successorOf(now, generation));
+      const packs = next.packs.map((pack) => ({ ...pack, expired: sumOf([pack.expired, tallies.get(pack.name)]) }));
+      return { ...next, packs, heads: [...(next.heads ?? []), ...added] };
+    });
+    this.manifest = dependencies.archive.manifests.known.manifest;
+    if (this.manifest.generation !== generation + 1) throw new OvertakenError();
+    this.entries = [];
+    tallies.clear();
+  }
+}
