@@ -81,6 +81,7 @@ export const SLOW: readonly Slow[] = [
   { path: "test/system/edges" },
   { path: "test/redis/forgets" },
   { path: "test/redis/failover" },
+  { path: "test/index/feed/budget", only: /search by time|oldest go first/ },
   { path: "test/system/incidents" },
   { path: "test/system/upload-resume" },
   { path: "test/storage/recovery/command" },

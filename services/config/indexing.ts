@@ -1,5 +1,5 @@
 /** How long a replica waits for Redis, and how far the index may fall behind. */
-import { number } from "./fields.js";
+import { MiB, number } from "./fields.js";
 
 export const indexSettings = {
   redisTimeoutMs: number(
@@ -9,6 +9,12 @@ export const indexSettings = {
     "How long a lock server may take to answer before it counts as unavailable.",
   ),
   indexTimeoutMs: number(5_000, 10, 60_000, "How long a command to the index in Redis may take before it fails."),
+  indexBytesMax: number(
+    256 * MiB,
+    0,
+    1024 * 1024 * MiB,
+    "About how much memory of Redis the revisions and paths of a volume of format 3 may take. Beyond it, the oldest packed revisions go, and the packs answer for them. Request ids and the log for watchers come on top.",
+  ),
   indexBacklogMax: number(
     10_000,
     1,

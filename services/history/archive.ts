@@ -11,12 +11,13 @@ import {
   HistoryDamagedError,
   type Packed,
   type PackedReceipt,
+  type Period,
 } from "../storage/journal/packed.js";
 import type { Checkpoint } from "../storage/journal/record.js";
 import { ContentCorruptError, ownerOf, type PackedContents } from "../storage/objects/store.js";
 import { codeOf } from "../volume/volume.js";
 import { HeadTables } from "./heads/head-tables.js";
-import { type ListedPack, type Manifest, packsOf } from "./manifest.js";
+import { type ListedPack, type Manifest, newestFirst, packsOf } from "./manifest.js";
 import type { Manifests } from "./manifests.js";
 import { PackDamagedError, type PackedChange, PackMissingError, PackRefusedError, type Piece } from "./packs/pack.js";
 import type { Packs, ScanOptions } from "./packs/packs.js";
@@ -72,6 +73,10 @@ export class Archive implements Packed, PackedContents {
 
   get isFormat3(): boolean {
     return this.known.format === 3;
+  }
+
+  get generation(): number {
+    return this.known.generation;
   }
 
   async refresh(): Promise<number> {
@@ -166,6 +171,13 @@ export class Archive implements Packed, PackedContents {
     }
   }
 
+  async periodsOf(path: FilePath): Promise<Period[]> {
+    // They only shorten a walk, so a pack that does not read counts as one without any.
+    const found: Period[] = [];
+    for (const pack of this.known.packs) found.push(...(await this.packs.periods(pack, path).catch(() => [])));
+    return found.sort((left, right) => right.last - left.last);
+  }
+
   since(incarnation: IncarnationId, sequence: number): AsyncGenerator<PackedReceipt> {
     const { packs } = this;
     return this.throughAll(async function* (pack, scan) {
@@ -184,6 +196,22 @@ export class Archive implements Packed, PackedContents {
       // Without gaps, the changes have brought all request ids.
       if (pack.requestMs === 0 || !pack.hasGaps) return;
       for await (const receipt of packs.receipts(pack, scan)) if (receipt.requestId) yield { ...receipt, changes: [] };
+    });
+  }
+
+  newest(): AsyncGenerator<OperationRecord> {
+    const { packs } = this;
+    return this.throughAll(async function* (pack, scan) {
+      for await (const { changes } of packs.paths(pack, scan)) for (const { record } of changes) yield record;
+    }, newestFirst);
+  }
+
+  requests(timeMs: number): AsyncGenerator<OperationRecord> {
+    const { packs } = this;
+    return this.throughAll(async function* (pack, scan) {
+      if (pack.requestMs === 0 || pack.requestMs < timeMs) return;
+      for await (const receipt of packs.receipts(pack, scan))
+        if (receipt.requestId && receipt.timeMs >= timeMs) yield { ...receipt, changes: [] };
     });
   }
 
@@ -262,10 +290,13 @@ export class Archive implements Packed, PackedContents {
   }
 
   /** Reads each pack, also those that come meanwhile. What moves from one pack to another may be yielded twice. */
-  private async *throughAll<T>(read: (pack: ListedPack, scan: ScanOptions) => AsyncIterable<T>): AsyncGenerator<T> {
+  private async *throughAll<T>(
+    read: (pack: ListedPack, scan: ScanOptions) => AsyncIterable<T>,
+    sorted = (packs: readonly ListedPack[]) => packs,
+  ): AsyncGenerator<T> {
     const done = new Set<string>();
     for (await this.refresh(); ; ) {
-      const pack = this.known.packs.find(({ name }) => !done.has(name));
+      const pack = sorted(this.known.packs).find(({ name }) => !done.has(name));
       if (!pack) return;
       done.add(pack.name);
       try {

@@ -121,3 +121,21 @@ export function packsOf({ packs }: Manifest, operation: OperationId): ListedPack
   const { incarnation, sequence } = partsOf(operation);
   return packs.filter(({ spans: { [incarnation]: span } }) => span && span.first <= sequence && sequence <= span.last);
 }
+
+/**
+ * Sorts packs by their newest changes. A rewrite gives old changes a new pack, so its time says nothing. Request ids date
+ * the recent packs, and incarnations, whose ids begin with a time, the others.
+ */
+export function newestFirst(packs: readonly ListedPack[]): readonly ListedPack[] {
+  const dated = packs.map((pack) => {
+    const incarnation = Object.keys(pack.spans).sort().at(-1) ?? "";
+    return { pack, incarnation, record: pack.spans[incarnation]?.record ?? 0 };
+  });
+  dated.sort(
+    (left, right) =>
+      right.pack.requestMs - left.pack.requestMs ||
+      Number(right.incarnation > left.incarnation) - Number(right.incarnation < left.incarnation) ||
+      right.record - left.record,
+  );
+  return dated.map(({ pack }) => pack);
+}

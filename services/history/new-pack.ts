@@ -15,6 +15,7 @@ import { ContentMismatchError, type CoveredRange, type PackedChange } from "./pa
 import { asKey } from "./packs/table.js";
 import type { Throttle } from "./packs/throttle.js";
 import { type AddedContent, PackWriter } from "./packs/writer.js";
+import { periodsOf } from "./periods.js";
 import { outlineOf, toReceipt } from "./receipt.js";
 
 /** Another writer has changed packs, marks or what has to stay. The work begins again from the new manifest. */
@@ -132,7 +133,8 @@ export class NewPack implements AsyncDisposable {
       ...removed.map((each) => ({ ...each, isRemoved: true })),
     ];
     const ranges = joined(all, (left, right) => left.isRemoved === right.isRemoved);
-    await this.writer.addPath({ path, ranges, changes });
+    const periods = this.dependencies.archive.isFormat3 ? periodsOf(changes) : [];
+    await this.writer.addPath({ path, ranges, periods, changes });
     this.facts.changes += kept.length;
     this.facts.hasGaps ||= removed.length > 0;
   }

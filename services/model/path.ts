@@ -46,3 +46,6 @@ export function ancestorsOf<Path extends string>(path: Path): Path[] {
 /** The trees that `path` lies below: its ancestors, then the root. */
 export const treesAbove = <Path extends string>(path: Path): (Path | "")[] =>
   path === "" ? [] : [...ancestorsOf(path), ""];
+
+/** The order of Redis and of head tables. JavaScript sorts by UTF-16, which differs beyond U+FFFF. */
+export const byBytes = (left: string, right: string): number => Buffer.compare(Buffer.from(left), Buffer.from(right));

@@ -32,7 +32,7 @@ try('HKEYS', key) try('HLEN', key) try('HDEL', key, 'a') try('UNLINK', key)
 try('ZADD', key, 0, 'a') try('ZINCRBY', key, 0, 'a') try('ZSCORE', key, 'a') try('ZCARD', key) try('ZRANGE', key, 0, 0)
 try('ZRANGEBYLEX', key, '-', '+') try('ZRANGEBYSCORE', key, 0, 0) try('ZREM', key, 'a')
 try('SADD', key, 'a') try('SCARD', key) try('SRANDMEMBER', key, 1) try('SREM', key, 'a')
-try('XADD', key, '*', 'a', 'a') try('XREVRANGE', key, '+', '-') try('DEL', key)
+try('XADD', key, '*', 'a', 'a') try('XREVRANGE', key, '+', '-') try('XTRIM', key, 'MAXLEN', 0) try('DEL', key)
 try('PUBLISH', key, '')
 return missing`;
 

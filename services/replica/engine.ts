@@ -3,6 +3,7 @@ import { History } from "../history/history.js";
 import { neededBytesOf, SEGMENTS_IN_STEP, segmentBytesOf } from "../history/step-size.js";
 import { TrustedTime } from "../history/time/trusted-time.js";
 import { Announcer } from "../index/feed/announcer.js";
+import { Budget } from "../index/feed/budget.js";
 import { Rebuild, type Rebuilt } from "../index/feed/rebuild.js";
 import { Repair } from "../index/feed/repair.js";
 import { Tails } from "../index/feed/tails.js";
@@ -128,6 +129,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   });
   // Before dead incarnations are closed, which would hide how long the volume was not served.
   if (dependencies.timeNotes) await time.look();
+  index.restOn(journals.packed);
   const resolver = new Resolver(volume, journals);
   const announcer = new Announcer(index, openOperations, incarnation.id, config, (error) =>
     listener.warn("committed changes could not be indexed; they are sent again", error),
@@ -164,7 +166,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   const drafts = new Drafts(volume, batons, heads, config.inlineBytesMax);
   const lock = new Lock(leases, index, announcer, begin, clientLocks);
   const prepare = new Prepare(drafts, clientLocks);
-  const backup = new Backup(volume, journals, heads, store, config);
+  const backup = new Backup(volume, journals, heads, store, index.coverage, config);
   const execute = new Execute(volume, store, config, contents);
   const verify = new Verify(contents);
   const clock = new Clock(
@@ -189,7 +191,19 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     config.operationsMax,
   );
 
-  const rebuild = new Rebuild(index, journals, checkpoints, batons, resolver, heads, config.recoverParallel);
+  const durable = async (): Promise<number> => (await archive.manifests.durable()).manifest.generation;
+  const budget = new Budget(index, journals.packed, durable, config);
+  const rebuild = new Rebuild(
+    index,
+    journals,
+    checkpoints,
+    batons,
+    resolver,
+    heads,
+    budget,
+    config.requestIdKeepMs,
+    config.recoverParallel,
+  );
   // The caller reads the record next, and meets a failure then.
   index.hasExpired = async (operation) => (await journals.receiptOf(operation).catch(() => undefined)) === "expired";
   index.onMissing = () => {
@@ -264,6 +278,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     listing,
     revisions,
     rebuild,
+    budget,
     repair,
     tails,
     survivor,

@@ -17,6 +17,7 @@ export class Upkeep {
     loops.repeat("the check of the journal's name", signal, () => this.components.engine.writer.keepName());
     loops.repeat("recovery", signal, () => this.recoverOthers());
     loops.repeat("repair of the index", signal, () => this.repairIndex());
+    loops.repeat("the budget of the index", signal, () => this.components.engine.budget.tend(signal));
     loops.repeat("the takeover of restores", signal, () => restores.look());
     loops.repeat("cleaning of archives", signal, () => imports.clean(restores));
     loops.repeat("cleaning of uploads", signal, () => this.cleanUploads(), this.config.uploadCleanMs);

@@ -2,17 +2,16 @@ import { IndexUnavailableError } from "../errors/index.js";
 import type { Tails } from "../index/feed/tails.js";
 import { type FeedPosition, sameLog } from "../index/redis/changes.js";
 import type { Index } from "../index/redis/index.js";
-import type { FilePath } from "../model/path.js";
+import { byBytes, type FilePath } from "../model/path.js";
 import type { Revisions } from "../read/query/revisions.js";
 import { isDamage } from "../storage/protocol/heads.js";
 
 const PAGE = 500;
 
-const byBytes = (left: string, right: string): number => Buffer.compare(Buffer.from(left), Buffer.from(right));
-
 /**
- * Lists all paths of a tree that have revisions, deleted ones too. Only the index has such a list, and it hears of a
- * change a moment after the caller was answered. So the latest paths are read from the journals.
+ * Lists all paths of a tree that have revisions, deleted ones too. The index has such a list, together with the head
+ * tables, and it hears of a change a moment after the caller was answered.
+ * So the latest paths are read from the journals.
  */
 export class ManagedPaths {
   constructor(

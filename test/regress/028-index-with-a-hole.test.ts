@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { hash } from "node:crypto";
 import { test } from "node:test";
 import { Redis } from "ioredis";
 import type { OperationId } from "../../services/model/operation.js";
@@ -30,7 +31,7 @@ test("I5: a request id that Redis lost is found, even if a later change of the f
   };
   await core.write("f", "three");
   const [requests = ""] = await redis.keys(`${prefix}requests:*`);
-  assert.equal(await redis.hdel(requests, "lost"), 1);
+  assert.equal(await redis.hdel(requests, hash("sha1", "lost").slice(0, 22)), 1);
   await redis.hincrby(`${prefix}counts`, requests.slice(prefix.length), -1);
   await redis.del(file, `${prefix}watermarks`);
   await redis.hset(file, before);
@@ -43,7 +44,7 @@ test("I5: a request id that Redis lost is found, even if a later change of the f
   const again = await other.write("f", "two", "lost");
   assert.deepEqual([again.operation, again.replayed], [lost.operation, true]);
   await core.repair.look();
-  assert.equal(await redis.hget(requests, "lost"), lost.operation);
+  assert.equal((await core.index.lookUp("lost", [])).earlier, lost.operation);
   assert.equal(await core.index.indexedRevision(F), 3);
 });
 

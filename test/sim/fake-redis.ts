@@ -1,9 +1,9 @@
 import { createHash } from "node:crypto";
 import { EventEmitter } from "node:events";
 import type { Redis } from "ioredis";
-import { stampOf } from "../../services/index/feed/recent-requests.js";
 import { LOCK_TABLE_SCRIPT } from "../../services/locks/leases/script.js";
 import { FakeLockTable } from "../locks/leases/fake-lock-table.js";
+import { SCRIPTS, text } from "./fake-index.js";
 
 interface Value {
   readonly value: string | Map<string, Buffer> | Set<string>;
@@ -14,83 +14,6 @@ interface Value {
 const RUN_ID = "f".repeat(40);
 
 const LOCK_TABLE_SHA1 = createHash("sha1").update(LOCK_TABLE_SCRIPT).digest("hex");
-
-type Script = (redis: FakeRedis, prefix: string, args: (string | Buffer)[]) => unknown;
-
-const text = (value: unknown): string => (Buffer.isBuffer(value) ? value.toString("latin1") : String(value));
-
-const holds = (redis: FakeRedis, prefix: string, claim: unknown): boolean =>
-  redis.get(`${prefix}rebuilder`) === text(claim);
-
-/**
- * The scripts that the service sends, by the SHA-1 of their text. A changed script must be taught to this fake. It
- * neither evicts nor counts keys, so request ids have their own keys, and an index that exists is complete.
- */
-const SCRIPTS: Readonly<Record<string, Script>> = {
-  // services/index/redis: LOOK_UP
-  db1fd15b06168db44a9852da21240f4da2b28148: (redis, prefix, keys) => [
-    redis.get(`${prefix}ready`),
-    ...keys.map(text).map((key) => (key.startsWith("r") ? redis.get(prefix + key) : redis.hget(prefix + key, "h"))),
-    redis.hget(`${prefix}counts`, "stamp") ?? "0",
-  ],
-  // services/index/redis: READY
-  c4813fe6abdbe25cb0d44e3d9f69de7c482b46eb: (redis, prefix) => redis.get(`${prefix}ready`),
-  // services/index/redis: PATHS
-  c4883879434c7cd2ce7c451eccf00f06000a66da: (redis, prefix, [from, to, count]) =>
-    redis.get(`${prefix}ready`) === null ? null : redis.range(`${prefix}paths`, text(from), text(to), Number(count)),
-  // Simulations watch no files, so the log of changes is left out.
-  "7a0417667cd72ae253f083f897ff8b0c8b6d03d0": (redis, prefix, [_changesKeptMax, incarnation, ...rest]) => {
-    const [expected = 0, batch = 0, sequence = 0, requests = 0] = rest.splice(0, 4).map(Number);
-    for (let each = 0; each < requests; each++) {
-      const [request, operation, expiresAtMs] = rest.splice(0, 3).map(text);
-      redis.set(`${prefix}r:${request}`, operation as string, Number(expiresAtMs) - Date.now());
-      const stamp = stampOf(request?.slice(-36) ?? "") ?? 0;
-      if (stamp > Number(redis.hget(`${prefix}counts`, "stamp"))) redis.hset(`${prefix}counts`, "stamp", String(stamp));
-    }
-    const isWhole = redis.get(`${prefix}ready`) !== null;
-    while (rest.length > 0) {
-      const [hash, path, first, last, operation, packed] = rest.splice(0, 6);
-      const file = `${prefix}f:${text(hash)}`;
-      for (const revision of [first, last]) redis.hset(file, text(revision), packed as Buffer);
-      redis.hset(file, "p", text(path));
-      const head = Number.parseInt(redis.hget(file, "h") ?? "0", 10);
-      if (head < Number(last) && (!isWhole || head >= Number(first) - 1))
-        redis.hset(file, "h", `${text(last)} ${text(operation)}`);
-      redis.zadd(`${prefix}paths`, text(path));
-    }
-    const own = text(incarnation);
-    if (own === "") return -1;
-    const key = `${prefix}watermarks`;
-    const batches = Number(redis.hget(key, `${own} batches`) ?? 0);
-    const watermark = Number(redis.hget(key, own) ?? 0);
-    if (batches < expected) return watermark;
-    if (batches < batch) redis.hset(key, `${own} batches`, String(batch));
-    if (watermark < sequence) redis.hset(key, own, String(sequence));
-    return -1;
-  },
-  // services/index/redis: CLAIM_REBUILD
-  "4b3e3df2aa87b3e76d39361d9efb25f26371585d": (redis, prefix, [claim, ms]) => {
-    if (redis.get(`${prefix}rebuilder`) !== null) return 0;
-    redis.set(`${prefix}rebuilder`, text(claim), Number(ms));
-    return 1;
-  },
-  // services/index/redis: FORGET
-  d5ba27178df5a22a81fca169bed5ab10e02b134e: (redis, prefix, [claim, ...keys]) => {
-    if (!holds(redis, prefix, claim)) return 0;
-    for (const key of keys) redis.del(text(key));
-    return 1;
-  },
-  // services/index/redis: RENEW_REBUILD
-  afb18c3c095e85786af9d7d9294b546246478bd4: (redis, prefix, [claim, ms]) =>
-    holds(redis, prefix, claim) && redis.expire(`${prefix}rebuilder`, Number(ms)) ? 1 : 0,
-  // services/index/redis: END_REBUILD
-  "46dc0c87ea41a11717b33f75249c5925655181b2": (redis, prefix, [claim, built]) => {
-    if (!holds(redis, prefix, claim)) return 0;
-    redis.set(`${prefix}ready`, text(built));
-    redis.del(`${prefix}rebuilder`);
-    return 1;
-  },
-};
 
 /** The data of one Redis server: only the types that the service uses, with expiry by the clock of the simulation. */
 export class FakeRedis {
@@ -162,6 +85,10 @@ export class FakeRedis {
     this.values.set(key, { value: members.add(member), untilMs: Number.POSITIVE_INFINITY });
   }
 
+  zrem(key: string, member: string): void {
+    (this.at(key) as Set<string> | undefined)?.delete(member);
+  }
+
   range(key: string, from: string, to: string, count: number): string[] {
     const isIn = (each: string): boolean =>
       (from.startsWith("(") ? each > from.slice(1) : each >= from.slice(1)) && (to === "+" || each <= to.slice(1));
@@ -191,7 +118,7 @@ export class FakeRedis {
 /** Thrown for a script that this fake does not know. */
 export class UnknownScriptError extends Error {
   constructor(sha1: string) {
-    super(`the fake Redis does not know the script ${sha1}; teach it in test/sim/fake-redis.ts`);
+    super(`the fake Redis does not know the script ${sha1}; teach it in test/sim/fake-index.ts`);
   }
 }
 
@@ -253,6 +180,8 @@ export class FakeRedisClient extends EventEmitter {
         return server.hset(key, rest[0] as string, rest[1] as string);
       case "hdel":
         return rest.filter((field) => (server.hash(key) as Map<string, Buffer> | undefined)?.delete(field)).length;
+      case "zrange":
+        return server.members(key).slice(Number(rest[0]), Number(rest[1]) + 1);
       case "hmgetBuffer":
         return rest.map((field) => server.hash(key)?.get(field) ?? null);
       case "del":
@@ -298,6 +227,7 @@ export class FakeRedisClient extends EventEmitter {
   info = (...args: unknown[]) => this.one("info", ...args);
   set = (...args: unknown[]) => this.one("set", ...args);
   hget = (...args: unknown[]) => this.one("hget", ...args);
+  zrange = (...args: unknown[]) => this.one("zrange", ...args);
   hdel = (...args: unknown[]) => this.one("hdel", ...args);
   hmgetBuffer = (...args: unknown[]) => this.one("hmgetBuffer", ...args);
   del = (...args: unknown[]) => this.one("del", ...args);

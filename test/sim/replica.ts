@@ -1,5 +1,6 @@
 import type { Config } from "../../services/config/config.js";
 import { inline } from "../../services/history/packs/work.js";
+import { Budget } from "../../services/index/feed/budget.js";
 import { Index } from "../../services/index/redis/index.js";
 import { Leases } from "../../services/locks/leases/leases.js";
 import { buildEngine, type Engine } from "../../services/replica/engine.js";
@@ -36,6 +37,8 @@ export class Replica {
   replayed: unknown;
   private readonly ended = Promise.withResolvers<"DEAD">();
   private beats = 0;
+  private trims = true;
+  private trimming: Promise<void> | undefined;
 
   constructor(
     readonly slot: number,
@@ -96,7 +99,25 @@ export class Replica {
       if (Math.random() < CHECKPOINT_CHANCE) await engine.checkpointer.run();
     });
     if (this.ground.compacts) this.repeat(() => engine.history.compact({ mergeAll: Math.random() < 0.5 }));
+    if (this.ground.compacts) this.keepIndexEmpty(engine);
     this.isServing = true;
+  }
+
+  /** With no budget at all, every revision leaves Redis as soon as it is packed. */
+  private keepIndexEmpty({ index, journals, history }: Engine): void {
+    const durable = async (): Promise<number> => (await history.manifests.durable()).manifest.generation;
+    const budget = new Budget(index, journals.packed, durable, { indexBytesMax: 0 });
+    this.repeat(async () => {
+      if (!this.trims) return;
+      this.trimming = budget.tend();
+      await this.trimming;
+    });
+  }
+
+  /** Lets the index keep what a rebuild puts there. */
+  async stopTrimming(): Promise<void> {
+    this.trims = false;
+    await this.trimming?.catch(() => undefined);
   }
 
   private async beat({ incarnation, index }: Engine): Promise<void> {

@@ -4,6 +4,7 @@ import * as stored from "../../gen/safefile/storage/v1/pack_pb.js";
 import type { OperationId } from "../../model/operation.js";
 import type { FilePath, PathHash } from "../../model/path.js";
 import { withoutBytes } from "../../model/record.js";
+import type { Period } from "../../storage/journal/packed.js";
 import { decodeOperation, encodeOperation } from "../../storage/journal/record.js";
 import type { PackedBody, PackedChange, PackedPath, PackRef, Piece } from "./pack.js";
 
@@ -17,10 +18,13 @@ export function revisionKey(hash: PathHash, revision: number): string {
 export const hashPartOf = (key: string): string => key.slice(0, HASH_BYTES);
 export const isPathKey = (key: string): boolean => key.endsWith("\0\0\0\0\0\0\0\0");
 
-export const encodePath = ({ path, ranges }: Omit<PackedPath, "changes">): Uint8Array =>
+export const encodePath = ({ path, ranges, periods = [] }: Omit<PackedPath, "changes">): Uint8Array =>
   toBinary(stored.PackedPathSchema, {
     $typeName: "safefile.storage.v1.PackedPath",
     path,
+    periods: periods.flatMap(({ first, last, earliestMs, latestMs }) =>
+      [first, last, earliestMs, latestMs].map((each) => BigInt(Math.trunc(each))),
+    ),
     ranges: ranges.map((range) => ({
       $typeName: "safefile.storage.v1.PackedRange" as const,
       first: BigInt(range.first),
@@ -43,6 +47,19 @@ export function decodePath(value: Uint8Array): Omit<PackedPath, "changes"> {
       ...(range.isRemoved && { isRemoved: true }),
     })),
   };
+}
+
+export function decodePeriods(value: Uint8Array): Period[] {
+  const numbers = fromBinary(stored.PackedPathSchema, value).periods.map(Number);
+  const periods: Period[] = [];
+  for (let at = 0; at + 3 < numbers.length; at += 4)
+    periods.push({
+      first: numbers[at]!,
+      last: numbers[at + 1]!,
+      earliestMs: numbers[at + 2]!,
+      latestMs: numbers[at + 3]!,
+    });
+  return periods;
 }
 
 export type PackLocation = Omit<Piece, "pack">;

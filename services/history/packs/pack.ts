@@ -2,6 +2,7 @@
 import type { OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
+import type { Period } from "../../storage/journal/packed.js";
 
 /** Names a pack and vouches for each of its bytes. */
 export interface PackRef {
@@ -54,6 +55,7 @@ export interface PackedChange<Body = PackedBody> {
 export interface PackedPath<Body = PackedBody> {
   readonly path: FilePath;
   readonly ranges: readonly CoveredRange[];
+  readonly periods?: readonly Period[];
   /** A reader gets them newest first. A writer takes any order. */
   readonly changes: readonly PackedChange<Body>[];
 }

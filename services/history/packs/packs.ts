@@ -3,12 +3,13 @@ import type { Content } from "../../model/content.js";
 import type { OperationId } from "../../model/operation.js";
 import { type FilePath, type PathHash, pathHash } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
+import type { Period } from "../../storage/journal/packed.js";
 import { decodeOperation } from "../../storage/journal/record.js";
 import type { Volume } from "../../volume/volume.js";
 import { BlockKind } from "./block.js";
 import { joined } from "./bytes.js";
 import { Cache } from "./cache.js";
-import { decodeChange, decodePath, hashPartOf, isPathKey, revisionKey, signatureOf } from "./entries.js";
+import { decodeChange, decodePath, decodePeriods, hashPartOf, isPathKey, revisionKey, signatureOf } from "./entries.js";
 import type { PackKey } from "./keys.js";
 import { readLoose } from "./loose-piece.js";
 import {
@@ -114,6 +115,11 @@ export class Packs implements PackDependencies {
   async ranges(ref: PackRef, path: PathOrHash): Promise<readonly CoveredRange[]> {
     const [entry] = await this.entries(ref, BlockKind.revisions, keysOf(path, 0, 0));
     return entry ? decodePath(entry.value).ranges : [];
+  }
+
+  async periods(ref: PackRef, path: PathOrHash): Promise<Period[]> {
+    const [entry] = await this.entries(ref, BlockKind.revisions, keysOf(path, 0, 0));
+    return entry ? decodePeriods(entry.value) : [];
   }
 
   async path(ref: PackRef, path: PathOrHash): Promise<PackedPath | undefined> {

@@ -11,6 +11,7 @@ import { type Batons, isFinished } from "../../storage/protocol/batons.js";
 import { type Heads, ignoreDamage } from "../../storage/protocol/heads.js";
 import type { Resolver } from "../../storage/protocol/resolver.js";
 import type { Index } from "../redis/index.js";
+import type { Budget } from "./budget.js";
 
 export interface Rebuilt {
   readonly paths: number;
@@ -26,6 +27,7 @@ interface Found {
   /** Up to where each journal was read. */
   readonly read: Map<IncarnationId, Mark>;
   records: number;
+  revisions: number;
 }
 
 const BATCH = 256;
@@ -36,9 +38,12 @@ const CLAIM_RETRY_MS = 100;
 /**
  * Rebuilds the index from the volume (I8): for each path, the operation that its baton names, and the chain of those
  * before it in the journals; then what the packs have kept. It reads no packed content.
+ *
+ * Of the packs, a bounded index needs only the request ids that have not expired. Changes go on after those, so their
+ * pause does not grow with the history. `Budget` brings packed revisions back afterwards.
  */
 export class Rebuild {
-  private underWay: Promise<Rebuilt | undefined> | undefined;
+  private underWay: Promise<Found | undefined> | undefined;
 
   constructor(
     private readonly index: Index,
@@ -47,6 +52,8 @@ export class Rebuild {
     private readonly batons: Batons,
     private readonly resolver: Resolver,
     private readonly heads: Heads,
+    private readonly budget: Budget,
+    private readonly requestIdKeepMs: number,
     /** How many paths are indexed at once. */
     private readonly parallel: number,
   ) {}
@@ -54,9 +61,11 @@ export class Rebuild {
   /** Rebuilds the index. Joins a rebuild that is under way here, and first waits for one at another replica. */
   async run(): Promise<Rebuilt> {
     for (;;) {
-      const rebuilt = await this.join(() => this.claimAndRebuild());
-      if (rebuilt) return rebuilt;
-      // It had joined `runIfMissing`, which had nothing to do.
+      const joined = await this.join(() => this.claimAndRebuild());
+      if (!joined) continue; // it had joined `runIfMissing`, which had nothing to do
+      const found = { ...joined, paths: new Map(joined.paths) };
+      if (this.index.coverage.isBounded) await this.budget.refill((batch) => countPacked(found, batch));
+      return rebuiltOf(found);
     }
   }
 
@@ -66,7 +75,7 @@ export class Rebuild {
    */
   async runIfMissing(): Promise<Rebuilt | undefined> {
     if (this.underWay) return undefined;
-    return await this.join(async () => {
+    const found = await this.join(async () => {
       for (;;) {
         if (await this.index.isReady()) return undefined;
         const claim = randomUUID();
@@ -80,16 +89,17 @@ export class Rebuild {
         if (rebuilt) return rebuilt;
       }
     });
+    return found && rebuiltOf(found);
   }
 
-  private join(work: () => Promise<Rebuilt | undefined>): Promise<Rebuilt | undefined> {
+  private join(work: () => Promise<Found | undefined>): Promise<Found | undefined> {
     this.underWay ??= work().finally(() => {
       this.underWay = undefined;
     });
     return this.underWay;
   }
 
-  private async claimAndRebuild(): Promise<Rebuilt> {
+  private async claimAndRebuild(): Promise<Found> {
     for (;;) {
       const claim = randomUUID();
       const rebuilt = (await this.index.claimRebuild(claim, CLAIM_MS)) && (await this.rebuildUnder(claim));
@@ -102,7 +112,7 @@ export class Rebuild {
    * Rebuilds under a claim, and renews it meanwhile. Returns undefined when the claim was lost: Redis lost its memory,
    * or this process stood still and another replica took over.
    */
-  private async rebuildUnder(claim: string): Promise<Rebuilt | undefined> {
+  private async rebuildUnder(claim: string): Promise<Found | undefined> {
     const renewal = setInterval(() => this.index.renewRebuild(claim, CLAIM_MS).catch(() => undefined), CLAIM_MS / 3);
     try {
       const rebuilt = await this.rebuild(claim);
@@ -113,26 +123,33 @@ export class Rebuild {
   }
 
   /** Returns undefined when the claim was lost before the old index was removed completely. */
-  private async rebuild(claim: string): Promise<Rebuilt | undefined> {
-    const found: Found = { paths: new Map(), read: new Map(), records: 0 };
+  private async rebuild(claim: string): Promise<Found | undefined> {
+    const found: Found = { paths: new Map(), read: new Map(), records: 0, revisions: 0 };
     // Reads all journals and packs first: if one cannot be read, this fails while the old index still stands.
     await this.readOn(found);
-    if (await this.index.isReady()) for await (const _ of this.journals.packed.records());
+    const { isBounded } = this.index.coverage;
+    if (await this.index.isReady()) for await (const _ of await this.packedRecords(isBounded));
     // The old index must go before the journals are read on. Replicas announce what they commit after this, and
     // everything that was committed before is in the journals.
     if (!(await this.index.clear(claim))) return undefined;
     const { connection } = this.index;
     const ended = await this.checkpoints.ends(await this.journals.incarnations());
     await this.readOn(found);
-    let revisions = 0;
     await eachOf(found.paths, this.parallel, async ([path, lowest]) => {
       const indexed = await this.indexPath(path, lowest);
-      revisions += indexed;
+      found.revisions += indexed;
     });
+    const { packed } = this.journals;
+    const marks = isBounded ? packed.incarnations().map((each) => [each, packed.markOf(each)] as const) : [];
     // Last, so that it includes what was packed while the journals were read.
-    revisions += await this.indexPacked(found);
+    for await (const batch of batchesOf(await this.packedRecords(isBounded), BATCH)) {
+      countPacked(found, batch);
+      await this.index.reapply(batch);
+    }
+    // Without these, the next look behind a watermark would read all that a running replica has ever committed.
+    for (const [incarnation, mark] of marks) await this.index.account(incarnation, mark?.at.sequence ?? 0, connection);
     for (const [incarnation, sequence] of ended) await this.index.account(incarnation, sequence, connection);
-    return { paths: found.paths.size, revisions, journals: found.read.size, records: found.records };
+    return found;
   }
 
   /** Reads what the journals have got since the last call. */
@@ -149,19 +166,12 @@ export class Rebuild {
     }
   }
 
-  /** Returns how many revisions it has added to those of the chains. */
-  private async indexPacked(found: Found): Promise<number> {
-    let revisions = 0;
-    for await (const batch of batchesOf(this.journals.packed.records(), BATCH)) {
-      for (const { path, revision, baseRevision } of batch.flatMap((record) => record.changes)) {
-        const lowest = found.paths.get(path) ?? Number.POSITIVE_INFINITY;
-        found.paths.set(path, lowest);
-        found.records += 1;
-        if (revision < lowest) revisions += revision - baseRevision;
-      }
-      await this.index.reapply(batch);
-    }
-    return revisions;
+  /** What the index needs of the packs before changes may go on. */
+  private async packedRecords(isBounded: boolean): Promise<AsyncIterable<OperationRecord>> {
+    const { packed } = this.journals;
+    return isBounded
+      ? packed.requests((await this.index.bounds.state()).nowMs - this.requestIdKeepMs)
+      : packed.records();
   }
 
   /** Indexes the chain of `path`, newest first. Batches of older revisions do not move the head back. */
@@ -192,3 +202,20 @@ export class Rebuild {
     }
   }
 }
+
+/** Counts packed records, and those of their revisions that no chain has brought. */
+function countPacked(found: Found, batch: readonly OperationRecord[]): void {
+  for (const { path, revision, baseRevision } of batch.flatMap((record) => record.changes)) {
+    const lowest = found.paths.get(path) ?? Number.POSITIVE_INFINITY;
+    found.paths.set(path, lowest);
+    found.records += 1;
+    if (revision < lowest) found.revisions += revision - baseRevision;
+  }
+}
+
+const rebuiltOf = ({ paths, revisions, read, records }: Found): Rebuilt => ({
+  paths: paths.size,
+  revisions,
+  journals: read.size,
+  records,
+});

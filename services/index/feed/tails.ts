@@ -99,7 +99,7 @@ export class Tails {
       const indexed = await this.index.indexedRevision(path);
       // Another replica has indexed a newer revision, so its announcements continue from here without a gap.
       if (reached > 0 && indexed > reached) return count;
-      const chain = await this.chainSince(path, indexed);
+      const chain = await this.chainSince(path, Math.max(indexed, await this.index.coverage.floorOf(path)));
       if (chain.length === 0) return count;
       for (const record of chain) await this.index.apply([record]);
       count += chain.length;

@@ -6,7 +6,7 @@ const PACKED_BYTES = INCARNATION_BYTES + SEQUENCE_BYTES;
 
 /**
  * Packs what the index keeps of a revision: the operation that made it, in 22 bytes (incarnation 16, sequence u48). All
- * else is in that operation's record, which readers need anyway, and the index takes memory for ever.
+ * else is in that operation's record, which readers need anyway.
  */
 export function packOperation(operation: OperationId): Buffer {
   const packed = Buffer.alloc(PACKED_BYTES);

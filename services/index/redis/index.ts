@@ -1,14 +1,17 @@
 import { Redis, type RedisOptions } from "ioredis";
 import { IndexUnavailableError, type RedisServer, redisServer } from "../../errors/index.js";
 import type { IncarnationId, OperationId } from "../../model/operation.js";
-import { ownedId } from "../../model/owned-id.js";
-import { type FilePath, pathHash } from "../../model/path.js";
-import type { OperationRecord, PathChange } from "../../model/record.js";
+import { byBytes, type FilePath, pathHash } from "../../model/path.js";
+import type { OperationRecord } from "../../model/record.js";
 import { Gathering } from "../../redis/gathering.js";
 import { reconnectToPrimary, Trouble } from "../../redis/trouble.js";
+import { NOTHING_PACKED, type Packed } from "../../storage/journal/packed.js";
+import { Bounds } from "./bounds.js";
 import { ChangesReader, ChangesTail, runOf } from "./changes.js";
-import { packOperation, unpackOperation } from "./entry.js";
+import { Coverage } from "./coverage.js";
+import { unpackOperation } from "./entry.js";
 import { type Known, LookUps } from "./look-ups.js";
+import { Pieces } from "./pieces.js";
 import { Roll } from "./roll.js";
 import {
   ANNOUNCE,
@@ -33,8 +36,6 @@ export interface IndexLimits {
 
 const isMissingScript = (error: unknown): boolean => error instanceof Error && error.message.startsWith("NOSCRIPT");
 
-/** Changes indexed by one script call: Redis serves no other client meanwhile. */
-const ANNOUNCED_MAX = 256;
 const DELETE_BATCH = 1000;
 /** Ends each heartbeat, and `ready`. Version 0.2.0 takes a value without it for one of version 0.1.0. */
 const LAYOUT_MARK = "/2";
@@ -55,15 +56,17 @@ const NO_WATERMARK = { incarnation: "", expected: 0, batch: 0, sequence: 0 };
  * The index in Redis, and the only way to it. It holds hints, which `index/feed/rebuild.ts` makes anew (I8):
  *
  * - for each path a hash: `h` head, `p` path, and for each revision the operation that made it;
- * - all paths in a sorted set, request ids in a hash for each half day, and how many there are of both;
+ * - all paths in a sorted set, request ids in a hash for each period, and how many there are of both;
  * - for each incarnation the watermark, up to which its journal is indexed;
  * - a bounded log of changes for watchers;
  * - `ready`, which names this build of the index and the life of the Redis process in which it was completed.
  *
+ * On a volume of format 3 it is *bounded*: packed revisions may be missing, and whole paths that have no others.
+ *
  * Only what may be lost without harm has an expiry: Redis may evict such keys when it is full (`volatile-*`).
  *
- * Invariant: when `h` names an operation, that operation and all before it on the path are indexed, with their request
- * ids. An operation that commits on top of one that is not indexed yet has that one indexed first.
+ * Invariant: when `h` names an operation, the request ids of that operation and of all before it on the path are
+ * indexed. An operation that commits on top of one that is not indexed yet has that one indexed first.
  */
 export class Index {
   private readonly redis: Redis;
@@ -75,6 +78,12 @@ export class Index {
   private connections = 0;
   /** The connection over which a rebuild of this replica has cleared the index. */
   private clearedOver: number | undefined;
+  private packed = NOTHING_PACKED;
+  readonly bounds = new Bounds({
+    carryOut: (script, ...args) => this.carryOut(script, ...args),
+    ask: (call) => this.ask(() => call(this.redis, (name) => this.key(name))),
+  });
+  coverage = new Coverage(this, NOTHING_PACKED);
   /** Called when a change finds the index missing, so that a replica rebuilds it. */
   onMissing: () => void = () => undefined;
   /** Whether the volume has dropped the receipt of an operation. Redis may name its request id for longer than the term. */
@@ -96,6 +105,12 @@ export class Index {
     this.redis.on("connect", () => {
       this.connections += 1;
     });
+  }
+
+  /** Names the packs that answer for what a bounded index lacks. */
+  restOn(packed: Packed): void {
+    this.packed = packed;
+    this.coverage = new Coverage(this, packed);
   }
 
   private open(commandTimeout: number): Redis {
@@ -184,6 +199,11 @@ export class Index {
     await this.announce(records, 0, undefined);
   }
 
+  /** Like `apply`, for `Coverage`, which cannot bridge before it has ended. */
+  async applyPacked(receipts: readonly OperationRecord[]): Promise<void> {
+    await this.announce(receipts, this.limits.changesKeptMax, undefined, false);
+  }
+
   /**
    * Sends many changes by several script calls, and the watermark with the last. After a failure some may be indexed;
    * repeating them does no harm.
@@ -192,27 +212,17 @@ export class Index {
     records: readonly OperationRecord[],
     changesKeptMax: number,
     watermark: Watermark | undefined,
+    bridges = true,
   ): Promise<number> {
     const { connections } = this;
-    const { requestIdKeepMs } = this.limits;
-    const requests = records.map(({ identity, requestId, operation, timeMs }) => [
-      ownedId(identity, requestId),
-      operation,
-      timeMs + requestIdKeepMs,
-    ]);
-    // Watchers get the changes in this order, so it must be oldest first on each path. Clocks of replicas may differ;
-    // revisions do not.
-    const changes = records
-      .flatMap((record) => record.changes.map((change) => ({ record, change })))
-      .sort((left, right) => left.change.revision - right.change.revision)
-      .map(({ record, change }) => announced(record, change));
+    const pieces = new Pieces(records, this.limits.requestIdKeepMs);
     for (;;) {
-      const piece = changes.splice(0, ANNOUNCED_MAX);
-      const isLast = changes.length === 0;
+      const { changes, args, isLast } = pieces.next();
       const { incarnation, expected, batch, sequence } = (isLast && watermark) || NO_WATERMARK;
-      const told = [changesKeptMax, incarnation, expected, batch, sequence, requests.length];
-      const stands = await this.carryOut(ANNOUNCE, ...told, ...requests.splice(0).flat(), ...piece.flat());
-      if (isLast) return stands as number;
+      const reply = await this.carryOut(ANNOUNCE, changesKeptMax, incarnation, expected, batch, sequence, ...args);
+      const [stands = -1, ...behind] = reply as number[];
+      if (bridges && behind.length > 0) await this.coverage.bridge(behind.flatMap((at) => changes[at] ?? []));
+      if (isLast) return stands;
       // After a reconnect, Redis may have restarted and lost what was just written.
       if (this.connections !== connections) throw new IndexUnavailableError();
     }
@@ -264,8 +274,13 @@ export class Index {
     await this.apply([], { incarnation, expected: 0, batch: 0, sequence });
   }
 
+  /** While a bounded index is missing, all that is packed counts as indexed: the rebuild sees to that. */
   async watermark(incarnation: IncarnationId): Promise<number> {
-    return Number((await this.ask(() => this.redis.hget(this.key("watermarks"), incarnation))) ?? 0);
+    const read = async () => Number((await this.ask(() => this.redis.hget(this.key("watermarks"), incarnation))) ?? 0);
+    const watermark = await read();
+    const mark = this.coverage.isBounded ? (this.packed.markOf(incarnation)?.at.sequence ?? 0) : 0;
+    if (watermark >= mark) return watermark;
+    return (await this.isReady()) ? await read() : mark;
   }
 
   /** The operations that made revisions `newest` down to `newest - count + 1`, as far as the index has them. */
@@ -283,25 +298,32 @@ export class Index {
   }
 
   /**
-   * Returns up to `count` paths after `after` that start with `prefix`, in byte order. Throws INDEX_UNAVAILABLE when
-   * some may be missing.
+   * Returns up to `count` paths after `after` that start with `prefix`, a directory with its slash, in byte order.
+   * Throws INDEX_UNAVAILABLE when some may be missing.
    */
   async paths(prefix: string, after: string, count: number): Promise<FilePath[]> {
     // Redis sorts by bytes. In the order of JavaScript, `after` could pass for a path of the tree and lie before it.
     const from = Buffer.compare(Buffer.from(after), Buffer.from(prefix)) >= 0 ? `(${after}` : `[${prefix}`;
     const to = prefix === "" ? "+" : `[${prefix}\u{10ffff}`;
     const found = (await this.carryOut(PATHS, from, to, count)) as FilePath[] | null;
-    if (found) return found;
-    this.onMissing();
-    throw new IndexUnavailableError();
+    if (!found) this.onMissing();
+    if (!found) throw new IndexUnavailableError();
+    // After Redis: a path that has left it meanwhile was packed before.
+    const packed = await this.coverage.packedPaths(prefix.replace(/\/$/, ""), after, count);
+    return packed.length === 0 ? found : [...new Set([...found, ...packed])].sort(byBytes).slice(0, count);
   }
 
   /** Takes out revisions that retention removes. */
   async forget(path: FilePath, revisions: readonly number[]): Promise<void> {
-    for (let at = 0; at < revisions.length; at += DELETE_BATCH) {
-      const fields = revisions.slice(at, at + DELETE_BATCH).map(String);
-      await this.ask(() => this.redis.hdel(this.key(`f:${pathHash(path)}`), ...fields));
-    }
+    await this.bounds.release(revisions.map((revision) => ({ path, first: revision, last: revision })));
+  }
+
+  /**
+   * Takes paths out of a bounded index, each up to its packed head `revision`. Call it before the swap that forgets them,
+   * with a durable manifest: it then drops nothing that the packs lack, and nothing of a later file of the same name.
+   */
+  async drop(heads: readonly { readonly path: FilePath; readonly revision: number }[]): Promise<void> {
+    await this.bounds.release(heads.map(({ path, revision }) => ({ path, first: 1, last: revision })));
   }
 
   /** Claims the rebuild for `ms`. Returns false when another replica has it. */
@@ -334,8 +356,10 @@ export class Index {
    */
   async clear(claim: string): Promise<boolean> {
     this.clearedOver = this.connections;
-    const forget = async (...keys: string[]): Promise<boolean> => (await this.carryOut(FORGET, claim, ...keys)) === 1;
-    if (!(await forget(...["ready", "paths", "watermarks", "counts"].map((name) => this.key(name))))) return false;
+    const forget = async (...keys: string[]): Promise<boolean> =>
+      (await this.carryOut(FORGET, claim, Number(this.coverage.isBounded), ...keys)) === 1;
+    if (!(await forget(...["ready", "paths", "ages", "watermarks", "counts"].map((name) => this.key(name)))))
+      return false;
     // The keys `r:` are request ids that version 0.1.0 has left.
     let cursor = "0";
     do {
@@ -362,12 +386,4 @@ export class Index {
     this.redis.removeAllListeners("error").on("error", () => undefined);
     this.redis.disconnect();
   }
-}
-
-/** Formats a change for the script ANNOUNCE. */
-function announced(record: OperationRecord, change: PathChange): (string | number | Buffer)[] {
-  const { operation } = record;
-  const { path, revision, baseRevision } = change;
-  const first = baseRevision + 1;
-  return [pathHash(path), path, first, revision, operation, packOperation(operation)];
 }

@@ -1,5 +1,6 @@
 import { isOperationId, type OperationId } from "../../model/operation.js";
 import { type FilePath, pathHash } from "../../model/path.js";
+import { unpackOperation } from "./entry.js";
 
 /** What the index knows before a change. It counts only as far as the volume agrees. */
 export interface Known {
@@ -9,6 +10,8 @@ export interface Known {
   readonly heads: ReadonlyMap<FilePath, OperationId>;
   /** The highest stamp of any request id in the index; undefined when it cannot tell. */
   readonly stamp?: number | undefined;
+  /** The generation of the manifest whose request ids were all in the index. */
+  readonly covered?: number | undefined;
 }
 
 /** Keys in one command: Redis serves no other client meanwhile. */
@@ -62,10 +65,9 @@ export class LookUps {
     try {
       const [ready, ...found] = await this.look(keys);
       this.isInDoubt = !ready;
-      const last = found[keys.length];
-      const stamp = last ? Number(last) : undefined;
+      const [stamp, covered] = found.slice(keys.length).map((each) => (each ? Number(each) : undefined));
       const answers = found.values();
-      for (const each of asked) each.answer.resolve(ready ? { ...knownOf(each, answers), stamp } : undefined);
+      for (const each of asked) each.answer.resolve(ready ? { ...knownOf(each, answers), stamp, covered } : undefined);
     } catch (error) {
       this.isInDoubt = true;
       // Look-ups that came meanwhile would only fail later, for the same reason.
@@ -76,7 +78,8 @@ export class LookUps {
 
 /** Takes the answers to one question from those to all. */
 function knownOf({ paths }: Question, answers: Iterator<string | null>): Known {
-  const earlier = answers.next().value;
+  const found = answers.next().value;
+  const earlier = found && !isOperationId(found) ? unpackOperation(Buffer.from(found, "hex")) : found;
   const heads = new Map<FilePath, OperationId>();
   for (const path of paths) {
     const operation = answers.next().value?.split(" ")[1];

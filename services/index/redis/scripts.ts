@@ -6,22 +6,23 @@ export interface Script {
   readonly sha1: string;
 }
 
-const script = (text: string): Script => ({ text, sha1: createHash("sha1").update(text).digest("hex") });
+export const script = (text: string): Script => ({ text, sha1: createHash("sha1").update(text).digest("hex") });
 
 /**
  * Begins each script that reads the index. `look` returns the value of `ready`, or false when the index is incomplete;
  * then the keys that hold request ids, and `counts`.
  *
- * `counts` has the least number of entries in `paths` and in each hash `requests:<n>`, so the loss of one key shows,
+ * `counts` has the least number of entries in `paths`, `ages` and each hash `requests:<n>`, so the loss of one key shows,
  * whatever its cause. `look` then deletes `ready`, because new entries would soon make up the numbers.
  *
- * Request ids are in hashes without an expiry, one for each half day in which they expire: Redis may evict keys that
- * expire.
+ * Request ids are in hashes without an expiry, one for each period in which they expire: Redis may evict keys that
+ * expire. `requests:<n>` is for half day `n`. A bounded index, which has `counts.bytes`, has `requests:@<end of the period>`,
+ * with a digest of the id and the packed operation.
  *
  * An index that version 0.1.0 has written counts as incomplete, because its request ids are in other keys. Its `ready`
  * does not end in `/2`, or version 0.2.0 has noted it in `counts.older` and has not made up for it in `counts.complete`.
  */
-const LOOK = `
+export const LOOK = `
 local P = KEYS[1]
 local function look()
   local ready, found = redis.call('GET', P .. 'ready'), redis.call('HGETALL', P .. 'counts')
@@ -32,7 +33,7 @@ local function look()
     local isRequests = string.sub(name, 1, 9) == 'requests:'
     if isRequests then requests[#requests + 1] = P .. name end
     if isRequests and redis.call('HLEN', P .. name) < count then isLost = true end
-    if name == 'paths' and redis.call('ZCARD', P .. name) < count then isLost = true end
+    if (name == 'paths' or name == 'ages') and redis.call('ZCARD', P .. name) < count then isLost = true end
   end
   if ready and (isLost or not counts.paths or string.sub(ready, -2) ~= '/2' or counts.older ~= counts.complete) then
     redis.call('DEL', P .. 'ready')
@@ -40,12 +41,46 @@ local function look()
   end
   return ready, requests, counts
 end
+local function digestOf(id) return string.sub(redis.sha1hex(id), 1, 22) end
+`;
+
+/** `sweep` removes the hashes whose request ids have expired, and returns how many. */
+export const SWEEP = `
+local HALF_DAY_MS, time = 43200000, redis.call('TIME')
+local nowMs = tonumber(time[1]) * 1000 + math.floor(tonumber(time[2]) / 1000)
+local function sweep()
+  local removed = 0
+  for _, name in ipairs(redis.call('HKEYS', P .. 'counts')) do
+    local at, number = string.match(name, '^requests:(@?)(%d+)$')
+    if number and (at == '@' and tonumber(number) or (number + 1) * HALF_DAY_MS) <= nowMs then
+      redis.call('HDEL', P .. 'counts', name)
+      redis.call('UNLINK', P .. name)
+      removed = removed + 1
+    end
+  end
+  return removed
+end
+`;
+
+/** How many neighbouring revisions of a path leave a bounded index together. */
+export const CHUNK = 64;
+
+/**
+ * What entries cost in Redis 7 with its default settings. A hash with a value above 64 bytes, here the path, takes the
+ * larger of two encodings.
+ */
+export const BOUNDS = `
+local CHUNK, REVISION_BYTES = ${CHUNK}, 66
+local function pathBytes(path) return (#path > 64 and 650 or 300) + 2 * #path end
+local function chunkBytes(path) return 110 + #path end
+local function chunkOf(revision, path) return string.format('%.0f ', math.floor(revision / CHUNK)) .. path end
 `;
 
 /**
  * KEYS[1] is the prefix of all keys. ARGV has the keys of requests, `r:<id>`, and of paths, `f:<hash>`, in any order.
  * Returns `ready`, or nothing when the index is incomplete; then the operation or head for each key; then the highest
- * stamp of a request id (see `RecentRequests`).
+ * stamp of a request id (see `RecentRequests`), and the generation that is covered (see `Coverage`). A packed operation
+ * comes as hexadecimal digits.
  */
 export const LOOK_UP = script(`${LOOK}
 local ready, requests, counts = look()
@@ -53,11 +88,16 @@ local found = { ready }
 for at, key in ipairs(ARGV) do
   if string.sub(key, 1, 1) == 'r' then
     local id, operation = string.sub(key, 3), false
+    if counts.bytes then id = digestOf(id) end
     for _, kept in ipairs(requests) do operation = operation or redis.call('HGET', kept, id) end
+    if operation and counts.bytes then
+      operation = string.gsub(operation, '.', function(byte) return string.format('%02x', string.byte(byte)) end)
+    end
     found[at + 1] = operation
   else found[at + 1] = redis.call('HGET', P .. key, 'h') end
 end
 found[#ARGV + 2] = ready and string.format('%.0f', counts.stamp or 0)
+found[#ARGV + 3] = counts.covered and string.format('%.0f', counts.covered) or false
 return found`);
 
 /** Returns `ready`, or nothing while the index is missing or incomplete. */
@@ -70,9 +110,11 @@ return look() and redis.call('ZRANGEBYLEX', P .. 'paths', ARGV[1], ARGV[2], 'LIM
 
 /**
  * Indexes committed operations. ARGV begins with how many changes the log keeps, 0 to add none; the incarnation whose
- * watermark moves, or nothing; the batches expected, this batch and the sequence; how many requests follow. Then each
- * request has id, operation and expiry. Each change has the hash of its path, path, first and last revision, operation,
- * and the operation packed.
+ * watermark moves, or nothing; the batches expected, this batch and the sequence; the period of request ids; how many
+ * requests follow. Then each request has id, operation, the operation packed, and expiry. Each change has the hash of its
+ * path, path, first and last revision, operation, the operation packed, and its time.
+ *
+ * Returns -1, or the watermark if it stays. A bounded index adds the positions of the changes that the head did not reach.
  *
  * - The head only moves forward, so late writers and a rebuild may write in any order.
  * - The head never passes a missing revision, as after Redis lost some: a reader that goes from the baton back to the
@@ -80,13 +122,10 @@ return look() and redis.call('ZRANGEBYLEX', P .. 'paths', ARGV[1], ARGV[2], 'LIM
  * - A change enters the log in the step that first indexes its revision, so Redis loses both or neither. Numbers in the
  *   log have no gaps, so a reader sees when some are missing. A new log starts at the current time, beyond the old one.
  * - Fewer batches than expected show that Redis has lost some. Then the watermark stays until they are indexed again.
- *
- * `sweep` removes expired request ids whenever a new hash for them begins.
+ * - A path that was forgotten begins again with revision 1, which then takes the place of a head that was left over.
  */
-export const ANNOUNCE = script(`${LOOK}
+export const ANNOUNCE = script(`${LOOK}${SWEEP}${BOUNDS}
 local keptMax, incarnation = tonumber(ARGV[1]), ARGV[2]
-local HALF_DAY_MS, time = 43200000, redis.call('TIME')
-local nowMs = tonumber(time[1]) * 1000 + math.floor(tonumber(time[2]) / 1000)
 local ready, _, counts = look()
 local function count(name, added, sizeOf)
   if not counts[name] then
@@ -94,24 +133,18 @@ local function count(name, added, sizeOf)
     redis.call('HSET', P .. 'counts', name, counts[name])
   elseif added > 0 then redis.call('HINCRBY', P .. 'counts', name, added) end
 end
--- Removes the hashes whose request ids have expired. Called when a new hash begins.
-local function sweep()
-  for _, name in ipairs(redis.call('HKEYS', P .. 'counts')) do
-    local number = tonumber(string.match(name, '^requests:(%d+)$'))
-    if number and (number + 1) * HALF_DAY_MS <= nowMs then
-      redis.call('HDEL', P .. 'counts', name)
-      redis.call('UNLINK', P .. name)
-    end
-  end
-end
-local at, stamp = 7, counts.stamp or 0
-for _ = 1, tonumber(ARGV[6]) do
-  local id, operation, untilMs = ARGV[at], ARGV[at + 1], tonumber(ARGV[at + 2])
-  at = at + 3
+local at, stamp, periodMs = 8, counts.stamp or 0, tonumber(ARGV[6])
+for _ = 1, tonumber(ARGV[7]) do
+  local id, operation, packed, untilMs = ARGV[at], ARGV[at + 1], ARGV[at + 2], tonumber(ARGV[at + 3])
+  at = at + 4
   local high, low = string.match(id, '^(%x%x%x%x%x%x%x%x)%-(%x%x%x%x)%-7', math.max(1, #id - 35))
   if high then stamp = math.max(stamp, tonumber(high, 16) * 65536 + tonumber(low, 16)) end
   if untilMs > nowMs then
     local name = 'requests:' .. string.format('%.0f', math.floor(untilMs / HALF_DAY_MS))
+    if counts.bytes then
+      name = string.format('requests:@%.0f', (math.floor(untilMs / periodMs) + 1) * periodMs)
+      id, operation = digestOf(id), packed
+    end
     local added = redis.call('HSET', P .. name, id, operation)
     count(name, added, 'HLEN')
     if added > 0 and redis.call('HLEN', P .. name) == 1 then sweep() end
@@ -128,29 +161,52 @@ local function nextNumber()
   number = number + 1
   return string.format('%.0f-0', number)
 end
-for change = at, #ARGV, 6 do
-  local hash, path, first, last, operation, packed = unpack(ARGV, change, change + 5)
+local reply, bytes, ages = { -1 }, 0, 0
+local function age(revision, path, timeMs)
+  if redis.call('ZADD', P .. 'ages', 'GT', timeMs, chunkOf(revision, path)) == 0 then return end
+  ages, bytes = ages + 1, bytes + chunkBytes(path)
+end
+for change = at, #ARGV, 7 do
+  local hash, path, first, last, operation, packed, timeMs = unpack(ARGV, change, change + 6)
   local file = P .. 'f:' .. hash
-  local seen = redis.call('HMGET', file, last, 'h')
+  local seen = redis.call('HMGET', file, last, 'h', first)
   if keptMax > 0 and seen[1] ~= packed then
     redis.call('XADD', P .. 'changes', 'MAXLEN', '~', keptMax, nextNumber(), 'p', path, 'r', last, 'o', operation)
   end
   local head = seen[2] and tonumber(string.match(seen[2], '^%d+')) or 0
+  if counts.bytes and keptMax > 0 and first == '1' and seen[1] ~= packed then head = 0 end
   if head < tonumber(last) and (not ready or head >= tonumber(first) - 1) then
     redis.call('HSET', file, first, packed, last, packed, 'h', last .. ' ' .. operation, 'p', path)
   else
     redis.call('HSET', file, first, packed, last, packed, 'p', path)
+    if counts.bytes and head < tonumber(last) then reply[#reply + 1] = (change - at) / 7 end
   end
-  count('paths', redis.call('ZADD', P .. 'paths', 0, path), 'ZCARD')
+  local added = redis.call('ZADD', P .. 'paths', 0, path)
+  count('paths', added, 'ZCARD')
+  if counts.bytes then
+    bytes = bytes + added * pathBytes(path) + (seen[1] and 0 or REVISION_BYTES)
+    age(last, path, timeMs)
+    if first ~= last then
+      bytes = bytes + (seen[3] and 0 or REVISION_BYTES)
+      age(first, path, timeMs)
+    end
+  end
 end
-if incarnation == '' then return -1 end
+if bytes > 0 then
+  redis.call('HINCRBY', P .. 'counts', 'bytes', bytes)
+  redis.call('HINCRBY', P .. 'counts', 'ages', ages)
+end
+if incarnation == '' then return reply end
 local watermarks, expected, batch, sequence = P .. 'watermarks', tonumber(ARGV[3]), tonumber(ARGV[4]), tonumber(ARGV[5])
 local batches = tonumber(redis.call('HGET', watermarks, incarnation .. ' batches') or '0')
 local watermark = tonumber(redis.call('HGET', watermarks, incarnation) or '0')
-if batches < expected then return watermark end
+if batches < expected then
+  reply[1] = watermark
+  return reply
+end
 if batches < batch then redis.call('HSET', watermarks, incarnation .. ' batches', batch) end
 if watermark < sequence then redis.call('HSET', watermarks, incarnation, sequence) end
-return -1`);
+return reply`);
 
 /**
  * Begins each script of a rebuild. `rebuilder` has the claim and the time when it ends; an expiry instead would let
@@ -174,18 +230,20 @@ if theirs and tonumber(untilMs) > nowMs then return 0 end
 return keep(ARGV[2])`);
 
 /**
- * ARGV is the claim, and the keys to remove. With `counts`, the request ids that it counts go as well.
+ * ARGV is the claim, 1 if the new index is bounded, and the keys to remove. With `counts`, the request ids that it counts
+ * go as well.
  * Returns 0 when the claim was lost.
  */
 export const FORGET = script(`${CLAIM}
 if not isOurs then return 0 end
-for at = 2, #ARGV do
+for at = 3, #ARGV do
   if ARGV[at] == P .. 'counts' then
     for _, name in ipairs(redis.call('HKEYS', ARGV[at])) do
       if string.sub(name, 1, 9) == 'requests:' then redis.call('UNLINK', P .. name) end
     end
   end
   redis.call('UNLINK', ARGV[at])
+  if ARGV[at] == P .. 'counts' and ARGV[2] == '1' then redis.call('HSET', ARGV[at], 'bytes', 0, 'refill', 1) end
 end
 return 1`);
 
@@ -198,7 +256,7 @@ if not isOurs then return 0 end
 local found = redis.call('HGETALL', P .. 'counts')
 for at = 1, #found, 2 do
   local name, count = found[at], tonumber(found[at + 1])
-  if name == 'paths' and redis.call('ZCARD', P .. name) < count then return 0 end
+  if (name == 'paths' or name == 'ages') and redis.call('ZCARD', P .. name) < count then return 0 end
   if string.sub(name, 1, 9) == 'requests:' and redis.call('HLEN', P .. name) < count then return 0 end
 end
 redis.call('DEL', P .. 'rebuilder', P .. 'changes')

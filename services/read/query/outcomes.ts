@@ -1,5 +1,5 @@
 import type { Index } from "../../index/redis/index.js";
-import { NO_OPERATION } from "../../model/operation.js";
+import { NO_OPERATION, type OperationId } from "../../model/operation.js";
 import { isSameRequest, ownedId, type RequestName } from "../../model/owned-id.js";
 import type { FilePath } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
@@ -20,19 +20,23 @@ export class Outcomes {
   async find(request: RequestName, path: FilePath): Promise<OperationRecord | undefined> {
     const { identity, requestId } = request;
     if (requestId === "") return undefined;
-    const { earlier, heads } = await this.index.lookUp(ownedId(identity, requestId), [path]);
-    if (earlier) {
-      const record = await this.journals.find(earlier);
-      return record && isSameRequest(record, request) ? record : undefined;
-    }
+    const known = await this.index.lookUp(ownedId(identity, requestId), [path]);
+    if (known.earlier) return await this.recordOf(known.earlier, request);
     // The index hears of changes late, so those that it does not have yet are searched from the head back.
-    const indexed = heads.get(path) ?? NO_OPERATION;
+    const indexed = known.heads.get(path) ?? NO_OPERATION;
     for (let at = await this.revisions.head(path); at && at.record.operation !== indexed; ) {
+      const end = await this.index.coverage.endAt(at, request, known);
+      if (end) return end.earlier && (await this.recordOf(end.earlier, request));
       if (isSameRequest(at.record, request)) return at.record;
       // The record of an operation that is indexed is not needed here, and may be damaged.
       if (at.change.baseOperation === indexed) return undefined;
       at = await this.heads.before(at.change);
     }
     return undefined;
+  }
+
+  private async recordOf(operation: OperationId, request: RequestName): Promise<OperationRecord | undefined> {
+    const record = await this.journals.find(operation);
+    return record && isSameRequest(record, request) ? record : undefined;
   }
 }

@@ -6,7 +6,7 @@ import type { RevisionInfo } from "../../model/file-info.js";
 import { type OperationId, UNKNOWN_OPERATION } from "../../model/operation.js";
 import { type FilePath, pathHash } from "../../model/path.js";
 import { changeOf, type OperationRecord, type PathChange } from "../../model/record.js";
-import { type Gap, gapAt } from "../../storage/journal/packed.js";
+import { type Gap, gapAt, type Period } from "../../storage/journal/packed.js";
 import { type Batons, batonName, isFinished } from "../../storage/protocol/batons.js";
 import { type Head, type Heads, ignoreDamage, MissingRecordError } from "../../storage/protocol/heads.js";
 import type { Resolver } from "../../storage/protocol/resolver.js";
@@ -17,6 +17,8 @@ import { RevisionRemovedError } from "./removed.js";
 /** How many records of a page are read at the same time. */
 const READ_PARALLEL = 16;
 const BACK_PAGE_MAX = 256;
+/** From a page of this size on, a walk is long enough to ask all packs for the periods of its path. */
+const PERIODS_FROM = 64;
 /** How often the baton of a busy path is read again when its owner has changed and has not committed yet. */
 const LOOKS_MAX = 16;
 
@@ -108,12 +110,28 @@ export class Revisions {
     yield* this.below(head, Math.min(before > 0 ? before : Number.POSITIVE_INFINITY, head.change.revision + 1), count);
   }
 
-  /** All kept revisions from `head` on, newest first. It reads little at first, since most callers need only a few. */
-  async *back(path: FilePath, head: Head | undefined): AsyncGenerator<RevisionInfo> {
+  /**
+   * All kept revisions from `head` on, newest first. It reads little at first, since most callers need only a few. Of
+   * neighbouring periods that `skips` names, it may yield only the oldest revision.
+   */
+  async *back(
+    path: FilePath,
+    head: Head | undefined,
+    skips?: (period: Period) => boolean,
+  ): AsyncGenerator<RevisionInfo> {
     if (!head) return;
     yield* revisionsOf(path, head).reverse();
     let from = head;
+    let periods: readonly Period[] | undefined;
     for (let before = head.change.baseRevision + 1, count = 1; before > 1; count = Math.min(BACK_PAGE_MAX, 4 * count)) {
+      if (skips && count >= PERIODS_FROM) {
+        periods ??= await this.heads.periodsOf(path);
+        let lowest = before;
+        for (const each of periods)
+          if (each.first < lowest && lowest - 1 <= each.last && skips(each)) lowest = each.first;
+        before = Math.min(before, lowest + 1);
+        if (periods.length > 0) count = PERIODS_FROM;
+      }
       const page = this.below(from, before, count);
       before = 0;
       for await (const some of page)
@@ -136,8 +154,10 @@ export class Revisions {
       wanted.length > 1 ? await this.index.revisions(path, newest, count).catch(() => undefined) : undefined;
     let from = head;
     let missed = 0;
-    for (let at = 0; at < wanted.length; at += READ_PARALLEL) {
-      const some = wanted.slice(at, at + READ_PARALLEL);
+    for (let at = 0; at < wanted.length; ) {
+      // Without a hint, each record names the next, and with it the pack. A search by number would ask all packs.
+      const some = wanted.slice(at, at + (known?.has(wanted[at] ?? 0) ? READ_PARALLEL : 1));
+      at += some.length;
       const reads = some.map((revision) => this.full(path, revision, from, known?.get(revision)).catch(ignoreRemoved));
       const found = (await Promise.all(reads)).flat();
       missed += some.length - found.length;

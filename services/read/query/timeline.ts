@@ -2,6 +2,7 @@ import type { RevisionInfo } from "../../model/file-info.js";
 import { partsOf } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import { changeOf, type OperationRecord } from "../../model/record.js";
+import type { Period } from "../../storage/journal/packed.js";
 import { journalDirectory } from "../../storage/journal/position.js";
 import { DIFFERENCE_MS_MAX } from "../../storage/protocol/clock.js";
 import type { Head } from "../../storage/protocol/heads.js";
@@ -57,7 +58,11 @@ export class Timeline {
       if (gap && (named === undefined ? gap.fromMs <= point.timeMs : gap.first <= named))
         throw new RevisionRemovedError(path, gap);
     };
-    for await (const revision of this.revisions.back(path, head)) {
+    const isLater = (period: Period): boolean =>
+      named === undefined
+        ? period.earliestMs > point.timeMs && hasPossibleDates(period, point.askedMs)
+        : period.first > named;
+    for await (const revision of this.revisions.back(path, head, isLater)) {
       await refuseRemoved(revision.revision);
       if (revision.kind === "LOST") {
         // Its time is the earliest possible one. After that, an older revision would be a guess.
@@ -82,11 +87,13 @@ export class Timeline {
   /** The time right after `record` committed. A later revision with an earlier date shows that its clock was ahead. */
   async timeOf(record: OperationRecord, nowMs: number): Promise<number> {
     let timeMs = record.timeMs > nowMs + DIFFERENCE_MS_MAX ? nowMs : record.timeMs;
-    for (const { path, revision: made } of record.changes)
-      for await (const revision of this.revisions.back(path, await this.revisions.head(path))) {
+    for (const { path, revision: made } of record.changes) {
+      const changesNothing = ({ first, earliestMs }: Period): boolean => first > made && earliestMs >= timeMs;
+      for await (const revision of this.revisions.back(path, await this.revisions.head(path), changesNothing)) {
         if (revision.revision <= made) break;
         if (revision.kind !== "LOST" && isPossible(revision, nowMs)) timeMs = Math.min(timeMs, revision.timeMs);
       }
+    }
     return timeMs;
   }
 
@@ -110,6 +117,9 @@ export class Timeline {
     return writtenMs >= FIRST_MS ? writtenMs : Number.POSITIVE_INFINITY;
   }
 }
+
+const hasPossibleDates = ({ earliestMs, latestMs }: Period, nowMs: number): boolean =>
+  earliestMs >= FIRST_MS && latestMs <= nowMs + DIFFERENCE_MS_MAX;
 
 /** Whether a date can be right. A file that another program wrote may be older than Safefile. */
 export const isPossible = ({ timeMs, kind }: RevisionInfo, nowMs: number): boolean =>

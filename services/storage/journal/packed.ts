@@ -11,6 +11,14 @@ export interface Gap {
   readonly fromMs: number;
 }
 
+/** Consecutive packed revisions of a path, and between which times all their dates lie. */
+export interface Period {
+  readonly first: number;
+  readonly last: number;
+  readonly earliestMs: number;
+  readonly latestMs: number;
+}
+
 export const gapAt = (gaps: readonly Gap[], revision: number): Gap | undefined =>
   gaps.find(({ first, last }) => first <= revision && revision <= last);
 
@@ -50,6 +58,8 @@ export interface HeadEntry extends PackedHead {
 export interface Packed {
   /** Whether, at the last look, no version that knows only format 2 can run. Nothing of format 3 is written before. */
   readonly isFormat3: boolean;
+  /** The number that the last look found. */
+  readonly generation: number;
   /** Looks whether packs or marks have changed, and returns a number that grows when they do. */
   refresh(): Promise<number>;
   /** Up to where a journal was packed at the last look. Reading may begin there as at a checkpoint. */
@@ -79,10 +89,16 @@ export interface Packed {
   below(path: FilePath, revision: number): Promise<{ record: OperationRecord | undefined; covered: number }>;
   /** Oldest first. "known" goes by the last look. */
   gapsOf(path: FilePath, look?: "known"): Promise<readonly Gap[]>;
+  /** Newest first, by the last look. Only paths with many revisions in one pack have any. */
+  periodsOf(path: FilePath): Promise<Period[]>;
   /** The receipts of the records after `sequence` in a journal, in any order. Passes over damage, as `records` does. */
   since(incarnation: IncarnationId, sequence: number): AsyncIterable<PackedReceipt>;
   /** What the index needs: a record for each kept change, and one without changes for each valid request id. */
   records(): AsyncIterable<OperationRecord>;
+  /** A record for each kept change, those of the packs with the newest changes first. */
+  newest(): AsyncIterable<OperationRecord>;
+  /** A record without changes for each request id since `timeMs`. Reads only the packs that have such ids. */
+  requests(timeMs: number): AsyncIterable<OperationRecord>;
 }
 
 async function* nothing(): AsyncGenerator<never> {}
@@ -90,6 +106,7 @@ async function* nothing(): AsyncGenerator<never> {}
 /** For readers of journals alone. */
 export const NOTHING_PACKED: Packed = {
   isFormat3: false,
+  generation: 0,
   refresh: async () => 0,
   markOf: () => undefined,
   incarnations: () => [],
@@ -100,8 +117,11 @@ export const NOTHING_PACKED: Packed = {
   headsIn: nothing,
   below: async () => ({ record: undefined, covered: 0 }),
   gapsOf: async () => [],
+  periodsOf: async () => [],
   since: nothing,
   records: nothing,
+  newest: nothing,
+  requests: nothing,
 };
 
 /** The manifest, or a pack that it names, is missing or does not read back as it was written (I9). */

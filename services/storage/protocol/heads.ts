@@ -6,7 +6,7 @@ import { type FilePath, pathHash } from "../../model/path.js";
 import { changeOf, leavesNothing, type OperationRecord, type PathChange, withoutBytes } from "../../model/record.js";
 import { type Name, NotPlainError, type Stat, unless, type Volume } from "../../volume/volume.js";
 import type { ChangeKey, Journals } from "../journal/journals.js";
-import { type Gap, gapAt, HistoryDamagedError } from "../journal/packed.js";
+import { type Gap, gapAt, HistoryDamagedError, type Period } from "../journal/packed.js";
 import { JournalCorruptError } from "../journal/reader.js";
 import { digestOf } from "../objects/store.js";
 import type { Batons } from "./batons.js";
@@ -138,6 +138,10 @@ export class Heads {
   /** The revisions of `path` that retention has removed, oldest first. Their records may still be found for a while. */
   gapsOf(path: FilePath): Promise<readonly Gap[]> {
     return this.journals.packed.gapsOf(path);
+  }
+
+  periodsOf(path: FilePath): Promise<Period[]> {
+    return this.journals.packed.periodsOf(path);
   }
 
   /** `gapsOf` for each path, with one look at the manifest. */

@@ -1,8 +1,9 @@
 import { BackupStorageError, IndexUnavailableError, PathNotPlainError, VolumeFullError } from "../../errors/index.js";
+import type { Coverage } from "../../index/redis/coverage.js";
 import type { Known } from "../../index/redis/index.js";
 import type { Content } from "../../model/content.js";
 import { eachOf } from "../../model/each.js";
-import { NO_OPERATION } from "../../model/operation.js";
+import { NO_OPERATION, type OperationId } from "../../model/operation.js";
 import type { Check, Intent } from "../../model/operation-request.js";
 import { isSameRequest } from "../../model/owned-id.js";
 import type { FilePath } from "../../model/path.js";
@@ -89,16 +90,13 @@ export class Backup {
     private readonly journals: Journals,
     private readonly heads: Heads,
     private readonly store: Store,
+    private readonly coverage: Coverage,
     private readonly limits: BackupLimits,
   ) {}
 
   async run(plan: Plan, locked: LockedOperation, prepared: Prepared): Promise<Base> {
     const known = await locked.known;
-    if (known.earlier) {
-      const earlier = await this.journals.find(known.earlier);
-      if (earlier && isSameRequest(earlier, plan.operation)) throw new EarlierOutcome(earlier);
-      throw new IndexUnavailableError(new Error(`the index names ${known.earlier} for a request it did not serve`));
-    }
+    if (known.earlier) throw await this.outcomeOf(known.earlier, plan);
     const { intents, checks } = plan.operation;
     const notIndexed = new Map<string, OperationRecord>();
     const heads = new Map<FilePath, Head | undefined>();
@@ -119,6 +117,13 @@ export class Backup {
     return { paths, notIndexed: [...notIndexed.values()].sort((left, right) => left.timeMs - right.timeMs) };
   }
 
+  /** What to throw for a request that the index knows as `operation`. */
+  private async outcomeOf(operation: OperationId, plan: Plan): Promise<unknown> {
+    const earlier = await this.journals.find(operation);
+    if (earlier && isSameRequest(earlier, plan.operation)) return new EarlierOutcome(earlier);
+    return new IndexUnavailableError(new Error(`the index names ${operation} for a request it did not serve`));
+  }
+
   /**
    * The committed changes of `path` that the index does not have yet, newest first. Throws EarlierOutcome when one of
    * them carried out this request.
@@ -132,6 +137,9 @@ export class Backup {
     const indexed = known.heads.get(path) ?? NO_OPERATION;
     const chain: OperationRecord[] = [];
     for (let at = head; at && at.record.operation !== indexed; ) {
+      const end = await this.coverage.endAt(at, locked.plan.operation, known);
+      if (end?.earlier) throw await this.outcomeOf(end.earlier, locked.plan);
+      if (end) break;
       if (isSameRequest(at.record, locked.plan.operation)) {
         const earlier = await this.journals.receiptOf(at.record.operation);
         if (earlier !== "expired") throw new EarlierOutcome(earlier ?? at.record);

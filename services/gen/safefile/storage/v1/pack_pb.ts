@@ -12,7 +12,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file safefile/storage/v1/pack.proto.
  */
 export const file_safefile_storage_v1_pack: GenFile = /*@__PURE__*/
-  fileDesc("Ch5zYWZlZmlsZS9zdG9yYWdlL3YxL3BhY2sucHJvdG8SE3NhZmVmaWxlLnN0b3JhZ2UudjEiPwoNUGFja0RpcmVjdG9yeRIuCgZibG9ja3MYASADKAsyHi5zYWZlZmlsZS5zdG9yYWdlLnYxLlBhY2tCbG9jayJ+CglQYWNrQmxvY2sSDgoGb2Zmc2V0GAEgASgEEg4KBmxlbmd0aBgCIAEoDRIMCgRraW5kGAMgASgNEg4KBnNoYTI1NhgEIAEoDBIRCglmaXJzdF9rZXkYBSABKAwSEAoIbGFzdF9rZXkYBiABKAwSDgoGZHVlX21zGAcgASgBIkwKClBhY2tlZFBhdGgSDAoEcGF0aBgBIAEoCRIwCgZyYW5nZXMYAiADKAsyIC5zYWZlZmlsZS5zdG9yYWdlLnYxLlBhY2tlZFJhbmdlInAKC1BhY2tlZFJhbmdlEg0KBWZpcnN0GAEgASgDEgwKBGxhc3QYAiABKAMSFQoNZmlyc3RfdGltZV9tcxgDIAEoAxIZChFiYXNlX29wZXJhdGlvbl9pZBgEIAEoCRISCgppc19yZW1vdmVkGAUgASgIIpkBCgxQYWNrZWRDaGFuZ2USDgoGcmVjb3JkGAEgASgMEi0KBGJvZHkYAiABKAsyHy5zYWZlZmlsZS5zdG9yYWdlLnYxLlBhY2tlZEJvZHkSNgoNZXh0ZXJuYWxfYm9keRgDIAEoCzIfLnNhZmVmaWxlLnN0b3JhZ2UudjEuUGFja2VkQm9keRISCgpnZW5lcmF0aW9uGAQgASgEIlMKClBhY2tlZEJvZHkSDgoGcGllY2VzGAEgAygNEg8KB2lzX2xvc3QYAiABKAgSDgoGb2JqZWN0GAMgASgJEhQKDG9iamVjdF9ieXRlcxgEIAEoBGIGcHJvdG8z");
+  fileDesc("Ch5zYWZlZmlsZS9zdG9yYWdlL3YxL3BhY2sucHJvdG8SE3NhZmVmaWxlLnN0b3JhZ2UudjEiPwoNUGFja0RpcmVjdG9yeRIuCgZibG9ja3MYASADKAsyHi5zYWZlZmlsZS5zdG9yYWdlLnYxLlBhY2tCbG9jayJ+CglQYWNrQmxvY2sSDgoGb2Zmc2V0GAEgASgEEg4KBmxlbmd0aBgCIAEoDRIMCgRraW5kGAMgASgNEg4KBnNoYTI1NhgEIAEoDBIRCglmaXJzdF9rZXkYBSABKAwSEAoIbGFzdF9rZXkYBiABKAwSDgoGZHVlX21zGAcgASgBIl0KClBhY2tlZFBhdGgSDAoEcGF0aBgBIAEoCRIwCgZyYW5nZXMYAiADKAsyIC5zYWZlZmlsZS5zdG9yYWdlLnYxLlBhY2tlZFJhbmdlEg8KB3BlcmlvZHMYCCADKAMicAoLUGFja2VkUmFuZ2USDQoFZmlyc3QYASABKAMSDAoEbGFzdBgCIAEoAxIVCg1maXJzdF90aW1lX21zGAMgASgDEhkKEWJhc2Vfb3BlcmF0aW9uX2lkGAQgASgJEhIKCmlzX3JlbW92ZWQYBSABKAgimQEKDFBhY2tlZENoYW5nZRIOCgZyZWNvcmQYASABKAwSLQoEYm9keRgCIAEoCzIfLnNhZmVmaWxlLnN0b3JhZ2UudjEuUGFja2VkQm9keRI2Cg1leHRlcm5hbF9ib2R5GAMgASgLMh8uc2FmZWZpbGUuc3RvcmFnZS52MS5QYWNrZWRCb2R5EhIKCmdlbmVyYXRpb24YBCABKAQiUwoKUGFja2VkQm9keRIOCgZwaWVjZXMYASADKA0SDwoHaXNfbG9zdBgCIAEoCBIOCgZvYmplY3QYAyABKAkSFAoMb2JqZWN0X2J5dGVzGAQgASgEYgZwcm90bzM");
 
 /**
  * The last block of a pack.
@@ -117,6 +117,14 @@ export type PackedPath = Message<"safefile.storage.v1.PackedPath"> & {
    * @generated from field: repeated safefile.storage.v1.PackedRange ranges = 2;
    */
   ranges: PackedRange[];
+
+  /**
+   * For a search by time, four numbers for each run of kept revisions: the first, the last, their earliest date and their
+   * latest, in milliseconds since the Unix epoch. Only in format 3, for a path with many changes in this pack.
+   *
+   * @generated from field: repeated int64 periods = 8;
+   */
+  periods: bigint[];
 };
 
 /**

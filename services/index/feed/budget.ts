@@ -1,0 +1,131 @@
+import { randomUUID } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
+import { batchesOf } from "../../model/each.js";
+import type { OperationRecord } from "../../model/record.js";
+import type { Packed } from "../../storage/journal/packed.js";
+import type { IndexState, Range } from "../redis/bounds.js";
+import type { Index } from "../redis/index.js";
+
+const PAGE = 256;
+const RELEASED_MAX = 32;
+/** A trim ends after so many pages without a packed revision: all that follow are younger still. */
+const BARREN_PAGES_MAX = 4;
+/** A trim and a refill aim at this share of the budget, so that the next change does not begin another trim. */
+const FILLED_SHARE = 0.9;
+/** How long the other replicas leave the work to one that has stopped doing it. */
+const CLAIM_MS = 5_000;
+
+/**
+ * Keeps a bounded index near `indexBytesMax`. Beyond it, packed revisions go, the oldest first. After a rebuild they come
+ * back, the newest first. All others always stay, so the index may be larger until the next compaction.
+ */
+export class Budget {
+  private readonly id = randomUUID();
+  /** The generation of the manifest in which nothing more could go. */
+  private spent: number | undefined;
+
+  constructor(
+    private readonly index: Index,
+    private readonly packed: Packed,
+    /** Makes the manifest durable, and returns its generation. */
+    private readonly durable: () => Promise<number>,
+    private readonly limits: { readonly indexBytesMax: number },
+  ) {}
+
+  private get aimBytes(): number {
+    return this.limits.indexBytesMax * FILLED_SHARE;
+  }
+
+  /** One round in the background. With nothing to do, it is one call to Redis. */
+  async tend(signal?: AbortSignal): Promise<void> {
+    const state = await this.index.bounds.state();
+    const { built, sizeBytes, needsRefill } = state;
+    if (built === undefined) return;
+    if (this.isOfOtherFormat(state)) return await this.convert(built);
+    if (sizeBytes === undefined) return;
+    if (needsRefill) {
+      const goesOn = async (tookMs: number): Promise<boolean> => {
+        // The pause leaves half of the time to changes.
+        if (tookMs > 0) await sleep(tookMs);
+        return !signal?.aborted && (await this.claim());
+      };
+      if (await goesOn(0)) await this.refill(() => undefined, goesOn);
+    }
+    if (sizeBytes > this.limits.indexBytesMax) await this.trim(signal);
+  }
+
+  private claim(): Promise<boolean> {
+    return this.index.bounds.claim(this.id, CLAIM_MS);
+  }
+
+  private isOfOtherFormat({ sizeBytes }: IndexState): boolean {
+    return (sizeBytes !== undefined) !== this.index.coverage.isBounded;
+  }
+
+  /** An index from before the upgrade of the volume has not counted its entries, so it is built anew. */
+  private async convert(built: string): Promise<void> {
+    await this.packed.refresh();
+    const state = await this.index.bounds.state();
+    if (state.built !== built || !this.isOfOtherFormat(state) || !(await this.claim())) return;
+    await this.index.invalidate();
+    this.index.onMissing();
+  }
+
+  private async trim(signal: AbortSignal | undefined): Promise<void> {
+    const { bounds, coverage } = this.index;
+    if ((await this.packed.refresh()) === this.spent || !(await this.claim())) return;
+    // After a power cut, a path that Redis has dropped must still be in the head tables.
+    const durable = await this.durable();
+    // A replica that announces a revision after it was dropped would tell watchers of it again.
+    if (await coverage.isAnyBehind()) return;
+    for (let offset = 0, barren = 0; barren < BARREN_PAGES_MAX; ) {
+      const page = await bounds.oldest(offset, PAGE);
+      if (page.length === 0) break;
+      const chunks = page.filter((each) => each !== undefined);
+      const { generation, floors } = await coverage.floorsOf(chunks.map(({ path }) => path));
+      if (generation !== durable || signal?.aborted || !(await this.claim())) return;
+      const going = chunks.map((each) => ({ ...each, last: Math.min(each.last, floors.get(each.path) ?? 0) }));
+      const sizeBytes = await this.release(going.filter(({ first, last }) => Math.max(1, first) <= last));
+      if (sizeBytes !== undefined && sizeBytes <= this.aimBytes) return;
+      barren = sizeBytes === undefined ? barren + 1 : 0;
+      // The chunks that stay are at the front now.
+      const asked = new Set(page.map(nameOf));
+      offset += (await bounds.oldest(offset, page.length)).filter((each) => asked.has(nameOf(each))).length;
+    }
+    this.spent = durable;
+  }
+
+  /** Releases few ranges at a time, so that a small budget is not undercut by far. */
+  private async release(ranges: Range[]): Promise<number | undefined> {
+    let sizeBytes: number | undefined;
+    while (ranges.length > 0 && (sizeBytes ?? Number.POSITIVE_INFINITY) > this.aimBytes)
+      sizeBytes = await this.index.bounds.release(ranges.splice(0, RELEASED_MAX));
+    return sizeBytes;
+  }
+
+  /** Indexes packed revisions until the budget is used. `goesOn` is asked after each batch. */
+  async refill(
+    onBatch: (batch: readonly OperationRecord[]) => void,
+    goesOn: (tookMs: number) => Promise<boolean> = async () => true,
+  ): Promise<void> {
+    const { bounds, coverage } = this.index;
+    const first = await bounds.state();
+    let { sizeBytes = Number.POSITIVE_INFINITY } = first;
+    let startMs = performance.now();
+    for await (const batch of batchesOf(this.packed.newest(), PAGE)) {
+      if (sizeBytes >= this.aimBytes) break;
+      // First, since a revision that is indexed here does not enter the log for watchers any more.
+      await coverage.cover();
+      await this.index.reapply(batch);
+      onBatch(batch);
+      const state = await bounds.state();
+      if (state.built !== first.built || !(await goesOn(performance.now() - startMs))) return;
+      sizeBytes = state.sizeBytes ?? Number.POSITIVE_INFINITY;
+      startMs = performance.now();
+    }
+    this.spent = undefined;
+    await bounds.refilled();
+  }
+}
+
+const nameOf = (chunk: Range | undefined): string => `${chunk?.first} ${chunk?.path}`;

@@ -1,0 +1,122 @@
+import type { Redis } from "ioredis";
+import { type FilePath, pathHash, problemOfPath } from "../../model/path.js";
+import type { OperationRecord, PathChange } from "../../model/record.js";
+import { BRIDGE, COVER, RELEASE, TEND } from "./bounds-scripts.js";
+import { CHUNK, type Script } from "./scripts.js";
+
+/** The connection of the index. Both calls throw INDEX_UNAVAILABLE. */
+export interface Line {
+  carryOut(script: Script, ...args: (string | number)[]): Promise<unknown>;
+  ask<T>(call: (redis: Redis, key: (name: string) => string) => Promise<T>): Promise<T>;
+}
+
+export interface IndexState {
+  /** Names this build of the index; undefined while it is missing. */
+  readonly built: string | undefined;
+  /** About how much memory its revisions and paths take; undefined for an index that keeps all of them. */
+  readonly sizeBytes: number | undefined;
+  /** Whether packed revisions have yet to come back after a rebuild. */
+  readonly needsRefill: boolean;
+  /** The time at Redis, by which request ids expire. */
+  readonly nowMs: number;
+}
+
+/** Consecutive revisions of a path. */
+export interface Range {
+  readonly path: FilePath;
+  readonly first: number;
+  readonly last: number;
+}
+
+export interface Announced {
+  readonly record: OperationRecord;
+  readonly change: PathChange;
+}
+
+/** Ranges in one script call: Redis serves no other client meanwhile. */
+const RANGES_MAX = 128;
+
+/**
+ * The calls to Redis for an index with a budget. Its revisions are counted in chunks: up to `CHUNK` neighbours of one
+ * path, which `ages` sorts by the time of the newest.
+ */
+export class Bounds {
+  constructor(private readonly line: Line) {}
+
+  /** Also removes the request ids that have expired. */
+  async state(): Promise<IndexState> {
+    const [built, bytes, refill, nowMs] = (await this.line.carryOut(TEND)) as [
+      string | null,
+      number | null,
+      number,
+      number,
+    ];
+    return { built: built ?? undefined, sizeBytes: bytes ?? undefined, needsRefill: refill === 1, nowMs };
+  }
+
+  /** The chunks at the ranks from `offset` on, oldest first. Undefined stands for one that this service did not write. */
+  async oldest(offset: number, count: number): Promise<(Range | undefined)[]> {
+    const members = await this.line.ask((redis, key) =>
+      redis.zrange(key("ages"), `${offset}`, `${offset + count - 1}`),
+    );
+    return members.map((member) => {
+      const [, chunk, path = ""] = /^([0-9]{1,14}) (.*)$/s.exec(member) ?? [];
+      const first = Number(chunk) * CHUNK;
+      return problemOfPath(path) === undefined ? { path: path as FilePath, first, last: first + CHUNK - 1 } : undefined;
+    });
+  }
+
+  /** Takes out revisions that are packed durably, or removed. Returns the size that is left; undefined for no ranges. */
+  async release(ranges: Iterable<Range>): Promise<number | undefined> {
+    let sizeBytes: number | undefined;
+    const args: (string | number)[] = [];
+    const send = async (): Promise<void> => {
+      sizeBytes = (await this.line.carryOut(RELEASE, ...args.splice(0))) as number;
+    };
+    for (const { path, first, last } of ranges)
+      for (let from = first; from <= last; ) {
+        const next = from - (from % CHUNK) + CHUNK;
+        if (args.push(pathHash(path), path, from, Math.min(last, next - 1)) >= 4 * RANGES_MAX) await send();
+        from = next;
+      }
+    if (args.length > 0) await send();
+    return sizeBytes;
+  }
+
+  /** The generation of the manifest whose request ids are all indexed. */
+  async covered(): Promise<number | undefined> {
+    const covered = await this.line.ask((redis, key) => redis.hget(key("counts"), "covered"));
+    return covered === null ? undefined : Number(covered);
+  }
+
+  /** Returns false while the index is missing. */
+  async cover(generation: number): Promise<boolean> {
+    return (await this.line.carryOut(COVER, generation)) === 1;
+  }
+
+  /** Moves the heads to `changes`. `floors` has the newest revision of each path that `generation` has packed. */
+  async bridge(
+    changes: readonly Announced[],
+    floors: ReadonlyMap<FilePath, number>,
+    generation: number,
+  ): Promise<void> {
+    const args = changes.flatMap(({ record, change: { path, baseRevision, revision } }) => [
+      ...[pathHash(path), baseRevision + 1, revision],
+      ...[record.operation, floors.get(path) ?? 0],
+    ]);
+    await this.line.carryOut(BRIDGE, generation, ...args);
+  }
+
+  async refilled(): Promise<void> {
+    await this.line.ask((redis, key) => redis.hdel(key("counts"), "refill"));
+  }
+
+  /** Claims the care of the index for `ms`, or renews the claim. It only saves work, so Redis may lose or refuse it. */
+  async claim(own: string, ms: number): Promise<boolean> {
+    const theirs = await this.line.ask((redis, key) => redis.get(key("tender")));
+    if (theirs !== null && theirs !== own) return false;
+    // A Redis that is full takes no new key, and needs the care most.
+    await this.line.ask((redis, key) => redis.set(key("tender"), own, "PX", ms).catch(() => undefined));
+    return true;
+  }
+}

@@ -1,0 +1,148 @@
+import { IndexUnavailableError } from "../../errors/index.js";
+import { batchesOf, eachOf } from "../../model/each.js";
+import type { OperationId } from "../../model/operation.js";
+import { ownedId, type RequestName } from "../../model/owned-id.js";
+import type { FilePath } from "../../model/path.js";
+import { HistoryDamagedError, type Packed } from "../../storage/journal/packed.js";
+import type { Announced } from "./bounds.js";
+import type { Index, Known } from "./index.js";
+
+/** Receipts that are sorted by revision and indexed together. A replica has at most about as many waiting. */
+const RECEIPTS_MAX = 10_000;
+/** How often a step is repeated because compaction went on meanwhile. */
+const ATTEMPTS_MAX = 16;
+const PARALLEL = 8;
+
+/**
+ * Lets a bounded index do without the packed history of a path (I5).
+ *
+ * Redis *covers* a generation of the manifest when it has the request id of every record that is packed there. It notes
+ * that generation itself, and tells it with each look-up, so both go back in time together. The bases of a packed record
+ * are packed, so a search for a request id ends at the first packed record.
+ */
+export class Coverage {
+  private underWay: Promise<number> | undefined;
+  /** The paths of a transaction share one second look-up. */
+  private readonly repeated = new WeakMap<Known, Promise<Known>>();
+
+  constructor(
+    private readonly index: Index,
+    private readonly packed: Packed,
+  ) {}
+
+  /** Whether the volume has head tables, and no version that expects all revisions in Redis. By the last look. */
+  get isBounded(): boolean {
+    return this.packed.isFormat3;
+  }
+
+  /** Makes Redis cover the manifest, unless the index is missing, and returns its generation. */
+  cover(): Promise<number> {
+    this.underWay ??= this.coverNow().finally(() => {
+      this.underWay = undefined;
+    });
+    return this.underWay;
+  }
+
+  private async coverNow(): Promise<number> {
+    const { index, packed } = this;
+    const { connection } = index;
+    const generation = await packed.refresh();
+    if ((await index.bounds.covered()) === generation) return generation;
+    await eachOf(packed.incarnations(), PARALLEL, async (incarnation) => {
+      const mark = packed.markOf(incarnation);
+      const watermark = await index.watermark(incarnation);
+      if (!mark || watermark >= mark.at.sequence) return; // as usual
+      for await (const receipts of batchesOf(packed.since(incarnation, watermark), RECEIPTS_MAX))
+        await index.applyPacked(receipts.map(({ record }) => record));
+      if (mark.isFinal) await index.account(incarnation, mark.at.sequence, connection);
+    });
+    if (index.connection !== connection) throw new IndexUnavailableError();
+    await index.bounds.cover(generation);
+    return generation;
+  }
+
+  /** Whether a replica that may still run has yet to announce what is packed already. */
+  async isAnyBehind(): Promise<boolean> {
+    for (const incarnation of this.packed.incarnations()) {
+      if (this.packed.markOf(incarnation)?.isFinal) continue;
+      for await (const _ of this.packed.since(incarnation, await this.index.watermark(incarnation))) return true;
+    }
+    return false;
+  }
+
+  /** The newest packed revision of each path, in a generation that Redis covers. */
+  async floorsOf(paths: Iterable<FilePath>): Promise<{ generation: number; floors: Map<FilePath, number> }> {
+    const floors = new Map<FilePath, number>();
+    // A table that cannot be read gives no floor, which costs only a longer walk.
+    await eachOf(new Set(paths), PARALLEL, async (path) => {
+      floors.set(path, (await this.packed.headOf(path).catch(ignoreUnread))?.revision ?? 0);
+    });
+    const { generation: read } = this.packed;
+    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+      const generation = await this.cover();
+      if (generation >= read) return { generation, floors };
+    }
+    throw new IndexUnavailableError();
+  }
+
+  /** The revision of `path` up to which nothing has to be indexed; 0 for an index that keeps all revisions. */
+  async floorOf(path: FilePath): Promise<number> {
+    if (!this.isBounded) return 0;
+    await this.packed.refresh();
+    return (await this.floorsOf([path])).floors.get(path) ?? 0;
+  }
+
+  /** Moves the heads to indexed changes whose bases Redis lacks, where those are packed. */
+  async bridge(changes: readonly Announced[]): Promise<void> {
+    await this.packed.refresh();
+    const { generation, floors } = await this.floorsOf(changes.map(({ change }) => change.path));
+    await this.index.bounds.bridge(changes, floors, generation);
+  }
+
+  /**
+   * Whether the search for `request`, which has come to `at`, ends there. If so, returns the operation that made the
+   * request at or before `at`, if any. `known` is the answer of the index with which the search began.
+   */
+  async endAt(
+    { record, change }: Announced,
+    request: RequestName,
+    known: Known,
+  ): Promise<{ readonly earlier: OperationId | undefined } | undefined> {
+    const { packed } = this;
+    if ((known.covered ?? 0) > packed.generation) await packed.refresh();
+    if (!this.isBounded || !packed.mayHave(record.operation)) return undefined;
+    const head = await packed.headOf(change.path).catch(ignoreUnread);
+    if (!head || head.revision < change.revision) return undefined;
+    const { generation } = packed;
+    let answer = known;
+    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+      // A generation that the volume does not have is from before a power cut or a restore, and says nothing.
+      const { covered = -1, earlier } = answer;
+      if (generation <= covered && covered <= packed.generation) return { earlier };
+      const next = this.repeated.get(answer) ?? this.askAgain(request);
+      this.repeated.set(answer, next);
+      answer = await next;
+    }
+    throw new IndexUnavailableError();
+  }
+
+  private async askAgain({ identity, requestId }: RequestName): Promise<Known> {
+    await this.cover();
+    return await this.index.lookUp(ownedId(identity, requestId), []);
+  }
+
+  /** Up to `count` paths with packed revisions below `tree`, after `after` in byte order. Reads the manifest anew. */
+  async packedPaths(tree: string, after: string, count: number): Promise<FilePath[]> {
+    await this.packed.refresh();
+    const paths: FilePath[] = [];
+    if (!this.isBounded) return paths;
+    for await (const { path } of this.packed.headsIn(tree, after))
+      if (path !== tree && paths.push(path) >= count) break;
+    return paths;
+  }
+}
+
+function ignoreUnread(error: unknown): undefined {
+  if (!(error instanceof HistoryDamagedError)) throw error;
+  return undefined;
+}

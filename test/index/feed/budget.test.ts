@@ -1,0 +1,225 @@
+import assert from "node:assert/strict";
+import { type TestContext, test } from "node:test";
+import { Redis } from "ioredis";
+import type { Config } from "../../../services/config/config.js";
+import type { FilePath } from "../../../services/model/path.js";
+import { Outcomes } from "../../../services/read/query/outcomes.js";
+import { Timeline } from "../../../services/read/query/timeline.js";
+import { ManagedPaths } from "../../../services/restore/managed-paths.js";
+import { upTo } from "../../history/kept.js";
+import { until } from "../../redis/groups.js";
+import { type Core, type CoreOptions, toWrite, World } from "../../support/core.js";
+
+const A = "a" as FilePath;
+
+/** Two replicas that cache no record, and refuse a search through more than five. */
+async function start(t: TestContext, more: Partial<Config> = {}, options: CoreOptions = {}) {
+  const world = await World.start(t);
+  const config = { indexBytesMax: 0, indexGatherMs: 0, notIndexedMax: 5, recordsCachedBytesMax: 1, ...more };
+  const [one, other] = [await world.core({ ...options, config }), await world.core({ config })];
+  const redis = new Redis(world.redis.url);
+  world.cleanup.defer(() => redis.disconnect());
+  const key = (name: string): string => `safefile:{${one.volumeId}}:${name}`;
+  return { world, one, other, redis, key, inRedis: () => redis.zrange(key("paths"), "0", "-1") };
+}
+
+async function write(core: Core, path: string, revisions: readonly number[]): Promise<void> {
+  for (const revision of revisions) {
+    await core.write(path, String(revision), `${path}-${revision}`);
+    await core.announced();
+  }
+}
+
+const writeAll = (core: Core, paths: readonly string[]) => core.changeAll(paths.map((path) => toWrite(path, "x")));
+
+async function packAndTrim(core: Core): Promise<void> {
+  await core.announced();
+  await core.history.compact();
+  await core.budget.tend();
+}
+
+async function managed({ index, tails, revisions }: Core, tree = ""): Promise<string[]> {
+  const found: string[] = [];
+  for await (const path of new ManagedPaths(index, tails, revisions).within(tree as FilePath)) found.push(path);
+  return found;
+}
+
+test("I5, I8: packed paths leave Redis, and readers, writers and repeated requests do not notice", async (t) => {
+  const { one, other, redis, key, inRedis } = await start(t);
+  await write(one, A, upTo(12));
+  const names = ["d.old", "d/gone", "d/\uffee", "d/\u{1f600}"];
+  await writeAll(one, names);
+  await one.remove("d/gone");
+  await one.announced();
+  await one.history.compact();
+  await write(one, "d/young", [1]);
+  await one.budget.tend();
+  assert.deepEqual(await inRedis(), ["d/young"]);
+  assert.equal((await redis.keys(key("f:*"))).length, 1);
+  assert.equal(await one.index.isReady(), true);
+
+  assert.deepEqual(await managed(other, "d"), ["d/gone", "d/young", "d/\uffee", "d/\u{1f600}"]);
+  assert.deepEqual(await other.index.paths("", "d.old", 2), ["d/gone", "d/young"]);
+  const { revisions } = await other.revisions.page(A, 0, 100);
+  assert.deepEqual(revisions.map(({ revision }) => revision).reverse(), upTo(12));
+  assert.equal((await other.revisions.find(A, 3)).record.requestId, "a-3");
+  const outcomes = new Outcomes(other.index, other.journals, other.heads, other.revisions);
+  assert.equal((await outcomes.find({ identity: "", requestId: "a-2" }, A))?.changes[0]?.revision, 2);
+  assert.equal(await outcomes.find({ identity: "", requestId: "never" }, A), undefined);
+  assert((await other.write(A, "2", "a-2")).replayed);
+
+  const before = await other.index.changes.end();
+  await write(other, A, upTo(20, 13));
+  assert.equal(await other.index.indexedRevision(A), 20);
+  const told = await other.index.changes.after(before!, 100);
+  assert.deepEqual(
+    told?.hints.map(({ revision }) => revision),
+    upTo(20, 13),
+    "watchers hear of new revisions only",
+  );
+  assert.deepEqual([...one.logged, ...other.logged], []);
+
+  await redis.del(key("ages"));
+  assert.equal(await one.index.isReady(), false, "a lost key still shows");
+});
+
+test("I5: a request that was packed before Redis heard of it is made once, and watchers hear of it once", async (t) => {
+  const { one, other, inRedis } = await start(t);
+  const before = await other.index.changes.end();
+  const held = Promise.withResolvers<void>();
+  const apply = one.index.apply.bind(one.index);
+  t.mock.method(one.index, "apply", (...told: Parameters<typeof apply>) => held.promise.then(() => apply(...told)));
+  try {
+    for (const revision of upTo(3)) await one.write(A, String(revision), `a-${revision}`);
+    await one.history.compact();
+    assert((await other.write(A, "1", "a-1")).replayed);
+    await other.budget.tend();
+    assert.deepEqual(await inRedis(), [A]);
+  } finally {
+    held.resolve();
+  }
+  await one.announced();
+  await other.budget.tend();
+  assert.deepEqual(await inRedis(), []);
+  assert.deepEqual(
+    (await other.index.changes.after(before!, 100))?.hints.map(({ revision }) => revision),
+    upTo(3),
+  );
+});
+
+test("the oldest go first, the budget is what Redis really uses, and the newest come back after a loss", async (t) => {
+  const indexBytesMax = 60_000;
+  const { one, redis, key, inRedis } = await start(t, { indexBytesMax });
+  const named = (group: string) => upTo(100).map((at) => `${group}/some/directory/file-${at}.txt`);
+  for (const group of ["old", "middle", "new"]) {
+    await writeAll(one, named(group));
+    await packAndTrim(one);
+  }
+  const assertNewestAreIn = async (): Promise<void> => {
+    const paths = new Set(await inRedis());
+    assert(named("new").filter((each) => paths.has(each)).length >= 50, [...paths].join());
+    assert(!named("old").some((each) => paths.has(each)));
+  };
+  await assertNewestAreIn();
+  const keys = [key("paths"), key("ages"), ...(await redis.keys(key("f:*")))];
+  const sizes = await Promise.all(keys.map((each) => redis.memory("USAGE", each, "SAMPLES", 0)));
+  const usedBytes = sizes.reduce((sum: number, each) => sum + Number(each), 0);
+  assert(indexBytesMax / 3 < usedBytes && usedBytes <= indexBytesMax, `${usedBytes} bytes`);
+
+  await redis.flushall();
+  await one.rebuild.runIfMissing();
+  assert.deepEqual(await inRedis(), []);
+  assert.equal((await managed(one)).length, 300);
+  for (const _refillThenTrim of [1, 2]) await one.budget.tend();
+  await assertNewestAreIn();
+});
+
+test("I5: after a loss of Redis, changes go on once the journals and the recent receipts are read", async (t) => {
+  const { world, one, other, redis } = await start(t);
+  const past = await world.core({ config: { requestIdKeepMs: -60_000 } });
+  await writeAll(
+    past,
+    upTo(20).map((at) => `cold/${at}`),
+  );
+  await past.announced();
+  await past.history.compact();
+  await write(one, A, upTo(8));
+  await one.history.compact();
+  await write(one, A, [9]);
+  // The lock table stays, which spares the test the term of a lease.
+  await redis.del((await redis.keys("*")).filter((key) => !key.includes(":lock:")));
+
+  const { packs } = other.history;
+  const [paths, receipts] = [t.mock.method(packs, "paths"), t.mock.method(packs, "receipts")];
+  await other.rebuild.runIfMissing();
+  assert.equal((await managed(other)).length, 21);
+  for (const revision of [1, 8, 9]) assert((await other.write(A, String(revision), `a-${revision}`)).replayed);
+  await write(other, "cold/1", [2]);
+  assert.deepEqual([paths.mock.callCount(), receipts.mock.callCount()], [0, 1]);
+});
+
+test("expired request ids and dropped paths leave Redis, and a log at rest shrinks", async (t) => {
+  const { one, redis, key } = await start(t, { requestIdKeepMs: 200, indexBytesMax: 2 ** 30 });
+  await write(one, A, [1]);
+  const { record } = await one.write("b", "x");
+  await one.announced();
+  const heads = upTo(5_000).map((at) => ({ path: `temporary/${at}` as FilePath, revision: 1 }));
+  await one.index.apply(heads.map(({ path }) => ({ ...record!, changes: [{ ...record!.changes[0]!, path }] })));
+  await one.index.drop(heads);
+  await until("the request ids have gone", async () => {
+    await one.budget.tend();
+    return (await redis.keys(key("requests:*"))).length === 0;
+  });
+  await one.budget.tend();
+  assert.deepEqual([await redis.zcard(key("paths")), await redis.zcard(key("ages"))], [2, 2]);
+  assert.equal((await redis.keys(key("f:*"))).length, 2);
+  assert.equal(await redis.xlen(key("changes")), 4_000);
+  assert((await one.index.bounds.state()).sizeBytes! < 2_000);
+  assert.equal(await one.index.isReady(), true);
+});
+
+test("the index of a volume of format 2 keeps everything, in the form that version 0.2.0 reads", async (t) => {
+  const { one, redis, key, inRedis } = await start(t, {}, { format: 2 });
+  const { operation } = await one.write(A, "1", "request");
+  await packAndTrim(one);
+  for (const isRebuilt of [false, true]) {
+    if (isRebuilt) await one.rebuild.run();
+    assert.deepEqual(await inRedis(), [A]);
+    const [requests = ""] = await redis.keys(key("requests:[0-9]*"));
+    assert.equal(await redis.hget(requests, "request"), operation);
+    assert.equal(await redis.exists(key("ages")), 0);
+  }
+});
+
+test("an index from before the upgrade is built anew, once", async (t) => {
+  const { one, redis, key } = await start(t);
+  await write(one, A, [1]);
+  await redis.hdel(key("counts"), "bytes", "ages");
+  await one.budget.tend();
+  await until(
+    "it is bounded",
+    async () => (await one.index.isReady()) && (await redis.hexists(key("counts"), "bytes")),
+  );
+  const { built } = await one.index.bounds.state();
+  await one.budget.tend();
+  assert.equal((await one.index.bounds.state()).built, built);
+  assert((await one.write(A, "1", "a-1")).replayed);
+});
+
+test("a search by time passes over the packed revisions that are all too new", async (t) => {
+  const { one, other } = await start(t, { notIndexedMax: 1_000 });
+  const times: number[] = [];
+  for (const revision of upTo(520)) times.push((await one.write(A, String(revision))).record!.timeMs);
+  await packAndTrim(one);
+  const finds = t.mock.method(other.history.packs, "find");
+  const timeline = new Timeline(other.revisions);
+  for (const revision of [1, 100, 128, 129, 300, 500]) {
+    finds.mock.resetCalls();
+    const timeMs = times[revision - 1]!;
+    const then = await timeline.at(A, { timeMs, askedMs: Date.now() });
+    const due = times.findLastIndex((each) => each <= timeMs) + 1;
+    assert.deepEqual([then.revision?.revision, then.next?.revision], [due, due + 1]);
+    assert(finds.mock.callCount() < 200, `${finds.mock.callCount()} records were read for revision ${revision}`);
+  }
+  assert.equal((await timeline.at(A, { timeMs: times[0]! - 1, askedMs: Date.now() })).next?.revision, 1);
+});

@@ -1,0 +1,148 @@
+import { stampOf } from "../../services/index/feed/recent-requests.js";
+import { CHUNK } from "../../services/index/redis/scripts.js";
+import type { FakeRedis } from "./fake-redis.js";
+
+type Script = (redis: FakeRedis, prefix: string, args: (string | Buffer)[]) => unknown;
+
+export const text = (value: unknown): string => (Buffer.isBuffer(value) ? value.toString("latin1") : String(value));
+
+const holds = (redis: FakeRedis, prefix: string, claim: unknown): boolean =>
+  redis.get(`${prefix}rebuilder`) === text(claim);
+
+const isBounded = (redis: FakeRedis, prefix: string): boolean => redis.hget(`${prefix}counts`, "bytes") !== null;
+/** Each chunk counts as one byte. */
+const sizeOf = (redis: FakeRedis, prefix: string): number => redis.members(`${prefix}ages`).length;
+const chunkOf = (revision: unknown, path: unknown): string => `${Math.floor(Number(revision) / CHUNK)} ${text(path)}`;
+const headOf = (redis: FakeRedis, file: string): number => Number.parseInt(redis.hget(file, "h") ?? "0", 10);
+
+/** Simulations watch no files, so the log of changes is left out. */
+const announce: Script = (redis, prefix, [changesKeptMax, incarnation, ...rest]) => {
+  const [expected = 0, batch = 0, sequence = 0, _periodMs, requests = 0] = rest.splice(0, 5).map(Number);
+  for (let each = 0; each < requests; each++) {
+    const [request, operation, _packed, expiresAtMs] = rest.splice(0, 4).map(text);
+    redis.set(`${prefix}r:${request}`, operation as string, Number(expiresAtMs) - Date.now());
+    const stamp = stampOf(request?.slice(-36) ?? "") ?? 0;
+    if (stamp > Number(redis.hget(`${prefix}counts`, "stamp"))) redis.hset(`${prefix}counts`, "stamp", String(stamp));
+  }
+  const isWhole = redis.get(`${prefix}ready`) !== null;
+  const hasBudget = isBounded(redis, prefix);
+  const behind: number[] = [];
+  for (let at = 0; rest.length > 0; at++) {
+    const [hash, path, first, last, operation, packed] = rest.splice(0, 7);
+    const file = `${prefix}f:${text(hash)}`;
+    const isNew = text(redis.hash(file)?.get(text(last))) !== text(packed);
+    const head = hasBudget && Number(changesKeptMax) > 0 && Number(first) === 1 && isNew ? 0 : headOf(redis, file);
+    for (const revision of [first, last]) {
+      redis.hset(file, text(revision), packed as Buffer);
+      if (hasBudget) redis.zadd(`${prefix}ages`, chunkOf(revision, path));
+    }
+    redis.hset(file, "p", text(path));
+    if (head < Number(last) && (!isWhole || head >= Number(first) - 1))
+      redis.hset(file, "h", `${text(last)} ${text(operation)}`);
+    else if (hasBudget && head < Number(last)) behind.push(at);
+    redis.zadd(`${prefix}paths`, text(path));
+  }
+  const own = text(incarnation);
+  if (own === "") return [-1, ...behind];
+  const key = `${prefix}watermarks`;
+  const batches = Number(redis.hget(key, `${own} batches`) ?? 0);
+  const watermark = Number(redis.hget(key, own) ?? 0);
+  if (batches < expected) return [watermark, ...behind];
+  if (batches < batch) redis.hset(key, `${own} batches`, String(batch));
+  if (watermark < sequence) redis.hset(key, own, String(sequence));
+  return [-1, ...behind];
+};
+
+const release: Script = (redis, prefix, args) => {
+  while (args.length > 0) {
+    const [hash, path, first, last] = args.splice(0, 4).map(text);
+    const file = `${prefix}f:${hash}`;
+    const fields = (redis.hash(file) ?? new Map()) as Map<string, Buffer>;
+    for (let revision = Number(first); revision <= Number(last); revision++) fields.delete(String(revision));
+    if (!isBounded(redis, prefix)) continue;
+    const left = [...fields.keys()].filter((field) => /^\d+$/.test(field));
+    const chunk = chunkOf(first, path);
+    if (!left.some((revision) => chunkOf(revision, path) === chunk)) redis.zrem(`${prefix}ages`, chunk);
+    if (left.length > 0) continue;
+    redis.del(file);
+    redis.zrem(`${prefix}paths`, text(path));
+  }
+  return sizeOf(redis, prefix);
+};
+
+const bridge: Script = (redis, prefix, [generation, ...rest]) => {
+  if (Number(redis.hget(`${prefix}counts`, "covered") ?? -1) < Number(generation)) return 0;
+  while (rest.length > 0) {
+    const [hash, first, last = "", operation, floor] = rest.splice(0, 5).map(text);
+    const file = `${prefix}f:${hash}`;
+    const head = headOf(redis, file);
+    if (redis.hash(file)?.has(last) && head < Number(last) && Math.max(head, Number(floor)) >= Number(first) - 1)
+      redis.hset(file, "h", `${last} ${operation}`);
+  }
+  return 1;
+};
+
+/**
+ * The scripts of services/index/redis, by the SHA-1 of their text. A changed script must be taught to this fake. It
+ * neither evicts nor counts keys, so request ids have their own keys, and an index that exists is complete.
+ */
+export const SCRIPTS: Readonly<Record<string, Script>> = {
+  // LOOK_UP
+  "5b35c5a48fddd8a701ab2450cf6693230e8aac21": (redis, prefix, keys) => [
+    redis.get(`${prefix}ready`),
+    ...keys.map(text).map((key) => (key.startsWith("r") ? redis.get(prefix + key) : redis.hget(prefix + key, "h"))),
+    redis.hget(`${prefix}counts`, "stamp") ?? "0",
+    redis.hget(`${prefix}counts`, "covered"),
+  ],
+  // READY
+  "5518cc5d9c9649c33f5c946ea0bc468589e35559": (redis, prefix) => redis.get(`${prefix}ready`),
+  // PATHS
+  b6081fbb6f6ca34783aa8e2669057e6a410b9b65: (redis, prefix, [from, to, count]) =>
+    redis.get(`${prefix}ready`) === null ? null : redis.range(`${prefix}paths`, text(from), text(to), Number(count)),
+  // ANNOUNCE
+  e1a0d325989afdd6ca80917a63db6dfabf874a4c: announce,
+  // CLAIM_REBUILD
+  "4b3e3df2aa87b3e76d39361d9efb25f26371585d": (redis, prefix, [claim, ms]) => {
+    if (redis.get(`${prefix}rebuilder`) !== null) return 0;
+    redis.set(`${prefix}rebuilder`, text(claim), Number(ms));
+    return 1;
+  },
+  // FORGET
+  bd6d48eab6c138693c7e72f8c56170fbd51abbbe: (redis, prefix, [claim, bounded, ...keys]) => {
+    if (!holds(redis, prefix, claim)) return 0;
+    for (const key of keys.map(text)) {
+      redis.del(key);
+      if (key !== `${prefix}counts` || Number(bounded) === 0) continue;
+      redis.hset(key, "bytes", "0");
+      redis.hset(key, "refill", "1");
+    }
+    return 1;
+  },
+  // RENEW_REBUILD
+  afb18c3c095e85786af9d7d9294b546246478bd4: (redis, prefix, [claim, ms]) =>
+    holds(redis, prefix, claim) && redis.expire(`${prefix}rebuilder`, Number(ms)) ? 1 : 0,
+  // END_REBUILD
+  "062fe4b0f09662958cb94cf8dd14321c7b4836e5": (redis, prefix, [claim, built]) => {
+    if (!holds(redis, prefix, claim)) return 0;
+    redis.set(`${prefix}ready`, text(built));
+    redis.del(`${prefix}rebuilder`);
+    return 1;
+  },
+  // TEND
+  ff71f0f8d31ec3a8e5a8e305140bb8944d18a3e0: (redis, prefix) => [
+    redis.get(`${prefix}ready`),
+    isBounded(redis, prefix) ? sizeOf(redis, prefix) : null,
+    Number(redis.hget(`${prefix}counts`, "refill")),
+    Date.now(),
+  ],
+  // RELEASE
+  "45151dcc31aa0d1ae91a2bd26bff21656ce9824d": release,
+  // COVER
+  a53383a0f436e8cd3025856f93af4523c12c4532: (redis, prefix, [generation]) => {
+    if (redis.get(`${prefix}ready`) === null) return 0;
+    redis.hset(`${prefix}counts`, "covered", text(generation));
+    return 1;
+  },
+  // BRIDGE
+  b5c37a16f7daa76fce37bdb01f21b6996a11728f: bridge,
+};
