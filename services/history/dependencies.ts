@@ -1,4 +1,5 @@
 import type { FilePath } from "../model/path.js";
+import type { Checkpointer } from "../storage/checkpoint/checkpointer.js";
 import type { Checkpoints } from "../storage/checkpoint/checkpoints.js";
 import type { Journals } from "../storage/journal/journals.js";
 import type { Store } from "../storage/objects/store.js";
@@ -16,6 +17,7 @@ export interface HistoryLimits {
   readonly upgradeAfterMs: number;
   readonly requestIdKeepMs: number;
   readonly incarnationDeadMs: number;
+  readonly heartbeatMs: number;
 }
 
 /** What compaction and retention work with. */
@@ -25,14 +27,15 @@ export interface HistoryDependencies {
   readonly archive: Archive;
   readonly journals: Journals;
   readonly checkpoints: Checkpoints;
+  readonly checkpointer: Pick<Checkpointer, "run" | "vouch" | "barrier">;
   readonly batons: Batons;
   readonly heads: Heads;
   readonly store: Store;
   readonly limits: HistoryLimits;
   readonly reserve: Reserve;
   readonly time: TrustedTime;
-  /** Writes a checkpoint of this replica's journal. */
-  checkpoint(): Promise<void>;
+  /** A barrier has not passed for a long time; undefined once one has. */
+  barrierHeld(error: Error | undefined): void;
   /** Takes revisions out of the index. */
   forget(path: FilePath, revisions: readonly number[]): Promise<void>;
   /** Something failed or is damaged, and the rest goes on. */

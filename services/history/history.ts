@@ -2,9 +2,11 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { ArgumentInvalidError, LimitExceededError } from "../errors/index.js";
 import type { FilePath } from "../model/path.js";
 import { RevisionRemovedError } from "../read/query/removed.js";
+import { touchMember } from "../storage/journal/members.js";
 import { gapAt } from "../storage/journal/packed.js";
 import { openFormat } from "../storage/protocol/format.js";
 import { orFromReserve, unlessFull } from "../volume/spending.js";
+import { Barrier } from "./barrier.js";
 import type { HistoryDependencies } from "./dependencies.js";
 import { Maintenance } from "./maintenance.js";
 import type { Manifests } from "./manifests.js";
@@ -12,13 +14,17 @@ import { isOldest, olderMember } from "./members.js";
 import type { Packs } from "./packs/packs.js";
 import type { Policy } from "./retention/policy.js";
 import { Removals, type RemovedRun } from "./retention/removals.js";
+import { Retirement } from "./retirement.js";
 import type { CopyOf } from "./rewrite.js";
 import { firstPolicies, isFromFormat1, upgrade } from "./upgrade.js";
+import { upgradeTo3 } from "./upgrade-to-3.js";
 import { type Usage, usageOf } from "./usage.js";
 
 /** Each change of the manifest writes all of these. */
 const POLICIES_MAX = 1000;
 const PINS_MAX = 10_000;
+/** While retirement is behind, the next run follows after so many heartbeats: the time to note a barrier. */
+const BEHIND_BEATS = 5;
 /** The pause after a search for expired revisions is this many times as long as it took. */
 const PLAN_PAUSE_FACTOR = 20;
 
@@ -50,14 +56,18 @@ export interface Retained {
 export class History {
   readonly manifests: Manifests;
   readonly packs: Packs;
+  readonly barrier: Barrier;
+  readonly retirement: Retirement;
   private working: Promise<unknown> = Promise.resolve();
   private readonly damaged = new Set<string>();
   /** By the monotonic clock: when an older version was last seen, or this replica began; when a plan is due. */
-  private olderMs = performance.now();
+  private readonly olderMs = { 2: performance.now(), 3: performance.now() };
   private planMs = 0;
 
   constructor(private readonly dependencies: HistoryDependencies) {
     ({ manifests: this.manifests, packs: this.packs } = dependencies.archive);
+    this.barrier = new Barrier(dependencies);
+    this.retirement = new Retirement(dependencies, this.barrier);
   }
 
   async policies(): Promise<readonly Policy[]> {
@@ -125,8 +135,8 @@ export class History {
   /** Packs all that is resolved, and merges packs. Removes no revision. */
   compact({ mergeAll = false, signal }: { mergeAll?: boolean; signal?: AbortSignal } = {}): Promise<void> {
     return this.maintain(signal, async (run) => {
-      await this.seal();
-      await run.compact();
+      await this.barrier.seal();
+      await this.pack(run, signal);
       await run.withRetries(() => run.shrink(undefined, mergeAll));
       if (mergeAll) await run.withRetries(() => run.tendTables(true));
     });
@@ -156,8 +166,8 @@ export class History {
     if (trustsClock && !dryRun) await time.look(true);
     return await this.maintain(signal, async (run) => {
       if (!dryRun) run.makeRoom = () => run.withRetries(async () => run.shrink(await run.plan(path), true));
-      await this.seal();
-      await run.compact();
+      await this.barrier.seal();
+      await this.pack(run, signal);
       return await run.withRetries(async () => {
         const plan = await run.plan(path, dryRun ? policies : undefined, trustsClock && dryRun ? time.heldMs : 0);
         const found = new Removals();
@@ -185,7 +195,11 @@ export class History {
   async run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       try {
-        await sleep(this.dependencies.limits.compactMs, undefined, { signal, ref: false });
+        const { compactMs, heartbeatMs } = this.dependencies.limits;
+        await sleep(this.retirement.isBehind ? Math.min(compactMs, BEHIND_BEATS * heartbeatMs) : compactMs, undefined, {
+          signal,
+          ref: false,
+        });
         await this.tend(signal);
       } catch (error) {
         if (!signal.aborted) this.dependencies.warn("compaction failed; it is tried again", error);
@@ -196,11 +210,13 @@ export class History {
   /** One run in the background. Every replica seals its segment, and the oldest does the rest. */
   async tend(signal?: AbortSignal): Promise<void> {
     const { volume, incarnation, archive, limits } = this.dependencies;
-    if (!(await this.manifests.current()).name && !(await this.isUpgradeDue())) return;
-    await this.seal();
+    if (!(await this.manifests.current()).name && !(await this.isUpgradeDue(2))) return;
+    const isUpgradeDue = !this.dependencies.batons.cold.isOn && (await this.isUpgradeDue(3));
+    await this.barrier.seal();
     // Only the replica that has met a damaged table knows of it.
     const hasMetDamage = archive.tables.damageIn(this.manifests.known.manifest).length > 0;
-    if (!hasMetDamage && !(await isOldest(volume, incarnation.id, limits.incarnationDeadMs))) return;
+    if (!hasMetDamage && !(await isOldest(volume, incarnation.id, limits.incarnationDeadMs)))
+      return this.retirement.abandon();
     await this.maintain(signal, async (run) => {
       run.makeRoom = () =>
         run.withRetries(async () => {
@@ -209,7 +225,7 @@ export class History {
           await run.shrink(plan, false);
         });
       // Retention is tried after a failure, too: on a volume that is nearly full it may make the room.
-      const [compacted] = await Promise.allSettled([run.compact()]);
+      const [compacted] = await Promise.allSettled([this.pack(run, signal)]);
       await run.withRetries(async () => {
         const startMs = performance.now();
         const plan = await run.plan("");
@@ -221,24 +237,28 @@ export class History {
       });
       if (compacted.status === "rejected") throw compacted.reason;
     });
+    if (isUpgradeDue) await this.upgrade(signal);
   }
 
-  private async isUpgradeDue(): Promise<boolean> {
+  /** Whether all replicas have known `format` for `upgradeAfterMs`, or an upgrade to it has begun. */
+  private async isUpgradeDue(format: 2 | 3): Promise<boolean> {
     const { volume, limits } = this.dependencies;
-    if (await olderMember(volume)) {
-      this.olderMs = performance.now();
+    if (await olderMember(volume, format)) {
+      this.olderMs[format] = performance.now();
       return false;
     }
-    return (await openFormat(volume)).version > 1 || performance.now() - this.olderMs >= limits.upgradeAfterMs;
+    const waitedMs = performance.now() - this.olderMs[format];
+    return (await openFormat(volume)).version >= format || waitedMs >= limits.upgradeAfterMs;
   }
 
-  /** Lets compaction reach all that this replica has finished, and remove the segment that holds it. */
-  private async seal(): Promise<void> {
-    const { batons, journals, incarnation, checkpoint } = this.dependencies;
-    await batons.kept.passAllOn();
-    // What earlier checkpoints cover can be packed and removed without these two.
-    for (const step of [() => journals.seal(incarnation.nextOperation()), checkpoint])
-      await orFromReserve(step).catch(unlessFull);
+  /** Gives the volume format 3 now, unless it has that. Throws while an older version runs. */
+  upgrade(signal?: AbortSignal): Promise<void> {
+    return this.maintain(signal, (run) => upgradeTo3(this.dependencies, this.barrier, () => run.compact(), signal));
+  }
+
+  /** Packs all that is resolved, and retires the batons that this allows. */
+  private pack(run: Maintenance, signal: AbortSignal | undefined): Promise<void> {
+    return this.retirement.around(() => run.compact(), signal);
   }
 
   /** Runs `work` after the maintenance that is under way in this replica. */

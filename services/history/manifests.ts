@@ -22,6 +22,9 @@ export interface Current {
 /** The number with which the name of a manifest or a pack begins. */
 export const numberOf = (name: string): number => Number.parseInt(name, 10);
 
+/** The name that exists while the manifest of that name counts. */
+export const batonOfManifest = (name: string): string => `${HISTORY}/${BATON}${name}`;
+
 const copiesOf = (name: string, directory = MANIFESTS): string[] => [
   `${directory}/${name}`,
   `${directory}/${name}.copy`,
@@ -171,7 +174,7 @@ export class Manifests {
   }
 
   private baton(name: string) {
-    return this.volume.control(`${HISTORY}/${BATON}${name}`);
+    return this.volume.control(batonOfManifest(name));
   }
 
   private async read(name: string, copy: string): Promise<Manifest | undefined> {

@@ -1,20 +1,18 @@
 /** What the history has to know of the replicas that share the volume. */
-import { type IncarnationId, isIncarnationId } from "../model/operation.js";
-import { knowsPacks } from "../storage/protocol/incarnation.js";
-import { closedName, incarnationName, namesIn } from "../storage/protocol/names.js";
+import type { IncarnationId } from "../model/operation.js";
+import { isMember, membersOf, statMember } from "../storage/journal/members.js";
+import { formatKnownTo } from "../storage/protocol/incarnation.js";
+import { closedName, namesIn } from "../storage/protocol/names.js";
 import type { Volume } from "../volume/volume.js";
-
-export const membersOf = async (volume: Volume): Promise<IncarnationId[]> =>
-  (await namesIn(volume, "incarnations")).filter(isIncarnationId).sort();
 
 /** Whether all operations of an incarnation are resolved, and no survivor has anything left to do for it. */
 export const isClosed = async (volume: Volume, incarnation: IncarnationId): Promise<boolean> =>
-  (await volume.stat(volume.control(closedName(incarnation)))) !== undefined &&
-  !(await volume.isThere(volume.control(incarnationName(incarnation))));
+  (await volume.stat(volume.control(closedName(incarnation)))) !== undefined && !(await isMember(volume, incarnation));
 
-/** An incarnation that is not closed and may be of a version that knows only format 1. */
-export async function olderMember(volume: Volume): Promise<IncarnationId | undefined> {
-  for (const member of await membersOf(volume)) if (!(await knowsPacks(volume, member))) return member;
+/** An incarnation that is not closed and may be of a version that does not know `format`. */
+export async function olderMember(volume: Volume, format: number, members?: readonly IncarnationId[]) {
+  for (const member of members ?? (await membersOf(volume)))
+    if ((await formatKnownTo(volume, member)) < format) return member;
   return undefined;
 }
 
@@ -28,7 +26,7 @@ export async function isOldest(volume: Volume, own: IncarnationId, silentMs: num
 
 /** The time of an incarnation's last heartbeat, by the volume's clock; 0 for none. */
 export async function beatMs(volume: Volume, incarnation: IncarnationId): Promise<number> {
-  const stats = await volume.stat(volume.control(incarnationName(incarnation)));
+  const stats = await statMember(volume, incarnation);
   return Number((stats?.ctimeNs ?? 0n) / 1_000_000n);
 }
 

@@ -1,8 +1,8 @@
 import { VolumeUnavailableError } from "../errors/index.js";
-import { isIncarnationId } from "../model/operation.js";
+import { type IncarnationId, isIncarnationId } from "../model/operation.js";
 import { openFormat, UPGRADED, upgradeFormat } from "../storage/protocol/format.js";
 import { DoubtError } from "../storage/protocol/found.js";
-import { knowsPacks } from "../storage/protocol/incarnation.js";
+import { formatKnownTo } from "../storage/protocol/incarnation.js";
 import { namesIn } from "../storage/protocol/names.js";
 import { Generations } from "../storage/recovery/generations.js";
 import type { Volume } from "../volume/volume.js";
@@ -30,7 +30,7 @@ export const firstPolicies = async (volume: Volume): Promise<Policy[]> =>
 export async function beginHistory(volume: Volume, manifests: Manifests): Promise<void> {
   if ((await manifests.current()).name || (await openFormat(volume)).version < 3) return;
   await assertCurrent(volume, manifests);
-  await manifests.create({ ...EMPTY, format: 3, heads: [], policies: [DEFAULT_POLICY] });
+  await manifests.create({ ...EMPTY, format: 3, heads: [], epochFloor: 0, policies: [DEFAULT_POLICY] });
   await manifests.current();
 }
 
@@ -52,12 +52,12 @@ export async function upgrade({
   await assertCurrent(volume, manifests);
   const sharing: string[] = [];
   if (await isFromFormat1(volume)) {
-    await refuseOlder(volume);
-    await upgradeFormat(volume, incarnation.nextOperation());
+    await refuseOlder(volume, 2);
+    await upgradeFormat(volume, incarnation.nextOperation(), 2);
     await new Generations(volume).move();
-    await refuseOlder(volume);
+    await refuseOlder(volume, 2);
     for (const journal of (await namesIn(volume, "journal")).filter(isIncarnationId))
-      if (!(await knowsPacks(volume, journal))) sharing.push(journal);
+      if ((await formatKnownTo(volume, journal)) < 2) sharing.push(journal);
   }
   const policies = await firstPolicies(volume);
   await manifests.create({ ...EMPTY, sharing, policies });
@@ -67,9 +67,9 @@ export async function upgrade({
   warn("the volume has no retention policy", new DoubtError(message));
 }
 
-async function refuseOlder(volume: Volume): Promise<void> {
-  const older = await olderMember(volume);
+export async function refuseOlder(volume: Volume, format: 2 | 3, members?: readonly IncarnationId[]): Promise<void> {
+  const older = await olderMember(volume, format, members);
   if (!older) return;
-  const what = `Pins and retention need format 2, and the replica ${older} runs a version that cannot read it.`;
+  const what = `${format === 2 ? "Pins and retention need" : "This needs"} format ${format}, and the replica ${older} runs a version that cannot read it.`;
   throw new VolumeUnavailableError(undefined, what, {}, "upgrade or stop that replica, then try again");
 }

@@ -219,6 +219,8 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
       },
       published: (operation) => notices.published(operation),
       rebuilt: (rebuilt) => notices.rebuilt(rebuilt),
+      batonMended: (path) => notices.batonMended(path),
+      barrierHeld: (error) => notices.barrierHeld(error),
       unfinished: () => {
         notices.allResolved = false;
       },

@@ -14,6 +14,7 @@ import { LockRecords } from "../locks/client-locks/records.js";
 import type { Leases } from "../locks/leases/leases.js";
 import type { IncarnationId, OperationId } from "../model/operation.js";
 import { DIRECTORY_MODE, type Intent, isCreateOnly, type Operation } from "../model/operation-request.js";
+import type { FilePath } from "../model/path.js";
 import { Files } from "../read/query/files.js";
 import { Lineage } from "../read/query/lineage.js";
 import { Listing } from "../read/query/listing.js";
@@ -25,11 +26,11 @@ import { Fence } from "../storage/protocol/fence.js";
 import { layoutOf } from "../storage/protocol/format.js";
 import { DoubtError } from "../storage/protocol/found.js";
 import { Incarnation } from "../storage/protocol/incarnation.js";
-import { incarnationName } from "../storage/protocol/names.js";
 import type { Part } from "../storage/protocol/part.js";
 import { Resolver } from "../storage/protocol/resolver.js";
 import { stagedNameIn } from "../storage/protocol/staging.js";
 import { Takeover } from "../storage/protocol/takeover.js";
+import { LostBatons } from "../storage/recovery/lost-batons.js";
 import { Replay } from "../storage/recovery/replay.js";
 import { Survivor } from "../storage/recovery/survivor.js";
 import type { ExpendableFiles } from "../volume/expendable.js";
@@ -84,6 +85,10 @@ export interface EngineListener {
   unfinished?(): void;
   /** An operation that had failed after its commit point is finished. */
   published?(operation: OperationId): void;
+  /** That path had lost its baton, which was made anew. */
+  batonMended?(path: FilePath): void;
+  /** A barrier has not passed for a long time; undefined once one has. */
+  barrierHeld?(error: Error | undefined): void;
   /** Receives what is found out about wrong clocks. */
   clock?: ClockReport;
   /** A jump of the clock holds back every expiry by that much; by 0 when that is over. */
@@ -131,6 +136,8 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   if (dependencies.timeNotes) await time.look();
   index.restOn(journals.packed);
   const resolver = new Resolver(volume, journals);
+  const lostBatons = new LostBatons(volume, journals, batons, incarnation, listener.batonMended);
+  batons.onLost = (path, operation) => lostBatons.check(path, operation);
   const announcer = new Announcer(index, openOperations, incarnation.id, config, (error) =>
     listener.warn("committed changes could not be indexed; they are sent again", error),
   );
@@ -161,7 +168,14 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
       operation.checks.map(({ path }) => path),
       stagedNameIn(incarnation.layout, operation.id),
     );
-  const fence = new Fence(volume, takeover, resolver, () => incarnation.nextOperation());
+  const fence = new Fence(
+    volume,
+    batons,
+    takeover,
+    resolver,
+    () => incarnation.nextOperation(),
+    (path) => index.headOf(path),
+  );
   const clientLocks = new ClientLocks(leases, lockRecords, fence, config);
   const drafts = new Drafts(volume, batons, heads, config.inlineBytesMax);
   const lock = new Lock(leases, index, announcer, begin, clientLocks);
@@ -171,7 +185,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   const verify = new Verify(contents);
   const clock = new Clock(
     volume,
-    volume.control(incarnationName(incarnation.id)),
+    incarnation.id,
     listener.clock ?? { differs: () => undefined, agrees: () => undefined, ahead: () => undefined },
   );
   await clock.look();
@@ -251,7 +265,8 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     limits: config,
     reserve,
     time,
-    checkpoint: () => checkpointer.run(),
+    checkpointer,
+    barrierHeld: (error) => listener.barrierHeld?.(error),
     forget: (path, removed) => index.forget(path, removed),
     warn: listener.warn,
   });
@@ -268,6 +283,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     writer,
     journals,
     batons,
+    lostBatons,
     resolver,
     heads,
     store,

@@ -15,8 +15,8 @@ import { onExport } from "../monitoring/telemetry/gauges.js";
 import type { Endpoint } from "../monitoring/webhook/endpoint.js";
 import { Webhook } from "../monitoring/webhook/webhook.js";
 import type { Servers } from "../redis/servers.js";
+import { membersOf } from "../storage/journal/members.js";
 import { openFormat } from "../storage/protocol/format.js";
-import { namesIn } from "../storage/protocol/names.js";
 import { ExpendableFiles } from "../volume/expendable.js";
 import { fileSystemOf } from "../volume/file-system.js";
 import type { ReplicaState } from "./assembly.js";
@@ -56,7 +56,7 @@ export class Monitoring {
     const { engine, incidents, endpoint, state } = parts;
     const { volume, incarnation, leases } = engine;
     const pages = new ExpendableFiles(volume, "reports");
-    const incarnations = (): Promise<string[]> => namesIn(volume, "incarnations");
+    const incarnations = (): Promise<string[]> => membersOf(volume);
     const nowMs = (): number => engine.time.nowMs;
     this.recorder = new ReportRecorder(
       pages,

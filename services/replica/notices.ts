@@ -113,6 +113,17 @@ export class Notices {
     this.incidents.report({ kind: "INDEX", message });
   }
 
+  batonMended(path: string): void {
+    const message = `The baton of ${path} was missing in .safefile/batons, and was made anew from the journals. No revision is lost. Find out what removes files there.`;
+    this.incidents.report({ kind: "CORRUPTION", message, path }, "baton");
+  }
+
+  barrierHeld(error: Error | undefined): void {
+    if (!error) return void this.incidents.close("barrier");
+    const message = `Batons are not retired, so each changed path keeps two inodes. Changes go on. ${error.message}`;
+    this.incidents.open("barrier", { kind: "VOLUME", message });
+  }
+
   /** Records that a lock was broken. Resolves once the incident is written, or cannot be. */
   async lockBroken({ line, record, outcome, reason }: Broken, traceId: string): Promise<void> {
     const { id, targets, owner } = line.entry;

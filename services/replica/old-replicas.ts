@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { type IncarnationId, isIncarnationId } from "../model/operation.js";
+import type { IncarnationId } from "../model/operation.js";
+import { membersOf, statMember } from "../storage/journal/members.js";
 import { identityOf } from "../storage/protocol/incarnation.js";
-import { incarnationName, namesIn } from "../storage/protocol/names.js";
 import type { Host } from "../volume/process.js";
 import type { Volume } from "../volume/volume.js";
 
@@ -44,11 +44,11 @@ export class OldReplicas {
   /** `unsure`: one has a recent heartbeat, and has shown no other sign of life. */
   async look(): Promise<OldReplicaError | "unsure" | "none"> {
     let found: "unsure" | "none" = "none";
-    for (const incarnation of (await namesIn(this.volume, "incarnations")).filter(isIncarnationId)) {
+    for (const incarnation of await membersOf(this.volume)) {
       const identity = await identityOf(this.volume, incarnation);
       // Only version 0.1.0 names no format.
       if (!identity || identity.format !== undefined || this.host.isProvenDead(identity)) continue;
-      const beatNs = (await this.volume.stat(this.volume.control(incarnationName(incarnation))))?.mtimeNs;
+      const beatNs = (await statMember(this.volume, incarnation))?.mtimeNs;
       if (beatNs === undefined) continue;
       if (!this.firstBeats.has(incarnation)) this.firstBeats.set(incarnation, beatNs);
       if (this.host.isProvenAlive(identity) || this.firstBeats.get(incarnation) !== beatNs)

@@ -208,6 +208,7 @@ export class Replica implements ReplicaState {
     engine.checkpointer.start();
     this.takesChanges = true;
     this.loops.add(engine.history.run(this.draining.signal));
+    this.loops.repeat("the note of a barrier", this.draining.signal, () => engine.history.barrier.note());
     this.loops.repeat("the check of Redis' settings", this.closing.signal, () => this.components.redis.look());
     upkeep.start(this.loops, this.draining.signal);
   }

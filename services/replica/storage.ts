@@ -1,12 +1,13 @@
 import assert from "node:assert/strict";
 import { LRUCache } from "lru-cache";
 import type { Config } from "../config/config.js";
+import { isRefusal } from "../errors/index.js";
 import { Archive } from "../history/archive.js";
 import { assertCurrent } from "../history/evidence.js";
 import { assertKeys } from "../history/locked-packs.js";
+import { ColdHeads } from "../history/cold-heads.js";
 import { Manifests } from "../history/manifests.js";
 import { Packs } from "../history/packs/packs.js";
-import { beginHistory } from "../history/upgrade.js";
 import { Checkpointer } from "../storage/checkpoint/checkpointer.js";
 import { Checkpoints } from "../storage/checkpoint/checkpoints.js";
 import { Journals } from "../storage/journal/journals.js";
@@ -17,7 +18,7 @@ import { Batons } from "../storage/protocol/batons.js";
 import { Heads } from "../storage/protocol/heads.js";
 import type { Incarnation } from "../storage/protocol/incarnation.js";
 import { openLane } from "../storage/protocol/lane/lane.js";
-import type { Volume } from "../volume/volume.js";
+import { codeOf, type Volume } from "../volume/volume.js";
 
 /** How many damages are remembered, so that each is reported once. */
 const DAMAGES_MAX = 10_000;
@@ -52,14 +53,18 @@ export async function openStorage(volume: Volume, incarnation: Incarnation, conf
   };
   await openLane(volume);
   const manifests = new Manifests(volume, () => incarnation.nextOperation());
-  if (incarnation.hasEntered) await beginHistory(volume, manifests);
-  const writer = await JournalWriter.open(volume, incarnation.id, limits, options.onJournalFailed);
   const archive = new Archive(manifests, new Packs(volume, options.packs));
+  const cold = new ColdHeads(volume, archive, incarnation);
   await archive.refresh();
+  // On a full volume, the first change tries again.
+  await cold.join().catch((error: unknown) => {
+    if (!isRefusal(codeOf(error))) throw error;
+  });
+  const writer = await JournalWriter.open(volume, incarnation.id, limits, options.onJournalFailed);
   const journals = new Journals(volume, incarnation.id, writer, config, archive);
   const openOperations = new OpenOperations(writer);
   const checkpoints = new Checkpoints(volume, incarnation.id, config.recordBytesMax, archive);
-  const batons = new Batons(volume, config.headsCachedMax, config.batonKeepMs);
+  const batons = new Batons(volume, cold, config.headsCachedMax, config.batonKeepMs);
   const reported = new LRUCache<string, true>({ max: DAMAGES_MAX });
   const onDamage = (error: unknown): void => {
     if (!reported.has(String(error))) options.onDamage?.(error);

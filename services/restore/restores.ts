@@ -15,7 +15,7 @@ import { ownedId } from "../model/owned-id.js";
 import type { FilePath } from "../model/path.js";
 import type { OperationRecord } from "../model/record.js";
 import { shareOf } from "../model/tally.js";
-import { incarnationName } from "../storage/protocol/names.js";
+import { isMember } from "../storage/journal/members.js";
 import { checkPath, isKnown, recordOf } from "./admission.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import { firstStatus, hasEnded, type Job, type JobLogEntry, type JobView, type Order } from "./job.js";
@@ -176,8 +176,7 @@ export class Restores {
     const status = await jobs.status(job);
     if (hasEnded(status)) return await this.retire(job);
     // This name goes last when an incarnation is ended. By then its operations are resolved, and it can begin no other.
-    if (status.runner !== incarnation.id && (await volume.isThere(volume.control(incarnationName(status.runner)))))
-      return;
+    if (status.runner !== incarnation.id && (await isMember(volume, status.runner))) return;
     await incarnation.enter();
     if (status.entry === 0 && (await jobs.claimKey(job)).id !== id) return;
     if (this.active < limits.restoresMax && !this.draining.signal.aborted)

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { IncarnationId } from "../model/operation.js";
+import { membersOf, statMember } from "../storage/journal/members.js";
 import { identityOf } from "../storage/protocol/incarnation.js";
-import { incarnationName, namesIn } from "../storage/protocol/names.js";
 import { type ProcessIdentity, thisHost } from "../volume/process.js";
 import type { Volume } from "../volume/volume.js";
 
@@ -15,13 +15,13 @@ export async function livingReplica(volume: Volume, heartbeatMs: number): Promis
     const identity = await identityOf(volume, id);
     if (!identity || host.isProvenDead(identity)) return undefined;
     // Only a heartbeat counts: on a copy of a volume, the process is alive and serves the original.
-    const lastBeat = async () => (await volume.stat(volume.control(incarnationName(id))))?.mtimeNs;
+    const lastBeat = async () => (await statMember(volume, id))?.mtimeNs;
     const before = await lastBeat();
     await sleep(BEATS * heartbeatMs);
     // Opening the file makes a network file system ask its server again.
     await identityOf(volume, id);
     return ((await lastBeat()) ?? before) === before ? undefined : identity;
   };
-  const ids = (await namesIn(volume, "incarnations")) as IncarnationId[];
+  const ids = await membersOf(volume);
   return (await Promise.all(ids.map(ifLiving))).find((identity) => identity !== undefined);
 }

@@ -3,8 +3,7 @@ import { readdir } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { isReason, type SafefileClient, SafefileError } from "@safefile/client";
 import { type FilePath, pathHash } from "../../services/model/path.js";
-import { isFinished, parseBaton } from "../../services/storage/protocol/batons.js";
-import { batonDirectory } from "../../services/storage/protocol/names.js";
+import { batonDirectory, batonsIn, isFinished } from "../../services/storage/protocol/baton.js";
 import { contentOf } from "../crash/content.js";
 import { type Call, describe, endsIncarnation, type Fault, suits } from "./fault.js";
 import { bytesOf, isHeld, look, prepare, show } from "./held.js";
@@ -205,8 +204,8 @@ class Point {
   private async checkBaton(name: string, untilMs: number): Promise<void> {
     const hash = pathHash(`${this.directory}/${name}` as FilePath);
     for (;;) {
-      const all = await readdir(this.site.control(batonDirectory(hash))).catch(() => []);
-      const batons = all.filter((each) => each.startsWith(hash)).flatMap((each) => parseBaton(each) ?? []);
+      const all = await readdir(this.site.control(batonDirectory({ hash }))).catch(() => []);
+      const batons = batonsIn({ hash }, all);
       assert(batons.length <= 1, `${name} has ${batons.length} batons`);
       if (batons.every(isFinished)) return;
       assert(performance.now() < untilMs, `the baton of ${name} is not finished: ${all}`);

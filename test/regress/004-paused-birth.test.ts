@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type FilePath, pathHash } from "../../services/model/path.js";
-import { birthName, bornName } from "../../services/storage/protocol/names.js";
+import { bornName } from "../../services/storage/protocol/format-2-batons.js";
 import { type Tamper, World } from "../support/core.js";
 
 /** The survivor's calls during which the paused maker may wake up. */
@@ -18,6 +18,7 @@ test("I7: a baton can still be created when its maker was paused while a survivo
     const over = Promise.withResolvers<void>();
     // The maker is paused between making its single-use file and linking it to `.born`, and again before renaming it.
     const maker = await world.core({
+      format: 2,
       tamper: {
         link: async (real, source, target) => {
           if (target.at.endsWith(".born")) {
@@ -37,7 +38,7 @@ test("I7: a baton can still be created when its maker was paused while a survivo
     });
     const operation = maker.incarnation.nextOperation();
     // The maker was declared dead, so its result does not matter.
-    const birth = maker.batons.createFirst(operation, hash).catch(() => undefined);
+    const birth = maker.batons.format2.createFirst(operation, hash).catch(() => undefined);
     await paused.promise;
     const before = async (at: string): Promise<void> => {
       if (!at.includes("births/")) return;
@@ -58,7 +59,7 @@ test("I7: a baton can still be created when its maker was paused while a survivo
     const next = await world.core();
     await next.write(target, "born");
     assert.equal((await next.files.stat(target as FilePath)).revision, 1);
-    assert.equal(await next.volume.stat(next.volume.control(birthName(operation, hash))), undefined);
+    assert.equal(await next.volume.stat(next.volume.control(`births/${operation}.${hash}`)), undefined);
     assert.notEqual(await next.volume.stat(next.volume.control(bornName(hash))), undefined);
   }
 });

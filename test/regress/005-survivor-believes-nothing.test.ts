@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Redis } from "ioredis";
 import { type FilePath, pathHash } from "../../services/model/path.js";
+import { batonAt } from "../support/batons.js";
 import { ioError, World } from "../support/core.js";
 
 for (const believed of ["as it is", "far ahead", "missing"] as const) {
@@ -34,6 +35,6 @@ for (const believed of ["as it is", "far ahead", "missing"] as const) {
 
 /** Whether a baton's name says that its owner has finished. */
 function isFinishedName(name: string): boolean {
-  const [, , owner, last] = /([0-9]+)\.(-|[0-9A-Z]{26}\.[0-9]+)\.(-|[0-9A-Z]{26}\.[0-9]+)$/.exec(name) ?? [];
-  return owner !== "-" && owner === last;
+  const baton = batonAt(name);
+  return baton !== undefined && baton.owner !== "-" && baton.owner === baton.last;
 }

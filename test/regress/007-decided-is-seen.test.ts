@@ -3,7 +3,7 @@ import { readdir } from "node:fs/promises";
 import path from "node:path";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type FilePath, pathHash } from "../../services/model/path.js";
+import type { FilePath } from "../../services/model/path.js";
 import { isFinished } from "../../services/storage/protocol/batons.js";
 import { type Core, ioError, World } from "../support/core.js";
 
@@ -39,7 +39,7 @@ test("I5: the replica completes an acknowledged delete, however often its last s
   fail(2);
   await core.remove("a");
   for (const untilMs = performance.now() + 10_000; performance.now() < untilMs; await sleep(10)) {
-    const baton = await core.batons.look(pathHash("a" as FilePath));
+    const baton = await core.batons.look("a" as FilePath);
     if (baton && isFinished(baton)) break;
   }
   assert.deepEqual(await readdir(path.join(world.root, ".safefile/committed")), []);

@@ -8,6 +8,7 @@ test("I7: a path can be written even if its first writer died before it had writ
   const path = "f" as FilePath;
   const died = Promise.withResolvers<void>();
   const dead: Core = await world.core({
+    format: 2,
     tamper: {
       createWith: async (real, name, content, sync) => {
         if (!name.at.includes("/births/")) return real.createWith(name, content, sync);
@@ -17,7 +18,7 @@ test("I7: a path can be written even if its first writer died before it had writ
       },
     },
   });
-  void dead.batons.createFirst(dead.incarnation.nextOperation(), pathHash(path)).catch(() => undefined);
+  void dead.batons.format2.createFirst(dead.incarnation.nextOperation(), pathHash(path)).catch(() => undefined);
   await died.promise;
   const survivor = await world.core();
   await survivor.survivor.end(dead.incarnation.id);

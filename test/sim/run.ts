@@ -138,14 +138,15 @@ function checkNames(world: Simulation, path: string, history: readonly Told[]): 
   const hash = pathHash(path as FilePath);
   let names: string[];
   try {
-    const directory = world.disk.walk(world.disk.control, ["batons", hash.slice(0, 2), hash.slice(2, 4)]);
-    names = [...directory.entries.keys()].filter((name) => name.startsWith(hash) && !name.endsWith(".born"));
+    const directory = world.disk.walk(world.disk.control, ["batons", hash.slice(0, 2), hash]);
+    names = [...directory.entries.keys()].filter((name) => !name.startsWith("blank."));
   } catch {
     names = [];
   }
-  if (history.length === 0 && names.length === 0) return;
+  // The path is cold. That its head is right shows in its history.
+  if (names.length === 0) return;
   assert.equal(names.length, 1, `${path} has batons ${names.join(", ")}`);
-  const [, epoch, owner, last] = /^[0-9a-f]+\.(\d+)\.(-|\w+\.\w+)\.(-|\w+\.\w+)$/.exec(names[0] as string) ?? [];
+  const [, epoch, owner, last] = /^(\d+)\.(-|\w+\.\w+)\.(-|\w+\.\w+)$/.exec(names[0] as string) ?? [];
   const head = history.at(-1)?.operation ?? "-";
   assert.equal(last, head, `the baton of ${path} does not name its head`);
   // A replica may have taken the baton and died before its record was durable. `closed/` says that its operation can

@@ -1,4 +1,5 @@
 import { isRepair, NO_OPERATION, type OperationId } from "../../model/operation.js";
+import { coldBaton } from "../../storage/protocol/baton.js";
 import { type FilePath, pathHash } from "../../model/path.js";
 import { changeOf, type OperationRecord, type PathChange } from "../../model/record.js";
 import { type Baton, type Batons, isFinished } from "../../storage/protocol/batons.js";
@@ -38,8 +39,14 @@ export class Verdicts {
 
   private async leadsTo(operation: OperationId, change: PathChange, known: ReadonlyMap<OperationId, OperationRecord>) {
     const { path, epoch, revision } = change;
-    const walk = await this.walkOf(path);
-    if (!walk || walk.baton.epoch < (isFinished(walk.baton) ? epoch : epoch + 1)) return undefined;
+    let walk = await this.walkOf(path);
+    // A path with a record that is not packed has a baton, unless that was lost.
+    if (walk?.baton.isCold) {
+      this.walks.set(path, this.begin(path, operation));
+      walk = await this.walkOf(path);
+    }
+    if (!walk) return undefined;
+    if (!walk.baton.isCold && walk.baton.epoch < (isFinished(walk.baton) ? epoch : epoch + 1)) return undefined;
     while (walk.at && walk.at.baseRevision >= revision && !walk.committed.has(operation)) {
       this.signal?.throwIfAborted();
       const record = known.get(walk.at.baseOperation);
@@ -66,9 +73,10 @@ export class Verdicts {
     return walk;
   }
 
-  private async begin(path: FilePath): Promise<Walk | undefined> {
+  private async begin(path: FilePath, recorded?: OperationId): Promise<Walk | undefined> {
     this.signal?.throwIfAborted();
-    const baton = await this.batons.look(pathHash(path));
+    const none = this.batons.cold.isOn ? coldBaton(pathHash(path), { last: NO_OPERATION, epochFloor: 0 }) : undefined;
+    const baton = (await this.batons.look(path, () => recorded)) ?? none;
     // An unfinished repair names the last operation from before a power cut, and needs the path's records itself.
     if (!baton || (isRepair(baton.owner) && !isFinished(baton))) return undefined;
     const at = { path, baseOperation: baton.last, baseRevision: Number.POSITIVE_INFINITY };

@@ -1,33 +1,57 @@
 import { isRepair, NO_OPERATION } from "../../model/operation.js";
 import { type FilePath, type PathHash, pathHash } from "../../model/path.js";
 import type { PathChange } from "../../model/record.js";
-import { type Baton, batonName, isFinished, parseBaton } from "../../storage/protocol/batons.js";
+import { type Baton, batonName, isFinished, isPathHash, newestBaton } from "../../storage/protocol/baton.js";
 import { isDamage, MissingRecordError } from "../../storage/protocol/heads.js";
 import { committedName } from "../../storage/protocol/names.js";
-import { codeOf, NotPlainError } from "../../volume/volume.js";
+import { codeOf, NotPlainError, unless } from "../../volume/volume.js";
 import type { Finding } from "./finding.js";
 import { bytesOf, GONE, isUnreadable, matches, type VerifyContext } from "./scope.js";
 
 /** What a path counts against the rate besides its bytes, for the calls that it takes. */
 const PATH_BYTES = 32 * 1024;
 
-/** Checks the live files of the paths whose batons are below `directory`. Batons also show a journal that is gone. */
+/**
+ * Checks the live files of the paths whose batons are in `shard`, except those that the head tables have. Batons also
+ * show a journal that is gone.
+ */
 export async function* checkBatons(
   scope: VerifyContext,
-  directory: string,
+  shard: string,
   known: ReadonlyMap<PathHash, FilePath>,
 ): AsyncGenerator<Finding> {
-  const { volume } = scope;
-  for (const inner of await shardsIn(scope, directory))
-    for (const baton of ((await volume.list(volume.control(inner))) ?? []).flatMap((name) => parseBaton(name) ?? [])) {
-      if (baton.last === NO_OPERATION) continue;
-      const path = known.get(baton.hash) ?? (await pathOf(scope, baton));
-      if (path) yield* checkLive(scope, path);
-      else if (await volume.isThere(volume.control(batonName(baton)))) {
-        const message = `The record of operation ${baton.last} is damaged or missing. It made the newest revision of a file, which was not compared.`;
-        yield { problem: "MISSING", message };
-      }
+  const { volume, batons, journals } = scope;
+  for await (const baton of batonsBelow(scope, shard)) {
+    if (baton.last === NO_OPERATION) continue;
+    const path = known.get(baton.hash) ?? (await pathOf(scope, baton));
+    if (path) {
+      if (!batons.cold.isOn || !(await journals.packed.headOf(path))) yield* checkLive(scope, path);
+    } else if (await volume.isThere(volume.control(batonName(baton)))) {
+      const message = `The record of operation ${baton.last} is damaged or missing. It made the newest revision of a file, which was not compared.`;
+      yield { problem: "MISSING", message };
     }
+  }
+}
+
+async function* batonsBelow(scope: VerifyContext, shard: string): AsyncGenerator<Baton> {
+  const { volume, batons } = scope;
+  if (!batons.cold.isOn) {
+    for (const inner of await shardsIn(scope, shard)) yield* await batons.format2.allIn(inner);
+    return;
+  }
+  const list = async (name: string) => (await unless(["ESTALE", "ENOTDIR"], volume.list(volume.control(name)))) ?? [];
+  for (const hash of (await list(shard)).filter(isPathHash)) {
+    const baton = newestBaton({ hash }, await list(`${shard}/${hash}`));
+    if (baton) yield baton;
+  }
+}
+
+/** Finds the batons that are lost, and makes them anew. Their paths would seem to end at an older revision. */
+export async function* checkLostBatons({ lostBatons, dryRun }: VerifyContext): AsyncGenerator<Finding> {
+  for (const path of await lostBatons.mend({ dryRun })) {
+    const message = `The baton of this file was missing.${dryRun ? "" : " It was made anew from the journals."}`;
+    yield { problem: "MISSING", path, repaired: !dryRun, message };
+  }
 }
 
 export async function shardsIn({ volume }: VerifyContext, directory: string): Promise<string[]> {
@@ -54,7 +78,7 @@ export async function* checkLive(scope: VerifyContext, path: FilePath): AsyncGen
     // A file that the service has changed meanwhile was verified by that change.
     if (!difference || (await scope.revisions.head(path))?.record.operation !== head.record.operation) return;
     const { revision } = head.change;
-    const baton = await scope.batons.look(pathHash(path));
+    const baton = await scope.batons.look(path);
     if (!baton || isFinished(baton)) yield { ...difference, path, revision };
     else if (isRepair(baton.owner)) yield { ...NOT_REPAIRED, path, revision };
     // `checkPublished` reports a committed change that waits to be published.

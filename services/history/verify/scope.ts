@@ -9,6 +9,7 @@ import { readHandle } from "../../storage/objects/store.js";
 import type { Batons } from "../../storage/protocol/batons.js";
 import type { Incarnation } from "../../storage/protocol/incarnation.js";
 import type { Resolver } from "../../storage/protocol/resolver.js";
+import type { LostBatons } from "../../storage/recovery/lost-batons.js";
 import { codeOf, type Name, type Volume } from "../../volume/volume.js";
 import type { History } from "../history.js";
 import type { Manifest } from "../manifest.js";
@@ -22,6 +23,7 @@ export interface VerifyDependencies {
   readonly writer: JournalWriter;
   readonly journals: Journals;
   readonly batons: Batons;
+  readonly lostBatons: LostBatons;
   readonly resolver: Resolver;
   readonly revisions: Revisions;
   readonly history: History;

@@ -9,12 +9,14 @@ import type { Counts, Progress } from "./bookmark.js";
 import type { Finding } from "./finding.js";
 import { checkJournal } from "./journal-check.js";
 import { journalsOf } from "./journal-scan.js";
-import { checkBatons, checkLive, shardsIn } from "./live-check.js";
+import { checkBatons, checkLive, checkLostBatons, shardsIn } from "./live-check.js";
 import { checkPack } from "./pack-check.js";
 import { checkPublished } from "./published-check.js";
 import type { VerifyContext, VerifyDependencies } from "./scope.js";
 import { checkTable } from "./table-check.js";
 
+/** So many live files of packed paths make one step, which is not repeated after a restart. */
+const STEP_PATHS = 5000;
 /** A place remembers this many findings. A step that would exceed them is made again after a resume. */
 const FINDINGS_KEPT_MAX = 1000;
 /** A run of the whole store remembers this many paths. For each further one, it reads the record that its baton names. */
@@ -80,6 +82,7 @@ export class Verification {
         yield* this.step(`${PACKS_DIRECTORY}/${pack.name}`, checkPack(scope, pack));
       for (const table of scope.tree === "" ? ((await scope.manifest()).heads ?? []) : [])
         yield* this.step(`${PACKS_DIRECTORY}/${table.name}`, checkTable(scope, table));
+      yield* this.step("batons", checkLostBatons(scope));
       yield* this.step("committed", checkPublished(scope));
       if (scope.tree === "") return yield* this.checkAllLive();
       for (const path of this.paths.values())
@@ -108,6 +111,23 @@ export class Verification {
       yield* this.step(shard, checkBatons(this.scope, shard, this.paths));
       // Hashes spread the paths evenly.
       this.expectedBytes = before + ((this.counts.bytes - before) * shards.length) / (at + 1);
+    }
+    if (this.scope.batons.cold.isOn) yield* this.checkPackedLive();
+  }
+
+  /** After the batons, so that a path which goes cold meanwhile is not missed. */
+  private async *checkPackedLive(): AsyncGenerator<Finding> {
+    const { scope } = this;
+    async function* checkAll(paths: readonly FilePath[]): AsyncGenerator<Finding> {
+      for (const path of paths) yield* checkLive(scope, path);
+    }
+    for (let after = ""; ; ) {
+      const paths: FilePath[] = [];
+      for await (const { path } of scope.journals.packed.headsIn("", after)) if (paths.push(path) === STEP_PATHS) break;
+      const last = paths.at(-1);
+      if (!last) return;
+      yield* this.step(`heads ${pathHash(after as FilePath)} ${pathHash(last)}`, checkAll(paths));
+      after = last;
     }
   }
 

@@ -1,8 +1,8 @@
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { batchesOf, eachOf } from "../../model/each.js";
-import { type IncarnationId, NO_OPERATION } from "../../model/operation.js";
-import { type FilePath, pathHash } from "../../model/path.js";
+import { type IncarnationId, NO_OPERATION, type OperationId } from "../../model/operation.js";
+import type { FilePath } from "../../model/path.js";
 import { changeOf, type OperationRecord, onlyPath } from "../../model/record.js";
 import type { Checkpoints } from "../../storage/checkpoint/checkpoints.js";
 import type { Journals } from "../../storage/journal/journals.js";
@@ -22,6 +22,8 @@ export interface Rebuilt {
 
 /** What has been read from the journals. */
 interface Found {
+  /** An operation of each path that has a record in a journal. It shows a lost baton. */
+  readonly recorded: Map<FilePath, OperationId>;
   /** For each path, the lowest revision of its records. */
   readonly paths: Map<FilePath, number>;
   /** Up to where each journal was read. */
@@ -124,7 +126,7 @@ export class Rebuild {
 
   /** Returns undefined when the claim was lost before the old index was removed completely. */
   private async rebuild(claim: string): Promise<Found | undefined> {
-    const found: Found = { paths: new Map(), read: new Map(), records: 0, revisions: 0 };
+    const found: Found = { paths: new Map(), recorded: new Map(), read: new Map(), records: 0, revisions: 0 };
     // Reads all journals and packs first: if one cannot be read, this fails while the old index still stands.
     await this.readOn(found);
     const { isBounded } = this.index.coverage;
@@ -136,7 +138,7 @@ export class Rebuild {
     const ended = await this.checkpoints.ends(await this.journals.incarnations());
     await this.readOn(found);
     await eachOf(found.paths, this.parallel, async ([path, lowest]) => {
-      const indexed = await this.indexPath(path, lowest);
+      const indexed = await this.indexPath(path, lowest, found.recorded.get(path));
       found.revisions += indexed;
     });
     const { packed } = this.journals;
@@ -159,8 +161,11 @@ export class Rebuild {
       for await (const scanned of this.journals.scan(incarnation, { at, isFinal: false, foreignAborts: [] })) {
         at = scanned.next;
         found.records += 1;
-        for (const { path, revision } of scanned.type === "operation" ? scanned.record.changes : [])
+        if (scanned.type !== "operation") continue;
+        for (const { path, revision } of scanned.record.changes) {
           found.paths.set(path, Math.min(revision, found.paths.get(path) ?? revision));
+          found.recorded.set(path, scanned.record.operation);
+        }
       }
       found.read.set(incarnation, at);
     }
@@ -175,9 +180,9 @@ export class Rebuild {
   }
 
   /** Indexes the chain of `path`, newest first. Batches of older revisions do not move the head back. */
-  private async indexPath(path: FilePath, lowest: number): Promise<number> {
+  private async indexPath(path: FilePath, lowest: number, recorded?: OperationId): Promise<number> {
     let revisions = 0;
-    for await (const batch of batchesOf(this.chain(path, lowest), BATCH)) {
+    for await (const batch of batchesOf(this.chain(path, lowest, recorded), BATCH)) {
       for (const record of batch) revisions += changeOf(record, path)?.external ? 2 : 1;
       await this.index.reapply(batch.map((each) => onlyPath(each, path)));
     }
@@ -185,8 +190,8 @@ export class Rebuild {
   }
 
   /** The committed operations of `path`, newest first. Below revision `lowest`, it ends at a packed one. */
-  private async *chain(path: FilePath, lowest: number): AsyncGenerator<OperationRecord> {
-    const baton = await this.batons.look(pathHash(path));
+  private async *chain(path: FilePath, lowest: number, recorded?: OperationId): AsyncGenerator<OperationRecord> {
+    const baton = await this.batons.look(path, () => recorded);
     let operation = baton?.last ?? NO_OPERATION;
     // The owner of an unfinished baton has committed if its staged name is gone and it was not stopped.
     if (baton && !isFinished(baton) && (await this.resolver.hasCommitted(baton.owner))) {

@@ -1,6 +1,6 @@
 import { eachOf } from "../../model/each.js";
 import type { IncarnationId } from "../../model/operation.js";
-import { type FilePath, pathHash } from "../../model/path.js";
+import type { FilePath } from "../../model/path.js";
 import { type OperationRecord, withoutBytes } from "../../model/record.js";
 import type { Checkpoints } from "../../storage/checkpoint/checkpoints.js";
 import type { Journals, Scanned } from "../../storage/journal/journals.js";
@@ -109,7 +109,7 @@ export class Tails {
 
   /** The operations committed on `path` after revision `indexed`, oldest first. */
   private async chainSince(path: FilePath, indexed: number): Promise<OperationRecord[]> {
-    const baton = await this.batons.look(pathHash(path));
+    const baton = await this.batons.look(path);
     const chain: OperationRecord[] = [];
     let head = baton && (await this.heads.lastOf(path, baton.last));
     while (head && head.change.revision > indexed) {

@@ -170,6 +170,12 @@ export class Index {
     throw new IndexUnavailableError();
   }
 
+  /** The last indexed operation of a path, as a hint: undefined also while Redis does not answer. */
+  async headOf(path: FilePath): Promise<OperationId | undefined> {
+    if (this.isInDoubt || path === "") return undefined;
+    return (await this.lookUps.ask("", [path]).catch(() => undefined))?.heads.get(path);
+  }
+
   /** Whether the last look-up failed. Then a change waits for the next one before it touches the volume. */
   get isInDoubt(): boolean {
     return this.lookUps.isInDoubt;

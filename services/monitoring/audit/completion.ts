@@ -1,5 +1,5 @@
 import { isOperationId, type OperationId } from "../../model/operation.js";
-import { type FilePath, pathHash } from "../../model/path.js";
+import type { FilePath } from "../../model/path.js";
 import type { ChangeKind, OperationRecord, PathChange } from "../../model/record.js";
 import type { Journals } from "../../storage/journal/journals.js";
 import type { Batons } from "../../storage/protocol/batons.js";
@@ -111,7 +111,7 @@ export class Completion {
     const wanted = new Map(missing.map((each) => [each.entry.operation, each]));
     const committed: Missing[] = [];
     try {
-      const baton = await batons.look(pathHash(path));
+      const baton = await batons.look(path);
       for (let head = baton && (await heads.lastOf(path, baton.last)); head; ) {
         const found = wanted.get(head.record.operation);
         if (found) committed.push(found);

@@ -1,20 +1,12 @@
 import { PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
 import { eachOf } from "../../model/each.js";
 import type { FileInfo } from "../../model/file-info.js";
-import { type FilePath, pathHash } from "../../model/path.js";
-import { batonDirectory, newestBaton } from "../../storage/protocol/baton.js";
+import type { FilePath } from "../../model/path.js";
+import { type Baton, batonDirectory } from "../../storage/protocol/baton.js";
 import type { Batons } from "../../storage/protocol/batons.js";
 import { etagOf, type Head, type Heads, ignoreDamage, outsideEtagOf } from "../../storage/protocol/heads.js";
 import { isStale } from "../../volume/steady.js";
-import {
-  type Handle,
-  type LiveName,
-  NotPlainError,
-  type Stat,
-  type Surveyed,
-  unless,
-  type Volume,
-} from "../../volume/volume.js";
+import { type Handle, type LiveName, NotPlainError, type Stat, unless, type Volume } from "../../volume/volume.js";
 import type { Lineage } from "./lineage.js";
 
 /** How often a path is looked at again when its file was replaced between the look and the search for its revision. */
@@ -60,10 +52,13 @@ export class Files {
     const starts = Array.from({ length: Math.ceil(paths.length / SURVEY_PATHS) }, (_, at) => at * SURVEY_PATHS);
     await eachOf(starts, SURVEY_PARALLEL, async (start) => {
       const some = paths.slice(start, start + SURVEY_PATHS);
-      const lists = some.map((path) => batonDirectory(pathHash(path)));
-      const surveyed = await this.volume.survey?.(some, lists);
+      const places = some.map((path) => this.batons.placeOf(path));
+      const surveyed = await this.volume.survey?.(some, places.map(batonDirectory));
+      const lists = surveyed?.map((each) => (each?.stat.type === "file" ? each.names : undefined));
+      const batons = lists ? await this.batons.inLists(some, places, lists) : [];
       for (const [at, path] of some.entries()) {
-        const found = surveyed?.[at];
+        const stat = surveyed?.[at]?.stat;
+        const found = stat && { stat, baton: batons[at] };
         infos[start + at] = found && withoutHistory(path, found);
         if (!infos[start + at]) open.push([start + at, path, found]);
       }
@@ -80,9 +75,9 @@ export class Files {
   }
 
   /** The revision that this replica has seen the file to be. Undefined for all other files. */
-  private async seenBefore(path: FilePath, { stat, names }: Surveyed): Promise<FileInfo | undefined> {
-    const baton = newestBaton(pathHash(path), names);
-    const head = baton && (await this.heads.headAt(path, baton.last).catch(ignoreDamage));
+  private async seenBefore(path: FilePath, { stat, baton }: Surveyed): Promise<FileInfo | undefined> {
+    if (typeof baton !== "object") return undefined;
+    const head = await this.heads.headAt(path, baton.last).catch(ignoreDamage);
     return head && this.heads.hasSeen(head, stat) ? { ...plainOf(path, stat), ...revisionOf(head) } : undefined;
   }
 
@@ -119,7 +114,7 @@ export class Files {
     if (this.volume.kind === "network") return undefined;
     // The order of the two calls does not matter. The file is this revision because its attributes are still those that
     // it had when its bytes were compared; and if it is replaced between the calls, it was this revision until then.
-    const [found, baton] = await Promise.all([this.volume.glance(path, bytesMax), this.batons.see(pathHash(path))]);
+    const [found, baton] = await Promise.all([this.volume.glance(path, bytesMax), this.batons.see(path)]);
     if (!found || !baton) return undefined;
     const { stat, xattrs, bytes } = found;
     const head = await this.heads.headAt(path, baton.last).catch(ignoreDamage);
@@ -203,12 +198,18 @@ const noRevisionOf = (path: FilePath, stats: Stat, externallyChanged: boolean): 
   externallyChanged,
 });
 
-/** Describes an entry that needs no record. Undefined for a file with a baton, or with the trace of one. */
-function withoutHistory(path: FilePath, { stat, names }: Surveyed): FileInfo | undefined {
+/** An entry of a listing, and what `Batons.inLists` has found for it. */
+interface Surveyed {
+  readonly stat: Stat;
+  readonly baton: Baton | "none" | undefined;
+}
+
+/** Describes an entry that needs no record. Undefined for a file that may have a history. */
+function withoutHistory(path: FilePath, { stat, baton }: Surveyed): FileInfo | undefined {
   const { type, mode, mtimeNs, owner } = stat;
   if (type !== "file") return { ...directory, path, type, mode, mtimeNs, owner };
-  // The names were listed after the look at the file: a change that made it has left a baton by then.
-  return names.some((name) => name.startsWith(pathHash(path))) ? undefined : noRevisionOf(path, stat, false);
+  // The baton was looked for after the file: a change that made the file has left a baton, or a head, by then.
+  return baton === "none" ? noRevisionOf(path, stat, false) : undefined;
 }
 
 const revisionOf = ({ change: { revision, content }, record: { operation } }: Head) => ({

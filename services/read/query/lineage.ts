@@ -1,4 +1,3 @@
-import { pathHash } from "../../model/path.js";
 import { changeOf } from "../../model/record.js";
 import type { Journals } from "../../storage/journal/journals.js";
 import { type Baton, type Batons, isFinished } from "../../storage/protocol/batons.js";
@@ -33,13 +32,13 @@ export class Lineage {
   /** `stats` describes the regular file that the reader found at `live`. */
   async originOf(live: LiveName, stats: Stat): Promise<Origin> {
     // The baton is read after the file was found. So the change that made the file owns the baton, or owned it before.
-    const baton = await this.batons.see(pathHash(live.path));
+    const baton = await this.batons.see(live.path);
     if (!baton) return { by: "OUTSIDE", isManaged: false };
     const newest = await this.newest(baton, live).catch(async (error: unknown): Promise<Head[] | undefined> => {
       // Since the look, the path may have changed and retention may have removed what was its head (H6).
       if (!isDamage(error)) throw error;
       // A file whose record is lost is no revision, like one from outside (I18).
-      if ((await this.batons.look(baton.hash))?.last !== baton.last) return undefined;
+      if ((await this.batons.look(live.path))?.last !== baton.last) return undefined;
       this.journals.onDamage(error);
       return [];
     });

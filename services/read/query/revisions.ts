@@ -37,14 +37,13 @@ export class Revisions {
 
   /** The newest committed change of `path`, or its stand-in; undefined when the service never changed it. */
   async head(path: FilePath): Promise<Head | undefined> {
-    const hash = pathHash(path);
-    let baton = await this.batons.see(hash);
+    let baton = await this.batons.see(path, undefined, () => this.index.headOf(path));
     for (let looks = 1; baton && !isFinished(baton) && looks < LOOKS_MAX; looks++) {
       const decided = await this.decidedBy(baton.owner, path);
       if (decided) return decided;
       // When the owner's incarnation was closed meanwhile, its names are gone and do not tell whether it committed. But
       // the baton was passed on before that. So the answer counts only if the baton is still the same.
-      const now = await this.batons.look(hash);
+      const now = await this.batons.look(path);
       if (now && batonName(now) === batonName(baton)) break;
       baton = now;
     }
@@ -52,7 +51,7 @@ export class Revisions {
       return baton && (await this.heads.lastOf(path, baton.last));
     } catch (error) {
       // Since the look, the path may have changed and retention may have removed what was its head (H6).
-      const now = error instanceof MissingRecordError && (await this.batons.look(hash));
+      const now = error instanceof MissingRecordError && (await this.batons.look(path));
       if (!now || now.last === baton?.last) throw error;
       return await this.head(path);
     }
@@ -60,7 +59,7 @@ export class Revisions {
 
   /** The heads of many paths, by few trips. Where an answer is missing, `head` has it. See `Journals.findAll`. */
   async headsOf(paths: readonly FilePath[]): Promise<(Head | undefined)[]> {
-    const batons = await this.batons.seeFinished(paths.map(pathHash));
+    const batons = await this.batons.seeFinished(paths);
     return await this.heads.headsAt(batons.map((baton, at) => baton && { operation: baton.last, path: paths[at]! }));
   }
 

@@ -1,8 +1,8 @@
 import { isOperationId, partsOf } from "../../model/operation.js";
 import type { Intent, Source } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/path.js";
+import { isMember } from "../../storage/journal/members.js";
 import type { Incarnation } from "../../storage/protocol/incarnation.js";
-import { incarnationName } from "../../storage/protocol/names.js";
 import { succeeded, unless, type Volume } from "../../volume/volume.js";
 import type { ArchiveEntry, Archives } from "../archives.js";
 import { hasEnded } from "../job.js";
@@ -63,8 +63,7 @@ export class Imports implements Archives {
     const { volume } = this;
     const left = new Set<string>();
     for (const id of (await volume.list(volume.control(DIRECTORY))) ?? [])
-      if (isOperationId(id) && !(await volume.isThere(volume.control(incarnationName(partsOf(id).incarnation)))))
-        left.add(`${DIRECTORY}/${id}`);
+      if (isOperationId(id) && !(await isMember(volume, partsOf(id).incarnation))) left.add(`${DIRECTORY}/${id}`);
     if (left.size === 0) return;
     // All jobs: the empty file that marks one as active may be lost.
     for await (const { job, status } of restores.list("", false, () => true))

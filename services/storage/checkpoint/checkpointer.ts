@@ -18,6 +18,9 @@ const LOOK_MS_MAX = 200;
  * little to read. It writes one at a time, and none when nothing is new.
  */
 export class Checkpointer {
+  /** The newest barrier that a checkpoint has noted. */
+  barrier = 0;
+  private vouched = { barrier: 0, sequence: 0 };
   private last: JournalEnd = { sequence: 0, segment: 1, offset: 0, bytes: 0 };
   private writing: Promise<void> = Promise.resolve();
   private timer: NodeJS.Timeout | undefined;
@@ -36,6 +39,11 @@ export class Checkpointer {
   /** How many bytes of this replica's journal a replay would have to read after a power cut at this moment. */
   get replayBytes(): number {
     return this.writer.end.bytes - this.last.bytes;
+  }
+
+  /** Has the first checkpoint that covers all records so far note `barrier`. */
+  vouch(barrier: number): void {
+    this.vouched = { barrier, sequence: this.writer.end.sequence };
   }
 
   /** Writes a checkpoint whenever one is due, until `stop`. */
@@ -77,15 +85,17 @@ export class Checkpointer {
     const at = this.openOperations.end;
     const aborted = this.journals.foreignAborts;
     const isFinal = which === "final" && at.sequence === this.writer.end.sequence;
-    if (at.sequence <= this.last.sequence && !isFinal) return;
+    const { barrier } = at.sequence >= this.vouched.sequence ? this.vouched : this;
+    if (at.sequence <= this.last.sequence && !isFinal && barrier === this.barrier) return;
     // What resolved the operations must be durable before the checkpoint vouches for it. If the flush fails, nobody
     // knows what is durable, and no checkpoint is written (I10).
     await this.checkpoints.syncNames();
     const foreignAborts = await this.checkpoints.stillNeeded(aborted);
-    await this.checkpoints.write(this.journals.incarnation, { at, isFinal, foreignAborts });
+    await this.checkpoints.write(this.journals.incarnation, { at, isFinal, foreignAborts, barrier });
     const needed = new Set(foreignAborts);
     const known = new Set(aborted);
     this.journals.forgetAborts((operation) => known.has(operation) && !needed.has(operation));
     this.last = at;
+    this.barrier = barrier;
   }
 }

@@ -10,7 +10,8 @@ import { FrameReads } from "./frame-reads.js";
 import { Holes } from "./holes.js";
 import { HistoryDamagedError, NOTHING_PACKED, type Packed, type PackedReceipt } from "./packed.js";
 import { Passing } from "./passing.js";
-import { incarnationName, JOURNAL_START, journalDirectory, type Mark, type Position, segmentOf } from "./position.js";
+import { JOURNAL_START, journalDirectory, type Mark, type Position, segmentOf } from "./position.js";
+import { statMember } from "./members.js";
 import { JournalCorruptError, type JournalRange, JournalReader, type ReadMode, readFrameAt } from "./reader.js";
 import { type Checkpoint, decodeAbort, decodeOperation, encodeAbort } from "./record.js";
 import { encodeInPieces } from "./record-pieces.js";
@@ -96,8 +97,7 @@ export class Journals {
    * journal without that file for one from before a power cut.
    */
   private async assertKnown(): Promise<void> {
-    const name = this.volume.control(incarnationName(this.incarnation));
-    if (this.writer.end.sequence === 0 && !(await this.volume.stat(name)))
+    if (this.writer.end.sequence === 0 && !(await statMember(this.volume, this.incarnation)))
       throw Object.assign(new Error("ENOSPC: this incarnation is not on the volume yet"), { code: "ENOSPC" });
   }
 

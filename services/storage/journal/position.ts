@@ -27,6 +27,3 @@ export interface Mark {
 
 /** The place before the first record of a journal. */
 export const JOURNAL_START: Mark = { sequence: 0, segment: 1, offset: 0 };
-
-/** The file that says which process runs, or ran, as an incarnation: the first name that an incarnation makes. */
-export const incarnationName = (incarnation: IncarnationId): string => `incarnations/${incarnation}`;

@@ -13,6 +13,8 @@ export interface Checkpoint {
   readonly at: Mark;
   readonly isFinal: boolean;
   readonly foreignAborts: readonly OperationId[];
+  /** All that the incarnation began before it saw this barrier has ended, and lies before `at`. */
+  readonly barrier?: number;
 }
 
 const KINDS: Record<ChangeKind, stored.ChangeKind> = {
@@ -182,7 +184,7 @@ export const encodeAbort = (operation: OperationId, reason: string): Uint8Array 
   toBinary(stored.AbortRecordSchema, create(stored.AbortRecordSchema, { operationId: operation, reason }));
 
 /** The payload of a checkpoint's frame, whose sequence is `checkpoint.at.sequence`. */
-export const encodeCheckpoint = ({ at, isFinal, foreignAborts }: Checkpoint): Uint8Array =>
+export const encodeCheckpoint = ({ at, isFinal, foreignAborts, barrier = 0 }: Checkpoint): Uint8Array =>
   toBinary(
     stored.CheckpointSchema,
     create(stored.CheckpointSchema, {
@@ -190,12 +192,18 @@ export const encodeCheckpoint = ({ at, isFinal, foreignAborts }: Checkpoint): Ui
       offset: BigInt(at.offset),
       isFinal,
       foreignAborts: [...foreignAborts],
+      barrier: BigInt(barrier),
     }),
   );
 
 export function decodeCheckpoint(sequence: number, payload: Uint8Array): Checkpoint {
-  const { segment, offset, isFinal, foreignAborts } = fromBinary(stored.CheckpointSchema, payload);
-  return { at: { sequence, segment, offset: Number(offset) }, isFinal, foreignAborts: foreignAborts as OperationId[] };
+  const { segment, offset, isFinal, foreignAborts, barrier } = fromBinary(stored.CheckpointSchema, payload);
+  return {
+    at: { sequence, segment, offset: Number(offset) },
+    isFinal,
+    foreignAborts: foreignAborts as OperationId[],
+    ...(barrier > 0n && { barrier: Number(barrier) }),
+  };
 }
 
 export const decodeAbort = (payload: Uint8Array): OperationId =>

@@ -32,13 +32,22 @@ export class Unpacked {
 
   /** The sound changes of `path` that are not packed and have no abort. Ask the packs afterwards (H6). */
   async changesOf(path: FilePath): Promise<UnpackedChange[]> {
+    const { paths, aborted } = await this.current();
+    return (paths.get(path) ?? []).filter(({ operation }) => !aborted.has(operation));
+  }
+
+  /** The paths that have a record which is not packed. */
+  async paths(): Promise<FilePath[]> {
+    return [...(await this.current()).paths.keys()];
+  }
+
+  private current(): Promise<Survey> {
     this.next ??= this.reading.then(() => {
       this.next = undefined;
       return this.readOn();
     });
     this.reading = this.next.catch(() => undefined);
-    const { paths, aborted } = await this.next;
-    return (paths.get(path) ?? []).filter(({ operation }) => !aborted.has(operation));
+    return this.next;
   }
 
   private async readOn(): Promise<Survey> {

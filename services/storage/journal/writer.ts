@@ -4,7 +4,8 @@ import { type IncarnationId, incarnationBytes } from "../../model/operation.js";
 import { fromReserve, isFull, isSpending, withoutReserve } from "../../volume/spending.js";
 import { codeOf, DurabilityError, type Handle, type Volume } from "../../volume/volume.js";
 import { bytesIn, encodeHeader, FRAME_HEADER_BYTES, FrameType, type Payload, piecesOf } from "./frame.js";
-import { incarnationName, journalDirectory, type Mark, type Position, segmentName } from "./position.js";
+import { journalDirectory, type Mark, type Position, segmentName } from "./position.js";
+import { statMember } from "./members.js";
 import { rescueSegment } from "./rescue.js";
 
 export interface JournalLimits {
@@ -109,7 +110,7 @@ export class JournalWriter {
     onFailure: (error: unknown) => void,
   ): Promise<JournalWriter> {
     const writer = new JournalWriter(volume, incarnation, limits, onFailure);
-    if (await volume.stat(volume.control(incarnationName(incarnation))))
+    if (await statMember(volume, incarnation))
       await writer.begin().catch((error: unknown) => {
         if (!isRefusal(codeOf(error))) throw error;
       });

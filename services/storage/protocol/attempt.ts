@@ -14,10 +14,10 @@ import {
   type Volume,
 } from "../../volume/volume.js";
 import type { Journals } from "../journal/journals.js";
-import { type Baton, type Batons, batonName } from "./batons.js";
+import { type Baton, type Batons, batonName, type Hint } from "./batons.js";
 import { passCommitPoint } from "./commit-point.js";
 import { laneCounts } from "./lane/counts.js";
-import { type CommitTarget, type Draft, type Entered, LANE_PATHS_MAX } from "./lane/jobs.js";
+import { type CommitTarget, type Draft, LANE_PATHS_MAX, type Unseen } from "./lane/jobs.js";
 import { laneOf } from "./lane/lane.js";
 import { committedName, fencedName, removeTree, stagedName } from "./names.js";
 import { leafOf, type Part } from "./part.js";
@@ -42,6 +42,9 @@ export interface AttemptDependencies {
 
 /** Throws when the operation must not go on: its lease is lost, or its caller has gone. */
 type Abortable = Pick<AbortSignal, "throwIfAborted">;
+
+/** The newest operation on a path of which the index has heard. */
+type Indexed = (path: FilePath) => ReturnType<Hint>;
 
 /** The baton as it was before its owner took it, with the higher epoch. */
 const passedBack = (baton: Baton): Baton => ({ ...baton, owner: baton.last });
@@ -79,6 +82,7 @@ export class Attempt implements AsyncDisposable {
   private readonly published: (Stat | undefined)[] = [];
   /** The batons that it has taken, and has not passed on yet. */
   private readonly owned = new Map<FilePath, Baton>();
+  private pass: Disposable | undefined;
   private readonly volume: Volume;
   /** A single file commits by its own rename. Several changes are staged in one directory, and commit by the rename of that. */
   private readonly asDirectory: boolean;
@@ -113,28 +117,38 @@ export class Attempt implements AsyncDisposable {
    * Creates the staged name and takes the batons. The lane does as much of that as it can; if it gets all batons, it also
    * looks at the live paths and writes `drafts` into the staged files. The caller disposes of the looks' live names.
    */
-  async enter(signal: Abortable, drafts: readonly (Draft | undefined)[] = []) {
+  async enter(signal: Abortable, drafts: readonly (Draft | undefined)[] = [], indexed: Indexed = () => undefined) {
     const { paths } = this;
+    const { batons } = this.shared;
+    const pass = batons.gate.enter(signal);
+    this.pass = pass instanceof Promise ? await pass : pass;
+    // The index may not have heard yet of what this replica has seen.
+    const guessed = new Map(paths.map((path) => [path, batons.guess(pathHash(path))?.owner]));
+    const hintOf: Indexed = (path) => guessed.get(path) ?? indexed(path);
     const isPlain = this.parts.every(({ makes, uploadId }) => makes !== "directory" && !uploadId);
     // The lane makes one call after the other, and a network volume answers several at once in the time of one.
     const pathsMax = this.volume.kind === "local" ? LANE_PATHS_MAX : 1;
-    signal.throwIfAborted();
-    const entered = isPlain && paths.length <= pathsMax ? await this.enterLane(paths, drafts) : undefined;
+    const entered = isPlain && paths.length <= pathsMax ? await this.enterLane(paths, drafts, hintOf) : undefined;
     if (!entered) await this.stage();
     const missing = paths.filter((path) => !this.owned.has(path));
     if (missing.length > 0)
-      await eachOf(missing, PARALLEL, async (path) => this.owned.set(path, await this.take(path, signal)));
+      await eachOf(missing, PARALLEL, async (path) => this.owned.set(path, await this.take(path, signal, hintOf)));
     const files: readonly (Handle | undefined)[] = this.files;
     return { files, looks: entered?.looks ?? [], isStillStaged: entered?.isStillStaged === true };
   }
 
-  private async enterLane(paths: readonly FilePath[], drafts: readonly (Draft | undefined)[]): Promise<Entered> {
+  private async enterLane(paths: readonly FilePath[], drafts: readonly (Draft | undefined)[], hintOf: Indexed) {
+    const known: (Baton | Unseen)[] = [];
+    for (const path of paths)
+      known.push(
+        this.shared.batons.takeGuess(pathHash(path)) ?? (await this.shared.batons.unseen(path, () => hintOf(path))),
+      );
     this.reached = "staged";
     const entered = await laneOf(this.volume).enter({
       operation: this.operation,
       directory: this.asDirectory ? this.stagedAt : undefined,
       parts: this.parts.map((part, at) => [this.nameOf(part, at), part.path, part.makes === "file", drafts[at]]),
-      batons: paths.map(pathHash).map((hash) => this.shared.batons.takeGuess(hash) ?? hash),
+      batons: known,
     });
     const { files, batons, error } = entered;
     this.files.push(...files);
@@ -165,13 +179,14 @@ export class Attempt implements AsyncDisposable {
     return [...this.parts.map(({ path }) => path), ...this.checks].sort();
   }
 
-  private async take(path: FilePath, signal: Abortable): Promise<Baton> {
+  private async take(path: FilePath, signal: Abortable, hintOf: Indexed): Promise<Baton> {
     const { operation: owner, shared } = this;
     signal.throwIfAborted();
     const guess = shared.batons.guess(pathHash(path));
     const guessed = guess && (await shared.batons.takeSeen(guess, { owner, last: guess.owner }));
     if (guessed) return guessed;
     return await shared.takeover.take(path, {
+      hint: () => hintOf(path),
       maker: () => owner,
       ownerAfter: () => owner,
       meet(seen) {
@@ -380,7 +395,12 @@ export class Attempt implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all(this.openFiles.map((file) => file[Symbol.asyncDispose]()));
+    this.pass?.[Symbol.dispose]();
+    this.pass = undefined;
+    const { openFiles } = this;
+    // `stop` and `finish` may be repeated later.
+    this.files.length = 0;
+    await Promise.all(openFiles.map((file) => file[Symbol.asyncDispose]()));
   }
 }
 

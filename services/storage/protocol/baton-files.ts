@@ -1,23 +1,43 @@
 import type { OperationId } from "../../model/operation.js";
 import type { PathHash } from "../../model/path.js";
 import type { Disk } from "../../volume/disk.js";
-import { codeOf, type Name, succeeded } from "../../volume/volume.js";
-import { type Baton, batonDirectory, batonName, birthName, bornName, firstBaton, newestBaton } from "./baton.js";
+import { codeOf, succeeded } from "../../volume/volume.js";
+import {
+  type Baton,
+  BLANK,
+  batonDirectory,
+  batonName,
+  type ColdHead,
+  coldBaton,
+  newestBaton,
+  shardOf,
+} from "./baton.js";
 
-/** A listing that runs beside a rename may miss both names, so `look` lists a few times. */
-const LOOKS_MAX = 4;
+/** A listing that runs beside a rename may miss both names, so a look lists a few times. */
+export const LOOKS_MAX = 4;
+/** Another host may have removed a directory that this one remembers. */
+export const GONE = ["ENOENT", "ESTALE"];
+const TAKEN = ["ENOTEMPTY", "EEXIST"];
 
 /** What a taker writes into a baton, and the epoch that the new one must exceed beside the baton's own. */
 export interface Claim extends Pick<Baton, "owner" | "last"> {
   readonly aboveEpoch?: number;
 }
 
-const claimed = ({ hash, epoch }: Baton, { owner, last, aboveEpoch = 0 }: Claim): Baton => ({
-  hash,
-  epoch: Math.max(epoch, aboveEpoch) + 1,
-  owner,
-  last,
-});
+/** Given the baton that was seen; undefined declines. */
+export type Claiming = (seen: Baton) => Claim | undefined | Promise<Claim | undefined>;
+
+/** What a taker needs if the path is cold. */
+export interface Warming {
+  /** `<operation>.<number>`, which names no other blank baton of this path. */
+  blankId(): `${OperationId}.${number}`;
+  /** Called once a blank baton was seen. It must look at the manifest then, and not before. Undefined declines. */
+  headNow(): Promise<ColdHead | undefined>;
+}
+
+export function claimed({ isCold: _, ...seen }: Baton, { owner, last, aboveEpoch = 0 }: Claim): Baton {
+  return { ...seen, epoch: Math.max(seen.epoch, aboveEpoch) + 1, owner, last };
+}
 
 /**
  * The batons on the volume. Changes, the lane, client locks and repairs all take a baton here, by `take` or `takeSeen`.
@@ -27,20 +47,26 @@ export class BatonFiles {
   constructor(private readonly disk: Disk) {}
 
   /**
-   * One try to take the baton of a path: looks, asks `claim`, and renames. A path without a baton gets its first one,
-   * from a file that is named after `maker`. Undefined when `claim` declines, or another operation was first.
+   * One try to take the baton of a path: looks, asks `claim`, and renames. Undefined when `claim` declines, or another
+   * operation was first.
+   *
+   * A cold path first gets a blank baton, which says nothing. While that name exists the path has no other baton, so a
+   * head that is read after it was seen is still the head when its rename succeeds (docs/internals/cold-paths.md).
    */
-  async take(
-    hash: PathHash,
-    maker: () => OperationId,
-    claim: (seen: Baton) => Claim | undefined | Promise<Claim | undefined>,
-  ): Promise<Baton | undefined> {
-    const seen = await this.look(hash);
-    const wanted = await claim(seen ?? firstBaton(hash));
-    if (!wanted) return undefined;
-    if (seen) return await this.takeSeen(seen, wanted);
-    const first = claimed(firstBaton(hash), wanted);
-    return (await this.createFirst(maker(), hash, first)) ? first : undefined;
+  async take(hash: PathHash, warming: Warming | undefined, claim: Claiming): Promise<Baton | undefined> {
+    const names = await this.list(hash);
+    const seen = newestBaton({ hash }, names ?? []);
+    if (seen) {
+      const wanted = await claim(seen);
+      return wanted && (await this.takeSeen(seen, wanted));
+    }
+    if (!warming || (names?.length === 0 && !(await this.removeIfEmpty(hash)))) return undefined;
+    const blank = names?.find((name) => name.startsWith(BLANK)) ?? (await this.makeBlank(hash, warming.blankId()));
+    const head = blank && (await warming.headNow());
+    const wanted = head && (await claim(coldBaton(hash, head)));
+    if (!head || !wanted) return undefined;
+    const first = claimed(coldBaton(hash, head), wanted);
+    return (await this.rename(`${batonDirectory(first)}/${blank}`, batonName(first))) ? first : undefined;
   }
 
   /** Takes a baton that was seen or guessed, and raises its epoch. Undefined when it has moved since. */
@@ -49,74 +75,84 @@ export class BatonFiles {
     return (await this.move(seen, next)) ? next : undefined;
   }
 
-  /** The compare-and-swap. False when `seen` is gone: another operation has moved the baton, so look again. */
+  /** The compare-and-swap. False when `seen` is gone: another operation has moved or retired it, so look again. */
   move(seen: Baton, next: Baton): Promise<boolean> {
     return this.rename(batonName(seen), batonName(next));
   }
 
-  /**
-   * The baton of a path as its directory lists it. Undefined proves nothing: none was made yet, or a rename is under
-   * way.
-   */
+  /** The baton of a hot path. Undefined if the path was cold at some moment of the call. */
   async look(hash: PathHash): Promise<Baton | undefined> {
     for (let look = 1; ; look++) {
-      const names = (await this.disk.list(this.disk.control(batonDirectory(hash)))) ?? [];
-      const baton = newestBaton(hash, names);
-      // `.born` says that there is a baton, so this listing most likely ran beside its rename.
-      if (baton || look === LOOKS_MAX || !names.includes(`${hash}.born`)) return baton;
+      const names = await this.list(hash);
+      if (names?.length !== 0) return newestBaton({ hash }, names ?? []);
+      if (look === 1) continue;
+      // The listing may have run beside a rename. On a volume that refuses changes, a reader can only list repeatedly.
+      if (await this.removeIfEmpty(hash).catch(() => look >= LOOKS_MAX)) return undefined;
+    }
+  }
+
+  /** False if the directory of the path holds a baton, even one that is being renamed. */
+  private removeIfEmpty(hash: PathHash): Promise<boolean> {
+    const { disk } = this;
+    return succeeded(
+      succeeded(() => disk.removeDirectory(disk.control(batonDirectory({ hash }))), GONE),
+      TAKEN,
+    );
+  }
+
+  private async list(hash: PathHash): Promise<string[] | undefined> {
+    try {
+      return await this.disk.list(this.disk.control(batonDirectory({ hash })));
+    } catch (error) {
+      if (codeOf(error) === "ESTALE") return undefined;
+      throw error;
     }
   }
 
   /**
-   * Creates the first baton of a path as `first`, and returns true; or completes a creation that another operation
-   * began. The baton is made of a single-use file by a rename, which can succeed only once. `.born` is a hard link to
-   * that file and holds its name, so all operations that meet here rename the same file.
+   * Gives the path a directory with a blank baton, and returns that name; undefined if a rival was first.
+   *
+   * The baton is made of a single-use file. Its maker removes the files of all rivals, and only then makes the directory.
+   * Of two makers, one lists after the other has made its file: so it removes that file, or finds the directory taken.
+   * Hence a path never has two batons. To rename a whole directory into place would be simpler, but on a distributed
+   * GlusterFS volume the loser of such a race no longer sees the winner's directory.
    */
-  async createFirst(operation: OperationId, hash: PathHash, first = firstBaton(hash)): Promise<boolean> {
+  private async makeBlank(hash: PathHash, id: `${OperationId}.${number}`): Promise<string | undefined> {
     const { disk } = this;
-    const name = birthName(operation, hash);
-    const [own, born] = [disk.control(name), disk.control(bornName(hash))];
-    await this.makeDirectories(batonDirectory(hash));
-    if (!(await disk.stat(born))) {
-      await this.createOnce(own, name, disk.kind === "network");
-      if (await succeeded(() => disk.link(own, born), ["EEXIST"])) return await this.rename(name, batonName(first));
-      // A survivor may have linked this file already. Then `.born` names it, and it must stay to become the baton.
-      if ((await disk.readSmall(born)) !== name) await succeeded(() => disk.unlink(own), ["ENOENT"]);
+    const own = `${id}.${hash}`;
+    const remove = (name: string) => succeeded(() => disk.unlink(disk.control(`births/${name}`)), GONE);
+    let isPlaced = false;
+    try {
+      // EEXIST answers the repetition of a call whose reply was lost.
+      await succeeded(() => disk.createWith(disk.control(`births/${own}`), "", false), ["EEXIST"]);
+      for (const name of (await disk.list(disk.control("births"))) ?? [])
+        if (name !== own && name.endsWith(hash)) await remove(name);
+      isPlaced =
+        (await this.makeDirectory(hash)) &&
+        (await this.rename(`births/${own}`, `${batonDirectory({ hash })}/${BLANK}${id}`));
+      return isPlaced ? `${BLANK}${id}` : undefined;
+    } finally {
+      // What stays goes with the next birth of this path, or when the incarnation is closed.
+      if (!isPlaced) await remove(own).catch(() => undefined);
     }
-    const single = await disk.readSmall(born);
-    if (single) await this.rename(single, batonName(firstBaton(hash)));
-    return false;
   }
 
-  /** Replaces a lost `.born` beside a baton. Without it, a listing that misses the baton would lead to a second one. */
-  keepBorn(hash: PathHash): Promise<void> {
-    return this.createOnce(this.disk.control(bornName(hash)), `births/lost.${hash}`, true);
+  /** True only if this call has made the directory of the path. */
+  private async makeDirectory(hash: PathHash): Promise<boolean> {
+    const make = (name: string) => succeeded(() => this.disk.makeDirectory(this.disk.control(name)), ["EEXIST"]);
+    for (let isFirst = true; ; isFirst = false) {
+      try {
+        return await make(batonDirectory({ hash }));
+      } catch (error) {
+        if (!GONE.includes(codeOf(error) ?? "")) throw error;
+        // Retirement removes empty shards.
+        if (!isFirst) return false;
+        await make(shardOf(hash));
+      }
+    }
   }
 
   private rename(source: string, target: string): Promise<boolean> {
-    return succeeded(() => this.disk.rename(this.disk.control(source), this.disk.control(target)), ["ENOENT"]);
-  }
-
-  /**
-   * Makes a small file unless it is there. An NFS server that repeats a create whose reply was lost answers EEXIST for the empty
-   * file that it has just made: that one is filled.
-   */
-  private async createOnce(name: Name, content: string, sync: boolean): Promise<void> {
-    try {
-      await this.disk.createWith(name, content, sync);
-    } catch (error) {
-      if (codeOf(error) !== "EEXIST" || !this.disk.openWrite) throw error;
-      if ((await this.disk.readSmall(name)) !== "") return;
-      await using handle = await this.disk.openWrite(name);
-      await handle.write(Buffer.from(content), 0);
-      if (sync) await handle.sync();
-    }
-  }
-
-  private async makeDirectories(inner: string): Promise<void> {
-    const make = (name: string) => succeeded(() => this.disk.makeDirectory(this.disk.control(name)), ["EEXIST"]);
-    if (await succeeded(make(inner), ["ENOENT"])) return;
-    await make(inner.slice(0, inner.lastIndexOf("/")));
-    await make(inner);
+    return succeeded(() => this.disk.rename(this.disk.control(source), this.disk.control(target)), GONE);
   }
 }

@@ -1,5 +1,12 @@
-import { NO_OPERATION, type OperationId } from "../../model/operation.js";
+import type { OperationId } from "../../model/operation.js";
 import type { PathHash } from "../../model/path.js";
+
+/** Says in which directory the baton of a path lies. */
+export interface Place {
+  readonly hash: PathHash;
+  /** The volume has not been upgraded to format 3. */
+  readonly isFormat2?: true;
+}
 
 /**
  * The ownership record of a path: a file whose name holds the fields below. It is changed by compare-and-swap, which is
@@ -12,52 +19,60 @@ import type { PathHash } from "../../model/path.js";
  *        ↓       the baton is passed on: last := owner if the owner committed, else owner := last
  *     finished
  */
-export interface Baton {
-  readonly hash: PathHash;
+export interface Baton extends Place {
   /** Grows with every owner: the fencing token of the path. */
   readonly epoch: number;
   readonly owner: OperationId;
   /** The newest committed operation of the path when the owner took the baton: the base of the owner's change. */
   readonly last: OperationId;
+  /** No such file exists: the path is cold, and this is what the manifest says of it. */
+  readonly isCold?: true;
+}
+
+/** What stands for the baton of a cold path. `last` is NO_OPERATION for a path without a history. */
+export interface ColdHead {
+  readonly last: OperationId;
+  readonly epochFloor: number;
 }
 
 const OPERATION = "(-|[0-9A-HJKMNP-TV-Z]{26}\\.[1-9][0-9]*r?)";
-const BATON = new RegExp(`^([0-9a-f]{40})\\.([0-9]+)\\.${OPERATION}\\.${OPERATION}$`);
+const BATON = new RegExp(`^([0-9]+)\\.${OPERATION}\\.${OPERATION}$`);
+/** Begins the name of a new baton, which says nothing yet. */
+export const BLANK = "blank.";
 
 export const isFinished = (baton: Baton): boolean => baton.owner === baton.last;
 
+export const isPathHash = (name: string): name is PathHash => /^[0-9a-f]{40}$/.test(name);
+
+export const shardOf = (hash: PathHash): string => `batons/${hash.slice(0, 2)}`;
+
+export const batonDirectory = ({ hash, isFormat2 }: Place): string =>
+  `${shardOf(hash)}/${isFormat2 ? hash.slice(2, 4) : hash}`;
+
+/** In format 2, many paths share a directory. */
+const prefixOf = ({ hash, isFormat2 }: Place): string => (isFormat2 ? `${hash}.` : "");
+
 export const batonName = (baton: Baton): string =>
-  `${batonDirectory(baton.hash)}/${baton.hash}.${baton.epoch}.${baton.owner}.${baton.last}`;
+  `${batonDirectory(baton)}/${prefixOf(baton)}${baton.epoch}.${baton.owner}.${baton.last}`;
 
-export function parseBaton(name: string): Baton | undefined {
-  const parts = BATON.exec(name);
-  if (!parts) return undefined;
-  const [, hash, epoch, owner, last] = parts;
-  return {
-    hash: hash as PathHash,
-    epoch: Number(epoch),
-    owner: owner as OperationId,
-    last: last as OperationId,
-  };
-}
+export const coldBaton = (hash: PathHash, { last, epochFloor }: ColdHead): Baton => ({
+  hash,
+  epoch: epochFloor,
+  owner: last,
+  last,
+  isCold: true,
+});
 
-export const batonDirectory = (hash: PathHash): string => `batons/${hash.slice(0, 2)}/${hash.slice(2, 4)}`;
-export const bornName = (hash: PathHash): string => `${batonDirectory(hash)}/${hash}.born`;
-/** The single-use file that becomes a path's first baton. */
-export const birthName = (operation: OperationId, hash: PathHash): string => `births/${operation}.${hash}`;
-
-export const firstBaton = (hash: PathHash): Baton => ({ hash, epoch: 0, owner: NO_OPERATION, last: NO_OPERATION });
-
-/** The baton of a path in a listing. One that ran beside a rename may hold both names; then the later one counts. */
-export function newestBaton(hash: PathHash, names: readonly string[]): Baton | undefined {
-  let newest: Baton | undefined;
+/** The batons of a path in a listing, oldest first. One that ran beside a rename may hold several names. */
+export function batonsIn({ hash, isFormat2 }: Place, names: readonly string[]): Baton[] {
+  const place: Place = isFormat2 ? { hash, isFormat2 } : { hash };
+  const prefix = prefixOf(place);
+  const batons: Baton[] = [];
   for (const name of names) {
-    const baton = name.startsWith(hash) ? parseBaton(name) : undefined;
-    if (baton && (!newest || isLater(baton, newest))) newest = baton;
+    const [, epoch, owner, last] = (name.startsWith(prefix) && BATON.exec(name.slice(prefix.length))) || [];
+    if (epoch) batons.push({ ...place, epoch: Number(epoch), owner: owner as OperationId, last: last as OperationId });
   }
-  return newest;
+  return batons.sort((one, other) => one.epoch - other.epoch || Number(isFinished(one)) - Number(isFinished(other)));
 }
 
-function isLater(one: Baton, other: Baton): boolean {
-  return one.epoch === other.epoch ? isFinished(one) && !isFinished(other) : one.epoch > other.epoch;
-}
+export const newestBaton = (place: Place, names: readonly string[]): Baton | undefined => batonsIn(place, names).at(-1);

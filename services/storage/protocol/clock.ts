@@ -1,7 +1,8 @@
-import type { OperationId } from "../../model/operation.js";
+import type { IncarnationId, OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import type { OperationRecord, PathChange } from "../../model/record.js";
-import { type Name, unless, type Volume } from "../../volume/volume.js";
+import type { Volume } from "../../volume/volume.js";
+import { statMember, touchMember } from "../journal/members.js";
 
 /** Clocks that are synchronised differ by less. A comparison that takes longer than half of this proves nothing. */
 export const DIFFERENCE_MS_MAX = 10_000;
@@ -44,8 +45,8 @@ export class Clock {
 
   constructor(
     private readonly volume: Volume,
-    /** A control file of this replica, which a comparison touches. */
-    private readonly file: Name,
+    /** A comparison touches the file of this incarnation. */
+    private readonly own: IncarnationId,
     private readonly report: ClockReport,
   ) {}
 
@@ -90,8 +91,8 @@ export class Clock {
   }
 
   private async volumeMs(): Promise<number | undefined> {
-    await unless(["ENOENT"], this.volume.touch(this.file));
-    const stats = await this.volume.stat(this.file);
+    await touchMember(this.volume, this.own);
+    const stats = await statMember(this.volume, this.own);
     return stats && Number(stats.ctimeNs / 1_000_000n);
   }
 }

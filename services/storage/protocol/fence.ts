@@ -1,14 +1,16 @@
+import { LRUCache } from "lru-cache";
 import type { OperationId } from "../../model/operation.js";
-import { type FilePath, type PathHash, pathHash } from "../../model/path.js";
+import type { FilePath, PathHash } from "../../model/path.js";
 import type { Volume } from "../../volume/volume.js";
-import { isFinished } from "./baton.js";
-import { batonDirectory } from "./names.js";
+import { type Baton, batonDirectory, isFinished, shardOf } from "./baton.js";
+import type { Batons, Hint } from "./batons.js";
 import type { Resolution, Resolver } from "./resolver.js";
 import { isStaged } from "./staging.js";
 import type { Takeover } from "./takeover.js";
 
 /** With more directories to sync than this, one sync of the whole file system replaces theirs. */
 const DIRECTORIES_MAX = 16;
+const DURABLE_MAX = 10_000;
 
 /** The result of raising the batons of a lock's paths. */
 export interface Raised {
@@ -20,22 +22,34 @@ export interface Raised {
 
 /** Raises the epochs of paths, which are the fencing tokens, and resolves the operations at work there. */
 export class Fence {
+  /** Paths whose directory is durable, with the barrier of that time. Only a later barrier lets that directory go. */
+  private readonly durable = new LRUCache<PathHash, number>({ max: DURABLE_MAX });
+
   constructor(
     private readonly volume: Volume,
+    private readonly batons: Pick<Batons, "gate" | "cold">,
     private readonly takeover: Takeover,
     private readonly resolver: Resolver,
     private readonly nextOperation: () => OperationId,
+    private readonly hintOf: (path: FilePath) => ReturnType<Hint>,
   ) {}
 
   /** Raises the epoch of each path. All are durable when it returns, so no token is given twice, whatever fails. */
   async raise(paths: readonly (FilePath | "")[]): Promise<Raised> {
-    const directories = new Set<string>();
+    using _pass = await this.batons.gate.enter();
+    const { barrier } = this.batons.cold;
     const stopped = new Map<OperationId, Resolution>();
-    const tokens: number[] = [];
-    for (const path of paths) tokens.push(await this.raiseOne(path as FilePath, stopped, directories));
+    const raised: Baton[] = [];
+    for (const path of paths) raised.push(await this.raiseOne(path as FilePath, stopped));
+    const directories = new Set<string>();
+    for (const baton of raised) {
+      if (this.durable.get(baton.hash) !== barrier) directories.add("batons").add(shardOf(baton.hash));
+      directories.add(batonDirectory(baton));
+    }
     if (directories.size > DIRECTORIES_MAX) await this.volume.syncAll();
     else for (const name of directories) await this.volume.syncDirectory(this.volume.control(name));
-    return { tokens, stopped };
+    for (const { hash } of raised) this.durable.set(hash, barrier);
+    return { tokens: raised.map(({ epoch }) => epoch), stopped };
   }
 
   /** Resolves an operation that has staged a file and not committed. Returns undefined when nothing is staged. */
@@ -44,13 +58,10 @@ export class Fence {
     return await this.resolver.resolve(operation, path);
   }
 
-  private async raiseOne(path: FilePath, stopped: Map<OperationId, Resolution>, directories: Set<string>) {
-    const hash = pathHash(path);
-    const { epoch } = await this.takeover.take(path, {
-      maker: () => {
-        for (const name of above(hash)) directories.add(name);
-        return this.nextOperation();
-      },
+  private raiseOne(path: FilePath, stopped: Map<OperationId, Resolution>): Promise<Baton> {
+    return this.takeover.take(path, {
+      hint: () => this.hintOf(path),
+      maker: this.nextOperation,
       // The baton stays finished, so the path is free. An earlier operation expects the old epoch, and its
       // compare-and-swap fails.
       ownerAfter: (last) => last,
@@ -59,10 +70,5 @@ export class Fence {
         return false;
       },
     });
-    directories.add(batonDirectory(hash));
-    return epoch;
   }
 }
-
-/** The directories that a new baton may have created. */
-const above = (hash: PathHash): string[] => ["batons", `batons/${hash.slice(0, 2)}`];

@@ -52,11 +52,11 @@ export async function openFormat(volume: Volume, version = VERSION): Promise<For
   return check((await volume.readSmall(name)) ?? "");
 }
 
-/** Replaces format 1 by format 2, durably. All replicas that do so write the same. */
-export async function upgradeFormat(volume: Volume, operation: OperationId): Promise<void> {
+/** Raises the version of the format to `wanted`, durably. */
+export async function upgradeFormat(volume: Volume, operation: OperationId, wanted: 2 | 3): Promise<void> {
   const { volumeId, version, features } = await openFormat(volume);
-  if (version === 1) {
-    const format: Format = { volumeId, version: 2, features: [...features, UPGRADED] };
+  if (version < wanted) {
+    const format: Format = { volumeId, version: wanted, features: version === 1 ? [...features, UPGRADED] : features };
     const draft = volume.control(`fenced/${operation}.format`);
     await volume.createWith(draft, `${JSON.stringify(format)}\n`, true);
     await volume.rename(draft, volume.control("format"));

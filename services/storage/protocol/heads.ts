@@ -72,7 +72,7 @@ export class Heads {
       if (!isDamage(error)) throw error;
       const record = await this.lost.last(path, operation, isBinding);
       // Since the look, the path may have changed and retention may have removed what was its head (H6).
-      if ((await this.batons.look(pathHash(path)))?.last !== operation) throw new MissingRecordError(operation);
+      if ((await this.batons.look(path))?.last !== operation) throw new MissingRecordError(operation);
       this.journals.onDamage(error);
       return headIn(record);
     }

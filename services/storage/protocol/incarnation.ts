@@ -4,10 +4,11 @@ import { isRefusal, meaningOf } from "../../errors/index.js";
 import { type IncarnationId, type OperationId, operationId, repairId } from "../../model/operation.js";
 import type { Host } from "../../volume/process.js";
 import { orFromReserve } from "../../volume/spending.js";
-import { codeOf, succeeded, type Volume } from "../../volume/volume.js";
+import { codeOf, type Name, succeeded, type Volume } from "../../volume/volume.js";
+import { atMember, MEMBER_DIRECTORIES, membersOf, touchMember } from "../journal/members.js";
 import { toClientError } from "./client-error.js";
 import { VERSION } from "./format.js";
-import { closedName, incarnationName, namesIn, probeName, stagingOf } from "./names.js";
+import { closedName, probeName, stagingOf } from "./names.js";
 import { innerDirectories, type Layout } from "./staging.js";
 
 const Identity = z.object({
@@ -77,22 +78,26 @@ export class Incarnation {
    * incarnation is from before the cut or has just started.
    */
   private async makeNames(): Promise<void> {
-    const name = this.volume.control(incarnationName(this.id));
-    if (!this.isIdentified) {
-      try {
-        await this.volume.createWith(name, JSON.stringify({ ...this.host.identity, format: VERSION }), true);
-      } catch (error) {
-        await this.volume.unlink(name).catch(() => undefined);
-        throw error;
-      }
-      this.isIdentified = true;
-    }
-    await this.volume.syncDirectory(this.volume.control("incarnations"));
+    this.isIdentified ||= await atMember(this.volume, this.id, (name) => this.identify(name));
+    if (!this.isIdentified) throw new Error(".safefile/incarnations is missing, so the volume is damaged");
+    for (const each of MEMBER_DIRECTORIES)
+      if (await succeeded(this.volume.syncDirectory(this.volume.control(each)), ["ENOENT", "ESTALE"])) break;
     // Made only once. If it is gone, this incarnation was declared dead, which the next `beat` finds.
     if (!this.hasStaging) await this.volume.makeDirectory(this.volume.control(stagingOf(this.id)));
     this.hasStaging = true;
     for (const inner of innerDirectories(this.layout, this.id))
       await succeeded(this.volume.makeDirectory(this.volume.control(inner)), ["EEXIST", "ENOENT"]);
+  }
+
+  /** False if the directory of `name` is gone. */
+  private async identify(name: Name): Promise<boolean> {
+    const identity = JSON.stringify({ ...this.host.identity, format: VERSION });
+    try {
+      return await succeeded(this.volume.createWith(name, identity, true), ["ENOENT", "ESTALE"]);
+    } catch (error) {
+      await this.volume.unlink(name).catch(() => undefined);
+      throw error;
+    }
   }
 
   /** Throws while this incarnation is kept off the volume: other replicas could not tell whose its names are. */
@@ -122,7 +127,7 @@ export class Incarnation {
       await this.enter();
       return true;
     }
-    const alive = await succeeded(this.volume.touch(this.volume.control(incarnationName(this.id))), ["ENOENT"]);
+    const alive = await touchMember(this.volume, this.id);
     const [firstToGo = stagingOf(this.id)] = innerDirectories(this.layout, this.id);
     return alive && (await this.volume.stat(this.volume.control(firstToGo))) !== undefined;
   }
@@ -152,7 +157,7 @@ export class Incarnation {
 
 /** Whether no incarnation but `own` may be alive: all others have ended and been closed. */
 export async function isAlone(volume: Volume, own: string): Promise<boolean> {
-  return (await namesIn(volume, "incarnations")).every((incarnation) => incarnation === own);
+  return (await membersOf(volume)).every((incarnation) => incarnation === own);
 }
 
 /** The process that runs, or ran, as `incarnation`; undefined when its file is gone or cannot be read. */
@@ -161,7 +166,7 @@ export async function identityOf(
   incarnation: IncarnationId,
 ): Promise<z.infer<typeof Identity> | undefined> {
   const text =
-    (await volume.readSmall(volume.control(incarnationName(incarnation)))) ??
+    (await atMember(volume, incarnation, (name) => volume.readSmall(name))) ??
     (await volume.readSmall(volume.control(closedName(incarnation))));
   if (!text) return undefined;
   try {
@@ -171,6 +176,6 @@ export async function identityOf(
   }
 }
 
-/** Whether `incarnation` is certainly of a version that reads packs. */
-export const knowsPacks = async (volume: Volume, incarnation: IncarnationId): Promise<boolean> =>
-  ((await identityOf(volume, incarnation))?.format ?? 1) >= 2;
+/** The newest format that `incarnation` certainly knows. */
+export const formatKnownTo = async (volume: Volume, incarnation: IncarnationId): Promise<number> =>
+  (await identityOf(volume, incarnation))?.format ?? 1;

@@ -44,9 +44,6 @@ export const checkpointName = (incarnation: IncarnationId): string => `checkpoin
 /** A checkpoint that `incarnation` is writing: a name that is used once, and is removed with the staging directory. */
 export const checkpointDraftName = (incarnation: IncarnationId, number: number): string =>
   `${stagingOf(incarnation)}/checkpoint.${number}`;
-export { incarnationName } from "../journal/position.js";
-
-export { batonDirectory, birthName, bornName } from "./baton.js";
 
 /**
  * Names inside a staged directory, by the index of the change: the new content, the new directory, and an empty

@@ -1,13 +1,15 @@
 import { isRepair, type OperationId } from "../../model/operation.js";
 import { type FilePath, pathHash } from "../../model/path.js";
 import { type Baton, isFinished } from "./baton.js";
-import type { Batons } from "./batons.js";
+import type { Batons, Hint } from "./batons.js";
 import type { Resolver } from "./resolver.js";
 
 const ATTEMPTS_MAX = 1000;
 
 /** A change or a client lock that wants the baton of a path. */
 export interface Taker {
+  /** What is known of the path beside its baton, so that a lost one is noticed. */
+  readonly hint: Hint;
   /** Names the file from which a first baton is made. */
   maker(): OperationId;
   /** The new owner, given the path's last committed operation. */
@@ -26,7 +28,6 @@ export class Takeover {
   ) {}
 
   async take(path: FilePath, taker: Taker): Promise<Baton> {
-    const hash = pathHash(path);
     let own: Baton | undefined;
     const claim = async (seen: Baton) => {
       if (isRepair(seen.owner) && !isFinished(seen)) await this.repair(path);
@@ -38,9 +39,9 @@ export class Takeover {
       return undefined;
     };
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
-      const taken = (await this.batons.take(hash, taker.maker, claim)) ?? own;
+      const taken = (await this.batons.take(path, taker.maker, claim, taker.hint)) ?? own;
       if (taken) return taken;
     }
-    throw new Error(`the baton of ${hash} moved away ${ATTEMPTS_MAX} times`);
+    throw new Error(`the baton of ${pathHash(path)} moved away ${ATTEMPTS_MAX} times`);
   }
 }

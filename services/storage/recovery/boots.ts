@@ -1,5 +1,6 @@
 import { type IncarnationId, isIncarnationId } from "../../model/operation.js";
 import type { Volume } from "../../volume/volume.js";
+import { membersOf } from "../journal/members.js";
 import { journalDirectory } from "../journal/position.js";
 import { identityOf } from "../protocol/incarnation.js";
 import { closedName, namesIn } from "../protocol/names.js";
@@ -13,8 +14,8 @@ export class Boots {
 
   /** The incarnations that cannot have survived the cut: all of another boot id, but none that is just starting. */
   async before(): Promise<Set<IncarnationId>> {
-    const names = new Set<string>();
-    for (const directory of ["incarnations", "staging", "journal"] as const)
+    const names = new Set<string>(await membersOf(this.volume));
+    for (const directory of ["staging", "journal"] as const)
       for (const name of await namesIn(this.volume, directory)) names.add(name);
     const before = new Set<IncarnationId>();
     for (const name of names) if (isIncarnationId(name) && !(await this.isCurrent(name))) before.add(name);

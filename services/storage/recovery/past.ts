@@ -189,10 +189,9 @@ export class Past {
     const later = [...read.values()].filter(({ epoch, baseRevision }) => epoch > lowest && baseRevision > removed);
     for (const { baseOperation, epoch } of later.sort((left, right) => left.epoch - right.epoch))
       await this.readBack(path, baseOperation, epoch, lowest, removed);
-    const hash = pathHash(path);
     // Most likely the baton is where the owner of the newest record left it.
     const { epoch, operation } = this.newest.get(path) as Newest;
-    const baton = await this.batons.see(hash, { hash, epoch, owner: operation, last: operation });
+    const baton = await this.batons.see(path, { epoch, owner: operation, last: operation });
     if (!baton) return;
     const above = baton.epoch + Number(isFinished(baton));
     if (baton.epoch >= lowest) await this.readBack(path, baton.last, above, lowest, removed);
@@ -246,10 +245,11 @@ export class Past {
 
 /**
  * What a baton proves. The owner of a finished one is resolved, too. An unfinished repair proves nothing: it has raised
- * the epoch, and its `last` is from before the cut.
+ * the epoch, and its `last` is from before the cut. Nor does a cold path: the cut may have taken a new baton away.
  */
 function witnessOf(baton: Baton): Witness | undefined {
   const { epoch, owner, last } = baton;
+  if (baton.isCold) return undefined;
   if (isFinished(baton)) return { epoch: epoch + 1, last };
   return isRepair(owner) ? undefined : { epoch, last };
 }

@@ -1,16 +1,17 @@
 import { type Content, sameBytes } from "../../model/content.js";
-import { allOf } from "../../model/each.js";
 import { isRepair, NO_OPERATION, type OperationId, partsOf } from "../../model/operation.js";
 import { type FilePath, pathHash } from "../../model/path.js";
 import type { Left } from "../../model/record.js";
 import { appendWithHoles } from "../../volume/holes.js";
 import { codeOf, type LiveName, type Name, type Stat, succeeded, unless, type Volume } from "../../volume/volume.js";
 import { ContentCorruptError, type Store } from "../objects/store.js";
+import { coldBaton } from "../protocol/baton.js";
+import type { Claim } from "../protocol/baton-files.js";
 import { type Baton, type Batons, isFinished } from "../protocol/batons.js";
 import { passCommitPoint } from "../protocol/commit-point.js";
 import type { Head, Heads } from "../protocol/heads.js";
 import type { Incarnation } from "../protocol/incarnation.js";
-import { bornName, DELETED, directoryLeaf, removeTree, stagedName } from "../protocol/names.js";
+import { DELETED, directoryLeaf, removeTree, stagedName } from "../protocol/names.js";
 import { fenceStaged } from "../protocol/staging.js";
 import type { Boots } from "./boots.js";
 import type { PathHistory } from "./history.js";
@@ -53,12 +54,12 @@ export class Repairs {
    */
   async putOff(path: FilePath, { epoch, head: last }: PathHistory): Promise<void> {
     for (let attempt = 0; attempt < REPAIR_ATTEMPTS_MAX; attempt++) {
-      const seen = await this.batons.see(pathHash(path));
+      const seen = await this.see(path);
       if (!seen || (await this.isFromAfterCut(seen))) return;
       const isDone =
         isRepair(seen.owner) && !isFinished(seen)
           ? seen.last === last || (await this.batons.move(seen, { ...seen, last }))
-          : await this.batons.takeSeen(seen, { owner: this.incarnation.nextRepair(), last, aboveEpoch: epoch });
+          : await this.take(path, seen, { owner: this.incarnation.nextRepair(), last, aboveEpoch: epoch });
       if (isDone) return;
     }
   }
@@ -70,14 +71,13 @@ export class Repairs {
   async repair(path: FilePath, known: PathHistory, leftOf: () => Promise<Left | undefined>): Promise<boolean> {
     const hash = pathHash(path);
     for (let attempt = 0; attempt < REPAIR_ATTEMPTS_MAX; attempt++) {
-      const born = this.volume.control(bornName(hash));
-      const [seen, found] = await allOf([this.batons.see(hash), this.volume.stat(born)]);
+      const seen = await this.see(path);
       if (!seen) {
         if (this.obstacle) throw this.obstacle;
-        await this.createFirstAgain(path);
+        await this.batons.format2.createAgain(this.incarnation.nextOperation(), hash);
         continue;
       }
-      if (!found) await this.batons.keepBorn(hash);
+      if (seen.isFormat2) await this.batons.format2.keepBorn(hash);
       if (await this.isFromAfterCut(seen)) return false;
       const operation = known.head;
       const left = await leftOf();
@@ -88,7 +88,7 @@ export class Repairs {
       // Another replica that repairs this path must be fenced before the baton is moved, or it could publish later.
       if (!isFinished(seen)) await fenceStaged(this.volume, seen.owner);
       const isDone = isLive
-        ? this.batons.takeSeen(seen, { owner: operation, last: operation, aboveEpoch: known.epoch })
+        ? this.take(path, seen, { owner: operation, last: operation, aboveEpoch: known.epoch })
         : this.repairUnder({ path, known, left, seen });
       if (await isDone) return !isLive;
     }
@@ -119,7 +119,7 @@ export class Repairs {
       await this.fill(this.volume.control(stagedName(operation)), path, known.head);
       await this.synced.sync();
     } else await this.stage(operation, left);
-    const taken = await this.batons.takeSeen(seen, { owner: operation, last: seen.last, aboveEpoch: known.epoch });
+    const taken = await this.take(path, seen, { owner: operation, last: seen.last, aboveEpoch: known.epoch });
     if (!taken) {
       await removeTree(this.volume, stagedName(operation));
       return false;
@@ -233,17 +233,19 @@ export class Repairs {
     return false;
   }
 
-  /** Replaces a lost baton. `.born` says that there was one, so that goes first, and only one replica can move it. */
-  private async createFirstAgain(path: FilePath): Promise<void> {
-    const hash = pathHash(path);
-    const operation = this.incarnation.nextOperation();
-    await this.batons.createFirst(operation, hash);
-    if (await this.batons.look(hash)) return;
-    const born = this.volume.control(bornName(hash));
-    const moved = this.volume.control(`births/${operation}.${hash}.lost`);
-    if (!(await succeeded(this.volume.rename(born, moved), ["ENOENT"]))) return;
-    // Another replica may have created a baton between the look and the rename: then `.born` is put back.
-    if (await this.batons.look(hash)) await succeeded(this.volume.link(moved, born), ["EEXIST"]);
-    await this.volume.unlink(moved);
+  /** Undefined only for a lost baton of format 2. */
+  private async see(path: FilePath): Promise<Baton | undefined> {
+    const seen = await this.batons.see(path);
+    return seen || !this.batons.cold.isOn ? seen : coldBaton(pathHash(path), { last: NO_OPERATION, epochFloor: 0 });
+  }
+
+  /**
+   * A cold path gets its baton with `claim` in it at once. A finished one with the cold head would prove to another
+   * replay that the records after that head have not committed.
+   */
+  private take(path: FilePath, seen: Baton, claim: Claim): Promise<Baton | undefined> {
+    if (!seen.isCold) return this.batons.takeSeen(seen, claim);
+    const ifSame = ({ isCold, last }: Baton) => (isCold && last === seen.last ? claim : undefined);
+    return this.batons.take(path, () => this.incarnation.nextOperation(), ifSame);
   }
 }

@@ -1,7 +1,7 @@
 import { type Meaning, meaningOf, RevisionCorruptError } from "../../errors/index.js";
 import { eachOf } from "../../model/each.js";
 import { type IncarnationId, NO_OPERATION, type OperationId } from "../../model/operation.js";
-import { type FilePath, pathHash } from "../../model/path.js";
+import type { FilePath } from "../../model/path.js";
 import type { Left } from "../../model/record.js";
 import { codeOf, type Volume } from "../../volume/volume.js";
 import type { Checkpoints } from "../checkpoint/checkpoints.js";
@@ -223,7 +223,7 @@ export class Replay {
 
   /** Records are packed only when their baton leads to them. So without any other record, the baton names the head. */
   private async packedHistoryOf(path: FilePath): Promise<PathHistory | undefined> {
-    const baton = await this.batons.look(pathHash(path));
+    const baton = await this.batons.look(path);
     const isPacked = baton && baton.last !== NO_OPERATION && this.journals.packed.mayHave(baton.last);
     return isPacked ? { chain: [], head: baton.last, epoch: baton.epoch } : undefined;
   }

@@ -11,11 +11,12 @@ import { orFromReserve } from "../../volume/spending.js";
 import { succeeded, type Volume } from "../../volume/volume.js";
 import type { Checkpoints } from "../checkpoint/checkpoints.js";
 import type { Journals } from "../journal/journals.js";
+import { membersOf, statMember } from "../journal/members.js";
 import { JOURNAL_START } from "../journal/position.js";
 import type { Checkpoint } from "../journal/record.js";
 import { type Batons, isFinished } from "../protocol/batons.js";
 import { type Incarnation, identityOf } from "../protocol/incarnation.js";
-import { incarnationName, namesIn, stagingOf } from "../protocol/names.js";
+import { namesIn, stagingOf } from "../protocol/names.js";
 import type { Resolver } from "../protocol/resolver.js";
 import { isInnerDirectory } from "../protocol/staging.js";
 import { Closing } from "./closing.js";
@@ -97,8 +98,7 @@ export class Survivor {
 
   /** All other incarnations that have not been closed. */
   async others(): Promise<IncarnationId[]> {
-    const names = await namesIn(this.volume, "incarnations");
-    return names.filter(isIncarnationId).filter((incarnation) => incarnation !== this.own.id);
+    return (await membersOf(this.volume)).filter((incarnation) => incarnation !== this.own.id);
   }
 
   private async isDead(incarnation: IncarnationId, heardMs: number | undefined): Promise<boolean> {
@@ -109,7 +109,7 @@ export class Survivor {
       return false;
     }
     if (heardMs === undefined) return false;
-    const stats = await this.volume.stat(this.volume.control(incarnationName(incarnation)));
+    const stats = await statMember(this.volume, incarnation);
     // Silence of Redis alone proves nothing: the volume must be silent, too.
     const beat = await this.index.lastBeat(incarnation).catch(() => undefined);
     const sign = `${stats?.mtimeNs} ${beat}`;
@@ -184,7 +184,7 @@ export class Survivor {
     const foreignAborts = new Set(last?.foreignAborts);
     let at = last?.at ?? JOURNAL_START;
     const journaled = new Set<OperationId>();
-    const paths = new Map<FilePath, "indexed" | "open">();
+    const paths = new Map<FilePath, { readonly recorded: OperationId; readonly isOpen: boolean }>();
     for await (const scanned of this.journals.scan(incarnation, from)) {
       // Never back: a final checkpoint before a damaged record would let compaction remove that unnoticed.
       if (scanned.sequence > at.sequence) at = scanned.next;
@@ -194,16 +194,16 @@ export class Survivor {
       } else {
         journaled.add(scanned.record.operation);
         for (const { path } of scanned.record.changes)
-          paths.set(path, scanned.sequence <= indexed ? (paths.get(path) ?? "indexed") : "open");
+          paths.set(path, { recorded: scanned.record.operation, isOpen: scanned.sequence > indexed });
       }
     }
     for (const operation of await this.fencedOf(incarnation)) {
       if (journaled.has(operation) && (await this.resolver.fence(operation)) === "STOPPED")
         await this.journals.abort(operation, "its incarnation died");
     }
-    for (const [path, state] of paths) {
-      await this.passOn(path, incarnation);
-      if (state === "open") await this.tails.indexPath(path);
+    for (const [path, { recorded, isOpen }] of paths) {
+      await this.passOn(path, recorded);
+      if (isOpen) await this.tails.indexPath(path);
     }
     await this.tails.indexRecords(this.journals.packed.since(incarnation, indexed), indexed);
     if (at.sequence > indexed) await this.index.account(incarnation, at.sequence, connection);
@@ -215,10 +215,10 @@ export class Survivor {
     return names.filter(isOperationId).filter((operation) => partsOf(operation).incarnation === incarnation);
   }
 
-  private async passOn(path: FilePath, incarnation: IncarnationId): Promise<void> {
-    const baton = await this.batons.look(pathHash(path));
+  private async passOn(path: FilePath, recorded: OperationId): Promise<void> {
+    const baton = await this.batons.look(path, () => recorded);
     if (!baton || isFinished(baton) || isRepair(baton.owner)) return;
-    if (partsOf(baton.owner).incarnation !== incarnation) return;
+    if (partsOf(baton.owner).incarnation !== partsOf(recorded).incarnation) return;
     const last = await this.resolver.lastAfter(baton, path);
     await this.batons.move(baton, { ...baton, owner: last, last });
   }

@@ -1,5 +1,6 @@
 import type { ClientLocks } from "../../locks/client-locks/client-locks.js";
 import { isSameRequest } from "../../model/owned-id.js";
+import type { FilePath } from "../../model/path.js";
 import { EarlierOutcome } from "../../storage/protocol/earlier-outcome.js";
 import { type Look, takesDraft } from "../../storage/protocol/lane/jobs.js";
 import { UnpublishedError } from "../../storage/protocol/unpublished.js";
@@ -40,11 +41,19 @@ export class Prepare {
     if (locked.isRepeated) return { paths: [], areLooksProven: false };
     const { underLock, intents, checks } = operation;
     const drafts = await this.drafts.of(operation, locked.timeMs);
-    const { files, looks, isStillStaged } = await locked.attempt.enter(locked, drafts).catch((error: unknown) => {
-      // The operation that cannot be finished may be the first run of this request (I5).
-      const isOwn = error instanceof UnpublishedError && isSameRequest(error.record, operation);
-      throw isOwn ? new EarlierOutcome(error.record) : error;
-    });
+    // The stage `backup` reports a failure of the index.
+    const indexed = (path: FilePath) =>
+      locked.known.then(
+        ({ heads }) => heads.get(path),
+        () => undefined,
+      );
+    const { files, looks, isStillStaged } = await locked.attempt
+      .enter(locked, drafts, indexed)
+      .catch((error: unknown) => {
+        // The operation that cannot be finished may be the first run of this request (I5).
+        const isOwn = error instanceof UnpublishedError && isSameRequest(error.record, operation);
+        throw isOwn ? new EarlierOutcome(error.record) : error;
+      });
     for (const { live } of looks) locked.held.use(live);
     // The lease lasted until the batons were taken. From here on a rival must take them, and so resolve this
     // operation, before it can publish (I3).

@@ -6,11 +6,12 @@ import type { Store } from "../../storage/objects/store.js";
 import { toClientError } from "../../storage/protocol/client-error.js";
 import { EarlierOutcome } from "../../storage/protocol/earlier-outcome.js";
 import { UnpublishedError } from "../../storage/protocol/unpublished.js";
-import type { Volume } from "../../volume/volume.js";
+import { DurabilityError, type Volume } from "../../volume/volume.js";
 import type { LockedOperation } from "./locked-operation.js";
 import type { Plan } from "./plan.js";
 import { notPublished } from "./published.js";
 
+const RESOLVE_RETRY_MS = 1_000;
 const FINISH_RETRY_MS = 100;
 const FINISH_RETRY_MS_MAX = 5_000;
 
@@ -34,12 +35,15 @@ export class Recover {
     const path = operation.intents[0]?.path as FilePath;
     const names = { path, operationId: operation.id, requestId: operation.requestId };
     let outcome: "NOT_COMMITTED" | "FENCED" | "COMMITTED" | "UNKNOWN";
+    const reason = failure instanceof SafeOperationError ? failure.reason : "INTERNAL";
     try {
-      const reason = failure instanceof SafeOperationError ? failure.reason : "INTERNAL";
       outcome = attempt.hasCommitted ? "COMMITTED" : await attempt.stop(reason);
     } catch (error) {
       // The volume does not tell whether the operation was stopped, or the journal did not take the abort record.
-      if (attempt.record) throw new OutcomeUnknownError(names, new AggregateError([failure, error]));
+      if (attempt.record) {
+        this.resolveLater(locked, reason, error);
+        throw new OutcomeUnknownError(names, new AggregateError([failure, error]));
+      }
       // Without a record it has not tried to commit and never will. The replica that meets its staged name next stops it.
       this.onError(error);
       outcome = "NOT_COMMITTED";
@@ -60,6 +64,22 @@ export class Recover {
     if (failure instanceof EarlierOutcome) throw failure;
     // Often the lease ran out first. That a rival stopped the operation tells the caller more.
     throw outcome === "FENCED" ? attempt.fencedError() : toClientError(failure);
+  }
+
+  /**
+   * Asks the volume again until it tells. An operation in doubt holds back the checkpoints of its journal, and with them
+   * every barrier. After a failed flush the process ends instead.
+   */
+  private resolveLater(locked: LockedOperation, reason: string, cause: unknown, waitMs = RESOLVE_RETRY_MS): void {
+    if (cause instanceof DurabilityError) return;
+    const resolve = async (): Promise<void> => {
+      const outcome = await locked.attempt.stop(reason);
+      if (outcome === "COMMITTED") await this.finish(locked);
+      else if (outcome !== "UNKNOWN") locked.announcement?.stopped();
+    };
+    const again = (error: unknown) =>
+      this.resolveLater(locked, reason, error, Math.min(2 * waitMs, FINISH_RETRY_MS_MAX));
+    setTimeout(() => resolve().catch(again), waitMs).unref();
   }
 
   /**

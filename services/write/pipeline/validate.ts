@@ -48,7 +48,7 @@ export class Validate {
     } catch (error) {
       const obstacle = error instanceof NotPlainError ? new PathNotPlainError({ path, what: error.what }) : error;
       if (obstacle instanceof PathNotPlainError) {
-        if (isLastStage || !(await this.batons.look(pathHash(path)))) throw obstacle;
+        if (isLastStage || !(await this.batons.look(path))) throw obstacle;
         return;
       }
       if (codeOf(error) !== "ENOENT") throw error;

@@ -9,13 +9,14 @@ import { pathTarget } from "../../../services/locks/leases/target.js";
 import type { OperationId } from "../../../services/model/operation.js";
 import { type FilePath, pathHash } from "../../../services/model/path.js";
 import type { Journals } from "../../../services/storage/journal/journals.js";
+import { batonDirectory } from "../../../services/storage/protocol/baton.js";
 import { Batons } from "../../../services/storage/protocol/batons.js";
 import { Fence } from "../../../services/storage/protocol/fence.js";
-import { batonDirectory } from "../../../services/storage/protocol/names.js";
 import { Resolver } from "../../../services/storage/protocol/resolver.js";
 import { Takeover } from "../../../services/storage/protocol/takeover.js";
 import { PosixVolume } from "../../../services/volume/posix.js";
 import type { Name, Volume } from "../../../services/volume/volume.js";
+import { NOTHING_RETIRED } from "../../support/batons.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { startRedis } from "../../support/redis.js";
 import { tempVolume } from "../../support/volume.js";
@@ -52,8 +53,9 @@ async function parts() {
   let operations = 0;
   const next = () => `01JZZZZZZZZZZZZZZZZZZZZZZZ.${++operations}` as OperationId;
   const resolver = new Resolver(recorded, journals);
-  const takeover = new Takeover(new Batons(recorded, 10), resolver, async () => undefined);
-  const fence = new Fence(recorded, takeover, resolver, next);
+  const batons = new Batons(recorded, NOTHING_RETIRED, 10);
+  const takeover = new Takeover(batons, resolver, async () => undefined);
+  const fence = new Fence(recorded, batons, takeover, resolver, next, () => undefined);
   const records = new LockRecords(recorded);
   const leases = new Leases(
     [redis.url],
@@ -97,10 +99,10 @@ test("a fencing token is durable before any caller gets it", async () => {
   const { calls, fence } = await parts();
   for (const name of ["a", "a", "b"]) {
     calls.length = 0;
-    const directory = batonDirectory(pathHash(name as FilePath));
+    const directory = batonDirectory({ hash: pathHash(name as FilePath) });
     const { tokens } = await fence.raise([name as FilePath]);
     const raised = calls.findLastIndex(
-      (call) => /^rename \S+ batons\//.test(call) && call.includes(`.${tokens[0]}.-.`),
+      (call) => /^rename \S+ batons\//.test(call) && call.includes(`/${tokens[0]}.-.`),
     );
     const synced = calls.lastIndexOf(`syncDirectory ${directory}`);
     assert.ok(raised >= 0 && synced > raised, `raised and not flushed:\n${calls.join("\n")}`);

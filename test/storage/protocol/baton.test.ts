@@ -6,10 +6,12 @@ import { type Baton, Batons } from "../../../services/storage/protocol/batons.js
 import { openFormat } from "../../../services/storage/protocol/format.js";
 import { PosixVolume } from "../../../services/volume/posix.js";
 import type { Volume } from "../../../services/volume/volume.js";
+import { NOTHING_RETIRED } from "../../support/batons.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { tempVolume } from "../../support/volume.js";
 
-const HASH = pathHash("f" as FilePath);
+const PATH = "f" as FilePath;
+const HASH = pathHash(PATH);
 const [FIRST, SECOND] = ["01JZZZZZZZZZZZZZZZZZZZZZZZ.1", "01JZZZZZZZZZZZZZZZZZZZZZZZ.2"] as [OperationId, OperationId];
 
 async function start(t: TestContext): Promise<[Batons, Batons]> {
@@ -17,15 +19,20 @@ async function start(t: TestContext): Promise<[Batons, Batons]> {
   const volume = await PosixVolume.open(await tempVolume(cleanup), "local", assert.fail as () => never);
   cleanup.defer(() => volume.close());
   await openFormat(volume);
-  return [new Batons(volume, 10), new Batons(volume, 10)];
+  return [new Batons(volume, NOTHING_RETIRED, 10), new Batons(volume, NOTHING_RETIRED, 10)];
 }
 
 const taken = (seen: Baton, owner: OperationId): Baton => ({ ...seen, epoch: seen.epoch + 1, owner });
 const finished = (baton: Baton): Baton => ({ ...baton, last: baton.owner });
 
 async function born(batons: Batons): Promise<Baton> {
-  await batons.createFirst(FIRST, HASH);
-  const baton = await batons.look(HASH);
+  await batons.take(
+    PATH,
+    () => FIRST,
+    ({ last }) => ({ owner: last, last }),
+  );
+  batons.forgetGuesses();
+  const baton = await batons.look(PATH);
   assert(baton);
   return baton;
 }
@@ -39,20 +46,20 @@ test("a replica guesses a baton only where it has seen the baton finished", asyn
   assert.equal(batons.guess(HASH), undefined, "its owner is at work");
   assert.equal(await batons.move(held, finished(held)), true);
   assert.deepEqual(batons.guess(HASH), finished(held));
-  assert.deepEqual(await batons.look(HASH), finished(held));
+  assert.deepEqual(await batons.look(PATH), finished(held));
 });
 
 test("a stale guess moves no baton and is forgotten", async (t) => {
   const [ours, theirs] = await start(t);
   const held = taken(await born(ours), FIRST);
-  await ours.move({ ...held, epoch: 0, owner: "-" as OperationId }, held);
+  await ours.move({ ...held, epoch: 1, owner: "-" as OperationId }, held);
   await ours.move(held, finished(held));
   const guess = ours.guess(HASH) as Baton;
-  const seen = (await theirs.look(HASH)) as Baton;
+  const seen = (await theirs.look(PATH)) as Baton;
   await theirs.move(seen, taken(seen, SECOND));
   assert.equal(await ours.move(guess, taken(guess, FIRST)), false);
   assert.equal(ours.guess(HASH), undefined);
-  assert.deepEqual(await ours.look(HASH), taken(seen, SECOND));
+  assert.deepEqual(await ours.look(PATH), taken(seen, SECOND));
 });
 
 /** Counts the listings of directories, which cost more than a stat of one name. */
@@ -75,19 +82,19 @@ for (const kind of ["local", "network"] as const)
     cleanup.defer(() => real.close());
     await openFormat(real);
     const { volume, listed } = counting(real);
-    const [reader, writer] = [new Batons(volume, 10), new Batons(real, 10)];
-    assert.equal(await reader.see(HASH), undefined);
+    const [reader, writer] = [new Batons(volume, NOTHING_RETIRED, 10), new Batons(real, NOTHING_RETIRED, 10)];
+    assert.equal(await reader.see(PATH), undefined);
     const first = await born(writer);
-    assert.deepEqual(await reader.see(HASH), first);
+    assert.deepEqual(await reader.see(PATH), first);
     const listedOnce = listed();
-    assert.deepEqual(await reader.see(HASH), first);
+    assert.deepEqual(await reader.see(PATH), first);
     // On a network volume, this host's cache may show a name that is gone, so each look must list the directory.
     assert.equal(listed() - listedOnce, kind === "local" ? 0 : 1);
     const held = taken(first, FIRST);
     await writer.move(first, held);
-    assert.deepEqual(await reader.see(HASH), held, "at work");
+    assert.deepEqual(await reader.see(PATH), held, "at work");
     assert.equal(reader.guess(HASH), undefined, "its owner will soon move it");
     await writer.move(held, finished(held));
-    assert.deepEqual(await reader.see(HASH), finished(held));
-    assert.deepEqual(await reader.see(HASH), finished(held));
+    assert.deepEqual(await reader.see(PATH), finished(held));
+    assert.deepEqual(await reader.see(PATH), finished(held));
   });

@@ -19,6 +19,7 @@ import { Takeover } from "../../../services/storage/protocol/takeover.js";
 import { historyOf } from "../../../services/storage/recovery/history.js";
 import { PosixVolume } from "../../../services/volume/posix.js";
 import { codeOf, unless, type Volume } from "../../../services/volume/volume.js";
+import { NOTHING_RETIRED } from "../../support/batons.js";
 import { randomFrom, Scheduler } from "./scheduler.js";
 
 const RUNS = Number(process.env.SAFEFILE_TEST_INTERLEAVINGS ?? 300);
@@ -223,7 +224,7 @@ async function run(seed: number): Promise<number> {
         // The last writer starts when all others have ended or stopped forever. It must still get through (progress).
         await scheduler.run(() => random() < STOP_CHANCE);
         checkReplay(shared);
-        const batons = new Batons(volume, PATHS.length);
+        const batons = new Batons(volume, NOTHING_RETIRED, PATHS.length);
         for (const [at, target] of PATHS.entries())
           await write(volume, shared, batons, operationId(incarnation, at + 1), "write", target);
         checkLooks(shared, (target) => operationId(incarnation, PATHS.indexOf(target) + 1));
@@ -254,7 +255,7 @@ async function run(seed: number): Promise<number> {
         target: PATHS[random() < 0.7 ? 0 : 1] as FilePath,
       }));
       // The batons remembered from the first operation may be stale by the second one.
-      const batons = new Batons(gated, PATHS.length);
+      const batons = new Batons(gated, NOTHING_RETIRED, PATHS.length);
       scheduler.start(actor, async () => {
         for (const { operation, kind, target } of plan) await write(gated, shared, batons, operation, kind, target);
       });

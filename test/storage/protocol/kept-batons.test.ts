@@ -16,7 +16,7 @@ async function keeping(t: TestContext) {
   const [one, other] = [await world.core({ config, tamper }), await world.core({ config })];
   await one.write(FILE, "same");
   const { operation } = await one.write(FILE, "same");
-  const baton = await other.batons.look(HASH);
+  const baton = await other.batons.look(FILE);
   assert(baton && !isFinished(baton), "the baton is not kept");
   return { world, tamper, one, other, operation };
 }
@@ -62,7 +62,7 @@ test("I1: a survivor passes on the kept baton of a replica that died after a che
   await one.announced();
   await one.checkpointer.run();
   await other.survivor.end(one.incarnation.id);
-  assert.equal((await other.batons.look(HASH))?.last, operation, "I1: the baton does not name the acknowledged change");
+  assert.equal((await other.batons.look(FILE))?.last, operation, "I1: the baton does not name the acknowledged change");
 });
 
 test("I1: an incarnation closes only when its kept batons are passed on", async (t) => {
@@ -72,7 +72,7 @@ test("I1: an incarnation closes only when its kept batons are passed on", async 
   assert.equal((await one.files.stat(FILE)).revision, 2, "reads go on");
   delete tamper.rename;
   assert(await one.survivor.closeOwn());
-  assert.equal((await other.batons.look(HASH))?.last, operation);
+  assert.equal((await other.batons.look(FILE))?.last, operation);
 });
 
 test("a baton is passed on after batonKeepMs, and again if that fails", async (t) => {
@@ -109,7 +109,7 @@ test("I1/I3: on a local volume the lane keeps batons only under load, and their 
   assert.equal(laneCounts.onThread - before, 2 * paths.length);
   const [read, taken, left] = kept();
   assert(read && taken && left, "no batons are kept");
-  assert.deepEqual(await other.batons.look(pathHash(left)), one.batons.kept.get(pathHash(left)));
+  assert.deepEqual(await other.batons.look(left), one.batons.kept.get(pathHash(left)));
   for (const core of [other, one]) assert.equal((await core.files.stat(read)).revision, 4);
   assert(!kept().includes(read));
   await other.write(taken, "fifth", "", { ifRevision: 4 });

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import path from "node:path";
 import { test } from "node:test";
-import { type FilePath, pathHash } from "../../../services/model/path.js";
-import { isFinished, parseBaton } from "../../../services/storage/protocol/batons.js";
+import type { FilePath } from "../../../services/model/path.js";
+import { isFinished } from "../../../services/storage/protocol/batons.js";
+import { batonAt } from "../../support/batons.js";
 import { ioError, World } from "../../support/core.js";
 import { startRedis } from "../../support/redis.js";
 
@@ -49,7 +49,7 @@ test("I5: a committed change succeeds even if the first attempt to pass its bato
     tamper: {
       rename: async (real, source, target) => {
         // Renaming a baton to a finished state passes it on.
-        const baton = parseBaton(path.basename(target.at));
+        const baton = batonAt(target.at);
         if (isFailing && baton && isFinished(baton)) {
           isFailing = false;
           failures += 1;
@@ -64,7 +64,7 @@ test("I5: a committed change succeeds even if the first attempt to pass its bato
   const { record } = await core.write("f", "two");
   assert.equal(failures, 1);
   assert.equal(record?.changes[0]?.revision, 2);
-  const baton = await core.batons.look(pathHash("f" as FilePath));
+  const baton = await core.batons.look("f" as FilePath);
   assert.equal(baton && isFinished(baton) && baton.last, record?.operation);
   const { record: next } = await core.write("f", "three");
   assert.deepEqual([next?.changes[0]?.revision, next?.changes[0]?.external], [3, undefined]);

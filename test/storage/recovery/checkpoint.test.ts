@@ -4,7 +4,7 @@ import path from "node:path";
 import { type TestContext, test } from "node:test";
 import { Redis } from "ioredis";
 import type { OperationId } from "../../../services/model/operation.js";
-import { type FilePath, pathHash } from "../../../services/model/path.js";
+import type { FilePath } from "../../../services/model/path.js";
 import { OpenOperations } from "../../../services/storage/journal/open-operations.js";
 import type { Handle, Name } from "../../../services/volume/volume.js";
 import { type Core, type CoreOptions, ioError, type Tamper, World } from "../../support/core.js";
@@ -385,7 +385,7 @@ test("the next writer finishes a repair that a replayer left unfinished, and rea
   const replayer = await afterCut(root);
   await replayer.core.replay.runIfNeeded();
   const { batons, incarnation } = replayer.core;
-  const seen = await batons.look(pathHash("f" as FilePath));
+  const seen = await batons.look("f" as FilePath);
   assert(seen);
   await batons.move(seen, { ...seen, epoch: seen.epoch + 1, owner: incarnation.nextRepair() });
   const other = await afterCut(root);

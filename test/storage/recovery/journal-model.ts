@@ -196,7 +196,7 @@ export class Remains {
     const checkpoints = {
       read: async (incarnation: IncarnationId) => this.lives.find(({ id }) => id === incarnation)?.checkpoint,
     };
-    const batons = { see: async (hash: PathHash) => this.batons.get(hash) };
+    const batons = { see: async (path: FilePath) => this.batons.get(pathHash(path)) };
     return Past.read(
       journals as unknown as Journals,
       checkpoints as unknown as Checkpoints,

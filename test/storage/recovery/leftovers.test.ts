@@ -77,7 +77,7 @@ test("I7: an incarnation is not closed while its staging directory is not empty 
 
 test("I7: a survivor completes the births of batons that a dead replica left at any step, and leaves other files alone", async (t) => {
   const world = await World.start(t);
-  const dead = await world.core();
+  const dead = await world.core({ format: 2 });
   const birth = (name: string) => `${dead.incarnation.nextOperation()}.${pathHash(name as FilePath)}`;
   const [announced, second] = [birth("announced"), birth("second")];
   const foreign = [`${dead.incarnation.id}.notes`, `${dead.incarnation.id}.7.short`];

@@ -72,7 +72,7 @@ test("I18: a rebuild reports a baton that names a missing record, and skips a pa
   const world = await World.start(t);
   const core = await world.core();
   for (const name of ["f", "g"]) await core.write(name, "one");
-  const seen = await core.batons.look(pathHash(F));
+  const seen = await core.batons.look(F);
   assert(seen);
   const lost = `${core.incarnation.id}.999` as OperationId;
   await core.batons.move(seen, { ...seen, owner: lost, last: lost });

@@ -29,7 +29,7 @@ const typeAt = (root: string, file: string): Promise<string> =>
     () => "nothing",
   );
 const foundIn = (root: string): Promise<string[]> => readdir(path.join(root, ".safefile/found")).catch(() => []);
-const batonOf = (core: Core, file: string) => core.batons.look(pathHash(file as FilePath));
+const batonOf = (core: Core, file: string) => core.batons.look(file as FilePath);
 const batonNames = async (root: string, file: string): Promise<string[]> => {
   const hash = pathHash(file as FilePath);
   const directory = path.join(root, ".safefile/batons", hash.slice(0, 2), hash.slice(2, 4));
@@ -294,7 +294,7 @@ test("I7: a baton that moves while a replay takes it is looked up again, and one
 });
 
 test("I7: a replay makes lost batons and .born files again, exactly once, even if another replayer is faster", async (t) => {
-  const { core, disk, found } = await beforeCut(t);
+  const { core, disk, found } = await beforeCut(t, { format: 2 });
   const names = ["both", "baton", "born", "raced", "helped"];
   for (const name of names) await core.write(name, "one");
   disk.sync();

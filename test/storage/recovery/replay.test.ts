@@ -25,28 +25,23 @@ const DAMAGES: Record<string, (volume: string, file: string, older: Buffer) => P
     const { size } = await stat(path.join(volume, file));
     await writeFile(path.join(volume, file), Buffer.alloc(size));
   },
-  "baton older": async (volume, file) => {
-    const directory = batonDirectory(volume, file);
-    for (const name of (await readdir(directory)).filter((each) => !each.endsWith(".born")))
-      if (name.startsWith(hashOf(file)))
-        await rename(path.join(directory, name), path.join(directory, `${hashOf(file)}.0.-.-`));
-  },
+  "baton older": (volume, file) => renameBaton(volume, file, "0.-.-"),
+  "baton blank": (volume, file) => renameBaton(volume, file, "blank.1"),
   "baton lost": async (volume, file) => {
     const directory = batonDirectory(volume, file);
-    for (const name of await readdir(directory))
-      if (name.startsWith(hashOf(file)) && !name.endsWith(".born")) await rm(path.join(directory, name));
+    for (const name of await readdir(directory)) await rm(path.join(directory, name));
   },
-  "baton and .born lost": async (volume, file) => {
-    const directory = batonDirectory(volume, file);
-    for (const name of await readdir(directory))
-      if (name.startsWith(hashOf(file))) await rm(path.join(directory, name));
-  },
-  ".born lost": (volume, file) => rm(path.join(batonDirectory(volume, file), `${hashOf(file)}.born`)),
+  "baton and its directory lost": (volume, file) => rm(batonDirectory(volume, file), { recursive: true }),
   nothing: async () => undefined,
 };
 
 const batonDirectory = (volume: string, file: string): string =>
-  path.join(volume, ".safefile/batons", hashOf(file).slice(0, 2), hashOf(file).slice(2, 4));
+  path.join(volume, ".safefile/batons", hashOf(file).slice(0, 2), hashOf(file));
+
+async function renameBaton(volume: string, file: string, to: string): Promise<void> {
+  const directory = batonDirectory(volume, file);
+  for (const name of await readdir(directory)) await rename(path.join(directory, name), path.join(directory, to));
+}
 
 async function written(cleanup: Cleanup) {
   // No checkpoint is written: the damage below is worse than a cut can do to files that a checkpoint covers.
@@ -83,10 +78,7 @@ async function checkAll(cluster: Cluster, ledger: Ledger): Promise<void> {
   await ledger.check(client);
   await assert.rejects(client.stat("tree/deleted.dat"), { reason: "PATH_NOT_FOUND" });
   for (const file of new Set(ledger.entries.map((entry) => entry.path)))
-    assert(
-      (await readdir(batonDirectory(cluster.volume, file))).includes(`${hashOf(file)}.born`),
-      `${file} has no .born`,
-    );
+    assert.equal((await readdir(batonDirectory(cluster.volume, file))).length, 1, `the batons of ${file}`);
   // The replicas continue from the recovered state.
   for (const file of new Set(ledger.entries.map((entry) => entry.path))) {
     const result = await client.write(file, contentOf(`${file}-after`, 300));

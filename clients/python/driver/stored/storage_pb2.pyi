@@ -163,13 +163,15 @@ class AbortRecord(_message.Message):
     def __init__(self, operation_id: _Optional[str] = ..., reason: _Optional[str] = ...) -> None: ...
 
 class Checkpoint(_message.Message):
-    __slots__ = ("segment", "offset", "is_final", "foreign_aborts")
+    __slots__ = ("segment", "offset", "is_final", "foreign_aborts", "barrier")
     SEGMENT_FIELD_NUMBER: _ClassVar[int]
     OFFSET_FIELD_NUMBER: _ClassVar[int]
     IS_FINAL_FIELD_NUMBER: _ClassVar[int]
     FOREIGN_ABORTS_FIELD_NUMBER: _ClassVar[int]
+    BARRIER_FIELD_NUMBER: _ClassVar[int]
     segment: int
     offset: int
     is_final: bool
     foreign_aborts: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, segment: _Optional[int] = ..., offset: _Optional[int] = ..., is_final: _Optional[bool] = ..., foreign_aborts: _Optional[_Iterable[str]] = ...) -> None: ...
+    barrier: int
+    def __init__(self, segment: _Optional[int] = ..., offset: _Optional[int] = ..., is_final: _Optional[bool] = ..., foreign_aborts: _Optional[_Iterable[str]] = ..., barrier: _Optional[int] = ...) -> None: ...

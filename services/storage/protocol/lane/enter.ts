@@ -1,10 +1,11 @@
 import { hasEntries } from "../../../model/acl.js";
 import type { OperationId } from "../../../model/operation.js";
-import { type FilePath, type PathHash, parentOf } from "../../../model/path.js";
+import { type FilePath, parentOf } from "../../../model/path.js";
 import type { Disk, DiskFile, DiskLive } from "../../../volume/disk.js";
 import { type Baton, isFinished } from "../baton.js";
-import { BatonFiles } from "../baton-files.js";
-import { type Entered, type EnterJob, type Look, takesDraft } from "./jobs.js";
+import { BatonFiles, type Warming } from "../baton-files.js";
+import { Format2Batons } from "../format-2-batons.js";
+import { type Entered, type EnterJob, type Look, takesDraft, type Unseen } from "./jobs.js";
 
 /** The mode of most files, which then need no call to set it. Only the service may enter a staging directory. */
 export const LIKELY_MODE = 0o644;
@@ -64,12 +65,18 @@ async function lookAndFill(
 }
 
 /** Undefined where a rival is at work, which the operation has to resolve. */
-async function take(disk: Disk, owner: OperationId, known: Baton | PathHash): Promise<Baton | undefined> {
+async function take(disk: Disk, owner: OperationId, known: Baton | Unseen): Promise<Baton | undefined> {
   const batons = new BatonFiles(disk);
-  const guessed = typeof known !== "string" && (await batons.takeSeen(known, { owner, last: known.owner }));
+  const guessed = "owner" in known && (await batons.takeSeen(known, { owner, last: known.owner }));
   if (guessed) return guessed;
   // On a network volume the owner has most often kept the baton, so a listing here would be a trip for nothing.
   if (disk.kind === "network") return undefined;
   const claim = (seen: Baton) => (isFinished(seen) ? { owner, last: seen.last } : undefined);
-  return await batons.take(typeof known === "string" ? known : known.hash, () => owner, claim);
+  if (known.isFormat2) return await new Format2Batons(disk).take(known.hash, () => owner, claim);
+  const cold = "cold" in known ? known.cold : undefined;
+  const warming: Warming | undefined = cold && {
+    blankId: () => `${owner}.0`,
+    headNow: async () => ((await disk.stat(disk.control(cold.witness))) ? cold : undefined),
+  };
+  return await batons.take(known.hash, warming, claim);
 }

@@ -1,11 +1,12 @@
 /** What the lane is asked to do, and what it reports. `File` and `Live` are handles, or descriptors between threads. */
 
 import type { OperationId } from "../../../model/operation.js";
-import type { FilePath, PathHash } from "../../../model/path.js";
+import type { FilePath } from "../../../model/path.js";
 import type { DiskAttributes } from "../../../volume/disk.js";
 import { SLOT_BYTES } from "../../../volume/slots.js";
 import type { Handle, Inspected, LiveName, Stat } from "../../../volume/volume.js";
-import type { Baton } from "../baton.js";
+import type { Baton, Place } from "../baton.js";
+import type { ColdGuess } from "../cold-paths.js";
 
 /** The most paths of an operation, and the most bytes of a content, on the lane: other calls wait meanwhile. */
 export const LANE_PATHS_MAX = 16;
@@ -16,14 +17,19 @@ export interface Draft extends DiskAttributes {
   readonly bytes: Uint8Array;
 }
 
+/** A baton that has to be looked for. With `cold`, the lane makes one if there is none. */
+export interface Unseen extends Place {
+  readonly cold?: ColdGuess | undefined;
+}
+
 /** All that an operation does to the volume before its record is journaled. Names are below `.safefile/`. */
 export interface EnterJob<Content = Draft> {
   readonly operation: OperationId;
   /** The staged name, if that is a directory with the names of the parts in it. */
   readonly directory: string | undefined;
   readonly parts: readonly (readonly [name: string, path: FilePath, isFile: boolean, draft: Content | undefined])[];
-  /** Sorted by path: each baton as it was last seen with a committed owner, or only the hash of its path. */
-  readonly batons: readonly (Baton | PathHash)[];
+  /** Sorted by path: each baton as it was last seen with a committed owner, or only where it lies. */
+  readonly batons: readonly (Baton | Unseen)[];
 }
 
 /** A live path as it was after all batons were taken. */

@@ -1,8 +1,9 @@
-import { baseNameOf, type FilePath, type PathHash } from "../../../model/path.js";
+import { baseNameOf, type FilePath } from "../../../model/path.js";
 import { failed, PosixHandle } from "../../../volume/handle.js";
 import { HeldName } from "../../../volume/held-name.js";
 import { unpackInspected, unpackStat } from "../../../volume/stat.js";
 import { loadJobs, sendJob, slots, type ThreadVolume, thread } from "../../../volume/thread.js";
+import type { Place } from "../baton.js";
 import { laneCounts } from "./counts.js";
 import type { Draft, Entered, EnterJob, Lane, Publication, Published } from "./jobs.js";
 import type { SentDraft, SentEntered, SentError, SentLive, SentPublished } from "./wire.js";
@@ -40,13 +41,8 @@ export class ThreadLane implements Lane {
         fd === undefined ? undefined : new PosixHandle(thread, fd, this.volume.onDurabilityError, false),
       ),
       batons: batons.map(([epoch, last], at) => {
-        const known = job.batons[at];
-        return {
-          hash: typeof known === "object" ? known.hash : (known as PathHash),
-          epoch,
-          owner: job.operation,
-          last,
-        };
+        const { hash, isFormat2 } = job.batons[at] as Place;
+        return { hash, ...(isFormat2 && { isFormat2 }), epoch, owner: job.operation, last };
       }),
       looks: looks.map(([directory, stat, isChangeable, inheritsNothing, filled], at) => ({
         live: directory === undefined ? undefined : new HeldName(parts[at]?.[1] as FilePath, thread, directory),

@@ -794,6 +794,8 @@ type Checkpoint struct {
 	IsFinal bool `protobuf:"varint,3,opt,name=is_final,json=isFinal,proto3" json:"is_final,omitempty"`
 	// Operations of other incarnations whose abort records are in the part that replay does not read.
 	ForeignAborts []string `protobuf:"bytes,4,rep,name=foreign_aborts,json=foreignAborts,proto3" json:"foreign_aborts,omitempty"`
+	// The newest barrier that the incarnation has noted: all that it began before it saw that number lies before this place.
+	Barrier       uint64 `protobuf:"varint,5,opt,name=barrier,proto3" json:"barrier,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -854,6 +856,13 @@ func (x *Checkpoint) GetForeignAborts() []string {
 		return x.ForeignAborts
 	}
 	return nil
+}
+
+func (x *Checkpoint) GetBarrier() uint64 {
+	if x != nil {
+		return x.Barrier
+	}
+	return 0
 }
 
 var File_safefile_storage_v1_storage_proto protoreflect.FileDescriptor
@@ -925,13 +934,14 @@ const file_safefile_storage_v1_storage_proto_rawDesc = "" +
 	"\t_mtime_ns\"H\n" +
 	"\vAbortRecord\x12!\n" +
 	"\foperation_id\x18\x01 \x01(\tR\voperationId\x12\x16\n" +
-	"\x06reason\x18\x02 \x01(\tR\x06reason\"\x80\x01\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\"\x9a\x01\n" +
 	"\n" +
 	"Checkpoint\x12\x18\n" +
 	"\asegment\x18\x01 \x01(\rR\asegment\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x04R\x06offset\x12\x19\n" +
 	"\bis_final\x18\x03 \x01(\bR\aisFinal\x12%\n" +
-	"\x0eforeign_aborts\x18\x04 \x03(\tR\rforeignAborts*\xc4\x02\n" +
+	"\x0eforeign_aborts\x18\x04 \x03(\tR\rforeignAborts\x12\x18\n" +
+	"\abarrier\x18\x05 \x01(\x04R\abarrier*\xc4\x02\n" +
 	"\n" +
 	"ChangeKind\x12\x1b\n" +
 	"\x17CHANGE_KIND_UNSPECIFIED\x10\x00\x12\x15\n" +

@@ -283,6 +283,9 @@ pub struct Checkpoint {
     /// Operations of other incarnations whose abort records are in the part that replay does not read.
     #[prost(string, repeated, tag="4")]
     pub foreign_aborts: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// The newest barrier that the incarnation has noted: all that it began before it saw that number lies before this place.
+    #[prost(uint64, tag="5")]
+    pub barrier: u64,
 }
 /// The kind of change that made a revision.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]

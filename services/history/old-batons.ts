@@ -1,0 +1,56 @@
+/** What the upgrade to format 3 has to do with the batons of format 2. */
+import { eachOf } from "../model/each.js";
+import { NO_OPERATION } from "../model/operation.js";
+import { batonName } from "../storage/protocol/baton.js";
+import { GONE } from "../storage/protocol/baton-files.js";
+import { namesIn, removeTree } from "../storage/protocol/names.js";
+import { succeeded, unless } from "../volume/volume.js";
+import type { HistoryDependencies } from "./dependencies.js";
+
+const PARALLEL = 16;
+
+const directoriesIn = (directory: string, names: readonly string[]): string[] =>
+  names.filter((name) => /^[0-9a-f]{2}$/.test(name)).map((name) => `${directory}/${name}`);
+
+/** The highest epoch that any of them had when this call began. */
+export async function highestOldEpoch(dependencies: HistoryDependencies, signal?: AbortSignal): Promise<number> {
+  const { volume } = dependencies;
+  let highest = 0;
+  for (const shard of directoriesIn("batons", await namesIn(volume, "batons")))
+    await eachOf(
+      directoriesIn(shard, (await volume.list(volume.control(shard))) ?? []),
+      PARALLEL,
+      async (directory) => {
+        signal?.throwIfAborted();
+        for (const { epoch } of await dependencies.batons.format2.allIn(directory)) highest = Math.max(highest, epoch);
+      },
+    );
+  return highest;
+}
+
+/**
+ * Removes those below `shard`, which holds `names`. The manifest must have an `epochFloor`. A baton that names a change
+ * which no pack has is reported, and kept in `found/`.
+ */
+export async function removeOldBatons(
+  dependencies: HistoryDependencies,
+  shard: string,
+  names: readonly string[],
+  signal?: AbortSignal,
+): Promise<void> {
+  const { volume, archive, warn } = dependencies;
+  const directories = directoriesIn(shard, names);
+  if (directories.length === 0) return;
+  await archive.manifests.durable();
+  await eachOf(directories, PARALLEL, async (directory) => {
+    signal?.throwIfAborted();
+    for (const baton of await dependencies.batons.format2.allIn(directory)) {
+      if (baton.last === NO_OPERATION || archive.mayHave(baton.last)) continue;
+      const kept = `found/baton.${baton.hash}.${baton.epoch}.${baton.last}`;
+      await succeeded(volume.makeDirectory(volume.control("found")), ["EEXIST"]);
+      if (await succeeded(volume.rename(volume.control(batonName(baton)), volume.control(kept)), GONE))
+        warn(`a baton of format 2 is kept as ${kept}`, new Error(`no pack has its operation ${baton.last}`));
+    }
+    await unless(["ESTALE"], removeTree(volume, directory));
+  });
+}

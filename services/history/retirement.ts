@@ -1,0 +1,172 @@
+import { eachOf } from "../model/each.js";
+import { isRepair, NO_OPERATION, partsOf } from "../model/operation.js";
+import type { PathHash } from "../model/path.js";
+import { type Baton, BLANK, batonsIn, isFinished, isPathHash, newestBaton } from "../storage/protocol/baton.js";
+import { GONE } from "../storage/protocol/baton-files.js";
+import { namesIn } from "../storage/protocol/names.js";
+import { succeeded, unless } from "../volume/volume.js";
+import { type Barrier, BarrierHeldError } from "./barrier.js";
+import type { HistoryDependencies } from "./dependencies.js";
+import { isClosed } from "./members.js";
+import { removeOldBatons } from "./old-batons.js";
+
+/** The paths of one round. Their names are in memory until its barrier has passed. */
+const PATHS_MAX = 100_000;
+const PARALLEL = 16;
+/** After so many runs without a passed barrier, an operator hears of it, and a new round begins. */
+const RUNS_MAX = 3;
+
+/** A directory of a hot path as it was listed before the barrier. */
+interface Noted {
+  readonly directory: string;
+  /** Oldest first: if a kill leaves any, it leaves the one that counts. */
+  readonly names: readonly string[];
+  readonly last: Baton["last"];
+}
+
+interface Round {
+  readonly barrier: number;
+  readonly noted: readonly Noted[];
+  readonly shards: readonly string[];
+  runs: number;
+}
+
+/**
+ * Makes paths cold. A baton goes only by the name that it had before a barrier, and only when that has passed: then the
+ * head tables say what the baton says, and no record is left of which the baton is the only proof that it was fenced.
+ */
+export class Retirement {
+  /** How many batons this replica has retired. */
+  retired = 0;
+  /** Whether the last round had to leave batons to the next one. */
+  isBehind = false;
+  private round: Round | undefined;
+  private nextShard = 0;
+
+  constructor(
+    private readonly dependencies: HistoryDependencies,
+    private readonly barrier: Barrier,
+  ) {}
+
+  /** Runs `compact`, and retires what that allows. It waits for no other replica: the next run goes on with the round. */
+  async around(compact: () => Promise<void>, signal?: AbortSignal): Promise<void> {
+    for (let isFirst = true; ; isFirst = false) {
+      const isNew = !this.round;
+      const [prepared] = await Promise.allSettled([this.prepare(signal)]);
+      const goal = prepared.status === "fulfilled" ? prepared.value : undefined;
+      const isNoted = goal !== undefined && !(goal instanceof BarrierHeldError);
+      // Also after a failure: on a volume that is nearly full, compaction may make the room.
+      if (isFirst || isNoted) await compact();
+      if (prepared.status === "rejected") throw prepared.reason;
+      const { round } = this;
+      if (!goal || !round) return;
+      const held = isNoted ? await this.barrier.missing(goal) : goal;
+      if (held) return this.giveUpIfLate(round, held);
+      this.dependencies.barrierHeld(undefined);
+      this.round = undefined;
+      const retired = await this.retire(round, signal);
+      if (isNew && !(this.isBehind && retired > 0)) return;
+    }
+  }
+
+  /** For a replica that leaves the rounds to another one. */
+  abandon(): void {
+    this.round = undefined;
+    this.isBehind = false;
+  }
+
+  private async prepare(signal?: AbortSignal) {
+    this.round ??= await this.begin(signal);
+    if (!this.round) return undefined;
+    await this.barrier.note();
+    return await this.barrier.goalOf(this.round.barrier);
+  }
+
+  private giveUpIfLate(round: Round, held: BarrierHeldError): void {
+    round.runs += 1;
+    if (round.runs <= RUNS_MAX) return;
+    this.dependencies.barrierHeld(held);
+    this.abandon();
+  }
+
+  private async begin(signal?: AbortSignal): Promise<Round | undefined> {
+    const { volume, archive } = this.dependencies;
+    if ((await archive.manifests.current()).manifest.epochFloor === undefined) return undefined;
+    const all = (await namesIn(volume, "batons")).filter((name) => /^[0-9a-f]{2}$/.test(name)).sort();
+    const noted: Noted[] = [];
+    const shards: string[] = [];
+    let highest = 0;
+    while (shards.length < all.length && noted.length < PATHS_MAX) {
+      signal?.throwIfAborted();
+      const shard = `batons/${all[this.nextShard++ % all.length]}`;
+      shards.push(shard);
+      const names = await this.list(shard);
+      await removeOldBatons(this.dependencies, shard, names, signal);
+      await eachOf(names.filter(isPathHash), PARALLEL, async (hash) => {
+        const directory = `${shard}/${hash}`;
+        const found = await this.finishedIn(directory, hash);
+        if (!found) return;
+        noted.push({ directory, names: found.names, last: found.baton?.last ?? NO_OPERATION });
+        highest = Math.max(highest, found.baton?.epoch ?? 0);
+      });
+    }
+    this.isBehind = shards.length < all.length;
+    if (noted.length === 0) return void (await this.removeShards(shards));
+    // The next baton of such a path begins above the floor, so that no fencing token and no name comes twice.
+    const barrier = await this.barrier.begin((now) => ({ ...now, epochFloor: Math.max(now.epochFloor ?? 0, highest) }));
+    return { barrier, noted, shards, runs: 0 };
+  }
+
+  /** The names in the directory of a path; undefined while an operation is at work there. */
+  private async finishedIn(directory: string, hash: PathHash) {
+    const { volume, batons } = this.dependencies;
+    let names = await this.list(directory);
+    let baton = newestBaton({ hash }, names);
+    // An operation that died before it had a record has left its baton, and no survivor knows of that path.
+    if (
+      baton &&
+      !isFinished(baton) &&
+      !isRepair(baton.owner) &&
+      (await isClosed(volume, partsOf(baton.owner).incarnation))
+    ) {
+      await batons.move(baton, { ...baton, owner: baton.last });
+      names = await this.list(directory);
+      baton = newestBaton({ hash }, names);
+    }
+    if (baton && !isFinished(baton)) return undefined;
+    const blanks = names.filter((name) => name.startsWith(BLANK));
+    const own = batonsIn({ hash }, names).map(({ epoch, owner, last }) => `${epoch}.${owner}.${last}`);
+    return { baton, names: [...blanks, ...own] };
+  }
+
+  private async retire({ noted, shards }: Round, signal?: AbortSignal): Promise<number> {
+    const { volume, archive, batons } = this.dependencies;
+    const before = this.retired;
+    await eachOf(noted, PARALLEL, async ({ directory, names, last }) => {
+      signal?.throwIfAborted();
+      // Its record is lost, and only the baton still tells that the head tables are behind.
+      if (last !== NO_OPERATION && !archive.mayHave(last)) return;
+      for (const name of names)
+        if (!(await succeeded(volume.unlink(volume.control(`${directory}/${name}`)), GONE))) return;
+      if (await this.removeIfEmpty(directory)) this.retired += 1;
+    });
+    batons.forgetGuesses();
+    await this.removeShards(shards);
+    return this.retired - before;
+  }
+
+  /** A directory of ext4 never shrinks. On a network volume it stays, because making one takes long there. */
+  private async removeShards(shards: readonly string[]): Promise<void> {
+    if (this.dependencies.volume.kind === "local") await eachOf(shards, PARALLEL, (shard) => this.removeIfEmpty(shard));
+  }
+
+  private removeIfEmpty(directory: string): Promise<boolean> {
+    const { volume } = this.dependencies;
+    return succeeded(volume.removeDirectory(volume.control(directory)), [...GONE, "ENOTEMPTY", "EEXIST"]);
+  }
+
+  private async list(directory: string): Promise<string[]> {
+    const { volume } = this.dependencies;
+    return (await unless(["ESTALE", "ENOTDIR"], volume.list(volume.control(directory)))) ?? [];
+  }
+}

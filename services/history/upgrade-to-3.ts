@@ -1,0 +1,67 @@
+import { VolumeUnavailableError } from "../errors/index.js";
+import { membersOf, moveMembers } from "../storage/journal/members.js";
+import { upgradeFormat } from "../storage/protocol/format.js";
+import { type Barrier, endPause } from "./barrier.js";
+import { PAUSE_MS_MAX } from "./cold-heads.js";
+import type { HistoryDependencies } from "./dependencies.js";
+import { buildHeads } from "./heads/build.js";
+import { highestOldEpoch } from "./old-batons.js";
+import { refuseOlder } from "./upgrade.js";
+
+/** No path changes its owner this often: each time takes a rename and a trip through a replica's event loop. */
+const EPOCHS_PER_MS = 50;
+
+/**
+ * Takes a volume from format 2 to format 3, unless it has that. Any replica may repeat this after any step
+ * (docs/internals/cold-paths.md). `compact` packs all that is resolved.
+ */
+export async function upgradeTo3(
+  dependencies: HistoryDependencies,
+  barrier: Barrier,
+  compact: () => Promise<void>,
+  signal?: AbortSignal,
+): Promise<void> {
+  const { manifests } = dependencies.archive;
+  if ((await manifests.current()).manifest.epochFloor !== undefined) return;
+  await shutOutOlder(dependencies);
+  await manifests.update((now) => (now.format === 3 ? undefined : { ...now, format: 3 }));
+  // All that takes long comes before the pause. Meanwhile epochs grow, by no more than a margin.
+  if (!(await manifests.current()).manifest.heads) await buildHeads(dependencies);
+  await barrier.seal();
+  await compact();
+  const startMs = performance.now();
+  const highest = await highestOldEpoch(dependencies, signal);
+  const paused = await barrier.begin((now, paused) => (now.epochFloor === undefined ? { ...now, paused } : now));
+  try {
+    await barrier.pass(paused, compact, PAUSE_MS_MAX, signal);
+    const epochFloor = highest + EPOCHS_PER_MS * Math.ceil(performance.now() - startMs);
+    await manifests.update(({ paused: standing, ...rest }) =>
+      standing === paused ? { ...rest, epochFloor } : undefined,
+    );
+  } finally {
+    await endPause(manifests, paused);
+  }
+  if ((await manifests.current()).manifest.epochFloor === undefined)
+    throw new VolumeUnavailableError(
+      undefined,
+      "The upgrade to format 3 was interrupted, and lost nothing.",
+      {},
+      "try again",
+    );
+}
+
+/**
+ * An older replica reads `format`, and registers in `incarnations/` later; on a full volume much later. That directory
+ * cannot be removed while the replica is registered, and the replica cannot register afterwards.
+ */
+async function shutOutOlder({ volume, incarnation }: HistoryDependencies): Promise<void> {
+  await refuseOlder(volume, 3);
+  await upgradeFormat(volume, incarnation.nextOperation(), 3);
+  for (let attempt = 0; attempt < 3; attempt++) {
+    const members = await membersOf(volume);
+    await refuseOlder(volume, 3, members);
+    if (await moveMembers(volume, members)) return;
+  }
+  const what = "The upgrade to format 3 waits, because .safefile/incarnations does not become empty.";
+  throw new VolumeUnavailableError(undefined, what, {}, "remove what is no replica's file from it, then try again");
+}

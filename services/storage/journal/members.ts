@@ -1,0 +1,56 @@
+/**
+ * Each incarnation has a file that says which process it is: the first name that it makes, and its heartbeat. The
+ * upgrade to format 3 moves these files from `incarnations/` to `members/`, so each look goes in that order.
+ */
+import assert from "node:assert/strict";
+import { type IncarnationId, isIncarnationId } from "../../model/operation.js";
+import { type Name, type Stat, succeeded, unless, type Volume } from "../../volume/volume.js";
+
+export const MEMBER_DIRECTORIES = ["incarnations", "members"] as const;
+
+/** What `call` answers for the file of `incarnation`. Undefined and false say that it is not at the name given. */
+export async function atMember<T>(
+  volume: Volume,
+  incarnation: IncarnationId,
+  call: (name: Name) => Promise<T>,
+): Promise<T> {
+  const [first, moved] = MEMBER_DIRECTORIES;
+  const answer = await call(volume.control(`${first}/${incarnation}`));
+  return answer === undefined || answer === false ? await call(volume.control(`${moved}/${incarnation}`)) : answer;
+}
+
+export const statMember = (volume: Volume, incarnation: IncarnationId): Promise<Stat | undefined> =>
+  atMember(volume, incarnation, (name) => volume.stat(name));
+
+/** Past the caches of a network volume. */
+export const isMember = (volume: Volume, incarnation: IncarnationId): Promise<boolean> =>
+  atMember(volume, incarnation, (name) => volume.isThere(name));
+
+/** False when the file is gone. */
+export const touchMember = (volume: Volume, incarnation: IncarnationId): Promise<boolean> =>
+  atMember(volume, incarnation, (name) => succeeded(volume.touch(name), ["ENOENT"]));
+
+/** The incarnations that are not closed, oldest first. */
+export async function membersOf(volume: Volume): Promise<IncarnationId[]> {
+  const lists = [];
+  for (const each of MEMBER_DIRECTORIES) lists.push(await unless(["ESTALE"], volume.list(volume.control(each))));
+  assert(lists.some(Boolean), ".safefile/incarnations is missing, so the volume is damaged");
+  return [...new Set(lists.flatMap((names) => names ?? []))].filter(isIncarnationId).sort();
+}
+
+/**
+ * Moves the files of `members`, and removes `incarnations/`, without which no version of format 2 begins a change.
+ * False while the file of another incarnation is there.
+ */
+export async function moveMembers(volume: Volume, members: readonly IncarnationId[]): Promise<boolean> {
+  const [first, moved] = MEMBER_DIRECTORIES;
+  await succeeded(volume.makeDirectory(volume.control(moved)), ["EEXIST"]);
+  await volume.syncDirectory(volume.control("."));
+  for (const id of members)
+    await succeeded(volume.rename(volume.control(`${first}/${id}`), volume.control(`${moved}/${id}`)), ["ENOENT"]);
+  await volume.syncDirectory(volume.control(moved));
+  const removing = unless(["ENOENT"], volume.removeDirectory(volume.control(first)));
+  if (!(await succeeded(removing, ["ENOTEMPTY", "EEXIST"]))) return false;
+  await volume.syncDirectory(volume.control("."));
+  return true;
+}

@@ -1,0 +1,28 @@
+import type { OperationId } from "../../model/operation.js";
+import type { FilePath } from "../../model/path.js";
+import type { ColdHead } from "./baton.js";
+
+/** A head that is right as long as the name `witness` exists: that of the manifest from which it was read. */
+export interface ColdGuess extends ColdHead {
+  readonly witness: string;
+}
+
+/** What batons need of the manifest. Unless a member says otherwise, it answers by the last look. */
+export interface ColdPaths {
+  /** False while every path has a baton of format 2. */
+  readonly isOn: boolean;
+  /** The number of the newest barrier. */
+  readonly barrier: number;
+  /** Undefined if batons may be taken at this moment. Otherwise wait for it, and ask again. */
+  waiting(): Promise<void> | undefined;
+  /** Looks at the manifest. */
+  refresh(): Promise<unknown>;
+  /** For a reader. */
+  headOf(path: FilePath): Promise<ColdHead>;
+  /** For a writer that has seen a blank baton: from the manifest that counts now, which is durable afterwards. */
+  headForWriter(path: FilePath): Promise<ColdHead>;
+  /** What `headForWriter` will answer if the manifest stays the same; undefined where that is not known. */
+  guess(path: FilePath): Promise<ColdGuess | undefined>;
+  /** False if `operation` is certainly not packed. */
+  mayBePacked(operation: OperationId): boolean;
+}

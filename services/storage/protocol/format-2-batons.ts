@@ -1,0 +1,159 @@
+/** The batons of formats 1 and 2: each path that was ever changed has one, in a directory that it shares with others. */
+import { isOperationId, NO_OPERATION, type OperationId } from "../../model/operation.js";
+import type { PathHash } from "../../model/path.js";
+import type { Disk } from "../../volume/disk.js";
+import { codeOf, type Name, succeeded, unless } from "../../volume/volume.js";
+import { type Baton, batonDirectory, batonName, isPathHash, newestBaton, shardOf } from "./baton.js";
+import { BatonFiles, type Claiming, claimed, LOOKS_MAX } from "./baton-files.js";
+
+const directoryOf = (hash: PathHash): string => batonDirectory({ hash, isFormat2: true });
+/** Says that the first baton of a path was made. */
+export const bornName = (hash: PathHash): string => `${directoryOf(hash)}/${hash}.born`;
+/** The single-use file that becomes a path's first baton. */
+const birthName = (operation: OperationId, hash: PathHash): string => `births/${operation}.${hash}`;
+
+const firstBaton = (hash: PathHash): Baton => ({
+  hash,
+  epoch: 0,
+  owner: NO_OPERATION,
+  last: NO_OPERATION,
+  isFormat2: true,
+});
+
+/** Keeps no state, so it also runs on the volume's thread. */
+export class Format2Batons {
+  private readonly files: BatonFiles;
+
+  constructor(private readonly disk: Disk) {
+    this.files = new BatonFiles(disk);
+  }
+
+  /** As `BatonFiles.take`. A path without a baton gets its first one, from a file that is named after `maker`. */
+  async take(hash: PathHash, maker: () => OperationId, claim: Claiming): Promise<Baton | undefined> {
+    const seen = await this.look(hash);
+    const wanted = await claim(seen ?? firstBaton(hash));
+    if (!wanted) return undefined;
+    if (seen) return await this.files.takeSeen(seen, wanted);
+    const first = claimed(firstBaton(hash), wanted);
+    return (await this.createFirst(maker(), hash, first)) ? first : undefined;
+  }
+
+  /** Undefined proves nothing: none was made yet, or a rename is under way. */
+  async look(hash: PathHash): Promise<Baton | undefined> {
+    for (let look = 1; ; look++) {
+      const names = (await this.disk.list(this.disk.control(directoryOf(hash)))) ?? [];
+      const baton = newestBaton({ hash, isFormat2: true }, names);
+      // `.born` says that there is a baton, so this listing most likely ran beside its rename.
+      if (baton || look === LOOKS_MAX || !names.includes(`${hash}.born`)) return baton;
+    }
+  }
+
+  /** The batons in one of their directories. */
+  async allIn(directory: string): Promise<Baton[]> {
+    const names = (await this.disk.list(this.disk.control(directory))) ?? [];
+    const found: Baton[] = [];
+    for (const hash of new Set(names.map((name) => name.slice(0, name.indexOf("."))).filter(isPathHash))) {
+      // The listing may have run beside a rename.
+      const baton = newestBaton({ hash, isFormat2: true }, names) ?? (await this.look(hash));
+      if (baton) found.push(baton);
+    }
+    return found;
+  }
+
+  /**
+   * Creates the first baton of a path as `first`, and returns true; or completes a creation that another operation
+   * began. The baton is made of a single-use file by a rename, which can succeed only once. `.born` is a hard link to
+   * that file and holds its name, so all operations that meet here rename the same file.
+   */
+  async createFirst(operation: OperationId, hash: PathHash, first = firstBaton(hash)): Promise<boolean> {
+    const { disk } = this;
+    const name = birthName(operation, hash);
+    const [own, born] = [disk.control(name), disk.control(bornName(hash))];
+    await this.makeDirectories(hash);
+    if (!(await disk.stat(born))) {
+      await this.createOnce(own, name, disk.kind === "network");
+      if (await succeeded(() => disk.link(own, born), ["EEXIST"])) return await this.rename(name, batonName(first));
+      // A survivor may have linked this file already. Then `.born` names it, and it must stay to become the baton.
+      if ((await disk.readSmall(born)) !== name) await succeeded(() => disk.unlink(own), ["ENOENT"]);
+    }
+    const single = await disk.readSmall(born);
+    if (single) await this.rename(single, batonName(firstBaton(hash)));
+    return false;
+  }
+
+  /** Replaces a lost baton. `.born` says that there was one, so that goes first, and only one replica can move it. */
+  async createAgain(operation: OperationId, hash: PathHash): Promise<void> {
+    const { disk } = this;
+    await this.createFirst(operation, hash);
+    if (await this.look(hash)) return;
+    const moved = `${birthName(operation, hash)}.lost`;
+    if (!(await this.rename(bornName(hash), moved))) return;
+    // Another replica may have created a baton between the look and the rename: then `.born` is put back.
+    if (await this.look(hash))
+      await succeeded(() => disk.link(disk.control(moved), disk.control(bornName(hash))), ["EEXIST"]);
+    await disk.unlink(disk.control(moved));
+  }
+
+  /** Replaces a lost `.born` beside a baton. Without it, a listing that misses the baton would lead to a second one. */
+  async keepBorn(hash: PathHash): Promise<void> {
+    const born = this.disk.control(bornName(hash));
+    if (!(await this.disk.stat(born))) await this.createOnce(born, `births/lost.${hash}`, true);
+  }
+
+  /** Completes the creation of a first baton from the file `births/<name>`, or removes that if another one became it. */
+  async helpBirth(name: string): Promise<void> {
+    const { disk } = this;
+    const hash = name.slice(name.lastIndexOf(".") + 1);
+    const operation = name.slice(0, name.lastIndexOf("."));
+    const single = disk.control(`births/${name}`);
+    if (!isPathHash(hash)) return;
+    // The file of a blank baton, which anybody may remove.
+    if (!isOperationId(operation)) return void (await succeeded(() => disk.unlink(single), ["ENOENT"]));
+    // Linked before anything is removed: a paused maker may be about to link it, and `.born` must not name nothing.
+    await this.completeBirth(single, `births/${name}`);
+    const born = disk.control(bornName(hash));
+    await succeeded(() => disk.link(single, born), ["EEXIST", "ENOENT"]);
+    // Where a file system does not keep the order of names, a power cut may bring back the file of a baton that exists.
+    if (await this.look(hash)) return void (await succeeded(() => disk.unlink(single), ["ENOENT"]));
+    await this.createFirst(operation, hash);
+    if ((await disk.readSmall(born)) !== `births/${name}`) await succeeded(() => disk.unlink(single), ["ENOENT"]);
+  }
+
+  /** Writes the file's name into it, if its maker died before that. Otherwise `.born` would name nothing for ever. */
+  private async completeBirth(single: Name, content: string): Promise<void> {
+    const known = await this.disk.readSmall(single);
+    if (known === undefined || known === content || !this.disk.openWrite) return;
+    const handle = await unless(["ENOENT"], this.disk.openWrite(single));
+    if (!handle) return;
+    await using open = handle;
+    await open.write(Buffer.from(content), 0);
+    await open.sync();
+  }
+
+  private rename(source: string, target: string): Promise<boolean> {
+    return succeeded(() => this.disk.rename(this.disk.control(source), this.disk.control(target)), ["ENOENT"]);
+  }
+
+  /**
+   * Makes a small file unless it is there. An NFS server that repeats a create whose reply was lost answers EEXIST for the empty
+   * file that it has just made: that one is filled.
+   */
+  private async createOnce(name: Name, content: string, sync: boolean): Promise<void> {
+    try {
+      await this.disk.createWith(name, content, sync);
+    } catch (error) {
+      if (codeOf(error) !== "EEXIST" || !this.disk.openWrite) throw error;
+      if ((await this.disk.readSmall(name)) !== "") return;
+      await using handle = await this.disk.openWrite(name);
+      await handle.write(Buffer.from(content), 0);
+      if (sync) await handle.sync();
+    }
+  }
+
+  private async makeDirectories(hash: PathHash): Promise<void> {
+    const make = (name: string) => succeeded(() => this.disk.makeDirectory(this.disk.control(name)), ["EEXIST"]);
+    if (await succeeded(make(directoryOf(hash)), ["ENOENT"])) return;
+    await make(shardOf(hash));
+    await make(directoryOf(hash));
+  }
+}

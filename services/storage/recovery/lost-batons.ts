@@ -1,0 +1,96 @@
+import { eachOf } from "../../model/each.js";
+import type { OperationId } from "../../model/operation.js";
+import type { FilePath } from "../../model/path.js";
+import type { Volume } from "../../volume/volume.js";
+import type { Journals } from "../journal/journals.js";
+import type { UnpackedChange } from "../journal/unpacked.js";
+import type { Baton, Batons } from "../protocol/batons.js";
+import { ignoreDamage } from "../protocol/heads.js";
+import type { Incarnation } from "../protocol/incarnation.js";
+import { Resolver } from "../protocol/resolver.js";
+import { Generations } from "./generations.js";
+
+const PARALLEL = 16;
+const ATTEMPTS_MAX = 100;
+
+/**
+ * Makes the batons anew that a person or a faulty file system has removed. A baton is retired only when all records of
+ * its path are packed, so a cold path with any other record has lost it, and the journals tell what it said.
+ */
+export class LostBatons {
+  private readonly resolver: Resolver;
+
+  constructor(
+    private readonly volume: Volume,
+    private readonly journals: Journals,
+    private readonly batons: Batons,
+    private readonly incarnation: Incarnation,
+    private readonly onMended: (path: FilePath) => void = () => undefined,
+  ) {
+    this.resolver = new Resolver(volume, journals);
+  }
+
+  /** For a cold path whose head is not `operation`. That may be an older change, or a wrong hint from Redis. */
+  async check(path: FilePath, operation: OperationId): Promise<void> {
+    const { packed } = this.journals;
+    if (packed.mayHave(operation) && (await packed.find(operation, path).catch(ignoreDamage))) return;
+    if (await this.applies()) await this.mendOne(path);
+  }
+
+  /** Reads all records that are not packed. Returns the paths that had lost their batons; `dryRun` only finds them. */
+  async mend({ dryRun = false } = {}): Promise<FilePath[]> {
+    const lost: FilePath[] = [];
+    if (!(await this.applies())) return lost;
+    await eachOf(await this.journals.unpacked.paths(), PARALLEL, async (path) => {
+      if (await (dryRun ? this.isLost(path) : this.mendOne(path))) lost.push(path);
+    });
+    return lost.sort();
+  }
+
+  /** After a power cut names prove nothing, and the replay makes the batons. */
+  private async applies(): Promise<boolean> {
+    await this.batons.cold.refresh();
+    return this.batons.cold.isOn && (await new Generations(this.volume).bootState()) !== "BEHIND";
+  }
+
+  /** The record was there before the look and is not packed after it, so no retirement can lie between. */
+  private async isLost(path: FilePath): Promise<boolean> {
+    if (await this.isHot(path)) return false;
+    const before = await this.newest(path);
+    if (!before || (await this.isHot(path))) return false;
+    return (await this.newest(path))?.operation === before.operation;
+  }
+
+  private async mendOne(path: FilePath): Promise<boolean> {
+    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+      if (!(await this.isLost(path))) return false;
+      const claim = async ({ isCold }: Baton) => (isCold ? await this.claimFor(path) : undefined);
+      if (!(await this.batons.take(path, () => this.incarnation.nextOperation(), claim))) continue;
+      this.onMended(path);
+      return true;
+    }
+    throw new Error(`a lost baton could not be made in ${ATTEMPTS_MAX} attempts`);
+  }
+
+  /** The base of the newest record has committed, whatever became of that record itself. */
+  private async claimFor(path: FilePath) {
+    const newest = await this.newest(path);
+    if (!newest) return undefined;
+    const isStopped = (await this.resolver.resolve(newest.operation, path)) === "STOPPED";
+    // Read again after the names: an incarnation is closed, and its names go, only when its aborts are durable.
+    if ((await this.newest(path))?.operation !== newest.operation) return undefined;
+    const packed = await this.journals.packed.headOf(path);
+    const own = isStopped ? { operation: newest.baseOperation, revision: newest.baseRevision } : newest;
+    const { operation: last } = packed && packed.revision >= own.revision ? packed : own;
+    return { owner: last, last, aboveEpoch: newest.epoch };
+  }
+
+  private async newest(path: FilePath): Promise<UnpackedChange | undefined> {
+    return (await this.journals.unpacked.changesOf(path)).sort((left, right) => right.epoch - left.epoch)[0];
+  }
+
+  private async isHot(path: FilePath): Promise<boolean> {
+    const baton = await this.batons.look(path);
+    return baton !== undefined && !baton.isCold;
+  }
+}
