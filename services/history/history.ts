@@ -5,7 +5,6 @@ import { RevisionRemovedError } from "../read/query/removed.js";
 import { touchMember } from "../storage/journal/members.js";
 import { gapAt } from "../storage/journal/packed.js";
 import { openFormat } from "../storage/protocol/format.js";
-import { orFromReserve, unlessFull } from "../volume/spending.js";
 import { Barrier } from "./barrier.js";
 import type { HistoryDependencies } from "./dependencies.js";
 import { Maintenance } from "./maintenance.js";

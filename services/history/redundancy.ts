@@ -1,5 +1,4 @@
 import { type IncarnationId, isIncarnationId, type OperationId } from "../model/operation.js";
-import { pathHash } from "../model/path.js";
 import type { OperationRecord, PathChange } from "../model/record.js";
 import { FrameType } from "../storage/journal/frame.js";
 import { gapAt } from "../storage/journal/packed.js";

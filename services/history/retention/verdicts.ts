@@ -1,7 +1,7 @@
 import { isRepair, NO_OPERATION, type OperationId } from "../../model/operation.js";
-import { coldBaton } from "../../storage/protocol/baton.js";
 import { type FilePath, pathHash } from "../../model/path.js";
 import { changeOf, type OperationRecord, type PathChange } from "../../model/record.js";
+import { coldBaton } from "../../storage/protocol/baton.js";
 import { type Baton, type Batons, isFinished } from "../../storage/protocol/batons.js";
 import type { Head, Heads } from "../../storage/protocol/heads.js";
 

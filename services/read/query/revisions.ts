@@ -4,7 +4,7 @@ import type { Index } from "../../index/redis/index.js";
 import type { Content } from "../../model/content.js";
 import type { RevisionInfo } from "../../model/file-info.js";
 import { type OperationId, UNKNOWN_OPERATION } from "../../model/operation.js";
-import { type FilePath, pathHash } from "../../model/path.js";
+import type { FilePath } from "../../model/path.js";
 import { changeOf, type OperationRecord, type PathChange } from "../../model/record.js";
 import { type Gap, gapAt, type Period } from "../../storage/journal/packed.js";
 import { type Batons, batonName, isFinished } from "../../storage/protocol/batons.js";

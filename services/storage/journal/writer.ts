@@ -4,8 +4,8 @@ import { type IncarnationId, incarnationBytes } from "../../model/operation.js";
 import { fromReserve, isFull, isSpending, withoutReserve } from "../../volume/spending.js";
 import { codeOf, DurabilityError, type Handle, type Volume } from "../../volume/volume.js";
 import { bytesIn, encodeHeader, FRAME_HEADER_BYTES, FrameType, type Payload, piecesOf } from "./frame.js";
-import { journalDirectory, type Mark, type Position, segmentName } from "./position.js";
 import { statMember } from "./members.js";
+import { journalDirectory, type Mark, type Position, segmentName } from "./position.js";
 import { rescueSegment } from "./rescue.js";
 
 export interface JournalLimits {

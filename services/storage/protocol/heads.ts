@@ -2,7 +2,7 @@ import { LRUCache } from "lru-cache";
 import { type Content, sameAcl, sameBytes, sameXattrs } from "../../model/content.js";
 import { allOf } from "../../model/each.js";
 import { NO_OPERATION, type OperationId, UNKNOWN_OPERATION } from "../../model/operation.js";
-import { type FilePath, pathHash } from "../../model/path.js";
+import type { FilePath } from "../../model/path.js";
 import { changeOf, leavesNothing, type OperationRecord, type PathChange, withoutBytes } from "../../model/record.js";
 import { type Name, NotPlainError, type Stat, unless, type Volume } from "../../volume/volume.js";
 import type { ChangeKey, Journals } from "../journal/journals.js";

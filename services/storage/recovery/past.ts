@@ -8,7 +8,7 @@ import {
   partsOf,
   UNKNOWN_OPERATION,
 } from "../../model/operation.js";
-import { type FilePath, pathHash } from "../../model/path.js";
+import type { FilePath } from "../../model/path.js";
 import { bare, changeOf, type Left, type PathChange } from "../../model/record.js";
 import type { Checkpoints } from "../checkpoint/checkpoints.js";
 import type { Journals } from "../journal/journals.js";

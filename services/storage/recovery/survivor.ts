@@ -1,12 +1,5 @@
-import {
-  type IncarnationId,
-  isIncarnationId,
-  isOperationId,
-  isRepair,
-  type OperationId,
-  partsOf,
-} from "../../model/operation.js";
-import { type FilePath, pathHash } from "../../model/path.js";
+import { type IncarnationId, isOperationId, isRepair, type OperationId, partsOf } from "../../model/operation.js";
+import type { FilePath } from "../../model/path.js";
 import { orFromReserve } from "../../volume/spending.js";
 import { succeeded, type Volume } from "../../volume/volume.js";
 import type { Checkpoints } from "../checkpoint/checkpoints.js";

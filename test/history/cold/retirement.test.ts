@@ -1,0 +1,181 @@
+import assert from "node:assert/strict";
+import { readdir, rm } from "node:fs/promises";
+import path from "node:path";
+import { after, test } from "node:test";
+import { pathTarget } from "../../../services/locks/leases/target.js";
+import type { FilePath } from "../../../services/model/path.js";
+import { Cleanup } from "../../support/cleanup.js";
+import { type Core, ioError, refusal, World } from "../../support/core.js";
+import { tempVolume } from "../../support/volume.js";
+import { keptOf, textOf } from "../kept.js";
+import { batonFiles, batonOf, isCold, put, retire, Stop } from "./scene.js";
+
+const cleanup = new Cleanup();
+after(() => cleanup.end());
+const shared = await World.within(cleanup);
+const newWorld = async (): Promise<World> => shared.on(await tempVolume(cleanup));
+const NO_KEPT_LEASES = { leaseKeepMs: 0, volumeLeaseMs: 0 };
+
+async function tokenOf({ clientLocks }: Core, file: string): Promise<number> {
+  const asked = { ttlMs: 1, waitMs: 10_000, priority: 0, requestId: "", identity: "", requestSha256: "", name: "" };
+  const rest = { party: "", labels: {}, traceId: "", signal: new AbortController().signal };
+  const { lock } = await clientLocks.acquire({ targets: [pathTarget(file as FilePath)], ...asked, ...rest });
+  return lock.record.tokens[0] ?? 0;
+}
+
+for (const volumeKind of ["local", "network"] as const)
+  test(`on a ${volumeKind} volume a path without a baton keeps its history, its numbers and its request ids`, async () => {
+    const world = await newWorld();
+    const core = await world.core({ config: { volumeKind } });
+    const first = await put(core, "a", 1, "first");
+    await put(core, "gone", 1);
+    await core.remove("gone");
+    await retire(core);
+    assert.deepEqual(await batonFiles(world.root), []);
+    assert.equal((await core.files.stat("a" as FilePath)).revision, 1);
+    assert.equal((await core.files.peekAll(["a" as FilePath]))[0]?.revision, 1);
+    const again = await put(core, "a", 1, "first");
+    assert.deepEqual([again.replayed, again.operation], [true, first.operation]);
+    await retire(core);
+    const { record } = await core.write("a", textOf("a", 2), "", { ifRevision: 1 });
+    assert.deepEqual([record?.changes[0]?.baseOperation, record?.changes[0]?.external], [first.operation, undefined]);
+    assert.deepEqual(await keptOf(core, "a"), [1, 2]);
+    assert.equal((await core.write("gone", "back")).record?.changes[0]?.revision, 3);
+    assert.equal((await core.write("new", "one")).record?.changes[0]?.revision, 1);
+    assert.deepEqual(core.logged, []);
+  });
+
+test("I3: fencing tokens grow across retirements, also of a path that was never written", async () => {
+  const world = await newWorld();
+  const core = await world.core();
+  let token = 0;
+  for (let round = 0; round < 3; round++) {
+    const next = await tokenOf(core, "locked");
+    assert(next > token, `${next} after ${token}`);
+    token = next;
+    await retire(core);
+    assert.deepEqual(await readdir(path.join(world.root, ".safefile/batons")), []);
+  }
+});
+
+test("I1: no baton goes before every replica has noted the barrier, and one that has moved since stays", async () => {
+  const world = await newWorld();
+  const [core, other] = [await world.core({ config: NO_KEPT_LEASES }), await world.core({ config: NO_KEPT_LEASES })];
+  await put(core, "a", 1);
+  await put(core, "b", 1);
+  await core.history.compact();
+  assert.equal((await batonFiles(world.root)).length, 2);
+  await put(other, "b", 2);
+  await retire(core, other);
+  assert.deepEqual([await isCold(other, "a"), await isCold(other, "b")], [true, false]);
+  await retire(core, other);
+  assert.deepEqual([await isCold(other, "b"), await keptOf(other, "b")], [true, [1, 2]]);
+});
+
+test("I1: a replica notes a barrier only when the change that it began before has ended", async () => {
+  const world = await newWorld();
+  const stop = new Stop();
+  const core = await world.core({ config: NO_KEPT_LEASES });
+  const slow = await world.core({
+    config: NO_KEPT_LEASES,
+    tamper: { find: async (real, file) => stop.pass().then(() => real.find(file)) },
+  });
+  await put(core, "a", 1);
+  stop.isArmed = true;
+  const writing = put(slow, "b", 1);
+  await stop.untilReached();
+  await core.history.compact();
+  const noting = slow.history.barrier.note();
+  await slow.checkpointer.run();
+  await core.history.compact();
+  assert.equal(await isCold(core, "a"), false);
+  stop.release();
+  await Promise.all([writing, noting]);
+  await core.history.compact();
+  assert.equal(await isCold(core, "a"), true);
+});
+
+test("I3: a writer that found a path cold, and wakes after it was changed and retired again, builds on the new head", async () => {
+  const world = await newWorld();
+  const core = await world.core({ config: NO_KEPT_LEASES });
+  await put(core, "a", 1);
+  await retire(core);
+  const stop = new Stop();
+  const slow = await world.core({
+    tamper: { createWith: async (real, ...rest) => stop.pass().then(() => real.createWith(...rest)) },
+  });
+  stop.isArmed = true;
+  const maker = () => slow.incarnation.nextOperation();
+  const taking = slow.batons.take("a" as FilePath, maker, ({ last }) => ({ owner: last, last }));
+  await stop.untilReached();
+  const { operation, record } = await put(core, "a", 2);
+  await retire(core, slow);
+  assert.equal(await isCold(core, "a"), true);
+  stop.release();
+  const taken = await taking;
+  assert.equal(taken?.last, operation);
+  assert(taken.epoch > (record?.changes[0]?.epoch ?? Number.NaN));
+});
+
+test("a baton that a dead replica took, and never recorded, is retired", async () => {
+  const world = await newWorld();
+  const [core, dead] = [await world.core(), await world.core()];
+  await put(core, "a", 1);
+  const owner = dead.incarnation.nextOperation();
+  await dead.batons.take("a" as FilePath, () => owner, ({ last }) => ({ owner, last }));
+  await core.survivor.end(dead.incarnation.id);
+  await retire(core);
+  assert.deepEqual([await batonFiles(world.root), await keptOf(core, "a")], [[], [1]]);
+});
+
+test("a change whose outcome was unknown is resolved later, and holds back no barrier", async () => {
+  const world = await newWorld();
+  const aborted = Promise.withResolvers<void>();
+  let isAway = false;
+  const core = await world.core({
+    tamper: {
+      rename: async (real, source, target) => {
+        if (isAway && source.at.includes("/staging/")) throw ioError("EIO");
+        await real.rename(source, target);
+        if (target.at.includes("/fenced/")) aborted.resolve();
+      },
+    },
+  });
+  await put(core, "a", 1);
+  isAway = true;
+  assert.equal((await refusal(core.write("a", "never"))).outcome, "UNKNOWN");
+  isAway = false;
+  await aborted.promise;
+  for (let runs = 0; !(await isCold(core, "a")); runs++) {
+    assert(runs < 100, "the barrier does not pass");
+    await retire(core);
+  }
+  assert.deepEqual(await keptOf(core, "a"), [1]);
+});
+
+const FINDERS: Record<string, (core: Core) => Promise<unknown>> = {
+  "a writer": async (core) => assert.equal((await core.write("a", textOf("a", 4))).record?.changes[0]?.revision, 4),
+  "a reader of the log": async (core) => assert.deepEqual(await keptOf(core, "a"), [1, 2, 3]),
+  "a lock": (core) => tokenOf(core, "a"),
+  compaction: (core) => core.history.compact(),
+  "a rebuild of the index": (core) => core.rebuild.run(),
+  verification: async (core) => assert.deepEqual(await core.lostBatons.mend(), ["a"]),
+};
+
+for (const [name, find] of Object.entries(FINDERS))
+  test(`I18: a lost baton hides no history from ${name}`, async () => {
+    const world = await newWorld();
+    const writer = await world.core({ config: NO_KEPT_LEASES });
+    await put(writer, "a", 1);
+    await retire(writer);
+    for (const revision of [2, 3]) await put(writer, "a", revision);
+    await writer.announced();
+    await writer.history.barrier.seal();
+    for (const file of await batonFiles(world.root)) await rm(file);
+    const core = await world.core();
+    await find(core);
+    const baton = await batonOf(core, "a");
+    const head = await core.heads.headAt("a" as FilePath, baton?.last ?? assert.fail("no baton"));
+    assert.equal(head?.change.revision, name === "a writer" ? 4 : 3);
+    assert.deepEqual((await keptOf(core, "a")).slice(0, 3), [1, 2, 3]);
+  });
