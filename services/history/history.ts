@@ -2,7 +2,6 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { ArgumentInvalidError, LimitExceededError } from "../errors/index.js";
 import type { FilePath } from "../model/path.js";
 import { RevisionRemovedError } from "../read/query/removed.js";
-import { touchMember } from "../storage/journal/members.js";
 import { gapAt } from "../storage/journal/packed.js";
 import { openFormat } from "../storage/protocol/format.js";
 import { Barrier } from "./barrier.js";

@@ -1,8 +1,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Config } from "../config/config.js";
-import { beatMs, membersOf } from "../history/members.js";
+import { beatMs } from "../history/members.js";
 import type { Index } from "../index/redis/index.js";
 import type { IncarnationId } from "../model/operation.js";
+import { membersOf } from "../storage/journal/members.js";
 import { journalDirectory, segmentOf } from "../storage/journal/position.js";
 import { JournalReader } from "../storage/journal/reader.js";
 import { ignoreDamage } from "../storage/protocol/heads.js";

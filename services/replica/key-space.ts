@@ -1,9 +1,9 @@
 import { hash } from "node:crypto";
 import type { Config } from "../config/config.js";
 import { IndexUnavailableError, isRefusal } from "../errors/index.js";
-import { membersOf } from "../history/members.js";
 import type { Index } from "../index/redis/index.js";
 import type { IncarnationId } from "../model/operation.js";
+import { membersOf } from "../storage/journal/members.js";
 import { changeVolumeId, FormatError, openFormat } from "../storage/protocol/format.js";
 import { codeOf, type Volume } from "../volume/volume.js";
 import { KeyOwner } from "./key-owner.js";

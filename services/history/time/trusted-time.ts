@@ -1,8 +1,8 @@
 import { uptime } from "node:os";
 import { z } from "zod";
 import type { IncarnationId } from "../../model/operation.js";
+import { touchMember } from "../../storage/journal/members.js";
 import { DIFFERENCE_MS_MAX } from "../../storage/protocol/clock.js";
-import { incarnationName } from "../../storage/protocol/names.js";
 import type { ExpendableFiles } from "../../volume/expendable.js";
 import { succeeded, type Volume } from "../../volume/volume.js";
 import { beatMs, lastSeenMs } from "../members.js";
@@ -72,7 +72,7 @@ export class TrustedTime {
     await this.readNote();
     const askedMs = performance.now();
     // A full or read-only volume may not tell its time.
-    const touched = volume.touch(volume.control(incarnationName(incarnation)));
+    const touched = touchMember(volume, incarnation);
     const isTouched = await succeeded(touched, ["ENOENT", "EROFS", "ENOSPC", "EDQUOT"]);
     const clockMs = Math.min(Date.now(), (isTouched && (await beatMs(volume, incarnation))) || Date.now());
     // An answer that comes late would look like a jump back, and the next one like a jump ahead.

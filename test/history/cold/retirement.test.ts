@@ -122,7 +122,11 @@ test("a baton that a dead replica took, and never recorded, is retired", async (
   const [core, dead] = [await world.core(), await world.core()];
   await put(core, "a", 1);
   const owner = dead.incarnation.nextOperation();
-  await dead.batons.take("a" as FilePath, () => owner, ({ last }) => ({ owner, last }));
+  await dead.batons.take(
+    "a" as FilePath,
+    () => owner,
+    ({ last }) => ({ owner, last }),
+  );
   await core.survivor.end(dead.incarnation.id);
   await retire(core);
   assert.deepEqual([await batonFiles(world.root), await keptOf(core, "a")], [[], [1]]);

@@ -11,7 +11,8 @@ export const put = (core: Core, file: string, revision: number, requestId = "") 
 
 export const batonOf = (core: Core, file: string) => core.batons.look(file as FilePath);
 
-export const isCold = async (core: Core, file: string): Promise<boolean> => (await batonOf(core, file))?.isCold === true;
+export const isCold = async (core: Core, file: string): Promise<boolean> =>
+  (await batonOf(core, file))?.isCold === true;
 
 /** All files below `.safefile/batons`. */
 export async function batonFiles(root: string): Promise<string[]> {
