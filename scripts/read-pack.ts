@@ -6,7 +6,7 @@
  */
 import { createDecipheriv, createHash, hash, hkdfSync } from "node:crypto";
 import { once } from "node:events";
-import { closeSync, existsSync, fstatSync, openSync, readdirSync, readFileSync, readSync, statSync } from "node:fs";
+import { closeSync, existsSync, openSync, readdirSync, readFileSync, readSync, statSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { zstdDecompressSync } from "node:zlib";
 
@@ -61,12 +61,17 @@ function packsAt(place: string): { file: string; sha256?: string }[] {
 }
 
 /** Returns the kinds of a pack's blocks, and a function that reads the raw bytes of one. */
-function openPack(fd: number, trailerSha256: string | undefined, secrets: Buffer[]) {
+function openPack(file: string, trailerSha256: string | undefined, secrets: Buffer[]) {
   const read = (position: number, length: number): Buffer => {
     const bytes = Buffer.alloc(length);
-    return bytes.subarray(0, readSync(fd, bytes, 0, length, position));
+    const fd = openSync(file, "r");
+    try {
+      return bytes.subarray(0, readSync(fd, bytes, 0, length, position));
+    } finally {
+      closeSync(fd);
+    }
   };
-  const [header, trailer] = [read(0, 64), read(Math.max(0, fstatSync(fd).size - 64), 64)];
+  const [header, trailer] = [read(0, 64), read(Math.max(0, statSync(file).size - 64), 64)];
   check(trailer.toString("latin1", 56) === "SFPEND\r\n", "it is no pack, or it is cut off");
   check(!trailerSha256 || hash("sha256", trailer) === trailerSha256, "its trailer is damaged");
   const directory = read(Number(trailer.readBigUInt64LE(0)), trailer.readUInt32LE(8));
@@ -127,15 +132,39 @@ function* revisionsIn({ kinds, rawOf }: Pack) {
     }
 }
 
-async function print({ rawOf }: Pack, body: Buffer, sha256: Buffer): Promise<void> {
-  check(message(body).number(2) === 0, "that revision was lost to damage before it came to this pack");
-  const object = message(body).bytes(3).toString();
-  check(object === "", `that revision is not packed yet: it is the plain file .safefile/objects/*/${object}`);
-  const pieces = message(body).bytes(1);
+type Run = { pack: Pack; block: number; offset: number; length: number };
+type Found = { pack: Pack; body: Buffer };
+
+/** The runs of a body, with each lent one replaced by those of its lender. */
+function runsOf({ pack, body }: Found, find: (path: string, revision: number) => Found): Run[] {
+  const fields = message(body);
+  check(fields.number(2) === 0, "that revision was lost to damage before it came to this pack");
+  const object = fields.bytes(3).toString();
+  check(
+    object === "",
+    `that revision, or its lender, is not packed yet: it is the plain file .safefile/objects/*/${object}`,
+  );
+  const [lender] = fields.list(8).map(message);
+  const lent = lender ? runsOf(find(lender.bytes(2).toString(), lender.number(3)), find) : [];
+  const numbers = fields.bytes(lender ? 9 : 1);
+  const runs: Run[] = [];
+  for (const cursor = { at: 0 }; cursor.at < numbers.length; ) {
+    const [place, offset, length] = [varint(numbers, cursor), varint(numbers, cursor), varint(numbers, cursor)];
+    if (!lender || place > 0) runs.push({ pack, block: lender ? place - 1 : place, offset, length });
+    let position = 0;
+    for (const run of place === 0 ? lent : []) {
+      const [from, to] = [Math.max(offset, position), Math.min(offset + length, position + run.length)];
+      if (from < to) runs.push({ ...run, offset: run.offset + from - position, length: to - from });
+      position += run.length;
+    }
+  }
+  return runs;
+}
+
+async function print(runs: readonly Run[], sha256: Buffer): Promise<void> {
   const digest = createHash("sha256");
-  for (const cursor = { at: 0 }; cursor.at < pieces.length; ) {
-    const [block, offset, length] = [varint(pieces, cursor), varint(pieces, cursor), varint(pieces, cursor)];
-    const bytes = rawOf(block).subarray(offset, offset + length);
+  for (const { pack, block, offset, length } of runs) {
+    const bytes = pack.rawOf(block).subarray(offset, offset + length);
     digest.update(bytes);
     if (!process.stdout.write(bytes)) await once(process.stdout, "drain");
   }
@@ -149,24 +178,43 @@ async function main(): Promise<void> {
   const keys = values["key-file"] ? readFileSync(values["key-file"], "utf8").match(/[0-9a-f]{64}/gi) : [];
   const secrets = (keys ?? []).map((digits) => Buffer.from(digits, "hex"));
   let [found, failed] = [0, 0];
-  for (const { file, sha256 } of packsAt(place)) {
-    let fd: number | undefined;
+  const fail = (file: string, error: unknown): void => {
+    console.error(`${file}: ${(error as Error).message}`);
+    failed += 1;
+  };
+  const packs = new Map<string, Pack>();
+  for (const { file, sha256 } of packsAt(place))
     try {
-      fd = openSync(file, "r");
-      const pack = openPack(fd, sha256, secrets);
-      for (const { path, revision, timeMs, content, body } of revisionsIn(pack)) {
-        if (wantedPath !== undefined && path !== wantedPath.normalize("NFC")) continue;
-        if (revision === Number(wantedRevision)) return await print(pack, body, content.bytes(1));
-        if (wantedRevision !== undefined) continue;
-        console.log([revision, content.number(2), new Date(timeMs).toISOString(), JSON.stringify(path)].join("\t"));
-        found += 1;
-      }
+      packs.set(file, openPack(file, sha256, secrets));
     } catch (error) {
-      console.error(`${file}: ${(error as Error).message}`);
-      failed += 1;
-    } finally {
-      if (fd !== undefined) closeSync(fd);
+      fail(file, error);
     }
+  function* revisions() {
+    for (const [file, pack] of packs)
+      try {
+        for (const each of revisionsIn(pack)) yield { ...each, pack };
+      } catch (error) {
+        fail(file, error);
+      }
+  }
+  const byPath = new Map<string, Found[]>();
+  const find = (path: string, revision: number): Found => {
+    if (!byPath.has(path)) {
+      const own: Found[] = [];
+      for (const each of revisions()) if (each.path === path) own[each.revision] = each;
+      byPath.set(path, own);
+    }
+    const lender = byPath.get(path)?.[revision];
+    check(lender, `that revision borrows from revision ${revision} of ${path}, which is in another pack`);
+    return lender;
+  };
+  for (const each of revisions()) {
+    const { path, revision, timeMs, content } = each;
+    if (wantedPath !== undefined && path !== wantedPath.normalize("NFC")) continue;
+    if (revision === Number(wantedRevision)) return await print(runsOf(each, find), content.bytes(1));
+    if (wantedRevision !== undefined) continue;
+    console.log([revision, content.number(2), new Date(timeMs).toISOString(), JSON.stringify(path)].join("\t"));
+    found += 1;
   }
   check(failed === 0, "the output is not complete");
   check(found > 0, "no pack has such a revision: it is not packed yet, was removed, or has no content");

@@ -48,6 +48,8 @@ export const SLOW: readonly Slow[] = [
   { path: "test/history/kills" },
   { path: "test/history/steps" },
   { path: "test/history/simulated" },
+  { path: "test/history/loans/random" },
+  { path: "test/history/loans/loans", except: /own bytes|format 2|a range needs|a replay/ },
   { path: "test/history/packs/pack" },
   { path: "test/history/verify/damages" },
   { path: "test/restore/takeover" },

@@ -102,7 +102,7 @@ export class Reading {
       const isLost = info.revision > 0 && meaningOf(codeOf(error) ?? "") === "disconnected";
       const content = isLost ? (await this.revisions.find(info.path as FilePath, info.revision)).content : undefined;
       if (!content) throw error;
-      yield* partOf(this.store.read(content), at, to);
+      yield* this.store.read(content, at, to - at);
     }
   }
 
@@ -114,8 +114,7 @@ export class Reading {
     const [from, to] = within(range, content.sizeBytes);
     yield headerOf({ revision: toRevision(this.volumeName, info), offset: BigInt(from), sizeBytes: BigInt(to - from) });
     try {
-      // The whole content is read even for a part of it, because only the whole has a digest (I9).
-      const sentBytes = yield* chunksOf(partOf(this.store.read(content), from, to), from);
+      const sentBytes = yield* chunksOf(this.store.read(content, from, to - from), from);
       // The store has compared these bytes with the digest.
       yield trailerOf(sentBytes, from === 0 && to === content.sizeBytes ? content.sha256 : undefined);
     } catch (error) {
@@ -152,16 +151,6 @@ function within({ offset, limit }: Range, sizeBytes: number): [from: number, to:
 const headerOf = (header: MessageInitShape<typeof ContentHeaderSchema>): DownloadMessage => ({
   part: { case: "header", value: create(ContentHeaderSchema, header) },
 });
-
-/** The bytes of `source` from `from` to `to`. Reads `source` to its end, because it reports damage only there. */
-async function* partOf(source: AsyncIterable<Uint8Array>, from: number, to: number): AsyncGenerator<Uint8Array> {
-  let position = 0;
-  for await (const data of source) {
-    const part = data.subarray(Math.max(0, from - position), Math.max(0, to - position));
-    if (part.length > 0) yield part;
-    position += data.length;
-  }
-}
 
 /** Returns how many bytes were sent. */
 async function* chunksOf(

@@ -17,9 +17,18 @@ import type { Checkpoint } from "../storage/journal/record.js";
 import { ContentCorruptError, ownerOf, type PackedContents } from "../storage/objects/store.js";
 import { codeOf } from "../volume/volume.js";
 import { HeadTables } from "./heads/head-tables.js";
+import { isScattered, Layouts } from "./loans/layouts.js";
 import { type ListedPack, type Manifest, newestFirst, packsOf } from "./manifest.js";
 import type { Manifests } from "./manifests.js";
-import { PackDamagedError, type PackedChange, PackMissingError, PackRefusedError, type Piece } from "./packs/pack.js";
+import {
+  isBorrowed,
+  PackDamagedError,
+  type PackedBody,
+  type PackedChange,
+  PackMissingError,
+  PackRefusedError,
+  type Piece,
+} from "./packs/pack.js";
 import type { Packs, ScanOptions } from "./packs/packs.js";
 import { fromReceipt } from "./receipt.js";
 
@@ -220,6 +229,13 @@ export class Archive implements Packed, PackedContents {
     return (await this.steadily((manifest) => this.piecesOf(manifest, content))) !== undefined;
   }
 
+  isScattered(content: Content): Promise<boolean> {
+    return this.steadily(async (manifest) => {
+      const body = await this.bodyOf(manifest, content);
+      return isBorrowed(body) && isScattered(await new Layouts(this.packs, manifest).of(body), content.sizeBytes);
+    });
+  }
+
   async *read(content: Content, from: number, to: number): AsyncGenerator<Uint8Array> {
     await this.refresh();
     for (let position = from; ; ) {
@@ -243,13 +259,13 @@ export class Archive implements Packed, PackedContents {
     const place = await this.placeOf(this.known, content);
     if (place && gapAt(await this.gapsOf(place.path), place.revision))
       return new BackupVersionError({ path: place.path, revision: place.revision });
-    const isObject = "object" in content.body && !content.body.packed;
-    return new ContentCorruptError(isObject ? `object ${content.body.object} is missing` : "lost before it was packed");
+    const object = "object" in content.body && !content.body.packed && content.body.object;
+    return new ContentCorruptError(object ? `object ${object} is missing` : "lost before it was packed");
   }
 
   /** Which change a content belongs to. The name of an object says which change of which operation that is. */
   private async placeOf(manifest: Manifest, { body }: Content) {
-    if ("inline" in body) return undefined;
+    if (!("object" in body)) return undefined;
     const owner = ownerOf(body.object);
     if (!owner) return undefined;
     const change = body.packed ?? (await this.receipt(manifest, owner.operation))?.changes[owner.part];
@@ -257,18 +273,25 @@ export class Archive implements Packed, PackedContents {
   }
 
   private async piecesOf(manifest: Manifest, content: Content): Promise<readonly Piece[] | undefined> {
+    const body = await this.bodyOf(manifest, content);
+    const pieces = isBorrowed(body) ? await new Layouts(this.packs, manifest).piecesOf(body) : body;
+    return pieces === "lost" ? undefined : pieces;
+  }
+
+  /** "lost" also for a content that no pack has. */
+  private async bodyOf(manifest: Manifest, content: Content): Promise<PackedBody> {
     const place = await this.placeOf(manifest, content);
-    if (!place) return undefined;
+    if (!place) return "lost";
     const { operation, path, revision } = place;
     const found = await firstOf(packsOf(manifest, operation), (pack) => this.packs.find(pack, path, { revision }));
-    if (!found) return undefined;
+    if (!found) return "lost";
     const change = changeIn(found);
     for (const [own, body] of [
       [change.content, found.body],
       [externalOf(change), found.externalBody],
     ] as const)
       if (own && sameBytes(own.sha256, content.sha256) && typeof body !== "string") return body;
-    return undefined;
+    return "lost";
   }
 
   /** The receipt of `operation` in the packs of `manifest`. Throws the errors of packs. */

@@ -15,10 +15,12 @@ import { changeIn } from "./archive.js";
 import { Cuts } from "./cut.js";
 import type { HistoryDependencies } from "./dependencies.js";
 import { headAfter, headsOf } from "./heads/new-heads.js";
+import { Layouts } from "./loans/layouts.js";
+import { bytesToPack, NewLoans } from "./loans/new-loans.js";
 import { objectToLeave } from "./loose.js";
 import type { Manifest, PackedJournal } from "./manifest.js";
 import { isClosed } from "./members.js";
-import { NewPack, OvertakenError, sizeOf, successorOf } from "./new-pack.js";
+import { idOf, NewPack, OvertakenError, successorOf } from "./new-pack.js";
 import type { Throttle } from "./packs/throttle.js";
 import { keepRemains } from "./remains.js";
 import { Verdicts } from "./retention/verdicts.js";
@@ -216,7 +218,7 @@ export class Compaction {
     })) {
       if (scanned.sequence > at.sequence + 1) await this.keepHole(incarnation, from, at, scanned);
       if (scanned.sequence > sequence) return "lost";
-      const contentBytes = scanned.type === "operation" ? sizeOf(scanned.record) : 0;
+      const contentBytes = scanned.type === "operation" ? bytesToPack(scanned.record) : 0;
       // A pack that the reserve cannot hold has a single change, so retention never has to copy from it.
       if (batch.contentBytes > 0 && batch.contentBytes + contentBytes > this.steps.packBytesMax) return "full";
       into.push(scanned);
@@ -252,6 +254,13 @@ export class Compaction {
   private async write(manifest: Manifest, { committed, marks }: Batch, before: Heads): Promise<void> {
     const { store, warn } = this.dependencies;
     await using pack = await NewPack.begin(this.dependencies, manifest, 3, this.throttle, this.nowMs);
+    const layouts = new Layouts(this.dependencies.archive.packs, manifest);
+    const loans = new NewLoans(
+      store,
+      layouts,
+      pack,
+      committed.map(({ record }) => record),
+    );
     const damaged: string[] = [];
     const generation = manifest.format === 3 ? manifest.generation + 1 : 0;
     const changes = committed.flatMap(({ record }) =>
@@ -260,12 +269,14 @@ export class Compaction {
     const paths = Map.groupBy(changes, (each) => changeIn(each).path);
     for (const path of [...paths.keys()].sort())
       await pack.addPath(path, paths.get(path) ?? [], [], async (content, of, which) => {
+        const borrowed = await loans.add(idOf(of.record, which), content);
+        if (borrowed) return borrowed;
         const object = this.steps.isTight && (await objectToLeave(this.dependencies, manifest, of.record, content));
         if (object) return pack.leave(content, object);
         const added = await pack.addContent(content, () => store.read(content));
         if (!(added instanceof Error)) return added;
         if ("object" in content.body) damaged.push(objectNameOf(content.body.object));
-        const revision = changeIn(of).revision - (which === "body" ? 0 : 1);
+        const { revision } = idOf(of.record, which);
         warn("a content cannot be packed", new RevisionCorruptError({ path, revision, where: added.message }, added));
         return "lost";
       });

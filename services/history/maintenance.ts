@@ -9,6 +9,7 @@ import { Compaction } from "./compaction.js";
 import type { HistoryDependencies } from "./dependencies.js";
 import { buildHeads } from "./heads/build.js";
 import { mergeTables, tablesToMerge } from "./heads/table-merges.js";
+import { expiredLoans } from "./loans/expired-loans.js";
 import type { ListedPack, Manifest, Tally } from "./manifest.js";
 import { mergesOf } from "./merges.js";
 import { hasExpired, OvertakenError } from "./new-pack.js";
@@ -39,6 +40,8 @@ export class Maintenance {
   private readonly throttle: Throttle;
   private readonly sweep: Sweep;
   private hasBuilt = false;
+  /** By name: what has become of the packs that were written anew out of turn, because they borrow from another. */
+  private readonly successors = new Map<string, ListedPack>();
 
   constructor(
     private readonly dependencies: HistoryDependencies,
@@ -178,7 +181,8 @@ export class Maintenance {
     // Each rewrite makes room for the next, so those that keep the least come first.
     if (this.steps.isTight) groups.sort((left, right) => keptOf(left) - keptOf(right));
     const failures: unknown[] = [];
-    for (const sources of groups) {
+    for (const group of groups) {
+      const sources = this.latest(group);
       const manifest = await this.manifest();
       await this.steps.run(async () => {
         try {
@@ -194,17 +198,57 @@ export class Maintenance {
     if (failures.length > 0) throw failures[0];
   }
 
-  private async replace(manifest: Manifest, sources: ListedPack[], plan: RetentionPlan | undefined, isEager: boolean) {
+  /** `waiting` are the packs whose rewrites wait for this one. */
+  private async replace(
+    first: Manifest,
+    group: ListedPack[],
+    plan: RetentionPlan | undefined,
+    isEager: boolean,
+    waiting: readonly ListedPack[] = [],
+  ): Promise<void> {
     const { dependencies, nowMs, throttle } = this;
-    const expired = plan && sources.some((each) => plan.tallyOf(each)) ? await plan.expiredIn(manifest, sources) : [];
-    const [pack, another] = sources as [ListedPack, ListedPack?];
-    const exact = sumOf(expired.map(({ sizeBytes }) => ({ changes: 1, sizeBytes, atMs: nowMs })));
+    const { isTight } = this.steps;
+    const all = plan && group.some((each) => plan.tallyOf(each)) ? await plan.expiredIn(first, group) : [];
+    const { lending, heirs } = await expiredLoans(dependencies.archive.packs, first, all);
+    // The bytes of a lender only move to its heir. That makes no pack worth the copying, and needs room.
+    const tallyOf = (each: Expired): Tally =>
+      lending.has(each)
+        ? { changes: 0, sizeBytes: 0, atMs: nowMs }
+        : { changes: 1, sizeBytes: each.sizeBytes, atMs: nowMs };
+    const expired = isTight ? all.filter((each) => !lending.has(each)) : all;
+    const deferred = isTight ? sumOf([...lending].map(tallyOf)) : undefined;
+    const [pack, another] = group as [ListedPack, ListedPack?];
+    const exact = sumOf(expired.map(tallyOf));
     if (plan && !another && !(isEager && exact) && !(await this.isDue(pack, exact)))
-      return await this.correct(plan, pack, exact);
+      return await this.correct(plan, pack, exact ?? deferred);
+    // Expired heirs go first, or the bytes would be handed from each of them to the next.
+    const begun = [...waiting, ...group];
+    for (const heir of isTight ? [] : this.latestOf(heirs))
+      if (plan?.tallyOf(heir) && !this.latest(begun).some(({ name }) => name === heir.name))
+        await this.replace(await this.manifest(), [heir], plan, true, begun);
+    const [manifest, sources] = [heirs.size > 0 ? await this.manifest() : first, this.latest(group)];
     const gathers = await this.steps.mayGather(sources);
-    const { bytesFreed } = await rewrite(dependencies, manifest, { sources, expired, plan, gathers, throttle, nowMs });
+    const wanted = { sources, expired, deferred, plan, gathers, throttle, nowMs };
+    const { bytesFreed, written, replaced } = await rewrite(dependencies, manifest, wanted);
+    for (const [name, successor] of replaced) {
+      this.successors.set(name, successor);
+      plan?.rename(name, successor.name);
+    }
+    if (waiting.length > 0) this.successors.set(sources[0]!.name, written);
     this.bytesFreed += bytesFreed;
     for (const change of expired) this.removed.add(change);
+  }
+
+  private latest(packs: Iterable<ListedPack>): ListedPack[] {
+    return [...this.latestOf(packs)];
+  }
+
+  /** Looks each pack up when its turn comes. */
+  private *latestOf(packs: Iterable<ListedPack>): Generator<ListedPack> {
+    for (let pack of packs) {
+      while (this.successors.has(pack.name)) pack = this.successors.get(pack.name)!;
+      yield pack;
+    }
   }
 
   /** Replaces an estimate that was too high: it counted changes twice, or a policy or pin has come since. */

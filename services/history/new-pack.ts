@@ -1,6 +1,7 @@
 import { VolumeUnavailableError } from "../errors/index.js";
 import { entriesOf } from "../index/redis/entries.js";
 import type { Content } from "../model/content.js";
+import type { RevisionId } from "../model/loan.js";
 import type { FilePath } from "../model/path.js";
 import type { OperationRecord } from "../model/record.js";
 import type { HeadEntry, PackedReceipt } from "../storage/journal/packed.js";
@@ -14,7 +15,7 @@ import type { ListedPack, ListedTable, Manifest, Span, Tally } from "./manifest.
 import { ContentMismatchError, type CoveredRange, type PackedChange } from "./packs/pack.js";
 import { asKey } from "./packs/table.js";
 import type { Throttle } from "./packs/throttle.js";
-import { type AddedContent, PackWriter } from "./packs/writer.js";
+import { type AddedBody, PackWriter } from "./packs/writer.js";
 import { periodsOf } from "./periods.js";
 import { outlineOf, toReceipt } from "./receipt.js";
 
@@ -33,6 +34,12 @@ export function rangeOf(record: OperationRecord): CoveredRange {
   const [oldest] = entriesOf(record, change);
   const { baseRevision, revision, baseOperation } = change;
   return { first: baseRevision + 1, last: revision, firstTimeMs: oldest?.timeMs ?? 0, baseOperation };
+}
+
+/** The revision of one of the two contents that the only change of `record` may have. */
+export function idOf(record: OperationRecord, which: "body" | "externalBody"): RevisionId {
+  const { path, revision } = changeIn({ record });
+  return { operation: record.operation, path, revision: revision - (which === "body" ? 0 : 1) };
 }
 
 export function sizeOf(record: OperationRecord): number {
@@ -90,9 +97,18 @@ export class NewPack implements AsyncDisposable {
   }
 
   /** Returns the error if these bytes are damaged. Throws any other failure: that is no proof of a loss. */
-  async addContent(content: Content, bytes: Bytes): Promise<AddedContent | Error> {
+  addContent(content: Content, bytes: Bytes): Promise<AddedBody | Error> {
+    return this.unlessDamaged(this.writer.addContent(content, bytes));
+  }
+
+  /** The same for a content that borrows. */
+  addLoan(...loan: Parameters<PackWriter["addLoan"]>): Promise<AddedBody | Error> {
+    return this.unlessDamaged(this.writer.addLoan(...loan));
+  }
+
+  private async unlessDamaged(adding: Promise<AddedBody>): Promise<AddedBody | Error> {
     try {
-      return await this.writer.addContent(content, bytes);
+      return await adding;
     } catch (error) {
       if (error instanceof ContentCorruptError || error instanceof ContentMismatchError || isPackDamage(error))
         return error;
@@ -101,7 +117,7 @@ export class NewPack implements AsyncDisposable {
   }
 
   /** Takes a content without its bytes, which stay in `object`. */
-  leave({ sha256, sizeBytes }: Content, object: string): AddedContent {
+  leave({ sha256, sizeBytes }: Content, object: string): AddedBody {
     this.looseBytes += sizeBytes;
     return { digest: asKey(sha256), sizeBytes, chunks: [], object };
   }
@@ -116,7 +132,7 @@ export class NewPack implements AsyncDisposable {
     path: FilePath,
     kept: readonly Kept[],
     removed: readonly CoveredRange[],
-    add: (content: Content, of: Kept, which: "body" | "externalBody") => Promise<AddedContent | "lost">,
+    add: (content: Content, of: Kept, which: "body" | "externalBody") => Promise<AddedBody | "lost">,
   ): Promise<void> {
     const changes = [];
     for (const each of kept.toSorted((left, right) => changeIn(left).revision - changeIn(right).revision)) {

@@ -2,9 +2,12 @@ import type { Content } from "../model/content.js";
 import type { FilePath } from "../model/path.js";
 import { changeIn } from "./archive.js";
 import type { HistoryDependencies } from "./dependencies.js";
+import { loansFrom, memberOf } from "./loans/borrowers.js";
+import { Layouts } from "./loans/layouts.js";
+import { type AddWhole, Relending } from "./loans/relending.js";
 import { objectOf, objectsOf } from "./loose.js";
-import type { ListedPack, Manifest } from "./manifest.js";
-import { type Bytes, NewPack, OvertakenError, rangeOf } from "./new-pack.js";
+import type { ListedPack, Manifest, Tally } from "./manifest.js";
+import { type Bytes, idOf, NewPack, OvertakenError, rangeOf } from "./new-pack.js";
 import { PACKS_DIRECTORY, type PackedChange, type PackedPath } from "./packs/pack.js";
 import type { Throttle } from "./packs/throttle.js";
 import { fromReceipt } from "./receipt.js";
@@ -19,6 +22,8 @@ export interface Rewrite {
   /** The changes of the sources to leave out, and the plan by which they have expired. */
   readonly expired: readonly Expired[];
   readonly plan?: RetentionPlan | undefined;
+  /** The expired changes of the sources that stay for now. */
+  readonly deferred?: Tally | undefined;
   /** Without it, a damaged content fails the rewrite. */
   readonly copyOf?: CopyOf;
   /** False leaves loose contents in their objects. */
@@ -27,8 +32,41 @@ export interface Rewrite {
   readonly nowMs: number;
 }
 
-/** Replaces packs by one: that is how packs are merged, revisions removed and damage repaired. Throws OvertakenError. */
-export async function rewrite(dependencies: HistoryDependencies, manifest: Manifest, wanted: Rewrite) {
+/**
+ * Replaces packs by one: that is how packs are merged, revisions removed and damage repaired. Throws OvertakenError.
+ *
+ * Any revision may be left out but the newest packed one of a path, from which a record in a journal may borrow. Other
+ * packs that borrow from one are written anew first, and `replaced` has their successors by their old names. The last
+ * step counts only if the packs are still those of which none borrowed (H15).
+ */
+export async function rewrite(dependencies: HistoryDependencies, first: Manifest, wanted: Rewrite) {
+  const { packs, manifests } = dependencies.archive;
+  const isGoing = memberOf(wanted.expired);
+  const names = new Set(wanted.sources.map(({ name }) => name));
+  const replaced = new Map<string, ListedPack>();
+  let [manifest, bytesFreed] = [first, 0];
+  for (const borrowing of new Set((await loansFrom(packs, first, wanted.expired)).map(({ pack }) => pack))) {
+    if (names.has(borrowing.name)) continue;
+    const { throttle, nowMs } = wanted;
+    const alone = { sources: [borrowing], expired: [], gathers: false, throttle, nowMs };
+    const handed = await replace(dependencies, manifest, alone, isGoing);
+    replaced.set(borrowing.name, handed.written);
+    bytesFreed += handed.bytesFreed;
+    const { generation } = manifest;
+    ({ manifest } = await manifests.current());
+    if (manifest.generation !== generation + 1) throw new OvertakenError();
+  }
+  const last = await replace(dependencies, manifest, wanted, isGoing);
+  return { ...last, bytesFreed: bytesFreed + last.bytesFreed, replaced };
+}
+
+/** Writes one pack in the place of the sources. Nothing in it borrows from a revision that `isGoing`. */
+async function replace(
+  dependencies: HistoryDependencies,
+  manifest: Manifest,
+  wanted: Rewrite,
+  isGoing: ReturnType<typeof memberOf>,
+) {
   const { sources, expired, plan, copyOf, throttle } = wanted;
   const { packs } = dependencies.archive;
   const names = new Set(sources.map(({ name }) => name));
@@ -41,19 +79,22 @@ export async function rewrite(dependencies: HistoryDependencies, manifest: Manif
   let isNewlyLost = false;
 
   await using pack = await NewPack.begin(dependencies, manifest, 9, throttle, wanted.nowMs);
-  const add = async (content: Content, of: PackedChange, which: "body" | "externalBody") => {
-    const body = of[which];
-    const object = wanted.gathers === false && objectOf(body);
-    if (object) return pack.leave(content, object);
-    const own = typeof body === "string" ? undefined : await pack.addContent(content, () => packs.read(content, body));
+  const addWhole: AddWhole = async (content, path, bytes) => {
+    const own = bytes && (await pack.addContent(content, bytes));
     if (own && !(own instanceof Error)) return own;
     if (own && !copyOf) throw own;
-    const copy = await copyOf?.(content, changeIn(of).path);
+    const copy = await copyOf?.(content, path);
     const added = copy && (await pack.addContent(content, copy));
     const isLost = !added || added instanceof Error;
     found[isLost ? "lost" : "repaired"] += 1;
     isNewlyLost ||= isLost && own !== undefined;
     return isLost ? "lost" : added;
+  };
+  const hasCopy = copyOf && (async (content: Content, path: FilePath) => (await copyOf(content, path)) !== undefined);
+  const relending = new Relending(new Layouts(packs, manifest), pack, { isGoing, addWhole, hasCopy, throttle });
+  const add = async (content: Content, of: PackedChange, which: "body" | "externalBody") => {
+    const object = wanted.gathers === false && objectOf(of[which]);
+    return object ? pack.leave(content, object) : await relending.add(idOf(of.record, which), content, of[which]);
   };
   for (const path of [...paths.keys()].sort()) {
     const held = paths.get(path) ?? [];
@@ -74,7 +115,7 @@ export async function rewrite(dependencies: HistoryDependencies, manifest: Manif
   }
   // The entries of these paths no longer lead retention to what has expired, so only the estimate remembers it.
   const left = manifest.packs.filter((each) => names.has(each.name) && !plan?.covers(manifest, each));
-  pack.expired = sumOf(left.map((each) => each.expired));
+  pack.expired = sumOf([...left.map((each) => each.expired), wanted.deferred]);
   const written = await pack.publish((now) => {
     // A pin, a hold or a policy that came since the plan has been answered, so it wins (H4).
     const isSame = JSON.stringify(now.policies) === JSON.stringify(plan?.manifest.policies);
@@ -85,6 +126,7 @@ export async function rewrite(dependencies: HistoryDependencies, manifest: Manif
   });
   return {
     ...found,
+    written,
     bytesFreed: sources.reduce((sum, source) => sum + storedBytesOf(source), -storedBytesOf(written)),
   };
 }

@@ -1,4 +1,20 @@
+import type { Loan, RevisionId } from "./loan.js";
 import type { FilePath } from "./path.js";
+
+/** The CRC-32C of each block of an object, 4 bytes each. */
+export interface BlockSums {
+  readonly blockBytes: number;
+  readonly crcs: Uint8Array;
+}
+
+export interface ObjectBody {
+  readonly object: string;
+  /** Set when a pack has the bytes instead. */
+  readonly packed?: { readonly path: FilePath; readonly revision: number };
+  readonly sums?: BlockSums;
+  /** Tells compaction which of the bytes it need not store again. */
+  readonly loan?: Loan;
+}
 
 /** What a file holds at one revision: its bytes, or where they are stored, and its attributes. */
 export interface Content {
@@ -11,10 +27,17 @@ export interface Content {
   readonly xattrs: Readonly<Record<string, Uint8Array>>;
   /** The access ACL in the kernel's form (`acl.ts`); undefined in records of versions that did not store it. */
   readonly acl?: Uint8Array | undefined;
-  /** The bytes themselves, or the name of the object that holds them. With `packed`, a pack has them instead. */
+  /** The bytes themselves; or the object that holds them; or those that the revision `of` does not borrow. */
   readonly body:
     | { readonly inline: Uint8Array }
-    | { readonly object: string; readonly packed?: { readonly path: FilePath; readonly revision: number } };
+    | ObjectBody
+    | { readonly own: Uint8Array; readonly loan: Loan; readonly of: RevisionId };
+}
+
+/** About how much memory the body of a content takes. */
+export function bytesInRecord({ body }: Content): number {
+  if ("inline" in body) return body.inline.length;
+  return ("own" in body ? body.own.length : (body.sums?.crcs.length ?? 0)) + 64 * (body.loan?.runs.length ?? 0);
 }
 
 export const sameBytes = (left: Uint8Array, right: Uint8Array): boolean =>

@@ -15,6 +15,8 @@ export interface Edit {
 export type Copied = {
   /** Undefined when another program wrote the file past the service: the store does not have it, so `read` is used. */
   readonly content: Content | undefined;
+  /** The number of the revision that has `content`. */
+  readonly revision?: number;
   /** Undefined for an entry of an archive, which replaces a file as a write does. */
   readonly attributes: Pick<Content, "mode" | "owner" | "xattrs" | "acl"> | undefined;
   read(): AsyncIterable<Uint8Array>;

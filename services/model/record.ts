@@ -91,6 +91,12 @@ export const withoutBytes = (record: OperationRecord): OperationRecord => ({
 
 export const bare = (content: Content): Content => ({ ...content, body: { object: "" } });
 
+/** The content of `revision`, if that is the change's own or the change from outside that it found. */
+export function contentAt(change: PathChange, revision: number): Content | undefined {
+  if (revision === change.revision) return change.content;
+  return revision === change.revision - 1 && change.external?.deleted === false ? change.external.content : undefined;
+}
+
 /** Whether the path holds nothing after this change. */
 export const leavesNothing = ({ content, kind }: Pick<Left, "kind" | "content">): boolean =>
   content === undefined && kind !== "MAKE_DIRECTORY";

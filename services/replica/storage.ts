@@ -5,6 +5,7 @@ import { isRefusal } from "../errors/index.js";
 import { Archive } from "../history/archive.js";
 import { ColdHeads } from "../history/cold-heads.js";
 import { assertCurrent } from "../history/evidence.js";
+import { RecordedContents } from "../history/loans/revision-contents.js";
 import { assertKeys } from "../history/locked-packs.js";
 import { Manifests } from "../history/manifests.js";
 import { Packs } from "../history/packs/packs.js";
@@ -81,6 +82,6 @@ export async function openStorage(volume: Volume, incarnation: Incarnation, conf
     checkpointer: new Checkpointer(journals, openOperations, checkpoints, writer, config, options.onCheckpointFailed),
     batons,
     heads: new Heads(volume, journals, config.headsCachedMax, batons),
-    store: new Store(volume, archive),
+    store: new Store(volume, archive, new RecordedContents(journals)),
   };
 }

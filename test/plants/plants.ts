@@ -47,6 +47,7 @@ export const SUITES = {
   },
   histories: { file: "test/linear/linear.test.js", env: {} },
   verify: { file: "test/write/pipeline/corrupted.test.js", env: {} },
+  loans: { file: "test/history/loans/loans.test.js", env: {}, only: "H15" },
   index: { file: "test/index/redis/tampered.test.js", env: {} },
   simulation: { file: "test/sim/sim.test.js", env: { SAFEFILE_TEST_SEEDS: "400" }, only: "simulated runs" },
   tokens: { file: "test/locks/client-locks/fence.test.js", env: {}, only: "durabl" },
@@ -354,6 +355,14 @@ export const PLANTS: readonly Plant[] = [
     planted: "void (",
     suite: "survival",
     says: /LOCK_FENCED/,
+  },
+  {
+    name: "a lender is removed without handing its bytes to other packs",
+    file: "services/history/rewrite.js",
+    text: "if (names.has(borrowing.name))",
+    planted: "if (true)",
+    suite: "loans",
+    says: /ContentCorruptError|lost before/,
   },
   {
     name: "a lock server that lost its data gets no locks back",

@@ -38,7 +38,7 @@ export class Copies {
   private async revision(path: FilePath, revision: number): Promise<Copied> {
     const { content } = await this.revisions.find(path, revision);
     if (!content) refuse("revision", `${revision} has no content`);
-    return { content, attributes: content, read: () => empty() };
+    return { content, revision, attributes: content, read: () => empty() };
   }
 
   /** Reads a file that another program changed. With one descriptor for all, the bytes are those of one file. */

@@ -10,6 +10,7 @@ export enum BlockKind {
   revisions = 2,
   receipts = 3,
   directory = 4,
+  loans = 9,
   /** Of head tables: a leaf, and a list of leaves. */
   heads = 5,
   section = 6,

@@ -1,12 +1,14 @@
 /** Keys and values of a pack's tables. */
 import { fromBinary, toBinary } from "@bufbuild/protobuf";
 import * as stored from "../../gen/safefile/storage/v1/pack_pb.js";
+import type { Run } from "../../model/loan.js";
 import type { OperationId } from "../../model/operation.js";
 import type { FilePath, PathHash } from "../../model/path.js";
 import { withoutBytes } from "../../model/record.js";
 import type { Period } from "../../storage/journal/packed.js";
 import { decodeOperation, encodeOperation } from "../../storage/journal/record.js";
-import type { PackedBody, PackedChange, PackedPath, PackRef, Piece } from "./pack.js";
+import { decodeRevisionId, encodeRevisionId } from "../../storage/journal/stored-loan.js";
+import type { BorrowedBody, PackedBody, PackedChange, PackedPath, PackRef, Piece } from "./pack.js";
 
 const HASH_BYTES = 20;
 
@@ -16,6 +18,7 @@ export function revisionKey(hash: PathHash, revision: number): string {
 }
 
 export const hashPartOf = (key: string): string => key.slice(0, HASH_BYTES);
+export const revisionPartOf = (key: string): number => Number(Buffer.from(key, "latin1").readBigUInt64BE(HASH_BYTES));
 export const isPathKey = (key: string): boolean => key.endsWith("\0\0\0\0\0\0\0\0");
 
 export const encodePath = ({ path, ranges, periods = [] }: Omit<PackedPath, "changes">): Uint8Array =>
@@ -63,19 +66,41 @@ export function decodePeriods(value: Uint8Array): Period[] {
 }
 
 export type PackLocation = Omit<Piece, "pack">;
-export type StoredBody = readonly PackLocation[] | "lost";
+export type StoredLoan = Omit<BorrowedBody, "pack">;
+export type StoredBody = readonly PackLocation[] | StoredLoan | "lost";
 
 function encodeBody(body: StoredBody): stored.PackedBody | undefined {
+  const $typeName = "safefile.storage.v1.PackedBody";
+  if (body !== "lost" && "lender" in body) {
+    const runs = body.runs.flatMap(({ source = -1, offset, length }) => [source + 1, offset, length].map(BigInt));
+    return {
+      $typeName,
+      pieces: [],
+      isLost: false,
+      object: "",
+      objectBytes: 0n,
+      lender: encodeRevisionId(body.lender),
+      runs,
+    };
+  }
   if (body.length === 0) return undefined;
   const [loose] = body === "lost" || body[0]?.object === undefined ? [] : body;
   const pieces = body === "lost" || loose ? [] : body.flatMap(({ block, offset, length }) => [block, offset, length]);
   const [object, objectBytes] = [loose?.object ?? "", BigInt(loose?.length ?? 0)];
-  return { $typeName: "safefile.storage.v1.PackedBody", pieces, isLost: body === "lost", object, objectBytes };
+  return { $typeName, pieces, isLost: body === "lost", object, objectBytes, runs: [] };
 }
 
 function decodeBody(body: stored.PackedBody | undefined, pack: PackRef): PackedBody {
   if (body?.isLost) return "lost";
   if (body?.object) return [{ pack, object: body.object, block: 0, offset: 0, length: Number(body.objectBytes) }];
+  if (body?.lender) {
+    const runs: Run<number>[] = [];
+    for (let at = 0; at < body.runs.length; at += 3) {
+      const [place = 0, offset = 0, length = 0] = body.runs.slice(at, at + 3).map(Number);
+      runs.push({ source: place > 0 ? place - 1 : undefined, offset, length });
+    }
+    return { pack, lender: decodeRevisionId(body.lender), runs };
+  }
   const numbers = body?.pieces ?? [];
   const pieces: Piece[] = [];
   for (let at = 0; at < numbers.length; at += 3)

@@ -1,4 +1,5 @@
 /** What a pack holds, as plain types. docs/internals/pack-format.md has the bytes. */
+import type { RevisionId, Run } from "../../model/loan.js";
 import type { OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
@@ -23,10 +24,21 @@ export interface Piece {
   readonly length: number;
   /** The bytes lie in this object instead, and `block` means nothing (history/loose.ts). */
   readonly object?: string;
+  /** The content in that object, for a piece that another content has borrowed. */
+  readonly lender?: { readonly sha256: Uint8Array; readonly sizeBytes: number };
+}
+
+/** A body with bytes of another revision. The source of an own run is a block of `pack`. `Layouts` finds its pieces. */
+export interface BorrowedBody {
+  readonly pack: PackRef;
+  readonly lender: RevisionId;
+  readonly runs: readonly Run<number>[];
 }
 
 /** Where the bytes of a revision are; "lost" if they were damaged before they came to this pack. */
-export type PackedBody = readonly Piece[] | "lost";
+export type PackedBody = readonly Piece[] | BorrowedBody | "lost";
+
+export const isBorrowed = (body: PackedBody): body is BorrowedBody => body !== "lost" && "lender" in body;
 
 /** Consecutive revisions of a path that a pack answers for. */
 export interface CoveredRange {

@@ -1,15 +1,27 @@
 import { createHash } from "node:crypto";
-import type { Content } from "../../model/content.js";
+import { fromBinary } from "@bufbuild/protobuf";
+import { RevisionIdSchema } from "../../gen/safefile/storage/v1/storage_pb.js";
+import type { RevisionId } from "../../model/loan.js";
 import type { OperationId } from "../../model/operation.js";
 import { type FilePath, type PathHash, pathHash } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import type { Period } from "../../storage/journal/packed.js";
 import { decodeOperation } from "../../storage/journal/record.js";
+import { decodeRevisionId } from "../../storage/journal/stored-loan.js";
 import type { Volume } from "../../volume/volume.js";
 import { BlockKind } from "./block.js";
 import { joined } from "./bytes.js";
 import { Cache } from "./cache.js";
-import { decodeChange, decodePath, decodePeriods, hashPartOf, isPathKey, revisionKey, signatureOf } from "./entries.js";
+import {
+  decodeChange,
+  decodePath,
+  decodePeriods,
+  hashPartOf,
+  isPathKey,
+  revisionKey,
+  revisionPartOf,
+  signatureOf,
+} from "./entries.js";
 import type { PackKey } from "./keys.js";
 import { readLoose } from "./loose-piece.js";
 import {
@@ -154,6 +166,24 @@ export class Packs implements PackDependencies {
     if (open) yield closed(open);
   }
 
+  async hasLoans(ref: PackRef): Promise<boolean> {
+    return (await this.file(ref)).blocksOf(BlockKind.loans).length > 0;
+  }
+
+  /** The revisions of this pack that borrow from the revisions `first` to `last` of `path`, each with its lender's. */
+  async loans(
+    ref: PackRef,
+    path: FilePath,
+    first: number,
+    last: number,
+  ): Promise<{ revision: number; borrower: RevisionId }[]> {
+    // These keys are longer, so those of `last` come before the bare key of the next revision.
+    return (await this.entries(ref, BlockKind.loans, keysOf(path, first, last + 1))).map(({ key, value }) => ({
+      revision: revisionPartOf(key),
+      borrower: decodeRevisionId(fromBinary(RevisionIdSchema, value)),
+    }));
+  }
+
   async receipt(ref: PackRef, operation: OperationId): Promise<OperationRecord | undefined> {
     const [entry] = await this.entries(ref, BlockKind.receipts, { firstKey: operation, lastKey: operation });
     return entry && decodeOperation(Buffer.from(entry.value));
@@ -170,10 +200,10 @@ export class Packs implements PackDependencies {
 
   /**
    * The bytes of a content from `offset` on, `limit` at most, each part in a buffer of its own. Every block is checked
-   * before it is used. A read of all bytes also compares the content's digest, before its last part.
+   * before it is used. A read of all bytes also compares the content's digest, if it has one, before its last part.
    */
   async *read(
-    content: Pick<Content, "sha256" | "sizeBytes">,
+    content: { readonly sha256?: Uint8Array; readonly sizeBytes: number },
     pieces: readonly Piece[],
     offset = 0,
     limit = Number.POSITIVE_INFINITY,
@@ -181,7 +211,11 @@ export class Packs implements PackDependencies {
     const mismatch = () => new PackDamagedError(pieces[0]?.pack.name ?? "", 0, "a content does not match its digest");
     if (pieces.reduce((sum, { length }) => sum + length, 0) !== content.sizeBytes) throw mismatch();
     const end = Math.min(content.sizeBytes, offset + limit);
-    const digest = offset === 0 && end === content.sizeBytes ? createHash("sha256") : undefined;
+    const { sha256 } = content;
+    const digest = sha256 && offset === 0 && end === content.sizeBytes ? createHash("sha256") : undefined;
+    if (!digest)
+      for (const piece of new Map(pieces.flatMap((each) => (each.object ? [[each.object, each]] : []))).values())
+        await this.checkLoose(piece, piece.lender ?? { sha256: sha256!, sizeBytes: content.sizeBytes });
     let [index, pieceAt] = [0, 0];
     for (let position = offset; position < end; ) {
       const part = Buffer.allocUnsafeSlow(Math.min(YIELD_BYTES, end - position));
@@ -194,9 +228,14 @@ export class Packs implements PackDependencies {
       }
       position += part.length;
       digest?.update(part);
-      if (position === end && digest && !digest.digest().equals(content.sha256)) throw mismatch();
+      if (position === end && sha256 && digest && !digest.digest().equals(sha256)) throw mismatch();
       yield part;
     }
+  }
+
+  /** No digest of a block covers a loose content, so a part of it is used only after a read of the whole. */
+  async checkLoose(piece: Omit<Piece, "offset" | "length">, content: NonNullable<Piece["lender"]>): Promise<void> {
+    for await (const _part of this.read(content, [{ ...piece, offset: 0, length: content.sizeBytes }]));
   }
 
   private async piece({ pack, block: number, offset, length }: Piece): Promise<Buffer> {

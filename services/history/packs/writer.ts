@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import type { Content } from "../../model/content.js";
+import { lengthOf, type RevisionId, type Run } from "../../model/loan.js";
 import type { OperationId } from "../../model/operation.js";
 import { pathHash } from "../../model/path.js";
 import { type OperationRecord, withoutBytes } from "../../model/record.js";
@@ -11,9 +12,10 @@ import { BlockWriter } from "./block-writer.js";
 import { joined } from "./bytes.js";
 import { WHOLE_BYTES_MAX } from "./chunker.js";
 import { type Chunk, Chunks, placesOf } from "./chunks.js";
-import { encodeChange, encodePath, revisionKey, type StoredBody } from "./entries.js";
+import { encodeChange, encodePath, revisionKey, type StoredBody, type StoredLoan } from "./entries.js";
 import { encodeHeader } from "./envelope.js";
 import { keyOfPack } from "./keys.js";
+import { LoanWriter } from "./loan-writer.js";
 import { ContentMismatchError, PACKS_DIRECTORY, type PackedPath, type PackRef } from "./pack.js";
 import type { Packs } from "./packs.js";
 import { asKey, TableBuilder } from "./table.js";
@@ -42,8 +44,10 @@ export interface AddedContent {
   readonly object?: string;
 }
 
+export type AddedBody = AddedContent | StoredLoan;
+
 /** The empty list is the body of a change without content. */
-type GivenBody = AddedContent | "lost" | readonly never[];
+type GivenBody = AddedBody | "lost" | readonly never[];
 
 /**
  * Writes one pack. For each path call `addContent` with its contents, oldest first, and then `addPath`; at the end call
@@ -56,6 +60,7 @@ export class PackWriter implements AsyncDisposable {
   private readonly blocks: BlockWriter;
   private readonly chunks: Chunks;
   private readonly throttle: Throttle;
+  private readonly loans: LoanWriter;
   private readonly revisions = new TableBuilder();
   private readonly receipts = new TableBuilder();
   private readonly contents = new Map<string, AddedContent>();
@@ -73,6 +78,7 @@ export class PackWriter implements AsyncDisposable {
     this.blocks = new BlockWriter(handle, { header, key: key && keyOfPack(key, header), level, work: packs.work });
     this.chunks = new Chunks(this.blocks);
     this.throttle = options.throttle ?? new Throttle(0);
+    this.loans = new LoanWriter(this.blocks, this.throttle);
   }
 
   static async create(packs: Packs, options: PackOptions): Promise<PackWriter> {
@@ -115,6 +121,19 @@ export class PackWriter implements AsyncDisposable {
     return added;
   }
 
+  /** Takes a content that borrows, as `LoanWriter.add` does. The caller vouches that `lender` is in a pack that counts. */
+  async addLoan(
+    id: RevisionId,
+    { sizeBytes }: Pick<Content, "sizeBytes">,
+    lender: RevisionId,
+    runs: readonly Run<unknown>[],
+    own: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+  ): Promise<StoredLoan> {
+    const loan = await this.loans.add(id, lender, runs, own);
+    assert.equal(lengthOf(loan.runs), sizeBytes, "the runs of a loan make up its content");
+    return loan;
+  }
+
   /** Adds a path, once. */
   async addPath(packed: PackedPath<GivenBody>): Promise<void> {
     await this.chunks.place();
@@ -144,6 +163,7 @@ export class PackWriter implements AsyncDisposable {
     await this.chunks.place();
     await this.blocks.addTable(BlockKind.revisions, this.revisions.blocks(this.throttle));
     await this.blocks.addTable(BlockKind.receipts, this.receipts.blocks(this.throttle));
+    await this.blocks.addTable(BlockKind.loans, this.loans.table.blocks(this.throttle));
     const ref = { name: this.options.name, ...(await this.blocks.end()) };
     await this.close();
     await this.readBack(ref);
@@ -177,7 +197,7 @@ export class PackWriter implements AsyncDisposable {
   }
 
   private stored(body: GivenBody, content: Content | undefined): StoredBody {
-    if (body === "lost") return body;
+    if (body === "lost" || "lender" in body) return body;
     const added = "chunks" in body ? body : undefined;
     assert.equal(added?.digest, content && asKey(content.sha256), "a body is that of its content");
     if (added?.object) return [{ object: added.object, block: 0, offset: 0, length: added.sizeBytes }];
@@ -192,6 +212,12 @@ export class PackWriter implements AsyncDisposable {
       await (block.kind === BlockKind.contents ? file.check(block) : file.read(block));
       await this.throttle.spend(0);
     }
+    const own = this.loans.written();
+    for await (const part of reader.read(
+      own,
+      own.places.map((place) => ({ ...place, pack: ref })),
+    ))
+      await this.throttle.spend(part.length);
     for (const { digest, sizeBytes, chunks } of this.contents.values()) {
       const pieces = placesOf(chunks).map((place) => ({ ...place, pack: ref }));
       for await (const part of reader.read({ sha256: Buffer.from(digest, "latin1"), sizeBytes }, pieces))

@@ -113,6 +113,18 @@ export class RetentionPlan {
     return expired;
   }
 
+  /** A pack was written anew with all its changes, to take over the bytes of a lender. */
+  rename(name: string, successor: string): void {
+    const tally = this.tallies.get(name);
+    if (tally) this.tallies.set(successor, tally);
+    for (const [path, expired] of this.remembered)
+      if (expired.some(({ pack }) => pack === name))
+        this.remembered.set(
+          path,
+          expired.map((each) => (each.pack === name ? { ...each, pack: successor } : each)),
+        );
+  }
+
   /** What has expired in a pack: exactly after a survey, and otherwise by the manifest's estimate. */
   tallyOf({ name, expired }: ListedPack): Tally | undefined {
     if (this.isSurveyed) return this.tallies.get(name);

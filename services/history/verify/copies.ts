@@ -1,9 +1,9 @@
 import type { Content } from "../../model/content.js";
 import { type FilePath, isBelow } from "../../model/path.js";
-import { objectNameOf } from "../../storage/objects/store.js";
+import { objectNameOf, readHandle } from "../../storage/objects/store.js";
 import { codeOf, NotPlainError } from "../../volume/volume.js";
 import { isPackDamage } from "../archive.js";
-import { PACKS_DIRECTORY, type PackRef } from "../packs/pack.js";
+import { isBorrowed, PACKS_DIRECTORY, type PackRef } from "../packs/pack.js";
 import { refOf } from "../packs/pack-file.js";
 import { asKey } from "../packs/table.js";
 import { JournalScan, journalsOf } from "./journal-scan.js";
@@ -70,7 +70,8 @@ export class IntactCopies {
         for (const { path, content } of record.changes.flatMap(heldBy)) {
           const { body } = content;
           if ("inline" in body) this.add(content, "record", () => [body.inline]);
-          else this.add(content, body.object, () => bytesOf(volume, volume.control(objectNameOf(body.object))));
+          else if ("object" in body)
+            this.add(content, body.object, () => bytesOf(volume, volume.control(objectNameOf(body.object))));
           this.addLive(content, path);
         }
   }
@@ -79,7 +80,7 @@ export class IntactCopies {
     const { history, throttle } = this.scope;
     for await (const { changes } of history.packs.paths(pack, { throttle, onDamage: () => undefined }))
       for (const { path, content, body } of changes.flatMap(heldIn)) {
-        if (typeof body !== "string") this.add(content, pack.name, () => history.packs.read(content, body));
+        if (body !== "lost" && !isBorrowed(body)) this.add(content, pack.name, () => history.packs.read(content, body));
         this.addLive(content, path);
       }
   }
@@ -97,7 +98,9 @@ export class IntactCopies {
     const { volume } = this.scope;
     this.add(content, `/${path}`, async function* () {
       await using live = await volume.locate(path);
-      yield* bytesOf(volume, live);
+      await using handle = await volume.openRead(live);
+      // A file that has only grown begins with each of its older revisions.
+      yield* readHandle(handle, 0, content.sizeBytes);
     });
   }
 

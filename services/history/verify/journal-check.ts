@@ -25,6 +25,7 @@ export async function* checkJournal(scope: VerifyContext, incarnation: Incarnati
   const bad: BadObject[] = [];
   for await (const { sequence, record } of scan.records())
     for (const held of record.changes.filter(scope.takes).flatMap(heldBy)) {
+      if ("own" in held.content.body) scope.loans.defer(held.content.body.of);
       // The checksum of its frame covers a content that is in its record.
       if (!("object" in held.content.body)) continue;
       const storeName = objectNameOf(held.content.body.object);

@@ -2,7 +2,14 @@ import { isRefusal } from "../../errors/index.js";
 import { codeOf } from "../../volume/volume.js";
 import { isPackDamage } from "../archive.js";
 import { BlockKind } from "../packs/block.js";
-import { PACKS_DIRECTORY, PackDamagedError, PackMissingError, type PackRef } from "../packs/pack.js";
+import {
+  isBorrowed,
+  PACKS_DIRECTORY,
+  PackDamagedError,
+  type PackedBody,
+  PackMissingError,
+  type PackRef,
+} from "../packs/pack.js";
 import { IntactCopies } from "./copies.js";
 import { type Finding, FROM_BACKUP } from "./finding.js";
 import { heldIn, isUnreadable, matches, type RevisionContent, type VerifyContext } from "./scope.js";
@@ -12,7 +19,7 @@ interface Damage {
   readonly places: Map<number, string>;
   /** Revisions with a piece in a damaged block. */
   readonly hit: RevisionContent[];
-  /** Revisions whose bytes were damaged before they came to this pack. */
+  /** Revisions whose bytes were damaged before they came to this pack, or are damaged in a lender. */
   readonly lost: RevisionContent[];
   isMissing: boolean;
 }
@@ -75,8 +82,8 @@ async function inspect(scope: VerifyContext, pack: PackRef, damage: Damage): Pro
     for (const held of changes.filter(({ record }) => record.changes.some(scope.takes)).flatMap(heldIn)) {
       if (held.body === "lost") damage.lost.push(held);
       let isWhole = true;
-      const pieces = typeof held.body === "string" ? [] : held.body;
-      for (const { block, object } of pieces) if (!object && !(await isSound(block))) isWhole = false;
+      for (const block of blocksOf(held.body)) if (!(await isSound(block))) isWhole = false;
+      const pieces = held.body === "lost" || isBorrowed(held.body) ? [] : held.body;
       // No digest of a block covers what a pack has left in an object.
       if (pieces.some(({ object }) => object))
         await matches(scope, held.content, packs.read(held.content, pieces)).catch((error: unknown) => {
@@ -84,7 +91,13 @@ async function inspect(scope: VerifyContext, pack: PackRef, damage: Damage): Pro
           isWhole = false;
         });
       if (!isWhole) damage.hit.push(held);
+      else if (isBorrowed(held.body) && !(await scope.loans.isWhole(held.body))) damage.lost.push(held);
     }
+}
+
+function blocksOf(body: PackedBody): number[] {
+  if (isBorrowed(body)) return body.runs.flatMap(({ source }) => source ?? []);
+  return body === "lost" ? [] : body.flatMap(({ block, object }) => (object ? [] : block));
 }
 
 interface Repair {
@@ -122,7 +135,9 @@ async function hasBytes(scope: VerifyContext, { path, revision }: RevisionConten
     const found = await scope.history.packs.find(pack, path, { revision }).catch((error: unknown) => {
       if (!isPackDamage(error)) throw error;
     });
-    if (found) return heldIn(found).some((held) => held.revision === revision && held.body !== "lost");
+    if (!found) continue;
+    const body = heldIn(found).find((held) => held.revision === revision)?.body ?? "lost";
+    return isBorrowed(body) ? await scope.loans.isWhole(body) : body !== "lost";
   }
   return false;
 }

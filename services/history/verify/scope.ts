@@ -5,7 +5,7 @@ import type { PathChange } from "../../model/record.js";
 import type { Revisions } from "../../read/query/revisions.js";
 import type { Journals } from "../../storage/journal/journals.js";
 import type { JournalWriter } from "../../storage/journal/writer.js";
-import { readHandle } from "../../storage/objects/store.js";
+import { readHandle, type Store } from "../../storage/objects/store.js";
 import type { Batons } from "../../storage/protocol/batons.js";
 import type { Incarnation } from "../../storage/protocol/incarnation.js";
 import type { Resolver } from "../../storage/protocol/resolver.js";
@@ -15,6 +15,7 @@ import type { History } from "../history.js";
 import type { Manifest } from "../manifest.js";
 import type { PackedBody, PackedChange } from "../packs/pack.js";
 import type { Throttle } from "../packs/throttle.js";
+import type { LoanCheck } from "./loan-check.js";
 
 /** What a verification works on. */
 export interface VerifyDependencies {
@@ -27,6 +28,7 @@ export interface VerifyDependencies {
   readonly resolver: Resolver;
   readonly revisions: Revisions;
   readonly history: History;
+  readonly store: Store;
 }
 
 /** What the checks of one verification share. */
@@ -37,6 +39,7 @@ export interface VerifyContext extends VerifyDependencies {
   readonly dryRun: boolean;
   readonly signal: AbortSignal;
   readonly throttle: Throttle;
+  readonly loans: LoanCheck;
   manifest(): Promise<Manifest>;
   /** Counts bytes as read, and waits as the rate demands. */
   read(sizeBytes: number): Promise<void>;

@@ -10,6 +10,7 @@ import type { Finding } from "./finding.js";
 import { checkJournal } from "./journal-check.js";
 import { journalsOf } from "./journal-scan.js";
 import { checkBatons, checkLive, checkLostBatons, shardsIn } from "./live-check.js";
+import { LoanCheck } from "./loan-check.js";
 import { checkPack } from "./pack-check.js";
 import { checkPublished } from "./published-check.js";
 import type { VerifyContext, VerifyDependencies } from "./scope.js";
@@ -48,7 +49,7 @@ export class Verification {
     const { tree } = wanted;
     const throttle = new Throttle(wanted.bytesPerSecond, wanted.signal);
     this.counts = { ...place.counts };
-    this.scope = {
+    const scope: Omit<VerifyContext, "loans"> = {
       ...dependencies,
       ...wanted,
       throttle,
@@ -64,6 +65,7 @@ export class Verification {
         return true;
       },
     };
+    this.scope = { ...scope, loans: new LoanCheck(scope) };
   }
 
   /** An estimate, which grows when the live files are reached. */
@@ -83,6 +85,7 @@ export class Verification {
       for (const table of scope.tree === "" ? ((await scope.manifest()).heads ?? []) : [])
         yield* this.step(`${PACKS_DIRECTORY}/${table.name}`, checkTable(scope, table));
       yield* this.step("batons", checkLostBatons(scope));
+      for await (const finding of scope.loans.deferred()) yield this.counted(finding);
       yield* this.step("committed", checkPublished(scope));
       if (scope.tree === "") return yield* this.checkAllLive();
       for (const path of this.paths.values())

@@ -1,11 +1,10 @@
 import { BackupVersionError, PathNotPlainError } from "../../errors/index.js";
 import { entriesOf, type RevisionEntry } from "../../index/redis/entries.js";
 import type { Index } from "../../index/redis/index.js";
-import type { Content } from "../../model/content.js";
 import type { RevisionInfo } from "../../model/file-info.js";
 import { type OperationId, UNKNOWN_OPERATION } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
-import { changeOf, type OperationRecord, type PathChange } from "../../model/record.js";
+import { changeOf, contentAt, type OperationRecord, type PathChange } from "../../model/record.js";
 import { type Gap, gapAt, type Period } from "../../storage/journal/packed.js";
 import { type Batons, batonName, isFinished } from "../../storage/protocol/batons.js";
 import { type Head, type Heads, ignoreDamage, MissingRecordError } from "../../storage/protocol/heads.js";
@@ -265,18 +264,12 @@ const infoOf = (path: FilePath, { entry, record, change }: Found): RevisionInfo 
   mtimeNs: entry.mtimeNs,
   sha256: entry.sha256.length > 0 ? entry.sha256 : undefined,
   record,
-  content: contentOf(change, entry.revision),
+  content: contentAt(change, entry.revision),
 });
 
 /** The revisions that one change added, oldest first: a change from outside that it found, then its own. */
 export const revisionsOf = (path: FilePath, { record, change }: Head): RevisionInfo[] =>
   entriesOf(record, change).map((entry) => infoOf(path, { entry, record, change }));
-
-/** The content of `revision`, which is the change's own or that of the change from outside that it found. */
-function contentOf(change: PathChange, revision: number): Content | undefined {
-  if (revision === change.revision) return change.content;
-  return change.external?.deleted === false ? change.external.content : undefined;
-}
 
 /** Retention has removed the revision since the look at the gaps. */
 function ignoreRemoved(error: unknown): [] {

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { LRUCache } from "lru-cache";
+import { bytesInRecord } from "../../model/content.js";
 import { type IncarnationId, type OperationId, partsOf } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
@@ -365,4 +366,4 @@ function asDamage(error: unknown): HistoryDamagedError {
 }
 
 const inlineBytes = (record: OperationRecord): number =>
-  record.changes.reduce((sum, { content }) => sum + (content && "inline" in content.body ? content.sizeBytes : 0), 0);
+  record.changes.reduce((sum, { content }) => sum + (content ? bytesInRecord(content) : 0), 0);

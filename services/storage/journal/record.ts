@@ -2,10 +2,12 @@ import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import * as stored from "../../gen/safefile/storage/v1/storage_pb.js";
 import { type DirectoryRights, NO_ACL } from "../../model/acl.js";
 import type { Content } from "../../model/content.js";
+import type { RevisionId } from "../../model/loan.js";
 import type { OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import type { ChangeKind, ExternalChange, OperationRecord, PathChange } from "../../model/record.js";
 import type { Mark } from "./position.js";
+import { decodeLoan, encodeLoan } from "./stored-loan.js";
 
 /** What a checkpoint says of one journal (storage.proto). */
 export interface Checkpoint {
@@ -38,11 +40,14 @@ const kindOf = (kind: stored.ChangeKind): ChangeKind => {
 
 const NO_BYTES = new Uint8Array();
 
+function encodeBody(body: Content["body"]): stored.Content["body"] {
+  if ("inline" in body) return { case: "inline", value: body.inline };
+  return "own" in body ? { case: "own", value: body.own } : { case: "object", value: body.object };
+}
+
 export function encodeContent(content: Content): stored.Content {
-  const body: stored.Content["body"] =
-    "inline" in content.body
-      ? { case: "inline", value: content.body.inline }
-      : { case: "object", value: content.body.object };
+  const { body } = content;
+  const sums = "object" in body ? body.sums : undefined;
   return {
     $typeName: "safefile.storage.v1.Content",
     sha256: content.sha256,
@@ -52,7 +57,10 @@ export function encodeContent(content: Content): stored.Content {
     gid: content.owner.gid,
     xattrs: content.xattrs,
     acl: content.acl ?? NO_BYTES,
-    body,
+    body: encodeBody(body),
+    blockBytes: sums?.blockBytes ?? 0,
+    blockCrc32c: sums?.crcs ?? NO_BYTES,
+    loan: "inline" in body ? undefined : body.loan && encodeLoan(body.loan),
   };
 }
 
@@ -62,9 +70,16 @@ function decodeAcl(acl: Uint8Array): Uint8Array | undefined {
   return acl.length === NO_ACL.length ? NO_ACL : acl;
 }
 
-function decodeContent(content: stored.Content): Content {
-  const { case: where, value } = content.body;
-  if (where === undefined) throw new RangeError("the record has a content without a body");
+/** `of` names the revision; a change from outside has none, since it never borrows. */
+function decodeBody({ body, loan, blockBytes, blockCrc32c }: stored.Content, of?: () => RevisionId): Content["body"] {
+  if (body.case === "inline") return { inline: body.value };
+  if (body.case === "own" && loan && of) return { own: body.value, loan: decodeLoan(loan), of: of() };
+  if (body.case !== "object") throw new RangeError("the record has a content without a body");
+  const sums = blockBytes > 0 && { sums: { blockBytes, crcs: blockCrc32c } };
+  return { object: body.value, ...sums, ...(loan && { loan: decodeLoan(loan) }) };
+}
+
+function decodeContent(content: stored.Content, of?: () => RevisionId): Content {
   return {
     sha256: content.sha256,
     sizeBytes: Number(content.sizeBytes),
@@ -72,7 +87,7 @@ function decodeContent(content: stored.Content): Content {
     owner: { uid: content.uid, gid: content.gid },
     xattrs: content.xattrs,
     acl: decodeAcl(content.acl),
-    body: where === "inline" ? { inline: value } : { object: value },
+    body: decodeBody(content, of),
   };
 }
 
@@ -98,7 +113,7 @@ function decodeExternal(external: stored.ExternalChange): ExternalChange {
   return { deleted: false, content: decodeContent(external.content), timeMs: Number(timeMs), mtimeNs };
 }
 
-const decodeChange = (change: stored.PathChange): PathChange => ({
+const decodeChange = (change: stored.PathChange, operation: OperationId): PathChange => ({
   path: change.path as FilePath,
   kind: kindOf(change.kind),
   epoch: Number(change.epoch),
@@ -106,7 +121,13 @@ const decodeChange = (change: stored.PathChange): PathChange => ({
   baseRevision: Number(change.baseRevision),
   external: change.external && decodeExternal(change.external),
   revision: Number(change.revision),
-  content: change.content && decodeContent(change.content),
+  content:
+    change.content &&
+    decodeContent(change.content, () => ({
+      operation,
+      path: change.path as FilePath,
+      revision: Number(change.revision),
+    })),
   createOnly: change.createOnly,
   inode: change.inode,
   mtimeNs: inEra(change.mtimeNs, change.mtimeEra),
@@ -174,7 +195,7 @@ export function decodeOperation(payload: Uint8Array): OperationRecord {
     identity: record.identity,
     requestSha256: record.requestSha256,
     timeMs: Number(record.timeMs),
-    changes: record.changes.map(decodeChange),
+    changes: record.changes.map((change) => decodeChange(change, record.operationId as OperationId)),
     labels: record.labels,
     traceId: Buffer.from(record.traceId).toString("hex"),
   };

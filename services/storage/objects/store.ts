@@ -1,21 +1,25 @@
-import { createHash } from "node:crypto";
-import { type Content, sameBytes } from "../../model/content.js";
+import { createHash, hash } from "node:crypto";
+import { BackupVersionError } from "../../errors/index.js";
+import { type Content, type ObjectBody, sameBytes } from "../../model/content.js";
+import type { RevisionId } from "../../model/loan.js";
 import { isOperationId, type OperationId } from "../../model/operation.js";
 import { codeOf, type Handle, type Name, succeeded, type Volume } from "../../volume/volume.js";
+import { aroundRange, blockSumsOf, checkedBlocks } from "./block-sums.js";
+import { Chain, type RevisionContents, type RootReader } from "./chain.js";
+import { ContentCorruptError } from "./corrupt.js";
 
 const CHUNK_BYTES = 256 * 1024;
 
-/** A stored content is missing, or does not read back as it was written (I9). */
-export class ContentCorruptError extends Error {
-  constructor(readonly where: string) {
-    super(`the stored content does not read back as it was written: ${where}`);
-    this.name = "ContentCorruptError";
-  }
-}
+export { ContentCorruptError };
 
 /** The contents that compaction has moved into packs, also those whose body still names an object. */
 export interface PackedContents {
+  readonly isFormat3: boolean;
+  /** Returns a number that grows when the packs change. */
+  refresh(): Promise<number>;
   holds(content: Content): Promise<boolean>;
+  /** Whether a packed content has borrowed so often that it is slow to read. */
+  isScattered(content: Content): Promise<boolean>;
   /** Throws ContentCorruptError, or BACKUP_VERSION if retention has removed the revision meanwhile. */
   read(content: Content, from: number, to: number): AsyncIterable<Uint8Array>;
 }
@@ -23,17 +27,46 @@ export interface PackedContents {
 /**
  * Keeps the contents of revisions. Small ones are in their journal record. Larger ones are objects: files below
  * `objects/`, never linked to a live file that stays, so that a program that writes into one cannot change them.
- * Compaction moves both into packs.
+ * Compaction moves both into packs. A content that borrows has only its own bytes in its record.
  */
 export class Store {
   constructor(
     private readonly volume: Volume,
     private readonly packed: PackedContents,
+    private readonly contents: RevisionContents,
   ) {}
+
+  /** Older versions know no loans. */
+  get mayBorrow(): boolean {
+    return this.packed.isFormat3;
+  }
+
+  /** Through how many records a content borrows; "scattered" if nothing more should borrow from it. */
+  linksOf(content: Content): Promise<number | "scattered"> {
+    return this.withChain(content, async (root, links) =>
+      "object" in root.body && root.body.packed && (await this.packed.isScattered(root))
+        ? ("scattered" as const)
+        : links,
+    ).catch((error: unknown) => {
+      if (!(error instanceof ContentCorruptError || error instanceof BackupVersionError)) throw error;
+      return "scattered";
+    });
+  }
+
+  /** The checksums for the body of a new object with the bytes of `file`, in a record with `paths` paths. */
+  async sumsOf(file: Handle, sizeBytes: number, paths: number): Promise<Pick<ObjectBody, "sums">> {
+    const sums = this.packed.isFormat3 && (await blockSumsOf(readHandle(file, 0, sizeBytes), sizeBytes, paths));
+    return sums ? { sums } : {};
+  }
 
   /** Whether a revision with this content can be restored, as far as the name and size of its object tell (I4). */
   async holds(content: Content): Promise<boolean> {
     if ("inline" in content.body) return true;
+    if ("own" in content.body)
+      return await this.withChain(content, (root) => this.holds(root)).catch((error: unknown) => {
+        if (!(error instanceof ContentCorruptError)) throw error;
+        return false;
+      });
     const stats = content.body.packed ? undefined : await this.volume.stat(this.objectName(content.body.object));
     if (!stats) return await this.packed.holds(content);
     return stats.type === "file" && stats.sizeBytes === content.sizeBytes;
@@ -67,8 +100,8 @@ export class Store {
    * Gives the object of `body` a second, durable name that belongs to `operation`: compaction removes an object with
    * the record of the operation in its name (H10). Undefined when the content has to be copied instead.
    */
-  async share(operation: OperationId, suffix: string, body: Content["body"]): Promise<string | undefined> {
-    if ("inline" in body || body.packed) return undefined;
+  async share(operation: OperationId, suffix: string, body: ObjectBody): Promise<string | undefined> {
+    if (body.packed) return undefined;
     const object = `${operation}.${suffix}`;
     const shard = await this.makeShard(object);
     const linked = this.volume.link(this.objectName(body.object), this.objectName(object));
@@ -95,28 +128,86 @@ export class Store {
   }
 
   /**
-   * The bytes of `content` from `offset` on, `limit` at most. Only a read of all bytes compares the digest. Throws
-   * ContentCorruptError after the last chunk, or before the first when the object is missing or has another size.
+   * The bytes of `content` from `offset` on, `limit` at most. A read of all bytes compares the digest, and a range is
+   * checked block by block. Throws ContentCorruptError, at the latest after the last chunk.
    */
   async *read(content: Content, offset = 0, limit = Number.POSITIVE_INFINITY): AsyncGenerator<Uint8Array> {
-    const end = Math.min(content.sizeBytes, offset + limit);
-    const digest = createHash("sha256");
-    if ("inline" in content.body) {
-      const bytes = content.body.inline;
-      if (!sameBytes(digest.update(bytes).digest(), content.sha256)) throw new ContentCorruptError("journal record");
-      if (end > offset) yield bytes.subarray(offset, end);
+    const { body, sizeBytes } = content;
+    const to = Math.min(sizeBytes, offset + limit);
+    const from = Math.min(offset, to);
+    if ("inline" in body) {
+      if (!sameBytes(hash("sha256", body.inline, "buffer"), content.sha256))
+        throw new ContentCorruptError("journal record");
+      if (to > from) yield body.inline.subarray(from, to);
       return;
     }
-    const { object, packed } = content.body;
-    const from = Math.min(offset, end);
-    for await (const chunk of packed
-      ? this.packed.read(content, from, end)
-      : this.readObject(content, object, from, end)) {
-      digest.update(chunk);
-      yield chunk;
+    const isWhole = to - from === sizeBytes;
+    if ("own" in body) {
+      const chunks = this.readBorrowed(content, body.of, from, to);
+      return yield* isWhole ? digested(chunks, content, "the revisions that it borrows from") : chunks;
     }
-    const whole = offset === 0 && end === content.sizeBytes;
-    if (whole && !sameBytes(digest.digest(), content.sha256)) throw new ContentCorruptError(`object ${object}`);
+    const where = `object ${body.object}`;
+    if (isWhole) return yield* digested(this.readUnchecked(content, from, to), content, where);
+    if (body.packed) return yield* this.packed.read(content, from, to);
+    // Without checksums of blocks, only the whole can be checked (I9).
+    if (!body.sums) return yield* partOf(this.read(content), from, to);
+    const [start, end] = aroundRange(body.sums, from, to, sizeBytes);
+    const damaged = () => new ContentCorruptError(where);
+    const blocks = checkedBlocks(this.readUnchecked(content, start, end), body.sums, start, damaged);
+    yield* partOf(blocks, from - start, to - start);
+  }
+
+  /** For a caller that checks the bytes itself. */
+  private readUnchecked(content: Content, from: number, to: number): AsyncIterable<Uint8Array> {
+    const { body } = content;
+    if (!("object" in body)) return this.read(content, from, to - from);
+    return body.packed ? this.packed.read(content, from, to) : this.readObject(content, body.object, from, to);
+  }
+
+  private async *readBorrowed(content: Content, id: RevisionId, from: number, to: number): AsyncGenerator<Uint8Array> {
+    const readRoot: RootReader = (root, start, end) =>
+      to - from === content.sizeBytes ? this.readUnchecked(root, start, end) : this.read(root, start, end - start);
+    for (let position = from; ; ) {
+      const generation = await this.packed.refresh();
+      try {
+        for await (const chunk of (await Chain.follow(this.contents, id, content.sha256)).read(
+          position,
+          to,
+          readRoot,
+        )) {
+          position += chunk.length;
+          yield chunk;
+        }
+        return;
+      } catch (error) {
+        // Damage of a root without checksums shows only after its bytes, so they must not count as read.
+        if (error instanceof ContentCorruptError && error.isOfBytesRead) throw error;
+        await this.throwUnlessOutdated(error, id, generation);
+      }
+    }
+  }
+
+  /** Runs `use` on the chain of a content, again if compaction has outdated that. */
+  private async withChain<T>(content: Content, use: (root: Content, links: number) => Promise<T>): Promise<T> {
+    if (!("own" in content.body)) return await use(content, 0);
+    for (const id = content.body.of; ; ) {
+      const generation = await this.packed.refresh();
+      try {
+        const { root, links } = await Chain.follow(this.contents, id, content.sha256);
+        const result = await use(root, links.length);
+        if (result !== false || (await this.packed.refresh()) === generation) return result;
+      } catch (error) {
+        await this.throwUnlessOutdated(error, id, generation);
+      }
+    }
+  }
+
+  /** A failure of a chain counts only if the packs are still the same (H6). */
+  private async throwUnlessOutdated(error: unknown, id: RevisionId, generation: number): Promise<void> {
+    if (!(error instanceof ContentCorruptError || error instanceof BackupVersionError)) throw error;
+    if ((await this.packed.refresh()) !== generation) return;
+    if (await this.contents.isRemoved(id)) throw new BackupVersionError({ path: id.path, revision: id.revision });
+    throw error instanceof ContentCorruptError ? error : new ContentCorruptError("a lender was removed");
   }
 
   /** Goes on in the pack when the object is gone, which on a network volume also happens to one that is open. */
@@ -138,6 +229,30 @@ export class Store {
 
   private objectName(object: string): Name {
     return this.volume.control(objectNameOf(object));
+  }
+}
+
+/** Passes `chunks` on, and compares them with the digest of `content` at their end. */
+export async function* digested(
+  chunks: AsyncIterable<Uint8Array>,
+  { sha256 }: Content,
+  where: string,
+): AsyncGenerator<Uint8Array> {
+  const digest = createHash("sha256");
+  for await (const chunk of chunks) {
+    digest.update(chunk);
+    yield chunk;
+  }
+  if (!sameBytes(digest.digest(), sha256)) throw new ContentCorruptError(where, true);
+}
+
+/** The bytes of `source` from `from` to `to`. Reads `source` to its end, because it may report damage only there. */
+async function* partOf(source: AsyncIterable<Uint8Array>, from: number, to: number): AsyncGenerator<Uint8Array> {
+  let position = 0;
+  for await (const data of source) {
+    const part = data.subarray(Math.max(0, from - position), Math.max(0, to - position));
+    if (part.length > 0) yield part;
+    position += data.length;
   }
 }
 

@@ -239,7 +239,12 @@ export class Backup {
     const revision = (head?.change.revision ?? 0) + (isStored ? 0 : 1);
     if (!isStored) {
       const { id, intents } = locked.plan.operation;
-      const options = { operation: id, part, inlineBytesMax: inlineBytesOf(this.limits, intents.length) };
+      const options = {
+        operation: id,
+        part,
+        paths: intents.length,
+        inlineBytesMax: inlineBytesOf(this.limits, intents.length),
+      };
       const kept = stats.found?.type === "file" ? await this.keep(path, live, options) : undefined;
       content = kept?.content;
       if (content && "object" in content.body) locked.attempt.objects.push(content.body.object);

@@ -30,7 +30,7 @@ export async function capture(
   volume: Volume,
   store: Store,
   live: LiveName,
-  options: { operation: OperationId; part: number; inlineBytesMax: number },
+  options: { operation: OperationId; part: number; paths: number; inlineBytesMax: number },
 ): Promise<Captured | undefined> {
   for (let attempt = 1; ; attempt++) {
     const before = await volume.stat(live);
@@ -52,7 +52,7 @@ async function keep(
   store: Store,
   live: LiveName,
   before: Stat,
-  options: { operation: OperationId; part: number; inlineBytesMax: number; attempt: number },
+  options: { operation: OperationId; part: number; paths: number; inlineBytesMax: number; attempt: number },
 ): Promise<Content> {
   const { mode, owner } = before;
   const [xattrs, acl] = await allOf([volume.xattrs(live), volume.acl(live)]);
@@ -69,7 +69,8 @@ async function keep(
   const object = await store.put(options.operation, `${options.part}x${options.attempt}`, live);
   await using kept = await store.open(object);
   const { sizeBytes } = await kept.stat();
-  return { sha256: await digestOf(kept, sizeBytes), sizeBytes, ...attributes, body: { object } };
+  const [sha256, sums] = await allOf([digestOf(kept, sizeBytes), store.sumsOf(kept, sizeBytes, options.paths)]);
+  return { sha256, sizeBytes, ...attributes, body: { object, ...sums } };
 }
 
 /**

@@ -19,7 +19,7 @@ export class Drafted {
     readonly handle: Handle,
     private readonly draft: Draft | undefined,
     /** Set if the whole draft is in the file. */
-    private readonly filled: Inspected | undefined,
+    private filled: Inspected | undefined,
   ) {}
 
   /** The bytes of `content`, if they are the draft and have read back with its digest. */
@@ -33,6 +33,12 @@ export class Drafted {
     if (this.draft && this.filled && isRight(this.draft, bytes, wanted)) return this.filled;
     await this.discard();
     return await this.handle.fill(bytes, wanted);
+  }
+
+  /** Makes the file empty after it was filled in part, with or without a draft. */
+  async restart(): Promise<void> {
+    this.filled = undefined;
+    await (this.draft ? this.discard() : this.handle.truncate(0));
   }
 
   /** Makes the file empty and the service's own again. To set extended attributes needs the right to write. */

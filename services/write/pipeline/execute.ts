@@ -3,7 +3,7 @@ import { ChecksumMismatchError, LimitExceededError, RevisionCorruptError } from 
 import { type Content, sameBytes } from "../../model/content.js";
 import { allOf, eachOf } from "../../model/each.js";
 import type { Intent, Source } from "../../model/operation-request.js";
-import { ContentCorruptError, type Store } from "../../storage/objects/store.js";
+import { ContentCorruptError, digested, readHandle, type Store } from "../../storage/objects/store.js";
 import { directoryLeaf, writeLeaf } from "../../storage/protocol/names.js";
 import { appendWithHoles } from "../../volume/holes.js";
 import type { Handle, Volume } from "../../volume/volume.js";
@@ -12,6 +12,7 @@ import type { Base, PathBase } from "./base.js";
 import type { Contents } from "./contents.js";
 import type { Drafted } from "./drafted.js";
 import { type Given, give } from "./given.js";
+import { Lending, replacedBy } from "./lending.js";
 import type { LockedOperation } from "./locked-operation.js";
 import type { Plan } from "./plan.js";
 import type { Prepared, PreparedPath } from "./prepare.js";
@@ -30,11 +31,14 @@ interface Written {
   readonly attributes: Given["attributes"];
   /** A small content, whole. It is not in the file yet: one call writes it together with the attributes. */
   readonly held: Uint8Array | undefined;
+  /** Set when the bytes were made of a revision, which has just read back right from the store. */
+  readonly from?: Pick<Given, "known">;
 }
 
 /** Fills the staged files, unless their drafts are right already. Never touches a live one. */
 export class Execute {
   private readonly rights: FilePermissions;
+  private readonly lending: Lending;
 
   constructor(
     private readonly volume: Volume,
@@ -47,6 +51,7 @@ export class Execute {
     private readonly contents: Contents | undefined,
   ) {
     this.rights = new FilePermissions(volume);
+    this.lending = new Lending(store, limits);
   }
 
   async run(plan: Plan, locked: LockedOperation, prepared: Prepared, base: Base): Promise<Staged> {
@@ -97,10 +102,22 @@ export class Execute {
     const inlineBytesMax =
       source.from === "bytes" ? this.limits.inlineBytesMax : inlineBytesOf(this.limits, bases.length);
     let written = await this.write(draft, source, base, bases, inlineBytesMax);
-    if (written.body && "object" in written.body) {
-      const object = await this.store.share(plan.operation.id, String(part), written.body);
+    const { id } = plan.operation;
+    const borrowing =
+      written.from && !written.held ? await this.lending.of(id, source, base, bases, written.from.known) : undefined;
+    if (borrowing?.own) {
+      const of = { operation: id, path: intent.path, revision: base.revision + 1 };
+      written = { ...written, body: { own: borrowing.own, loan: borrowing.loan, of } };
+    } else if (written.body && "object" in written.body) {
+      const object = await this.store.share(id, String(part), written.body);
       if (object) locked.attempt.objects.push(object);
-      written = { ...written, body: object ? { object } : undefined };
+      // A record has room for the checksums of one large content, not for those of many.
+      const sums = bases.length <= 2 && written.body.sums;
+      const body = object && {
+        object,
+        ...(sums ? { sums } : await this.store.sumsOf(handle, written.sizeBytes, bases.length)),
+      };
+      written = { ...written, body: body || undefined };
     }
     const { sha256, sizeBytes, attributes, held } = written;
     // An append keeps the mode of an existing file. The requested one is for a file that the append creates.
@@ -114,13 +131,14 @@ export class Execute {
     if (!held) await handle.setAttributes(wanted);
     // Only on a local volume, and only for contents in the journal, does the record make the change durable. All other
     // staged files are flushed themselves (I1), on a network volume while the record is journaled.
-    if (written.body && "object" in written.body) await handle.sync();
+    if (written.body && !("inline" in written.body)) await handle.sync();
     else if (written.body && this.volume.kind === "network") handle.beginSync();
     // The commit point needs the bytes on the disk. Waiting there would also hold up the calls of other operations.
     else if (written.body && !held) await handle.writeBack();
-    const { body, inspected } = written.body
+    const { body: kept, inspected } = written.body
       ? { body: written.body, inspected: filled }
       : await this.keep(plan, locked, handle, part, bases.length, sizeBytes);
+    const body = borrowing && "object" in kept ? { ...kept, loan: borrowing.loan } : kept;
     const stats = inspected?.stat ?? (await handle.stat());
     const content: Content = { sha256, sizeBytes, mode, owner: stats.owner, acl, xattrs, body };
     return { base, live, handle, content, inode: stats.inode, mtimeNs: stats.mtimeNs, inspected };
@@ -166,10 +184,40 @@ export class Execute {
     if (held)
       return { sha256: stored.sha256, sizeBytes: held.length, body: { inline: held }, attributes: stored, held };
     const given = await give(source, base, bases, this.store);
-    const written = await this.pour(given, draft, inlineBytesMax, base.intent);
+    const written = await this.pour(given, draft, inlineBytesMax, base.intent).then(
+      (poured): Written => ({ ...poured, from: given }),
+      (error: unknown) => this.pourLive(error, draft, source, base, bases, inlineBytesMax),
+    );
     if (source.from === "patch" && source.sha256 && !sameBytes(source.sha256, written.sha256))
       throw new ChecksumMismatchError({ field: "sha256", path });
     return written;
+  }
+
+  /**
+   * Begins again from the live file if the store's copy of it is damaged. The new content is then stored whole, so the
+   * damage goes no further. Throws `error` if the live file does not have the digest either.
+   */
+  private async pourLive(
+    error: unknown,
+    draft: Drafted,
+    source: Exclude<Source, { from: "upload" }>,
+    base: PathBase,
+    bases: readonly PathBase[],
+    inlineBytesMax: number,
+  ): Promise<Written> {
+    const replaced = replacedBy(source, base, bases);
+    if (!(error instanceof RevisionCorruptError && replaced)) throw error;
+    const { volume } = this;
+    const read = async function* (content: Content) {
+      await using live = await volume.locate(replaced.intent.path);
+      await using open = await volume.openRead(live);
+      yield* digested(readHandle(open, 0, content.sizeBytes), content, "live file");
+    };
+    await draft.restart();
+    const given = { ...(await give(source, base, bases, { read })), known: undefined };
+    return await this.pour(given, draft, inlineBytesMax, base.intent).catch((again: unknown) => {
+      throw again instanceof RevisionCorruptError ? error : again;
+    });
   }
 
   /** Writes the chunks into the staged file. A small content is only gathered, for the record and `Handle.fill`. */
@@ -229,8 +277,13 @@ export class Execute {
       locked.attempt.objects.push(object);
       return { object };
     });
-    const [body, inspected] = await allOf([put, handle.inspect(sizeBytes), isSynced ? undefined : handle.sync()]);
-    return { body, inspected };
+    const [body, inspected, sums] = await allOf([
+      put,
+      handle.inspect(sizeBytes),
+      this.store.sumsOf(handle, sizeBytes, paths),
+      isSynced ? undefined : handle.sync(),
+    ]);
+    return { body: { ...body, ...sums }, inspected };
   }
 }
 

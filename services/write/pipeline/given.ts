@@ -17,7 +17,12 @@ export interface Given {
 type Filling = Exclude<Source, { from: "upload" }>;
 
 /** Finds the bytes and attributes for a source. `bases` are those of all paths, since a move reads another path's. */
-export async function give(source: Filling, base: PathBase, bases: readonly PathBase[], store: Store): Promise<Given> {
+export async function give(
+  source: Filling,
+  base: PathBase,
+  bases: readonly PathBase[],
+  store: Pick<Store, "read">,
+): Promise<Given> {
   const { path } = base.intent;
   const before = base.content;
   const bytesOf = (content: Content | undefined) => (content ? store.read(content) : none());
@@ -43,8 +48,8 @@ export async function give(source: Filling, base: PathBase, bases: readonly Path
       return repeat(moved.content as Content, moved.revision, source.path);
     }
     case "copy": {
-      const { content, attributes, read } = await source.open();
-      if (content) return repeat(content, source.revision, source.path);
+      const { content, revision = source.revision, attributes, read } = await source.open();
+      if (content) return repeat(content, revision, source.path);
       return { chunks: read(), known: undefined, attributes: attributes ?? before };
     }
   }

@@ -4,7 +4,7 @@ import { mkdirSync } from "node:fs";
 import type { TestContext } from "node:test";
 import { ulid } from "ulid";
 import { sha256Of } from "../../../services/history/packs/bytes.js";
-import { PACKS_DIRECTORY, type PackRef } from "../../../services/history/packs/pack.js";
+import { isBorrowed, PACKS_DIRECTORY, type PackRef } from "../../../services/history/packs/pack.js";
 import type { Packs } from "../../../services/history/packs/packs.js";
 import { PackWriter } from "../../../services/history/packs/writer.js";
 import { type IncarnationId, NO_OPERATION, type OperationId, operationId } from "../../../services/model/operation.js";
@@ -76,7 +76,7 @@ export async function readOf(
   ...range: number[]
 ): Promise<Buffer> {
   const found = await packs.find(ref, path as FilePath, { revision });
-  assert(found && typeof found.body !== "string");
+  assert(found && found.body !== "lost" && !isBorrowed(found.body));
   return Buffer.concat(await listOf(packs.read(found.record.changes[0]!.content!, found.body, ...range)));
 }
 

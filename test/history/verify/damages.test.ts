@@ -1,8 +1,10 @@
 /** SAFEFILE_TEST_DAMAGES says how many, and SAFEFILE_TEST_SEED which. */
+
 import assert from "node:assert/strict";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { Archive } from "../../../services/history/archive.js";
+import { RecordedContents } from "../../../services/history/loans/revision-contents.js";
 import type { OperationId } from "../../../services/model/operation.js";
 import type { FilePath } from "../../../services/model/path.js";
 import { frameBytesAt } from "../../../services/storage/journal/frame.js";
@@ -55,7 +57,10 @@ async function refusedOf(
 ): Promise<number> {
   const archive = new Archive(history.manifests, history.packs.fresh());
   const journals = new Journals(volume, incarnation.id, writer, { ...SMALL, recordsCachedBytesMax: 1 }, archive);
-  const [heads, store] = [new Heads(volume, journals, 1, batons), new Store(volume, archive)];
+  const [heads, store] = [
+    new Heads(volume, journals, 1, batons),
+    new Store(volume, archive, new RecordedContents(journals)),
+  ];
   let refused = 0;
   for (const { path, operation, bytes } of written)
     try {

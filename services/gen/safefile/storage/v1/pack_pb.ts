@@ -6,13 +6,15 @@
 
 import type { GenFile, GenMessage } from "@bufbuild/protobuf/codegenv2";
 import { fileDesc, messageDesc } from "@bufbuild/protobuf/codegenv2";
+import type { RevisionId } from "./storage_pb.js";
+import { file_safefile_storage_v1_storage } from "./storage_pb.js";
 import type { Message } from "@bufbuild/protobuf";
 
 /**
  * Describes the file safefile/storage/v1/pack.proto.
  */
 export const file_safefile_storage_v1_pack: GenFile = /*@__PURE__*/
-  fileDesc("Ch5zYWZlZmlsZS9zdG9yYWdlL3YxL3BhY2sucHJvdG8SE3NhZmVmaWxlLnN0b3JhZ2UudjEiPwoNUGFja0RpcmVjdG9yeRIuCgZibG9ja3MYASADKAsyHi5zYWZlZmlsZS5zdG9yYWdlLnYxLlBhY2tCbG9jayJ+CglQYWNrQmxvY2sSDgoGb2Zmc2V0GAEgASgEEg4KBmxlbmd0aBgCIAEoDRIMCgRraW5kGAMgASgNEg4KBnNoYTI1NhgEIAEoDBIRCglmaXJzdF9rZXkYBSABKAwSEAoIbGFzdF9rZXkYBiABKAwSDgoGZHVlX21zGAcgASgBIl0KClBhY2tlZFBhdGgSDAoEcGF0aBgBIAEoCRIwCgZyYW5nZXMYAiADKAsyIC5zYWZlZmlsZS5zdG9yYWdlLnYxLlBhY2tlZFJhbmdlEg8KB3BlcmlvZHMYCCADKAMicAoLUGFja2VkUmFuZ2USDQoFZmlyc3QYASABKAMSDAoEbGFzdBgCIAEoAxIVCg1maXJzdF90aW1lX21zGAMgASgDEhkKEWJhc2Vfb3BlcmF0aW9uX2lkGAQgASgJEhIKCmlzX3JlbW92ZWQYBSABKAgimQEKDFBhY2tlZENoYW5nZRIOCgZyZWNvcmQYASABKAwSLQoEYm9keRgCIAEoCzIfLnNhZmVmaWxlLnN0b3JhZ2UudjEuUGFja2VkQm9keRI2Cg1leHRlcm5hbF9ib2R5GAMgASgLMh8uc2FmZWZpbGUuc3RvcmFnZS52MS5QYWNrZWRCb2R5EhIKCmdlbmVyYXRpb24YBCABKAQiUwoKUGFja2VkQm9keRIOCgZwaWVjZXMYASADKA0SDwoHaXNfbG9zdBgCIAEoCBIOCgZvYmplY3QYAyABKAkSFAoMb2JqZWN0X2J5dGVzGAQgASgEYgZwcm90bzM");
+  fileDesc("Ch5zYWZlZmlsZS9zdG9yYWdlL3YxL3BhY2sucHJvdG8SE3NhZmVmaWxlLnN0b3JhZ2UudjEiPwoNUGFja0RpcmVjdG9yeRIuCgZibG9ja3MYASADKAsyHi5zYWZlZmlsZS5zdG9yYWdlLnYxLlBhY2tCbG9jayJ+CglQYWNrQmxvY2sSDgoGb2Zmc2V0GAEgASgEEg4KBmxlbmd0aBgCIAEoDRIMCgRraW5kGAMgASgNEg4KBnNoYTI1NhgEIAEoDBIRCglmaXJzdF9rZXkYBSABKAwSEAoIbGFzdF9rZXkYBiABKAwSDgoGZHVlX21zGAcgASgBIl0KClBhY2tlZFBhdGgSDAoEcGF0aBgBIAEoCRIwCgZyYW5nZXMYAiADKAsyIC5zYWZlZmlsZS5zdG9yYWdlLnYxLlBhY2tlZFJhbmdlEg8KB3BlcmlvZHMYCCADKAMicAoLUGFja2VkUmFuZ2USDQoFZmlyc3QYASABKAMSDAoEbGFzdBgCIAEoAxIVCg1maXJzdF90aW1lX21zGAMgASgDEhkKEWJhc2Vfb3BlcmF0aW9uX2lkGAQgASgJEhIKCmlzX3JlbW92ZWQYBSABKAgimQEKDFBhY2tlZENoYW5nZRIOCgZyZWNvcmQYASABKAwSLQoEYm9keRgCIAEoCzIfLnNhZmVmaWxlLnN0b3JhZ2UudjEuUGFja2VkQm9keRI2Cg1leHRlcm5hbF9ib2R5GAMgASgLMh8uc2FmZWZpbGUuc3RvcmFnZS52MS5QYWNrZWRCb2R5EhIKCmdlbmVyYXRpb24YBCABKAQikgEKClBhY2tlZEJvZHkSDgoGcGllY2VzGAEgAygNEg8KB2lzX2xvc3QYAiABKAgSDgoGb2JqZWN0GAMgASgJEhQKDG9iamVjdF9ieXRlcxgEIAEoBBIvCgZsZW5kZXIYCCABKAsyHy5zYWZlZmlsZS5zdG9yYWdlLnYxLlJldmlzaW9uSWQSDAoEcnVucxgJIAMoBGIGcHJvdG8z", [file_safefile_storage_v1_storage]);
 
 /**
  * The last block of a pack.
@@ -56,7 +58,7 @@ export type PackBlock = Message<"safefile.storage.v1.PackBlock"> & {
   length: number;
 
   /**
-   * 1 for contents, 2 for revisions, 3 for receipts, 6 for a section of a head table.
+   * 1 for contents, 2 for revisions, 3 for receipts, 6 for a section of a head table, 9 for loans.
    *
    * @generated from field: uint32 kind = 3;
    */
@@ -257,6 +259,20 @@ export type PackedBody = Message<"safefile.storage.v1.PackedBody"> & {
    * @generated from field: uint64 object_bytes = 4;
    */
   objectBytes: bigint;
+
+  /**
+   * The revision, in any pack, from which it borrows. Then it has `runs` in the place of `pieces`. Only in format 3.
+   *
+   * @generated from field: safefile.storage.v1.RevisionId lender = 8;
+   */
+  lender?: RevisionId | undefined;
+
+  /**
+   * Three numbers for each run: its block plus 1, or 0 for the lender; the offset in that; and the length.
+   *
+   * @generated from field: repeated uint64 runs = 9;
+   */
+  runs: bigint[];
 };
 
 /**

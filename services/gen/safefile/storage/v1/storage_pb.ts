@@ -13,7 +13,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file safefile/storage/v1/storage.proto.
  */
 export const file_safefile_storage_v1_storage: GenFile = /*@__PURE__*/
-  fileDesc("CiFzYWZlZmlsZS9zdG9yYWdlL3YxL3N0b3JhZ2UucHJvdG8SE3NhZmVmaWxlLnN0b3JhZ2UudjEiqwIKD09wZXJhdGlvblJlY29yZBIUCgxvcGVyYXRpb25faWQYASABKAkSEgoKcmVxdWVzdF9pZBgCIAEoCRIWCg5yZXF1ZXN0X3NoYTI1NhgDIAEoDBIPCgd0aW1lX21zGAQgASgDEjAKB2NoYW5nZXMYBSADKAsyHy5zYWZlZmlsZS5zdG9yYWdlLnYxLlBhdGhDaGFuZ2USQAoGbGFiZWxzGAYgAygLMjAuc2FmZWZpbGUuc3RvcmFnZS52MS5PcGVyYXRpb25SZWNvcmQuTGFiZWxzRW50cnkSEAoIdHJhY2VfaWQYByABKAwSEAoIaWRlbnRpdHkYCCABKAkaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASLVAwoKUGF0aENoYW5nZRIMCgRwYXRoGAEgASgJEi0KBGtpbmQYAiABKA4yHy5zYWZlZmlsZS5zdG9yYWdlLnYxLkNoYW5nZUtpbmQSDQoFZXBvY2gYAyABKAQSGQoRYmFzZV9vcGVyYXRpb25faWQYBCABKAkSFQoNYmFzZV9yZXZpc2lvbhgFIAEoAxIQCghyZXZpc2lvbhgGIAEoAxItCgdjb250ZW50GAcgASgLMhwuc2FmZWZpbGUuc3RvcmFnZS52MS5Db250ZW50EjUKCGV4dGVybmFsGAggASgLMiMuc2FmZWZpbGUuc3RvcmFnZS52MS5FeHRlcm5hbENoYW5nZRITCgtjcmVhdGVfb25seRgJIAEoCBINCgVpbm9kZRgKIAEoBBIQCghtdGltZV9ucxgLIAEoAxIXCg9zb3VyY2VfcmV2aXNpb24YDCABKAMSFwoPYmFja3VwX3JldmlzaW9uGA0gASgDEhYKDmRpcmVjdG9yeV9tb2RlGA4gASgNEj4KEGRpcmVjdG9yeV9yaWdodHMYDyABKAsyJC5zYWZlZmlsZS5zdG9yYWdlLnYxLkRpcmVjdG9yeVJpZ2h0cxIRCgltdGltZV9lcmEYECABKBIiXQoPRGlyZWN0b3J5UmlnaHRzEgsKA3VpZBgBIAEoDRILCgNnaWQYAiABKA0SDgoGc2V0Z2lkGAMgASgIEgsKA2FjbBgEIAEoDBITCgtkZWZhdWx0X2FjbBgFIAEoDCL3AQoHQ29udGVudBIOCgZzaGEyNTYYASABKAwSEgoKc2l6ZV9ieXRlcxgCIAEoAxIMCgRtb2RlGAMgASgNEhAKBmlubGluZRgEIAEoDEgAEhAKBm9iamVjdBgFIAEoCUgAEjgKBnhhdHRycxgGIAMoCzIoLnNhZmVmaWxlLnN0b3JhZ2UudjEuQ29udGVudC5YYXR0cnNFbnRyeRILCgN1aWQYByABKA0SCwoDZ2lkGAggASgNEgsKA2FjbBgJIAEoDBotCgtYYXR0cnNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAw6AjgBQgYKBGJvZHkimAEKDkV4dGVybmFsQ2hhbmdlEg8KB2RlbGV0ZWQYASABKAgSLQoHY29udGVudBgCIAEoCzIcLnNhZmVmaWxlLnN0b3JhZ2UudjEuQ29udGVudBIPCgd0aW1lX21zGAMgASgDEhUKCG10aW1lX25zGAQgASgDSACIAQESEQoJbXRpbWVfZXJhGAUgASgSQgsKCV9tdGltZV9ucyIzCgtBYm9ydFJlY29yZBIUCgxvcGVyYXRpb25faWQYASABKAkSDgoGcmVhc29uGAIgASgJImgKCkNoZWNrcG9pbnQSDwoHc2VnbWVudBgBIAEoDRIOCgZvZmZzZXQYAiABKAQSEAoIaXNfZmluYWwYAyABKAgSFgoOZm9yZWlnbl9hYm9ydHMYBCADKAkSDwoHYmFycmllchgFIAEoBCrEAgoKQ2hhbmdlS2luZBIbChdDSEFOR0VfS0lORF9VTlNQRUNJRklFRBAAEhUKEUNIQU5HRV9LSU5EX1dSSVRFEAESFgoSQ0hBTkdFX0tJTkRfREVMRVRFEAISGAoUQ0hBTkdFX0tJTkRfUk9MTEJBQ0sQAxIXChNDSEFOR0VfS0lORF9SRVNUT1JFEAQSFAoQQ0hBTkdFX0tJTkRfTU9WRRAFEhQKEENIQU5HRV9LSU5EX0NPUFkQBhIWChJDSEFOR0VfS0lORF9BUFBFTkQQBxIVChFDSEFOR0VfS0lORF9QQVRDSBAIEhoKFkNIQU5HRV9LSU5EX0FUVFJJQlVURVMQCRIeChpDSEFOR0VfS0lORF9NQUtFX0RJUkVDVE9SWRAKEiAKHENIQU5HRV9LSU5EX1JFTU9WRV9ESVJFQ1RPUlkQC2IGcHJvdG8z");
+  fileDesc("CiFzYWZlZmlsZS9zdG9yYWdlL3YxL3N0b3JhZ2UucHJvdG8SE3NhZmVmaWxlLnN0b3JhZ2UudjEiqwIKD09wZXJhdGlvblJlY29yZBIUCgxvcGVyYXRpb25faWQYASABKAkSEgoKcmVxdWVzdF9pZBgCIAEoCRIWCg5yZXF1ZXN0X3NoYTI1NhgDIAEoDBIPCgd0aW1lX21zGAQgASgDEjAKB2NoYW5nZXMYBSADKAsyHy5zYWZlZmlsZS5zdG9yYWdlLnYxLlBhdGhDaGFuZ2USQAoGbGFiZWxzGAYgAygLMjAuc2FmZWZpbGUuc3RvcmFnZS52MS5PcGVyYXRpb25SZWNvcmQuTGFiZWxzRW50cnkSEAoIdHJhY2VfaWQYByABKAwSEAoIaWRlbnRpdHkYCCABKAkaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASLVAwoKUGF0aENoYW5nZRIMCgRwYXRoGAEgASgJEi0KBGtpbmQYAiABKA4yHy5zYWZlZmlsZS5zdG9yYWdlLnYxLkNoYW5nZUtpbmQSDQoFZXBvY2gYAyABKAQSGQoRYmFzZV9vcGVyYXRpb25faWQYBCABKAkSFQoNYmFzZV9yZXZpc2lvbhgFIAEoAxIQCghyZXZpc2lvbhgGIAEoAxItCgdjb250ZW50GAcgASgLMhwuc2FmZWZpbGUuc3RvcmFnZS52MS5Db250ZW50EjUKCGV4dGVybmFsGAggASgLMiMuc2FmZWZpbGUuc3RvcmFnZS52MS5FeHRlcm5hbENoYW5nZRITCgtjcmVhdGVfb25seRgJIAEoCBINCgVpbm9kZRgKIAEoBBIQCghtdGltZV9ucxgLIAEoAxIXCg9zb3VyY2VfcmV2aXNpb24YDCABKAMSFwoPYmFja3VwX3JldmlzaW9uGA0gASgDEhYKDmRpcmVjdG9yeV9tb2RlGA4gASgNEj4KEGRpcmVjdG9yeV9yaWdodHMYDyABKAsyJC5zYWZlZmlsZS5zdG9yYWdlLnYxLkRpcmVjdG9yeVJpZ2h0cxIRCgltdGltZV9lcmEYECABKBIiXQoPRGlyZWN0b3J5UmlnaHRzEgsKA3VpZBgBIAEoDRILCgNnaWQYAiABKA0SDgoGc2V0Z2lkGAMgASgIEgsKA2FjbBgEIAEoDBITCgtkZWZhdWx0X2FjbBgFIAEoDCLaAgoHQ29udGVudBIOCgZzaGEyNTYYASABKAwSEgoKc2l6ZV9ieXRlcxgCIAEoAxIMCgRtb2RlGAMgASgNEhAKBmlubGluZRgEIAEoDEgAEhAKBm9iamVjdBgFIAEoCUgAEg0KA293bhgRIAEoDEgAEjgKBnhhdHRycxgGIAMoCzIoLnNhZmVmaWxlLnN0b3JhZ2UudjEuQ29udGVudC5YYXR0cnNFbnRyeRILCgN1aWQYByABKA0SCwoDZ2lkGAggASgNEgsKA2FjbBgJIAEoDBITCgtibG9ja19ieXRlcxgOIAEoDRIUCgxibG9ja19jcmMzMmMYDyABKAwSJwoEbG9hbhgQIAEoCzIZLnNhZmVmaWxlLnN0b3JhZ2UudjEuTG9hbhotCgtYYXR0cnNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAw6AjgBQgYKBGJvZHkiQgoKUmV2aXNpb25JZBIUCgxvcGVyYXRpb25faWQYASABKAkSDAoEcGF0aBgCIAEoCRIQCghyZXZpc2lvbhgDIAEoAyJcCgRMb2FuEi8KBmxlbmRlchgBIAEoCzIfLnNhZmVmaWxlLnN0b3JhZ2UudjEuUmV2aXNpb25JZBIVCg1sZW5kZXJfc2hhMjU2GAIgASgMEgwKBHJ1bnMYAyADKAQimAEKDkV4dGVybmFsQ2hhbmdlEg8KB2RlbGV0ZWQYASABKAgSLQoHY29udGVudBgCIAEoCzIcLnNhZmVmaWxlLnN0b3JhZ2UudjEuQ29udGVudBIPCgd0aW1lX21zGAMgASgDEhUKCG10aW1lX25zGAQgASgDSACIAQESEQoJbXRpbWVfZXJhGAUgASgSQgsKCV9tdGltZV9ucyIzCgtBYm9ydFJlY29yZBIUCgxvcGVyYXRpb25faWQYASABKAkSDgoGcmVhc29uGAIgASgJImgKCkNoZWNrcG9pbnQSDwoHc2VnbWVudBgBIAEoDRIOCgZvZmZzZXQYAiABKAQSEAoIaXNfZmluYWwYAyABKAgSFgoOZm9yZWlnbl9hYm9ydHMYBCADKAkSDwoHYmFycmllchgFIAEoBCrEAgoKQ2hhbmdlS2luZBIbChdDSEFOR0VfS0lORF9VTlNQRUNJRklFRBAAEhUKEUNIQU5HRV9LSU5EX1dSSVRFEAESFgoSQ0hBTkdFX0tJTkRfREVMRVRFEAISGAoUQ0hBTkdFX0tJTkRfUk9MTEJBQ0sQAxIXChNDSEFOR0VfS0lORF9SRVNUT1JFEAQSFAoQQ0hBTkdFX0tJTkRfTU9WRRAFEhQKEENIQU5HRV9LSU5EX0NPUFkQBhIWChJDSEFOR0VfS0lORF9BUFBFTkQQBxIVChFDSEFOR0VfS0lORF9QQVRDSBAIEhoKFkNIQU5HRV9LSU5EX0FUVFJJQlVURVMQCRIeChpDSEFOR0VfS0lORF9NQUtFX0RJUkVDVE9SWRAKEiAKHENIQU5HRV9LSU5EX1JFTU9WRV9ESVJFQ1RPUlkQC2IGcHJvdG8z");
 
 /**
  * The payload of an OPERATION frame of the journal. It has everything to publish the operation again, and to decide
@@ -314,6 +314,14 @@ export type Content = Message<"safefile.storage.v1.Content"> & {
      */
     value: string;
     case: "object";
+  } | {
+    /**
+     * The bytes that `loan` does not take from its lender, one run after the other. Only in format 3.
+     *
+     * @generated from field: bytes own = 17;
+     */
+    value: Uint8Array;
+    case: "own";
   } | { case: undefined; value?: undefined };
 
   /**
@@ -344,6 +352,27 @@ export type Content = Message<"safefile.storage.v1.Content"> & {
    * @generated from field: bytes acl = 9;
    */
   acl: Uint8Array;
+
+  /**
+   * The size of the blocks of `block_crc32c`; 0 when there are none. Only in format 3, and only with `object`.
+   *
+   * @generated from field: uint32 block_bytes = 14;
+   */
+  blockBytes: number;
+
+  /**
+   * The CRC-32C of each block of the object, 4 bytes each, little endian.
+   *
+   * @generated from field: bytes block_crc32c = 15;
+   */
+  blockCrc32c: Uint8Array;
+
+  /**
+   * The bytes that an earlier revision has, too. With `object` it only tells compaction what it need not store again.
+   *
+   * @generated from field: safefile.storage.v1.Loan loan = 16;
+   */
+  loan?: Loan | undefined;
 };
 
 /**
@@ -352,6 +381,77 @@ export type Content = Message<"safefile.storage.v1.Content"> & {
  */
 export const ContentSchema: GenMessage<Content> = /*@__PURE__*/
   messageDesc(file_safefile_storage_v1_storage, 3);
+
+/**
+ * Names a revision.
+ *
+ * @generated from message safefile.storage.v1.RevisionId
+ */
+export type RevisionId = Message<"safefile.storage.v1.RevisionId"> & {
+  /**
+   * The operation that made it, or that found it as an external change.
+   *
+   * @generated from field: string operation_id = 1;
+   */
+  operationId: string;
+
+  /**
+   * The path, as in PathChange.
+   *
+   * @generated from field: string path = 2;
+   */
+  path: string;
+
+  /**
+   * Its number.
+   *
+   * @generated from field: int64 revision = 3;
+   */
+  revision: bigint;
+};
+
+/**
+ * Describes the message safefile.storage.v1.RevisionId.
+ * Use `create(RevisionIdSchema)` to create a new message.
+ */
+export const RevisionIdSchema: GenMessage<RevisionId> = /*@__PURE__*/
+  messageDesc(file_safefile_storage_v1_storage, 4);
+
+/**
+ * What a content takes from an earlier revision.
+ *
+ * @generated from message safefile.storage.v1.Loan
+ */
+export type Loan = Message<"safefile.storage.v1.Loan"> & {
+  /**
+   * That revision.
+   *
+   * @generated from field: safefile.storage.v1.RevisionId lender = 1;
+   */
+  lender?: RevisionId | undefined;
+
+  /**
+   * SHA-256 of all bytes of the lender.
+   *
+   * @generated from field: bytes lender_sha256 = 2;
+   */
+  lenderSha256: Uint8Array;
+
+  /**
+   * Two numbers for each run of the content: its offset in the lender plus 1, or 0 for the next own bytes; and its
+   * length.
+   *
+   * @generated from field: repeated uint64 runs = 3;
+   */
+  runs: bigint[];
+};
+
+/**
+ * Describes the message safefile.storage.v1.Loan.
+ * Use `create(LoanSchema)` to create a new message.
+ */
+export const LoanSchema: GenMessage<Loan> = /*@__PURE__*/
+  messageDesc(file_safefile_storage_v1_storage, 5);
 
 /**
  * What another program had done to a path without the service. It is kept as the revision base_revision + 1.
@@ -401,7 +501,7 @@ export type ExternalChange = Message<"safefile.storage.v1.ExternalChange"> & {
  * Use `create(ExternalChangeSchema)` to create a new message.
  */
 export const ExternalChangeSchema: GenMessage<ExternalChange> = /*@__PURE__*/
-  messageDesc(file_safefile_storage_v1_storage, 4);
+  messageDesc(file_safefile_storage_v1_storage, 6);
 
 /**
  * The payload of an ABORT frame. The operation did not commit, even if a journal has its OperationRecord.
@@ -429,7 +529,7 @@ export type AbortRecord = Message<"safefile.storage.v1.AbortRecord"> & {
  * Use `create(AbortRecordSchema)` to create a new message.
  */
 export const AbortRecordSchema: GenMessage<AbortRecord> = /*@__PURE__*/
-  messageDesc(file_safefile_storage_v1_storage, 5);
+  messageDesc(file_safefile_storage_v1_storage, 7);
 
 /**
  * The payload of the only frame in `checkpoints/<incarnation>`, a CHECKPOINT frame. The frame's sequence is that of the
@@ -481,7 +581,7 @@ export type Checkpoint = Message<"safefile.storage.v1.Checkpoint"> & {
  * Use `create(CheckpointSchema)` to create a new message.
  */
 export const CheckpointSchema: GenMessage<Checkpoint> = /*@__PURE__*/
-  messageDesc(file_safefile_storage_v1_storage, 6);
+  messageDesc(file_safefile_storage_v1_storage, 8);
 
 /**
  * The kind of change that made a revision.

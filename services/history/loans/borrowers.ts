@@ -1,0 +1,110 @@
+/** Who borrows from a packed revision. Records in journals lean only on the newest packed revision of a path. */
+import { isLent, keyOf, type RevisionId } from "../../model/loan.js";
+import type { FilePath } from "../../model/path.js";
+import { contentAt } from "../../model/record.js";
+import { isPackDamage } from "../archive.js";
+import type { ListedPack, Manifest } from "../manifest.js";
+import type { Packs } from "../packs/packs.js";
+import { differenceOf } from "./difference.js";
+import { Layouts } from "./layouts.js";
+
+/** The one or two revisions of a change. */
+interface Revisions {
+  readonly path: FilePath;
+  readonly first: number;
+  readonly last: number;
+}
+
+export interface PackedLoan {
+  readonly lender: Omit<RevisionId, "operation">;
+  readonly borrower: RevisionId;
+  /** The pack of the borrower. */
+  readonly pack: ListedPack;
+}
+
+/** Tells whether a revision is one of `changes`. */
+export function memberOf(changes: readonly Revisions[]): (id: Omit<RevisionId, "operation">) => boolean {
+  const keys = new Set(
+    changes.flatMap(({ path, first, last }) => [first, last].map((revision) => keyOf({ path, revision }))),
+  );
+  return (id) => keys.has(keyOf(id));
+}
+
+/**
+ * The loans whose lender is one of `changes`. A pack whose records cannot be read is passed over, or it would stop all
+ * retention.
+ */
+export async function loansFrom(
+  packs: Packs,
+  manifest: Manifest,
+  changes: readonly Revisions[],
+): Promise<PackedLoan[]> {
+  const isLender = memberOf(changes);
+  const paths = Map.groupBy(changes, ({ path }) => path);
+  const loans: PackedLoan[] = [];
+  for (const pack of paths.size > 0 ? manifest.packs : []) {
+    const add = (lender: PackedLoan["lender"], borrower: RevisionId): void => {
+      if (isLender(lender)) loans.push({ lender, borrower, pack });
+    };
+    try {
+      if (!(await packs.hasLoans(pack))) continue;
+      for (const [path, own] of paths) {
+        const first = own.reduce((least, each) => Math.min(least, each.first), Number.MAX_SAFE_INTEGER);
+        const last = own.reduce((most, each) => Math.max(most, each.last), 0);
+        for (const { revision, borrower } of await packs.loans(pack, path, first, last))
+          add({ path, revision }, borrower);
+      }
+    } catch (error) {
+      if (!isPackDamage(error)) throw error;
+      // The table of loans only repeats what the revisions say.
+      await (async () => {
+        for await (const { id, body } of revisionsIn(packs, pack))
+          if (typeof body === "object" && "lender" in body) add(body.lender, id);
+      })().catch((again: unknown) => {
+        if (!isPackDamage(again)) throw again;
+      });
+    }
+  }
+  return loans;
+}
+
+/**
+ * The other packed revisions that share stored bytes with `id`, and so still hold them when it is removed: its borrowers,
+ * their borrowers, its own lenders, and equal chunks in the same pack. Equal bytes that were stored twice do not count.
+ * It reads the records of the packs in which these bytes lie. Throws the errors of packs.
+ */
+export async function holdersOf(packs: Packs, manifest: Manifest, id: RevisionId): Promise<RevisionId[]> {
+  const layouts = new Layouts(packs, manifest);
+  const { runs, damage } = await layouts.at(id);
+  if (damage) throw damage;
+  const names = new Set(runs.map(({ source }) => source?.pack?.name));
+  const holders: RevisionId[] = [];
+  const seen = new Set<string>();
+  let found: RevisionId[] = [];
+  const look = async (other: RevisionId): Promise<void> => {
+    if (seen.has(keyOf(other))) return;
+    seen.add(keyOf(other));
+    if (differenceOf((await layouts.at(other)).runs, runs).some(isLent)) found.push(other);
+  };
+  for (const pack of manifest.packs.filter(({ name }) => names.has(name)))
+    for await (const { id: other } of revisionsIn(packs, pack, true)) await look(other);
+  while (found.length > 0) {
+    const lenders = found.map(({ path, revision }) => ({ path, first: revision, last: revision }));
+    for (const each of found) if (keyOf(each) !== keyOf(id)) holders.push(each);
+    found = [];
+    for (const { borrower } of await loansFrom(packs, manifest, lenders)) await look(borrower);
+  }
+  return holders.sort((left, right) => left.path.localeCompare(right.path) || left.revision - right.revision);
+}
+
+async function* revisionsIn(packs: Packs, pack: ListedPack, isStrict = false) {
+  for await (const { path, changes } of packs.paths(pack, isStrict ? {} : { onDamage: () => undefined }))
+    for (const { record, body, externalBody } of changes) {
+      const change = record.changes[0]!;
+      for (const [revision, own] of [
+        [change.revision - 1, externalBody],
+        [change.revision, body],
+      ] as const)
+        if (contentAt(change, revision)) yield { id: { operation: record.operation, path, revision }, body: own };
+    }
+}

@@ -1,0 +1,82 @@
+import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
+import { toBinary } from "@bufbuild/protobuf";
+import { RevisionIdSchema } from "../../gen/safefile/storage/v1/storage_pb.js";
+import { addRun, compose, isLent, keyOf, lengthOf, type RevisionId, type Run } from "../../model/loan.js";
+import { pathHash } from "../../model/path.js";
+import { encodeRevisionId } from "../../storage/journal/stored-loan.js";
+import type { BlockWriter } from "./block-writer.js";
+import { type PackLocation, revisionKey, type StoredLoan } from "./entries.js";
+import { ContentMismatchError } from "./pack.js";
+import { TableBuilder } from "./table.js";
+import type { Throttle } from "./throttle.js";
+
+const PART_BYTES = 64 * 1024;
+
+/**
+ * Writes the contents of one pack that borrow. Their own bytes go into blocks as they come, without the chunker.
+ *
+ * A content takes over the runs of a lender in this pack while those are at most twice as many as its own. So the
+ * number of runs at least doubles with each hop: n edits make at most log n hops, and about n log n runs in all.
+ */
+export class LoanWriter {
+  /** By lender, then by borrower. */
+  readonly table = new TableBuilder();
+  /** All own bytes, in the order of the pack, to read them back. */
+  private readonly places: Run<number>[] = [];
+  private readonly digest = createHash("sha256");
+  private readonly added = new Map<string, StoredLoan>();
+
+  constructor(
+    private readonly blocks: BlockWriter,
+    private readonly throttle: Throttle,
+  ) {}
+
+  /** `own` has the bytes of the runs that are not lent. Throws what it throws; the writer can go on after that. */
+  async add(
+    id: RevisionId,
+    lender: RevisionId,
+    given: readonly Run<unknown>[],
+    own: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+  ): Promise<StoredLoan> {
+    const places = await this.place(own);
+    let ownBytes = 0;
+    // `compose` replaces what has no source. Here those are the own runs, and -1 stands for the lender.
+    const swapped = given.map((run) => {
+      if (isLent(run)) return { source: -1, offset: run.offset, length: run.length };
+      ownBytes += run.length;
+      return { source: undefined, offset: ownBytes - run.length, length: run.length };
+    });
+    if (ownBytes !== lengthOf(places)) throw new ContentMismatchError();
+    const runs = compose(swapped, places).map((run) => (run.source === -1 ? { ...run, source: undefined } : run));
+    let loan: StoredLoan = { lender, runs };
+    for (;;) {
+      const next = this.added.get(keyOf(loan.lender));
+      if (!next || next.runs.length > 2 * loan.runs.length) break;
+      loan = { lender: next.lender, runs: compose(loan.runs, next.runs) };
+    }
+    this.added.set(keyOf(id), loan);
+    const key = [loan.lender, id].map(({ path, revision }) => revisionKey(pathHash(path), revision)).join("");
+    assert(this.table.set(key, toBinary(RevisionIdSchema, encodeRevisionId(id))), "a revision borrows once");
+    return loan;
+  }
+
+  /** The own bytes of all loans, as one content. Call this once, at the end. */
+  written(): { sha256: Buffer; sizeBytes: number; places: PackLocation[] } {
+    const places = this.places.map(({ source, offset, length }) => ({ block: source!, offset, length }));
+    return { sha256: this.digest.digest(), sizeBytes: lengthOf(places), places };
+  }
+
+  private async place(own: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): Promise<Run<number>[]> {
+    const places: Run<number>[] = [];
+    for await (const bytes of own)
+      for (let at = 0; at < bytes.length; at += PART_BYTES) {
+        const part = bytes.subarray(at, at + PART_BYTES);
+        const { block, offset, length } = await this.blocks.addChunk(part);
+        this.digest.update(part);
+        for (const list of [places, this.places]) addRun(list, { source: block, offset, length });
+        await this.throttle.spend(length);
+      }
+    return places;
+  }
+}

@@ -1,0 +1,91 @@
+/** Contents that borrow bytes from an earlier revision, and the arithmetic of their ranges. */
+import type { OperationId } from "./operation.js";
+import type { FilePath } from "./path.js";
+
+/** Names a revision for good. `operation` made it, or found it as a change from outside. */
+export interface RevisionId {
+  readonly operation: OperationId;
+  readonly path: FilePath;
+  readonly revision: number;
+}
+
+export const keyOf = ({ path, revision }: Omit<RevisionId, "operation">): string => `${revision} ${path}`;
+
+/** Consecutive bytes of `source`, or of the lender if that is undefined. A content is its runs, one after the other. */
+export interface Run<Source> {
+  readonly source: Source | undefined;
+  readonly offset: number;
+  readonly length: number;
+}
+
+/** What a content in a journal has from its lender. The offset of an "own" run counts in the own bytes, joined. */
+export interface Loan {
+  readonly lender: RevisionId;
+  readonly lenderSha256: Uint8Array;
+  readonly runs: readonly Run<"own">[];
+}
+
+export const isLent = ({ source }: Run<unknown>): boolean => source === undefined;
+export const lengthOf = (runs: readonly { readonly length: number }[]): number =>
+  runs.reduce((sum, { length }) => sum + length, 0);
+
+/** Appends a run. One that goes on where the last one ends becomes a part of it. */
+export function addRun<Source>(runs: Run<Source>[], run: Run<Source>): void {
+  const last = runs.at(-1);
+  if (last && last.source === run.source && last.offset + last.length === run.offset)
+    runs[runs.length - 1] = { source: last.source, offset: last.offset, length: last.length + run.length };
+  else if (run.length > 0) runs.push(run);
+}
+
+/** Replaces what `runs` borrow by the runs of their lender. What the result borrows is from the lender's lender. */
+export function compose<Source>(runs: readonly Run<Source>[], ofLender: readonly Run<Source>[]): Run<Source>[] {
+  const starts = [0];
+  for (const { length } of ofLender) starts.push(starts.at(-1)! + length);
+  const composed: Run<Source>[] = [];
+  for (const run of runs) {
+    if (!isLent(run)) {
+      addRun(composed, run);
+      continue;
+    }
+    const end = run.offset + run.length;
+    if (end > starts.at(-1)!) throw new RangeError("a content borrows more than its lender has");
+    for (let position = run.offset, at = lastNotAbove(starts, position); position < end; at++) {
+      const { source, offset } = ofLender[at]!;
+      const length = Math.min(end, starts[at + 1]!) - position;
+      addRun(composed, { source, offset: offset + position - starts[at]!, length });
+      position += length;
+    }
+  }
+  return composed;
+}
+
+/** Composes a chain, each of which borrows from the next. By halves, since one by one takes quadratic time. */
+export function composeAll<Source>(chain: readonly (readonly Run<Source>[])[]): readonly Run<Source>[] {
+  if (chain.length === 1) return chain[0]!;
+  const half = chain.length >> 1;
+  return compose(composeAll(chain.slice(0, half)), composeAll(chain.slice(half)));
+}
+
+/** The runs of a content that is the bytes from `from` to `to` of its lender. */
+export const lentRange = (from: number, to: number): Run<never>[] =>
+  from < to ? [{ source: undefined, offset: from, length: to - from }] : [];
+
+/** The same runs, with the place in the content as the offset of each own one. */
+export function inPlace<Source>(runs: readonly Run<unknown>[], source: Source): Run<Source>[] {
+  let position = 0;
+  return runs.map((run) => {
+    const { offset, length } = run;
+    position += length;
+    return isLent(run) ? { source: undefined, offset, length } : { source, offset: position - length, length };
+  });
+}
+
+function lastNotAbove(sorted: readonly number[], value: number): number {
+  let low = 0;
+  for (let high = sorted.length - 1; low < high; ) {
+    const middle = (low + high + 1) >> 1;
+    if (sorted[middle]! <= value) low = middle;
+    else high = middle - 1;
+  }
+  return low;
+}

@@ -1,0 +1,61 @@
+/** Checksums of the blocks of an object, with which a range is checked without a read of the whole. */
+import { crc32c } from "@node-rs/crc32";
+import type { BlockSums } from "../../model/content.js";
+
+/** `readHandle` reads this much at once, so no chunk lies in two blocks. */
+const BLOCK_BYTES_MIN = 256 * 1024;
+/** A reader keeps a block in memory until it is checked. */
+const BLOCK_BYTES_MAX = 16 * 1024 * 1024;
+/** The checksums of all contents of one record, 4 bytes each. */
+const SUMS_MAX = 16_384;
+
+/** The checksums of `chunks` for a record with `paths` paths. Undefined for one block, and where too many are needed. */
+export async function blockSumsOf(
+  chunks: AsyncIterable<Uint8Array>,
+  sizeBytes: number,
+  paths: number,
+): Promise<BlockSums | undefined> {
+  let blockBytes = BLOCK_BYTES_MIN;
+  while (sizeBytes / blockBytes > SUMS_MAX / paths) blockBytes *= 2;
+  if (sizeBytes <= blockBytes || blockBytes > BLOCK_BYTES_MAX) return undefined;
+  const crcs = Buffer.alloc(4 * Math.ceil(sizeBytes / blockBytes));
+  let block = 0;
+  for await (const { crc } of blocksIn(chunks, blockBytes)) crcs.writeUInt32LE(crc, 4 * block++);
+  return { blockBytes, crcs };
+}
+
+/** The range of whole blocks around the bytes from `from` to `to`. */
+export function aroundRange({ blockBytes }: BlockSums, from: number, to: number, sizeBytes: number): [number, number] {
+  return [from - (from % blockBytes), Math.min(sizeBytes, Math.ceil(to / blockBytes) * blockBytes)];
+}
+
+/** Passes on the blocks that begin at `from`, each after its check. Throws `damaged()` in the place of a wrong one. */
+export async function* checkedBlocks(
+  chunks: AsyncIterable<Uint8Array>,
+  { blockBytes, crcs }: BlockSums,
+  from: number,
+  damaged: () => Error,
+): AsyncGenerator<Uint8Array> {
+  const sums = Buffer.from(crcs.buffer, crcs.byteOffset, crcs.length);
+  let block = from / blockBytes;
+  for await (const { parts, crc } of blocksIn(chunks, blockBytes)) {
+    if (crc !== sums.readUInt32LE(4 * block++)) throw damaged();
+    yield* parts;
+  }
+}
+
+async function* blocksIn(chunks: AsyncIterable<Uint8Array>, blockBytes: number) {
+  let block = { parts: [] as Uint8Array[], crc: 0, length: 0 };
+  for await (const chunk of chunks)
+    for (let at = 0; at < chunk.length; ) {
+      const part = chunk.subarray(at, at + blockBytes - block.length);
+      at += part.length;
+      block.parts.push(part);
+      block.crc = crc32c(part, block.crc);
+      block.length += part.length;
+      if (block.length < blockBytes) continue;
+      yield block;
+      block = { parts: [], crc: 0, length: 0 };
+    }
+  if (block.length > 0) yield block;
+}

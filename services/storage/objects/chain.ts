@@ -1,0 +1,102 @@
+import { type Content, sameBytes } from "../../model/content.js";
+import { composeAll, isLent, lentRange, type RevisionId, type Run } from "../../model/loan.js";
+import { ContentCorruptError } from "./corrupt.js";
+
+/** Runs that are shorter are joined, or each line of a log would be a write or a message of its own. */
+const CHUNK_BYTES = 256 * 1024;
+/** A read of the root passes over so many bytes that it does not need. Beyond them it begins anew. */
+const SKIP_BYTES_MAX = 1024 * 1024;
+
+/** Finds the contents of revisions, in journals and packs. */
+export interface RevisionContents {
+  /** As a pack has it, if one has. Undefined for a revision that is gone. Throws ContentCorruptError. */
+  find(id: RevisionId): Promise<Content | undefined>;
+  isRemoved(id: RevisionId): Promise<boolean>;
+}
+
+/** Reads a range of a content that does not borrow. It may report damage only at its end. */
+export type RootReader = (root: Content, from: number, to: number) => AsyncIterable<Uint8Array>;
+
+/**
+ * The records through which a content in a journal borrows, back to its root: the first lender that an object, a record
+ * or a pack has whole. Compaction and retention may outdate a chain at any moment. It then fails, and is followed anew.
+ */
+export class Chain {
+  private constructor(
+    private readonly contents: RevisionContents,
+    readonly root: Content,
+    /** Newest first. They hold no bytes, which may be many. */
+    readonly links: readonly (readonly Run<RevisionId>[])[],
+  ) {}
+
+  /** Throws ContentCorruptError. */
+  static async follow(contents: RevisionContents, first: RevisionId, sha256: Uint8Array): Promise<Chain> {
+    const links: Run<RevisionId>[][] = [];
+    for (let [id, wanted] = [first, sha256]; ; ) {
+      const content = await contents.find(id);
+      if (!content || !sameBytes(content.sha256, wanted)) throw missing(id);
+      if (!("own" in content.body)) return new Chain(contents, content, links);
+      const { runs, lender, lenderSha256 } = content.body.loan;
+      links.push(runs.map(({ source, offset, length }) => ({ source: source && id, offset, length })));
+      [id, wanted] = [lender, lenderSha256];
+    }
+  }
+
+  async *read(from: number, to: number, readRoot: RootReader): AsyncGenerator<Uint8Array> {
+    let parts: Uint8Array[] = [];
+    let partsBytes = 0;
+    for await (const part of this.parts(composeAll([lentRange(from, to), ...this.links]), readRoot)) {
+      parts.push(part);
+      partsBytes += part.length;
+      if (partsBytes < CHUNK_BYTES) continue;
+      yield parts.length === 1 ? part : Buffer.concat(parts);
+      [parts, partsBytes] = [[], 0];
+    }
+    if (partsBytes > 0) yield Buffer.concat(parts);
+  }
+
+  /** Edits keep the order of bytes, so one pass over the root serves all runs that lie near each other. */
+  private async *parts(runs: readonly Run<RevisionId>[], readRoot: RootReader): AsyncGenerator<Uint8Array> {
+    for (let at = 0; at < runs.length; ) {
+      const first = runs[at]!;
+      if (first.source) {
+        yield await this.ownBytes(first.source, runs[at++]!);
+        continue;
+      }
+      let position = first.offset;
+      for await (const chunk of readRoot(this.root, position, endOfPass(runs, at))) {
+        const end = position + chunk.length;
+        for (let run = runs[at]; run && (run.source || run.offset < end); run = runs[++at]) {
+          if (run.source) yield await this.ownBytes(run.source, run);
+          else yield chunk.subarray(Math.max(0, run.offset - position), run.offset + run.length - position);
+          if (!run.source && run.offset + run.length > end) break;
+        }
+        position = end;
+      }
+      if (runs[at] && isLent(runs[at]!) && runs[at]!.offset <= position)
+        throw new ContentCorruptError("a lender is shorter than what it lends");
+    }
+  }
+
+  /** The checksum of its frame has covered them. */
+  private async ownBytes(id: RevisionId, { offset, length }: Run<unknown>): Promise<Uint8Array> {
+    const content = await this.contents.find(id);
+    if (!content || !("own" in content.body)) throw missing(id);
+    return content.body.own.subarray(offset, offset + length);
+  }
+}
+
+/** Where the lent runs from `first` on end, or reach their first large gap. */
+function endOfPass(runs: readonly Run<unknown>[], first: number): number {
+  let end = runs[first]!.offset;
+  for (let at = first; at < runs.length; at++) {
+    const run = runs[at]!;
+    if (!isLent(run)) continue;
+    if (run.offset > end + SKIP_BYTES_MAX) break;
+    end = run.offset + run.length;
+  }
+  return end;
+}
+
+const missing = ({ path, revision }: RevisionId): Error =>
+  new ContentCorruptError(`revision ${revision} of ${path}, which holds some of the bytes, is missing`);
