@@ -73,6 +73,8 @@ export const SLOW: readonly Slow[] = [
   { path: "test/restore/tar/import" },
   { path: "test/clients/write-many" },
   { path: "test/history/readers" },
+  { path: "test/history/doubt/replica" },
+  { path: "test/history/doubt/copies" },
   { path: "test/access/caller-limits" },
   { path: "test/storage/recovery/checkpoint" },
   { path: "test/clients/cli-status" },

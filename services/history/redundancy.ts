@@ -1,4 +1,4 @@
-import { type IncarnationId, isIncarnationId, type OperationId } from "../model/operation.js";
+import type { IncarnationId, OperationId } from "../model/operation.js";
 import type { OperationRecord, PathChange } from "../model/record.js";
 import { FrameType } from "../storage/journal/frame.js";
 import { gapAt } from "../storage/journal/packed.js";
@@ -19,6 +19,8 @@ const RECORD_BYTES_MAX = 2 ** 30;
  * crash. It is not so when the file has come back from a backup, or when what took its place is lost.
  */
 export class Redundancy {
+  /** The incarnations with a segment that is not redundant. Its records may name their objects. */
+  readonly doubted = new Set<string>();
   private missing: Promise<ListedPack[]> | undefined;
 
   constructor(
@@ -41,8 +43,13 @@ export class Redundancy {
     }
   }
 
-  async ofSegment(incarnation: string, segment: number): Promise<boolean> {
-    if (!isIncarnationId(incarnation)) return false;
+  async ofSegment(incarnation: IncarnationId, segment: number): Promise<boolean> {
+    const isRedundant = await this.holdsAllOf(incarnation, segment);
+    if (!isRedundant) this.doubted.add(incarnation);
+    return isRedundant;
+  }
+
+  private async holdsAllOf(incarnation: IncarnationId, segment: number): Promise<boolean> {
     try {
       for await (const record of this.recordsIn(incarnation, segment))
         for (const change of record.changes)
@@ -83,7 +90,7 @@ export class Redundancy {
     if (!baton || baton.last === baseOperation) return baton !== undefined;
     let head = await heads.headAt(path, baton.last);
     while (head && head.change.baseRevision >= revision) head = await heads.before(head.change);
-    return head !== undefined && !("isLost" in head.change) && head.record.operation !== operation;
+    return head !== undefined && !head.change.isLost && head.record.operation !== operation;
   }
 
   /** The listed packs that are gone or cut short, unless another replica has replaced them meanwhile. */

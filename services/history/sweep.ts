@@ -45,8 +45,8 @@ export class Sweep {
     await this.removePacks(manifest);
     await this.remove(PACKS_DIRECTORY, (each) => each.startsWith(`${DRAFT}.`) && this.isOfClosed(each.split(".")[1]));
     const redundancy = new Redundancy(this.dependencies, manifest);
-    await this.removeObjects(manifest, redundancy);
     await this.removeJournals(manifest, redundancy);
+    await this.removeObjects(manifest, redundancy);
     this.before = manifest;
     await this.remove("fenced", (each) => this.isOfClosed(each.split(".")[0]));
     await this.forget(manifest, nowMs).catch(unlessFull);
@@ -92,6 +92,7 @@ export class Sweep {
     const isRedundant = async (object: string): Promise<boolean> => {
       const operation = ownerOf(object)?.operation;
       const packs = operation && packsOf(manifest, operation);
+      if (operation && redundancy.doubted.has(partsOf(operation).incarnation)) return false;
       // A pack that has come since the last sweep was read back a moment ago.
       if (!packs || packs.some(({ name }) => this.before?.packs.every((pack) => pack.name !== name))) return true;
       return await redundancy.ofOperation(operation);
@@ -119,7 +120,9 @@ export class Sweep {
         (await redundancy.ofSegment(incarnation, segmentOf(name) ?? 0));
       await this.remove(journalDirectory(incarnation), (name) => isPacked(manifest, incarnation, name), isRedundant);
     }
-    await this.remove("journal", isOver);
+    // On a full volume a segment may have stayed, for want of room in `found/`.
+    const isEmpty = async (name: string) => !(await this.list(`journal/${name}`)).some((each) => segmentOf(each));
+    await this.remove("journal", async (name) => isOver(name) && (await isEmpty(name)));
     await this.remove("checkpoints", isOver);
   }
 
@@ -162,7 +165,7 @@ export class Sweep {
       if (!(await isGarbage(name))) continue;
       // An NFS client keeps an open file under a hidden name until it is closed. The next sweep meets what is left.
       if (await isRedundant(name)) await unless(["EBUSY", "ESTALE"], removeTree(volume, `${directory}/${name}`));
-      else found.push((await keepFound(volume, `${directory}/${name}`)) ?? "");
+      else found.push((await keepFound(volume, `${directory}/${name}`).catch(unlessFull)) ?? "");
       isChanged = true;
     }
     this.report(directory, found.filter(Boolean));

@@ -143,8 +143,7 @@ export class Replica implements ReplicaState {
     await this.components.redis.usable();
     await index.connected();
     // Before the first heartbeat in Redis, which vouches for the keys to replicas that start later.
-    await this.claimKeys();
-    this.loops.repeat("the claim of the keys in Redis", this.closing.signal, () => this.claimKeys(), FILES_MS);
+    await this.components.keySpace.keep(engine, this.loops, this.closing.signal, this.leave);
     this.isConnected = true;
     await leases.connected();
     const deadlocks = new Deadlocks(leases, this.config);
@@ -162,12 +161,6 @@ export class Replica implements ReplicaState {
     server.setServing(!this.silent);
     this.components.monitoring.announce();
     return addresses;
-  }
-
-  private async claimKeys(): Promise<void> {
-    const { keySpace, engine } = this.components;
-    const reason = await keySpace.claim(engine.index, engine.incarnation.id);
-    if (reason) this.leave(reason);
   }
 
   private async giveWayTo(old: OldReplicas): Promise<void> {

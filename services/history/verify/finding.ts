@@ -14,4 +14,4 @@ export const Finding = z.object({
 export type Finding = z.infer<typeof Finding>;
 
 /** Ends the message about a stored file that no copy can repair. */
-export const FROM_BACKUP = "Put that file back from a backup of the volume, and verify again.";
+export const FROM_BACKUP = "Put that file back from a backup of the volume, and no other one, and verify again.";

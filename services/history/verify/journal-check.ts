@@ -98,7 +98,7 @@ async function findingOf({ volume }: VerifyContext, incarnation: IncarnationId, 
   const storeName = segmentName(incarnation, hole.segment);
   const problem = (await volume.stat(volume.control(storeName))) ? "CORRUPT" : "MISSING";
   const which = last === sequence + 1 ? `Record ${last} does` : `Records ${sequence + 1} to ${last} do`;
-  const message = `${which} not read back, after byte ${offset} of ${storeName}. Stop its replica, put that journal's damaged segments back from a backup, and verify again.`;
+  const message = `${which} not read back, after byte ${offset} of ${storeName}. If a backup has those records, stop its replica, move the damaged segments to .safefile/found/, put the copies in their place, and verify again. An older copy would lose the later records.`;
   return { problem, storeName, offset, message };
 }
 

@@ -1,12 +1,16 @@
-import { type IncarnationId, isOperationId, partsOf } from "../../model/operation.js";
+import { type IncarnationId, isOperationId, type OperationId, partsOf } from "../../model/operation.js";
 import { unless, type Volume } from "../../volume/volume.js";
+import type { Journals } from "../journal/journals.js";
 import { type Mark, segmentName } from "../journal/position.js";
-import { namesIn, removeTree, stagingOf } from "../protocol/names.js";
+import { keepFound } from "../protocol/found.js";
+import { ignoreDamage, MissingRecordError } from "../protocol/heads.js";
+import { committedName, namesIn, removeTree, stagingOf } from "../protocol/names.js";
 
 /** What incarnations from before a power cut left on the volume and nobody needs. A replay may need its room. */
 export class Leftovers {
   constructor(
     private readonly volume: Volume,
+    private readonly journals: Journals,
     private readonly incarnations: ReadonlySet<IncarnationId>,
   ) {}
 
@@ -18,8 +22,18 @@ export class Leftovers {
     for (const incarnation of this.incarnations) await removeTree(this.volume, stagingOf(incarnation));
     for (const directory of ["committed", "uploads"] as const)
       for (const name of await namesIn(this.volume, directory))
-        if (isOperationId(name) && this.incarnations.has(partsOf(name).incarnation))
+        if (isOperationId(name) && this.incarnations.has(partsOf(name).incarnation)) {
+          if (directory === "committed") await this.keepIfUnrecorded(name);
           await removeTree(this.volume, `${directory}/${name}`);
+        }
+  }
+
+  /** A record is durable before the commit point. Without it, these files may be the only copies (I19). */
+  private async keepIfUnrecorded(operation: OperationId): Promise<void> {
+    if (await this.journals.find(operation).catch(ignoreDamage)) return;
+    const kept = await keepFound(this.volume, committedName(operation));
+    const rest = `, which has committed; the files that it had not published yet are in .safefile/${kept}`;
+    if (kept) this.journals.onDamage(new MissingRecordError(operation, rest));
   }
 
   /**

@@ -115,7 +115,7 @@ export class Replay {
       before,
       past,
       history: this.history,
-      leftovers: new Leftovers(this.volume, before),
+      leftovers: new Leftovers(this.volume, this.journals, before),
       notAborted: [...leftOut],
       open: new Set(paths.keys()),
       refused: [],

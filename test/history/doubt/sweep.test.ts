@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { cp, readdir, readFile, rm, truncate } from "node:fs/promises";
+import { cp, mkdir, readdir, readFile, rm, truncate, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { PackKeyError } from "../../../services/history/locked-packs.js";
@@ -146,4 +146,38 @@ test("I19: a wrong or missing pack key is refused, and a key can be changed", as
   await pack(rotated, [2]);
   await assert.rejects(open(having(old)), PackKeyError);
   assert.deepEqual(await keptOf(await open(having(old, fresh)), "a"), [1, 2]);
+});
+
+test("I19: a segment that comes back after its records were given up is kept, with its objects", async (t) => {
+  const { core, open, list, save, putBack, remove } = await start(t);
+  await pack(core, [1]);
+  for (const revision of [2, 3]) await core.write("a", textOf("a", revision));
+  await core.announced();
+  await core.batons.kept.passAllOn();
+  await core.checkpointer.stop("final");
+  await core.writer.close();
+  assert(await core.survivor.closeOwn());
+  const next = await open();
+  await next.write("a", textOf("a", 4));
+  const lost = [`journal/${core.incarnation.id}/00000002.log`, "objects"];
+  for (const name of lost) await save(name);
+  await remove(lost[0] as string);
+  const later = await open();
+  await later.history.compact();
+  const before = await list("found");
+  for (const name of lost) await putBack(name);
+  await later.history.compact();
+  const kinds = (await list("found")).filter((name) => !before.includes(name)).map((name) => name.split(".")[1]);
+  assert.deepEqual(kinds.sort(), ["journal", "objects"]);
+});
+
+test("I19: a replay keeps committed files whose record is lost", async (t) => {
+  const { core, open, at, list } = await start(t);
+  await core.replay.runIfNeeded();
+  const operation = core.incarnation.nextOperation();
+  await mkdir(at(`committed/${operation}`));
+  await writeFile(at(`committed/${operation}/w0`), "the only copy");
+  await (await open({ bootId: "after a power cut" })).replay.runIfNeeded();
+  const [kept] = await list("found");
+  assert.equal(await readFile(at(`found/${kept}/w0`), "utf8"), "the only copy");
 });
