@@ -13,7 +13,7 @@ export class Upkeep {
 
   start(loops: Loops, signal: AbortSignal): void {
     const { restores, imports, verifier } = this.components;
-    loops.repeat("the check of the clock", signal, () => this.components.engine.time.look());
+    loops.repeat("the check of the clock", signal, () => this.lookAtClock());
     loops.repeat("the check of the journal's name", signal, () => this.components.engine.writer.keepName());
     loops.repeat("recovery", signal, () => this.recoverOthers());
     loops.repeat("repair of the index", signal, () => this.repairIndex());
@@ -37,6 +37,13 @@ export class Upkeep {
   private async repairIndex(): Promise<void> {
     const records = await this.components.engine.repair.look();
     if (records > 0) this.log.warn({ records }, "Redis had lost recent changes; they are indexed again");
+  }
+
+  private async lookAtClock(): Promise<void> {
+    const { time, index } = this.components.engine;
+    await time.look();
+    // The heartbeat reports a Redis that is away.
+    await index.roll.trust(time.nowMs).catch(() => undefined);
   }
 
   private async cleanUploads(): Promise<void> {

@@ -100,7 +100,7 @@ export const SCRIPTS: Readonly<Record<string, Script>> = {
   b6081fbb6f6ca34783aa8e2669057e6a410b9b65: (redis, prefix, [from, to, count]) =>
     redis.get(`${prefix}ready`) === null ? null : redis.range(`${prefix}paths`, text(from), text(to), Number(count)),
   // ANNOUNCE
-  e1a0d325989afdd6ca80917a63db6dfabf874a4c: announce,
+  e08e3a339ebea6cf7cbd019b95a301670d4854fd: announce,
   // CLAIM_REBUILD
   "4b3e3df2aa87b3e76d39361d9efb25f26371585d": (redis, prefix, [claim, ms]) => {
     if (redis.get(`${prefix}rebuilder`) !== null) return 0;
@@ -129,7 +129,7 @@ export const SCRIPTS: Readonly<Record<string, Script>> = {
     return 1;
   },
   // TEND
-  ff71f0f8d31ec3a8e5a8e305140bb8944d18a3e0: (redis, prefix) => [
+  a008413e7f0f30af0233c089a27baf6d38000570: (redis, prefix) => [
     redis.get(`${prefix}ready`),
     isBounded(redis, prefix) ? sizeOf(redis, prefix) : null,
     Number(redis.hget(`${prefix}counts`, "refill")),

@@ -28,6 +28,11 @@ export class Roll {
     await this.ask((redis) => redis.hset(`${this.prefix}members`, incarnation, mount));
   }
 
+  /** Keeps request ids from expiring beyond `nowMs`, whatever the clock of Redis says. */
+  async trust(nowMs: number): Promise<void> {
+    await this.ask((redis) => redis.hset(`${this.prefix}members`, "time", nowMs));
+  }
+
   async remove(incarnations: readonly IncarnationId[]): Promise<void> {
     if (incarnations.length > 0) await this.ask((redis) => redis.hdel(`${this.prefix}members`, ...incarnations));
   }

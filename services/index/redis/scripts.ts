@@ -44,10 +44,14 @@ end
 local function digestOf(id) return string.sub(redis.sha1hex(id), 1, 22) end
 `;
 
-/** `sweep` removes the hashes whose request ids have expired, and returns how many. */
+/**
+ * `sweep` removes the hashes whose request ids have expired, and returns how many. They expire by the clock of Redis, but
+ * not before the time that a replica has last trusted (I19).
+ */
 export const SWEEP = `
 local HALF_DAY_MS, time = 43200000, redis.call('TIME')
 local nowMs = tonumber(time[1]) * 1000 + math.floor(tonumber(time[2]) / 1000)
+nowMs = math.min(nowMs, tonumber(redis.call('HGET', P .. 'members', 'time')) or nowMs)
 local function sweep()
   local removed = 0
   for _, name in ipairs(redis.call('HKEYS', P .. 'counts')) do

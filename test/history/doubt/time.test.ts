@@ -3,6 +3,7 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { jumpsAfter } from "../../../services/history/time/jumps.js";
+import { ownedId } from "../../../services/model/owned-id.js";
 import { type Core, type CoreOptions, World } from "../../support/core.js";
 import { keptOf, policy, textOf, upTo } from "../kept.js";
 
@@ -85,4 +86,18 @@ test("I19: a jump is believed once as much time has really passed", () => {
   assert.deepEqual(jumpsAfter(two, 50, 50, 10), [{ sizeMs: 100, leftMs: 40 }]);
   assert.deepEqual(jumpsAfter(two, 0, -80, 10), [{ sizeMs: 70, leftMs: 70 }]);
   assert.deepEqual(jumpsAfter(two, 0, -1000, 10), []);
+});
+
+test("I19: Redis expires no request id before the trusted time", async (t) => {
+  const world = await World.start(t);
+  // With this term, the clock of Redis is an hour beyond the end of each request id.
+  const core = await world.core({ config: { requestIdKeepMs: -HOUR_MS } });
+  const isKnown = async (requestId: string): Promise<boolean> => {
+    await core.write(requestId, "text", requestId);
+    await core.announced();
+    return (await core.index.lookUp(ownedId("", requestId), [])).earlier !== undefined;
+  };
+  assert.equal(await isKnown("unheld"), false);
+  await core.index.roll.trust(Date.now() - MONTH_MS);
+  assert.equal(await isKnown("held"), true);
 });
