@@ -46,6 +46,7 @@ export const SLOW: readonly Slow[] = [
   { path: "test/faults/" },
   { path: "test/install/" },
   { path: "test/history/kills" },
+  { path: "test/history/full", except: /without a free byte or inode/ },
   { path: "test/history/steps" },
   { path: "test/history/simulated" },
   { path: "test/history/loans/random" },

@@ -3,7 +3,7 @@ import { VolumeUnavailableError } from "../errors/index.js";
 import { type IncarnationId, isIncarnationId } from "../model/operation.js";
 import { membersOf } from "../storage/journal/members.js";
 import { namesIn } from "../storage/protocol/names.js";
-import { orFromReserve, unlessFull } from "../volume/spending.js";
+import { unlessFull } from "../volume/spending.js";
 import type { HistoryDependencies } from "./dependencies.js";
 import type { Manifest } from "./manifest.js";
 import type { Manifests } from "./manifests.js";
@@ -77,7 +77,7 @@ export class Barrier {
     // Later operations may have records before that place, and would hold the checkpoint back.
     await batons.gate.drained();
     await batons.kept.passAllOn();
-    await orFromReserve(() => checkpointer.run());
+    await checkpointer.run();
   }
 
   /** Lets compaction reach all that this replica has finished, and remove the segment that holds it. */
@@ -85,12 +85,12 @@ export class Barrier {
     await this.dependencies.batons.kept.passAllOn();
     await this.sealSegment();
     // On a full volume, what earlier checkpoints cover can be packed and removed all the same.
-    await orFromReserve(() => this.dependencies.checkpointer.run()).catch(unlessFull);
+    await this.dependencies.checkpointer.run().catch(unlessFull);
   }
 
   private async sealSegment(): Promise<void> {
     const { journals, incarnation } = this.dependencies;
-    await orFromReserve(() => journals.seal(incarnation.nextOperation())).catch(unlessFull);
+    await journals.seal(incarnation.nextOperation()).catch(unlessFull);
   }
 
   /** What has to be packed for `barrier`; the error while a replica has not noted it. */

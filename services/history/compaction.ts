@@ -17,12 +17,14 @@ import type { HistoryDependencies } from "./dependencies.js";
 import { headAfter, headsOf } from "./heads/new-heads.js";
 import { Layouts } from "./loans/layouts.js";
 import { bytesToPack, NewLoans } from "./loans/new-loans.js";
-import { objectToLeave } from "./loose.js";
+import { hasObjects, objectToLeave } from "./loose.js";
 import type { Manifest, PackedJournal } from "./manifest.js";
 import { isClosed } from "./members.js";
-import { idOf, NewPack, OvertakenError, successorOf } from "./new-pack.js";
+import { idOf, NewPack, OvertakenError, rangeOf, successorOf } from "./new-pack.js";
 import type { Throttle } from "./packs/throttle.js";
 import { keepRemains } from "./remains.js";
+import { assertStillExpired } from "./retention/retention.js";
+import { expiredUnpacked } from "./retention/unpacked.js";
 import { Verdicts } from "./retention/verdicts.js";
 import type { Steps } from "./steps.js";
 
@@ -63,13 +65,13 @@ const loadOf = ({ changes, recordBytes, contentBytes }: Batch, steps: Steps): nu
   Math.max(
     changes / CHANGES_MAX,
     recordBytes / Math.min(RECORD_BYTES_MAX, steps.recordBytesMax),
-    contentBytes / Math.min(CONTENT_BYTES_MAX, steps.packBytesMax),
+    contentBytes / Math.min(CONTENT_BYTES_MAX, steps.contentBytesMax),
   );
 
 const isFull = (batch: Batch, steps: Steps): boolean => loadOf(batch, steps) >= batch.share;
 
 /**
- * One run that moves resolved records and their objects into packs. It removes no revision. A journal is packed only up
+ * One run that moves resolved records and their objects into packs. Only on a full volume it removes revisions. A journal is packed only up
  * to a record that is undecided. Where records are lost it goes on behind them, and their remains go to `found/` (I18).
  */
 export class Compaction {
@@ -220,7 +222,7 @@ export class Compaction {
       if (scanned.sequence > sequence) return "lost";
       const contentBytes = scanned.type === "operation" ? bytesToPack(scanned.record) : 0;
       // A pack that the reserve cannot hold has a single change, so retention never has to copy from it.
-      if (batch.contentBytes > 0 && batch.contentBytes + contentBytes > this.steps.packBytesMax) return "full";
+      if (batch.contentBytes > 0 && batch.contentBytes + contentBytes > this.steps.contentBytesMax) return "full";
       into.push(scanned);
       const sizeBytes = scanned.next.offset - (scanned.next.segment === at.segment ? at.offset : 0);
       at = scanned.next;
@@ -253,6 +255,16 @@ export class Compaction {
 
   private async write(manifest: Manifest, { committed, marks }: Batch, before: Heads): Promise<void> {
     const { store, warn } = this.dependencies;
+    const damaged: string[] = [];
+    const generation = manifest.format === 3 ? manifest.generation + 1 : 0;
+    const changes = committed.flatMap(({ record }) =>
+      record.changes.map((change) => ({ record: { ...record, changes: [change] }, generation })),
+    );
+    const paths = Map.groupBy(changes, (each) => changeIn(each).path);
+    const expiry = this.steps.isTight ? this.steps.expiry : undefined;
+    const going = expiry && expiredUnpacked(manifest, paths, { tree: expiry.tree, nowMs: this.nowMs });
+    const keptBytes = changes.reduce((sum, each) => sum + (going?.has(each) ? 0 : bytesToPack(each.record)), 0);
+    if (committed.length > 1) this.steps.assertFits(keptBytes);
     await using pack = await NewPack.begin(this.dependencies, manifest, 3, this.throttle, this.nowMs);
     const layouts = new Layouts(this.dependencies.archive.packs, manifest);
     const loans = new NewLoans(
@@ -261,14 +273,16 @@ export class Compaction {
       pack,
       committed.map(({ record }) => record),
     );
-    const damaged: string[] = [];
-    const generation = manifest.format === 3 ? manifest.generation + 1 : 0;
-    const changes = committed.flatMap(({ record }) =>
-      record.changes.map((change) => ({ record: { ...record, changes: [change] }, generation })),
-    );
-    const paths = Map.groupBy(changes, (each) => changeIn(each).path);
-    for (const path of [...paths.keys()].sort())
-      await pack.addPath(path, paths.get(path) ?? [], [], async (content, of, which) => {
+    for (const path of [...paths.keys()].sort()) {
+      const { kept = [], gone = [] } = Object.groupBy(paths.get(path) ?? [], (each) =>
+        going?.has(each) ? "gone" : "kept",
+      );
+      const gaps = gone.map(({ record }) => rangeOf(record));
+      for (const { record } of gone) if (hasObjects(record)) pack.keepReceipt(record.operation);
+      // Before the pack counts, as in a rewrite.
+      if (gaps.length > 0)
+        await this.dependencies.forget(path, [...new Set(gaps.flatMap(({ first, last }) => [first, last]))]);
+      await pack.addPath(path, kept, gaps, async (content, of, which) => {
         const borrowed = await loans.add(idOf(of.record, which), content);
         if (borrowed) return borrowed;
         const object = this.steps.isTight && (await objectToLeave(this.dependencies, manifest, of.record, content));
@@ -280,6 +294,7 @@ export class Compaction {
         warn("a content cannot be packed", new RevisionCorruptError({ path, revision, where: added.message }, added));
         return "lost";
       });
+    }
     for (const each of committed) {
       const { incarnation, sequence } = partsOf(each.record.operation);
       await this.throttle.spend(0);
@@ -287,7 +302,12 @@ export class Compaction {
       pack.addSpan(incarnation, { first: sequence, last: sequence, record: each.sequence });
     }
     const heads = manifest.heads && [...paths].map(([path, own]) => headAfter(manifest, before.get(path), own));
-    await pack.publish((now) => ({ ...marked(now, marks), keptForRepair: [...now.keptForRepair, ...damaged] }), heads);
+    const expired = [...(going?.values() ?? [])];
+    await pack.publish((now) => {
+      assertStillExpired(now, manifest.policies, expired);
+      return { ...marked(now, marks), keptForRepair: [...now.keptForRepair, ...damaged] };
+    }, heads);
+    for (const change of expired) expiry?.onRemoved(change);
   }
 }
 

@@ -163,7 +163,7 @@ export class History {
     const { time } = this.dependencies;
     if (trustsClock && !dryRun) await time.look(true);
     return await this.maintain(signal, async (run) => {
-      if (!dryRun) run.makeRoom = () => run.withRetries(async () => run.shrink(await run.plan(path), true));
+      if (!dryRun) run.mayExpire(path, async () => run.shrink(await run.plan(path), true));
       await this.barrier.seal();
       await this.pack(run, signal);
       return await run.withRetries(async () => {
@@ -216,12 +216,11 @@ export class History {
     if (!hasMetDamage && !(await isOldest(volume, incarnation.id, limits.incarnationDeadMs)))
       return this.retirement.abandon();
     await this.maintain(signal, async (run) => {
-      run.makeRoom = () =>
-        run.withRetries(async () => {
-          const plan = await run.plan("");
-          await run.findExpired(plan);
-          await run.shrink(plan, false);
-        });
+      run.mayExpire("", async () => {
+        const plan = await run.plan("");
+        await run.findExpired(plan);
+        await run.shrink(plan, false);
+      });
       // Retention is tried after a failure, too: on a volume that is nearly full it may make the room.
       const [compacted] = await Promise.allSettled([this.pack(run, signal)]);
       await run.withRetries(async () => {

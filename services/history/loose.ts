@@ -2,9 +2,11 @@
  * A loose content is one that a pack has left in its object, because the volume had no room for a copy (I20). Retention
  * removes it like any other, and a later run packs those that stay.
  */
+
 import type { Content } from "../model/content.js";
 import type { OperationRecord } from "../model/record.js";
 import { ownerOf } from "../storage/objects/store.js";
+import { externalOf } from "./archive.js";
 import type { HistoryDependencies } from "./dependencies.js";
 import { type Manifest, packsOf } from "./manifest.js";
 import type { PackedBody, PackedChange } from "./packs/pack.js";
@@ -13,6 +15,12 @@ export const objectOf = (body: PackedBody): string | undefined => (Array.isArray
 
 export const objectsOf = ({ body, externalBody }: PackedChange): string[] =>
   [body, externalBody].flatMap((each) => objectOf(each) ?? []);
+
+/** Whether a record of a journal has contents in objects. */
+export const hasObjects = ({ changes }: OperationRecord): boolean =>
+  changes.some((change) =>
+    [change.content, externalOf(change)].some((content) => content && !("inline" in content.body)),
+  );
 
 /** The object in which a content of a journal's record can stay; undefined if it has to be copied. */
 export async function objectToLeave(

@@ -35,7 +35,7 @@ export class Maintenance {
   readonly removed = new Removals();
   bytesFreed = 0;
   /** Applies retention. Packing calls it between its steps while it has no room but the reserve. */
-  makeRoom: (() => Promise<unknown>) | undefined;
+  private makeRoom: (() => Promise<unknown>) | undefined;
   private readonly steps: Steps;
   private readonly throttle: Throttle;
   private readonly sweep: Sweep;
@@ -53,6 +53,16 @@ export class Maintenance {
     this.throttle = new Throttle(dependencies.limits.compactBytesPerSecond, signal);
     this.sweep = new Sweep(dependencies);
     this.steps = new Steps(dependencies);
+  }
+
+  /** Lets packing apply retention to `tree` when the volume is full. `prune` does that for what is packed. */
+  mayExpire(tree: string, prune: () => Promise<unknown>): void {
+    this.makeRoom = () => this.withRetries(prune);
+    const onRemoved = (change: Expired): void => {
+      this.removed.add(change);
+      this.bytesFreed += change.sizeBytes;
+    };
+    this.steps.expiry = { tree, onRemoved };
   }
 
   /** Moves all that is resolved into packs, and removes the sources. */

@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import { eachOf } from "../model/each.js";
 import { isRepair, NO_OPERATION, partsOf } from "../model/operation.js";
 import type { PathHash } from "../model/path.js";
@@ -12,6 +13,9 @@ import { removeOldBatons } from "./old-batons.js";
 
 /** The paths of one round. Their names are in memory until its barrier has passed. */
 const PATHS_MAX = 100_000;
+/** How many heartbeats a run on a full volume waits for the other replicas, and how often it looks. */
+const BEATS_MAX = 3;
+const LOOK_MS = 50;
 const PARALLEL = 16;
 /** After so many runs without a passed barrier, an operator hears of it, and a new round begins. */
 const RUNS_MAX = 3;
@@ -48,7 +52,7 @@ export class Retirement {
     private readonly barrier: Barrier,
   ) {}
 
-  /** Runs `compact`, and retires what that allows. It waits for no other replica: the next run goes on with the round. */
+  /** Runs `compact`, and retires what that allows. Only on a full volume it waits for other replicas: else the next run goes on. */
   async around(compact: () => Promise<void>, signal?: AbortSignal): Promise<void> {
     for (let isFirst = true; ; isFirst = false) {
       const isNew = !this.round;
@@ -79,7 +83,18 @@ export class Retirement {
     this.round ??= await this.begin(signal);
     if (!this.round) return undefined;
     await this.barrier.note();
-    return await this.barrier.goalOf(this.round.barrier);
+    const { reserve, limits } = this.dependencies;
+    const { barrier } = this.round;
+    for (
+      const untilMs = performance.now() + BEATS_MAX * limits.heartbeatMs;
+      ;
+      await sleep(LOOK_MS, undefined, { signal })
+    ) {
+      const goal = await this.barrier.goalOf(barrier);
+      // What fills the volume may be the batons, or the unsealed journal of another replica (I20).
+      if (!(goal instanceof BarrierHeldError) || performance.now() >= untilMs || !(await reserve.isPressed()))
+        return goal;
+    }
   }
 
   private giveUpIfLate(round: Round, held: BarrierHeldError): void {

@@ -12,7 +12,7 @@ import { PACKS_DIRECTORY, type PackedChange, type PackedPath } from "./packs/pac
 import type { Throttle } from "./packs/throttle.js";
 import { fromReceipt } from "./receipt.js";
 import { type RetentionPlan, sumOf } from "./retention/plan.js";
-import { type Expired, protectionOf } from "./retention/retention.js";
+import { assertStillExpired, type Expired } from "./retention/retention.js";
 
 /** Finds another copy of a damaged content. Its bytes are checked when they are read. */
 export type CopyOf = (content: Content, path: FilePath) => Promise<Bytes | undefined>;
@@ -117,9 +117,7 @@ async function replace(
   const left = manifest.packs.filter((each) => names.has(each.name) && !plan?.covers(manifest, each));
   pack.expired = sumOf([...left.map((each) => each.expired), wanted.deferred]);
   const written = await pack.publish((now) => {
-    // A pin, a hold or a policy that came since the plan has been answered, so it wins (H4).
-    const isSame = JSON.stringify(now.policies) === JSON.stringify(plan?.manifest.policies);
-    if (expired.length > 0 && (!isSame || expired.some(protectionOf(now)))) throw new OvertakenError();
+    assertStillExpired(now, plan?.manifest.policies, expired);
     const damaged = isNewlyLost ? [...names].map((name) => `${PACKS_DIRECTORY}/${name}`) : [];
     const others = now.packs.filter(({ name }) => !names.has(name));
     return { ...now, packs: others, keptForRepair: [...now.keptForRepair, ...damaged] };

@@ -2,6 +2,7 @@ import { VolumeFullError } from "../errors/index.js";
 import { fromReserve, isFull } from "../volume/spending.js";
 import type { HistoryDependencies } from "./dependencies.js";
 import type { ListedPack, Tally } from "./manifest.js";
+import type { Expired } from "./retention/retention.js";
 import { packBytesOf } from "./step-size.js";
 
 /** A step that does not fit is followed by one of this share of its size, down to about one record. */
@@ -14,10 +15,14 @@ const STEP_BYTES_MAX = 64 * 1024 * 1024;
  *
  *     roomy   a step may write as much as the reserve holds, and uses none of it
  *       ↓     a step finds the volume full
- *     tight   steps use the reserve, merge nothing and leave contents in their objects; each failure makes them smaller
+ *     tight   steps use the reserve, merge nothing, and copy neither objects nor what has expired; a failure makes them smaller
  */
 export class Steps {
   isTight = false;
+  /** Set if the run applies retention. Tight steps then leave out what has expired in `tree`, and report that. */
+  expiry: { readonly tree: string; onRemoved(change: Expired): void } | undefined;
+  /** How many packs' worth of records such a step takes. Each step costs spares, so it tries many at first. */
+  private reach = 16;
   /** The most that a step copies from journals. */
   recordBytesMax = Number.POSITIVE_INFINITY;
 
@@ -41,8 +46,19 @@ export class Steps {
   /** Whether packing, which has failed with `error` in tight steps, may succeed in smaller ones. */
   shrink(error: unknown): boolean {
     if (!isFull(error) || this.recordBytesMax <= STEP_BYTES_MIN) return false;
-    this.recordBytesMax = SHRINK * Math.min(this.recordBytesMax, this.packBytesMax, STEP_BYTES_MAX);
+    if (this.contentBytesMax > this.packBytesMax) this.reach *= SHRINK;
+    else this.recordBytesMax = SHRINK * Math.min(this.recordBytesMax, this.packBytesMax, STEP_BYTES_MAX);
     return true;
+  }
+
+  /** The most that the contents of a step's records may add up to, the expired ones included. */
+  get contentBytesMax(): number {
+    return this.packBytesMax * (this.isTight && this.expiry ? this.reach : 1);
+  }
+
+  /** Throws, before anything is written, if a step has reached so far that what it keeps is too much for a pack. */
+  assertFits(keptBytes: number): void {
+    if (this.contentBytesMax > this.packBytesMax && keptBytes > this.packBytesMax) throw new VolumeFullError(undefined);
   }
 
   /** Call this when room was freed. */
@@ -77,7 +93,7 @@ export function keptBytesOf(packs: readonly ListedPack[], expiredIn: (pack: List
 
 export function noRoomFor(keptBytes: number, cause: unknown): VolumeFullError {
   const mib = Math.ceil(keptBytes / 1024 ** 2) || 1;
-  const what = `One pack cannot be pruned: what it keeps, about ${mib} MiB, fits neither into the volume nor into its reserve. Other packs may have been pruned.`;
+  const what = `One pack cannot be pruned: what has to be copied out of it, about ${mib} MiB or a whole file, fits neither into the volume nor into its reserve. Other packs may have been pruned.`;
   const advice = "choose a policy that keeps less, delete files or make room, then try again";
   const error = new VolumeFullError(cause);
   return Object.assign(error, { message: `${what} To go on, ${advice}.` });

@@ -270,6 +270,8 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     forget: (path, removed) => index.forget(path, removed),
     warn: listener.warn,
   });
+  // A delete must not upgrade a volume of format 1, which has no manifest.
+  const compact = async (): Promise<void> => (archive.manifests.known.name ? await history.compact() : undefined);
   return {
     volume,
     reserve,
@@ -289,7 +291,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     store,
     announcer,
     pipeline,
-    submit: withReserve(reserve, submitTo(pipeline, incarnation, resolver)),
+    submit: withReserve(reserve, submitTo(pipeline, incarnation, resolver), compact),
     files,
     listing,
     revisions,

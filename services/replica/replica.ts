@@ -195,9 +195,7 @@ export class Replica implements ReplicaState {
     // Earlier incarnations may have committed changes that they did not send to Redis. The index and watches need them.
     await this.withRetries(() => engine.tails.indexAll());
     await tendAudit(this.components.audit, engine.time, this.config, this.log, this.draining.signal, this.loops);
-    // The first round is awaited, so that no change comes before the reserve. The loop reports a failure.
-    await engine.reserve.fill().catch(() => undefined);
-    this.loops.repeat("the refill of the reserve", this.draining.signal, () => engine.reserve.fill());
+    await upkeep.keepReserve(this.loops, this.draining.signal);
     engine.checkpointer.start();
     this.takesChanges = true;
     this.loops.add(engine.history.run(this.draining.signal));

@@ -25,6 +25,13 @@ export class Upkeep {
     loops.repeat("cleaning of locks", signal, () => this.cleanLocks(), this.config.lockCleanMs);
   }
 
+  /** Resolves after the first round, so that no change comes before the reserve. */
+  async keepReserve(loops: Loops, signal: AbortSignal): Promise<void> {
+    const { reserve } = this.components.engine;
+    await reserve.fill().catch(() => undefined); // the loop reports a failure
+    loops.repeat("the refill of the reserve", signal, () => reserve.fill());
+  }
+
   async recoverOthers(): Promise<void> {
     const { rebuild, survivor } = this.components.engine;
     const rebuilt = await rebuild.runIfMissing();

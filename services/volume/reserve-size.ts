@@ -6,8 +6,8 @@ const MIB = 1024 * KIB;
 const GIB = 1024 * MIB;
 /** For a manifest, a checkpoint or a baton. */
 const SMALL_BYTES = 16 * KIB;
-/** For a segment of the journal. */
-const MEDIUM_BYTES = 256 * KIB;
+/** For a segment of the journal. XFS wants 64 free blocks before it lets a directory grow. */
+export const MEDIUM_BYTES = 320 * KIB;
 const STEP_BYTES_MAX = 2.25 * GIB;
 /** A volume that is filling up keeps this much for a step, even if its history needs less so far. */
 const STEP_BYTES_USUAL = 8 * MIB;
@@ -36,13 +36,13 @@ export function largeBytesOf(room: Room, neededBytes: number): number {
   return isRoomy ? 0 : Math.min(stepBytes, Math.max(STEP_BYTES_USUAL, neededBytes));
 }
 
-/** The slots in the order in which they are filled: first what every operation needs. */
+/** The slots in the order in which they are filled: first what a compaction needs to free more. */
 export function slotsOf({ inodes }: Room, largeBytes: number): Slot[] {
-  const count = largeBytes === 0 ? 16 : within(24, Math.min(inodes / 32, largeBytes / 4 / SMALL_BYTES), 256);
+  const count = within(24, Math.min(inodes / 32, largeBytes / 4 / SMALL_BYTES), 256);
   return [
-    ...slots("directory", count / 2, 0),
     ...slots("small", count, SMALL_BYTES),
-    ...slots("medium", largeBytes === 0 ? 2 : 4, MEDIUM_BYTES),
+    ...slots("medium", within(3, largeBytes / MIB / 2, 16), MEDIUM_BYTES),
+    ...slots("directory", count / 2, 0),
     ...(largeBytes === 0 ? [] : slots("large", 1, largeBytes)),
   ];
 }

@@ -6,6 +6,8 @@ import { afterSpending, isSpending, withoutReserve } from "./spending.js";
 import { threadVolumes } from "./thread.js";
 import type { Space, Volume } from "./volume.js";
 
+const PRESSED = { freeBytes: 64 * 1024 * 1024, inodesFree: 64 };
+
 /**
  * Room that is kept for emptying a full volume (I20).
  *
@@ -22,7 +24,8 @@ export class Reserve {
   neededBytes: () => number = () => 0;
   private readonly parts: { readonly space: Space; readonly spares: Spares } | undefined;
   private readonly spenders = new Set<object>();
-  private isShort = false;
+  /** Whether a spare may be missing. */
+  isShort = false;
   private filling: Promise<void> | undefined;
 
   private constructor(
@@ -46,8 +49,24 @@ export class Reserve {
     return (await this.parts?.space.room())?.freeBytes ?? Number.POSITIVE_INFINITY;
   }
 
+  /** Whether the volume is full, or nearly so. */
+  async isPressed(): Promise<boolean> {
+    const room = await this.parts?.space.room();
+    if (!room) return false;
+    return (
+      this.isShort ||
+      room.freeBytes < Math.min(this.stepBytes, PRESSED.freeBytes) ||
+      room.inodesFree < PRESSED.inodesFree
+    );
+  }
+
   /** Takes what the reserve lacks, as far as there is room. Throws other errors of the volume. */
   fill(): Promise<void> {
+    // It would take back what was released for the work under way.
+    return this.spenders.size > 0 ? Promise.resolve() : this.fillOnce();
+  }
+
+  private fillOnce(): Promise<void> {
     this.filling ??= withoutReserve(() => this.fillNow()).finally(() => {
       this.filling = undefined;
     });
@@ -55,7 +74,7 @@ export class Reserve {
   }
 
   private async fillNow(): Promise<void> {
-    if (!this.parts || this.spenders.size > 0) return;
+    if (!this.parts) return;
     const room = await this.parts.space.room();
     this.stepBytes = this.setBytes ?? stepBytesOf(room);
     const slots = slotsOf(room, this.setBytes ?? largeBytesOf(room, this.neededBytes()));
@@ -89,20 +108,23 @@ export class Reserve {
     await this.fill().catch(() => undefined);
   };
 
+  /** The reserve has the first claim on what marked work frees, before another program takes it. */
+  private readonly reclaim = async (): Promise<void> => {
+    if (!this.isShort) return;
+    afterSpending(this.refill);
+    await this.fillOnce().catch(() => undefined);
+  };
+
   private behind(real: Volume, spares: Spares): Volume {
-    const spender = new Spender(real, spares, () => this.onSpend());
+    const spender = new Spender(real, spares, () => this.onSpend(), this.reclaim);
     const calls: Partial<Volume> = {
       create: (name, mode) => (isSpending() ? spender : real).create(name, mode),
       createWith: (name, content, sync) => (isSpending() ? spender : real).createWith(name, content, sync),
       openWrite: (name) => (isSpending() ? spender : real).openWrite(name),
       makeDirectory: (name, mode) => (isSpending() ? spender : real).makeDirectory(name, mode),
-      rename: (from, to) => (isSpending() ? spender.withRoom(() => real.rename(from, to)) : real.rename(from, to)),
-      link: (from, to) => (isSpending() ? spender.withRoom(() => real.link(from, to)) : real.link(from, to)),
-      unlink: (name) => {
-        // The reserve has the first claim on what marked work frees.
-        if (this.isShort && isSpending()) afterSpending(this.refill);
-        return real.unlink(name);
-      },
+      rename: (from, to) => (isSpending() ? spender.withRoom(to, () => real.rename(from, to)) : real.rename(from, to)),
+      link: (from, to) => (isSpending() ? spender.withRoom(to, () => real.link(from, to)) : real.link(from, to)),
+      unlink: (name) => (isSpending() ? real.unlink(name).then(this.reclaim) : real.unlink(name)),
     };
     const volume = Object.assign(Object.create(real) as Volume, calls);
     const onThread = threadVolumes.get(real);

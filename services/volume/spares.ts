@@ -1,4 +1,5 @@
-import type { Slot } from "./reserve-size.js";
+import { allOf } from "../model/each.js";
+import { MEDIUM_BYTES, type Slot } from "./reserve-size.js";
 import { isFull } from "./spending.js";
 import { codeOf, type Name, type Space, succeeded, type Volume } from "./volume.js";
 
@@ -8,6 +9,14 @@ const WRITTEN = ".written";
 const UNSUPPORTED = ["ENOTSUP", "EOPNOTSUPP", "ENOSYS", "EINVAL"];
 /** A file that does not get all its room is tried with half of what it lacks, down to this. */
 const GROWTH_BYTES_MIN = 256 * 1024;
+
+const RELEASED_MAX = 32;
+
+/** No delete gets these. Its batons stay, and only a compaction frees their room again. */
+const FOR_COMPACTION = /^(small\.\d|medium\.0|large\.0)(\.written)?$/;
+/** No pack gets these, so that deletes and policies still work after a compaction that has found too little room. */
+const NOT_FOR_PACKS = /^(small\.1[0-5]|medium\.1)(\.written)?$/;
+const OF_OPERATION = /\/(staging\/[^/]+\/(?!checkpoint\.)|(births|batons|objects|committed|fenced)\/)/;
 
 const isDirectory = (name: string): boolean => name.startsWith("directory.");
 
@@ -65,7 +74,9 @@ export class Spares {
   /** Gives the name `target` to the smallest file that holds `sizeBytes`. False when there is none. Throws EEXIST. */
   async takeFile(target: Name, sizeBytes: number, how?: "replace"): Promise<boolean> {
     await this.look();
-    const fitting = this.files.filter((name) => !name.endsWith(WRITTEN) && (this.held.get(name) ?? 0) >= sizeBytes);
+    const fitting = this.filesFor(target).filter(
+      (name) => !name.endsWith(WRITTEN) && (this.held.get(name) ?? 0) >= sizeBytes,
+    );
     return await this.take(fitting, target, how);
   }
 
@@ -90,25 +101,36 @@ export class Spares {
     return false;
   }
 
-  /** Removes the `count` smallest files, so that any call can use their room. False when nothing is left. */
-  async release(count: number): Promise<boolean> {
+  /**
+   * Chooses spares that free `sizeBytes` and an inode, and returns the function that removes them; undefined when none
+   * would help. Small files are not given up for a large write, because every step needs some.
+   */
+  async toRelease(target: Name, sizeBytes: number): Promise<(() => Promise<unknown>) | undefined> {
     await this.look();
-    const { files } = this;
-    const names = (files.length > 0 ? files : [...this.held.keys()]).slice(0, count);
-    for (const name of names) {
+    const files = this.filesFor(target);
+    const holding = (leastBytes: number) => files.filter((name) => (this.held.get(name) ?? 0) >= leastBytes);
+    const others = sizeBytes > MEDIUM_BYTES ? holding(MEDIUM_BYTES) : files.slice(0, files.length / 2);
+    const [fitting] = holding(sizeBytes);
+    const names = fitting ? [fitting] : others.slice(0, RELEASED_MAX);
+    const remove = (name: string): Promise<boolean> => {
       const at = this.nameOf(name);
-      await succeeded(isDirectory(name) ? this.volume.removeDirectory(at) : this.volume.unlink(at), ["ENOENT"]);
       this.held.delete(name);
-    }
-    // ext4 and btrfs hand out freed blocks only after the next commit.
-    if (names.length > 0) await this.volume.syncDirectory(this.volume.control(RESERVE));
-    return names.length > 0;
+      return succeeded(isDirectory(name) ? this.volume.removeDirectory(at) : this.volume.unlink(at), ["ENOENT"]);
+    };
+    return names.length === 0 ? undefined : () => allOf(names.map(remove));
   }
 
-  /** The smallest first. */
-  private get files(): string[] {
-    const files = [...this.held].filter(([name]) => !isDirectory(name));
-    return files.sort(([, left], [, right]) => left - right).map(([name]) => name);
+  /** ext4 and btrfs hand out freed blocks only after the next commit. */
+  commit(): Promise<void> {
+    return this.volume.syncDirectory(this.volume.control(RESERVE));
+  }
+
+  /** The files that `target` may use, the smallest first. */
+  private filesFor(target: Name): string[] {
+    const barred = isPack(target) ? NOT_FOR_PACKS : OF_OPERATION.test(target.at) ? FOR_COMPACTION : undefined;
+    const files = [...this.held].filter(([name]) => !isDirectory(name) && !barred?.test(name));
+    const rankOf = (name: string): number => Number(FOR_COMPACTION.test(name) || NOT_FOR_PACKS.test(name));
+    return files.sort((left, right) => left[1] - right[1] || rankOf(left[0]) - rankOf(right[0])).map(([name]) => name);
   }
 
   /** Learns what other replicas have taken or made. False when the directory is missing. */
@@ -133,6 +155,8 @@ export class Spares {
     return this.volume.control(`${RESERVE}/${name}`);
   }
 }
+
+export const isPack = ({ at }: Name): boolean => at.includes("/history/packs/");
 
 async function fits(call: Promise<unknown>): Promise<boolean> {
   try {

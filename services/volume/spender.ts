@@ -1,10 +1,11 @@
 import { dirname } from "node:path";
-import type { Spares } from "./spares.js";
+import { MEDIUM_BYTES } from "./reserve-size.js";
+import { isPack, type Spares } from "./spares.js";
 import { isFull, isSpending } from "./spending.js";
 import type { Handle, Name, Volume } from "./volume.js";
 
-/** Each release frees twice as many files as the one before. Another replica may refill them meanwhile. */
-const RELEASES_MAX = 12;
+/** For one call. More would only feed a program that takes all that is freed. */
+const RELEASES_MAX = 4;
 const COPIED_BYTES = 1024 * 1024;
 /** The files that a spare may replace. That brings back a name which a rival has removed: never a staged one (I3). */
 const MOVABLE = /\/(history|journal|audit)\/|\/checkpoint\.\d+$/;
@@ -16,11 +17,19 @@ export class Spender {
     private readonly spares: Spares,
     /** Called before the reserve is touched. */
     private readonly onSpend: () => void,
+    /** Called right after room was freed. Never rejects. */
+    private readonly onFree: () => Promise<void>,
   ) {}
 
-  /** Makes `call`. While the volume is full, `instead` may do its work with a spare; otherwise spares are released. */
-  async withRoom<T>(call: () => Promise<T>, instead?: () => Promise<{ value: T } | false>): Promise<T> {
+  /** Makes `call`, which needs room for `target`. While the volume is full, `instead` may do its work with a spare; otherwise spares are released. */
+  async withRoom<T>(
+    target: Name,
+    call: () => Promise<T>,
+    instead?: () => Promise<{ value: T } | false>,
+    sizeBytes = 1,
+  ): Promise<T> {
     for (let releases = 0; ; releases++) {
+      let release: (() => Promise<unknown>) | undefined;
       try {
         return await call();
       } catch (error) {
@@ -28,20 +37,28 @@ export class Spender {
         this.onSpend();
         const done = await instead?.();
         if (done) return done.value;
-        if (releases === RELEASES_MAX || !(await this.spares.release(2 ** releases))) throw error;
+        const wantedBytes = Math.max(sizeBytes, releases === 0 ? 0 : MEDIUM_BYTES);
+        release = releases < RELEASES_MAX ? await this.spares.toRelease(target, wantedBytes) : undefined;
+        if (!release) throw error;
       }
+      // The volume's thread makes both calls in one go, which leaves other programs almost no time to take the room.
+      const [released, called] = await Promise.allSettled([release(), call()]);
+      if (called.status === "fulfilled") return called.value;
+      if (!isFull(called.reason)) throw called.reason;
+      if (released.status === "rejected") throw released.reason;
+      await this.spares.commit();
     }
   }
 
   makeDirectory(name: Name, mode?: number): Promise<void> {
     const spare = async () => mode === undefined && (await this.spares.takeDirectory(name)) && { value: undefined };
-    return this.withRoom(() => this.volume.makeDirectory(name, mode), spare);
+    return this.withRoom(name, () => this.volume.makeDirectory(name, mode), spare);
   }
 
   async create(name: Name, mode = 0o600): Promise<Handle> {
     const spare = async () =>
       mode === 0o600 && (await this.spares.takeFile(name, 0)) && { value: await this.volume.openWrite(name) };
-    return this.growing(name, await this.withRoom(() => this.volume.create(name, mode), spare));
+    return this.growing(name, await this.withRoom(name, () => this.volume.create(name, mode), spare));
   }
 
   async createWith(name: Name, content: string, sync: boolean): Promise<void> {
@@ -59,27 +76,28 @@ export class Spender {
   private growing(name: Name, first: Handle): Handle {
     let handle = first;
     let mayMove = MOVABLE.test(name.at);
-    const write = (endBytes: number, call: () => Promise<void>): Promise<void> =>
-      this.withRoom(call, async () => {
-        const moved = mayMove && (await this.move(name, handle, endBytes));
+    const write = (position: number, sizeBytes: number, call: () => Promise<void>): Promise<void> => {
+      const inLarger = async () => {
+        const moved = mayMove && (await this.move(name, handle, position + sizeBytes));
         if (!moved) return false;
         handle = moved;
-        return { value: await write(endBytes, call) };
-      });
+        return { value: await write(position, sizeBytes, call) };
+      };
+      return this.withRoom(name, call, inLarger, sizeBytes);
+    };
     const own: Partial<Handle> = {
-      write: (bytes, position) => write(position + bytes.length, () => handle.write(bytes, position)),
-      writeAll: (buffers, position) =>
-        write(
-          buffers.reduce((sum, { length }) => sum + length, position),
-          () => handle.writeAll(buffers, position),
-        ),
+      write: (bytes, position) => write(position, bytes.length, () => handle.write(bytes, position)),
+      writeAll: (buffers, position) => {
+        const sizeBytes = buffers.reduce((sum, { length }) => sum + length, 0);
+        return write(position, sizeBytes, () => handle.writeAll(buffers, position));
+      },
       sync: async () => {
         mayMove = false;
         await handle.sync();
       },
       [Symbol.asyncDispose]: async () => {
         // A pack stays, so it gives back the room that it has not used.
-        if (name.at.includes("/packs/")) await trim(handle).catch(() => undefined);
+        if (isPack(name)) await trim(handle).then(this.onFree, () => undefined);
         await handle[Symbol.asyncDispose]();
       },
     };

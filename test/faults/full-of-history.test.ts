@@ -124,6 +124,8 @@ for (const [fileSystem, what] of [
     const first = await serve(cleanup, disk.live, redis.url);
     for (let revision = 1; revision <= 20; revision++) await first.client.write("a", randomBytes(MIB));
     await first.client.write("tree/cold", Buffer.from("cold"));
+    const many = Array.from({ length: what === "inodes" ? 60 : 0 }, (_, at) => `many/${at}`);
+    for await (const _ of first.client.writeMany(many.map((file) => ({ path: file, data: Buffer.from(file) }))));
     await first.command("prune");
     const outside = randomBytes(12 * MIB);
     writeFileSync(path.join(disk.live, "outside"), outside);
@@ -136,6 +138,9 @@ for (const [fileSystem, what] of [
       await client.remove(file, { recursive: true });
       assert.equal(existsSync(path.join(disk.live, file)), false);
     }
+    // A delete that the reserve cannot hold leaves enough of it for smaller ones.
+    if (many.length > 0) await assert.rejects(client.remove("many", { recursive: true }), { reason: "VOLUME_FULL" });
+    for (const file of many) await client.remove(file);
     disk.fill(what);
     await command("retention", ".", "--keep-last", "2");
     disk.fill(what);

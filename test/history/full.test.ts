@@ -1,4 +1,5 @@
 /** A volume whose quota is used up, without root. test/faults/full-of-history.test.ts has real file systems. */
+
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
@@ -6,6 +7,7 @@ import { readdir, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { buffer } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { FilePath } from "../../services/model/path.js";
 import { type Core, refusal, World } from "../support/core.js";
 import { policy, prune, upTo } from "./kept.js";
@@ -47,6 +49,18 @@ async function kept(core: Core, file: string, sizeBytes: number): Promise<number
   return found;
 }
 
+/** Prunes while `other` notes barriers, as a replica does at each heartbeat. */
+async function pruneBeside(core: Core, other: Core) {
+  let isOver = false;
+  const pruning = prune(core).finally(() => {
+    isOver = true;
+  });
+  const noting = async (): Promise<void> => {
+    for (; !isOver; await sleep(20)) await other.history.barrier.note();
+  };
+  return (await Promise.all([pruning, noting()]))[0];
+}
+
 const keepLast = (core: Core, last: number) => core.history.setPolicies(() => [policy({ last })]);
 
 test("I20: without a free byte or inode, a new replica deletes, unpins and prunes, and the reserve comes back", async (t) => {
@@ -59,7 +73,6 @@ test("I20: without a free byte or inode, a new replica deletes, unpins and prune
   await write(core, "gone", 1, 10);
   await writeFile(path.join(world.root, "outside"), bytesOf("outside", 1, 3 * MIB));
   await core.history.pin("large" as FilePath, 1, true);
-  await core.checkpointer.run();
   quota.fill("bytes", "inodes");
   const before = quota.used.bytes;
   assert.equal((await refusal(core.write("new", "new"))).reason, "VOLUME_FULL");
@@ -69,7 +82,7 @@ test("I20: without a free byte or inode, a new replica deletes, unpins and prune
   assert.equal(existsSync(path.join(world.root, "outside")), false);
   assert.equal(await late.history.pin("large" as FilePath, 1, false), true);
   await keepLast(late, 2);
-  assert.equal((await prune(core)).revisionsRemoved, 2 + 28);
+  assert.equal((await pruneBeside(late, core)).revisionsRemoved, 2 + 28);
   assert(before - quota.used.bytes > 6 * MIB);
   const check = async (): Promise<void> => {
     assert.deepEqual(await kept(late, "large", 3 * MIB), [3, 4]);
@@ -81,8 +94,12 @@ test("I20: without a free byte or inode, a new replica deletes, unpins and prune
   quota.lift();
   await late.write("new", "new");
   assert.deepEqual(await reserve(), whole);
-  await late.checkpointer.run();
-  await prune(core);
+  await pruneBeside(late, core);
+  const { packs } = (await late.history.manifests.current()).manifest;
+  assert.deepEqual(
+    packs.filter(({ looseBytes }) => looseBytes),
+    [],
+  );
   await check();
   assert.deepEqual([core.left, late.left], [[], []]);
 });
@@ -98,6 +115,20 @@ test("I20: packs are pruned although another program takes every byte and inode 
   await keepLast(core, 2);
   assert.equal((await prune(core)).revisionsRemoved, 6);
   assert.deepEqual(await kept(core, "a", 200 * KIB), [7, 8]);
+  quota.isContested = false;
+  quota.lift();
+});
+
+test("I20: expired revisions in journals go without being packed, but for a pinned one", async (t) => {
+  const { quota, core } = await start(t);
+  // Three times the reserve, which never gets back what it has given.
+  await write(core, "a", 50, 60 * KIB);
+  await core.history.pin("a" as FilePath, 7, true);
+  quota.fill("bytes", "inodes");
+  quota.isContested = true;
+  await keepLast(core, 2);
+  assert.equal((await prune(core)).revisionsRemoved, 47);
+  assert.deepEqual(await kept(core, "a", 60 * KIB), [7, 49, 50]);
   quota.isContested = false;
   quota.lift();
 });

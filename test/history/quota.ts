@@ -1,5 +1,5 @@
 /** A quota that needs no root: it counts the real blocks and inodes of a directory before each call that needs room. */
-import { fstatSync, lstatSync, readdirSync } from "node:fs";
+import { existsSync, fstatSync, lstatSync, readdirSync } from "node:fs";
 import path from "node:path";
 import type { PosixHandle } from "../../services/volume/handle.js";
 import type { Handle, Name, Space } from "../../services/volume/volume.js";
@@ -52,14 +52,16 @@ export class Quota {
 
   private take(bytes: number, inodes = 0): void {
     if ((bytes <= 0 && inodes === 0) || Math.min(this.limits.bytes, this.limits.inodes) === Infinity) return;
+    if (this.isContested) throw ioError(EDQUOT);
     const { used } = this;
     const isOver =
       (bytes > 0 && used.bytes + bytes > this.limits.bytes) || (inodes > 0 && used.inodes >= this.limits.inodes);
-    if (isOver || this.isContested) throw ioError(EDQUOT);
+    if (isOver) throw ioError(EDQUOT);
   }
 
   private takeName({ at }: Name, bytes = 0): void {
-    if (!lstatSync(at, { throwIfNoEntry: false })) this.take(bytes, 1);
+    // The real call reports a name that is taken, or a missing directory.
+    if (!existsSync(at) && existsSync(path.dirname(at))) this.take(bytes, 1);
   }
 
   private limited(handle: Handle): Handle {
@@ -88,7 +90,8 @@ export class Quota {
     };
     return {
       room: async () => {
-        const freeBytes = this.isContested ? 0 : Math.min(this.sizeBytes, this.limits.bytes) - this.used.bytes;
+        const leftBytes = Number.isFinite(this.limits.bytes) ? this.limits.bytes - this.used.bytes : this.sizeBytes;
+        const freeBytes = this.isContested ? 0 : leftBytes;
         return { sizeBytes: this.sizeBytes, freeBytes: Math.max(0, freeBytes), inodes: 4096, inodesFree: 1024 };
       },
       heldBytes: (name) => real.heldBytes(name),

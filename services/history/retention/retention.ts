@@ -34,6 +34,17 @@ export function protectionOf({ pins, holds }: Manifest): (change: Expired) => bo
     holds.some((hold) => isWithin(path, hold.path) && untilMs >= hold.timeMs);
 }
 
+/** For the swap that removes `expired`. A pin, hold or policy that came since has been answered, so it wins (H4). */
+export function assertStillExpired(
+  now: Manifest,
+  policies: Manifest["policies"] | undefined,
+  expired: readonly Expired[],
+): void {
+  if (expired.length === 0) return;
+  if (JSON.stringify(now.policies) !== JSON.stringify(policies) || expired.some(protectionOf(now)))
+    throw new OvertakenError();
+}
+
 export const revisionsIn = (ranges: readonly Pick<Lifetime, "first" | "last">[]): number =>
   ranges.reduce((sum, { first, last }) => sum + last - first + 1, 0);
 

@@ -1,4 +1,5 @@
 import { type IncarnationId, incarnationBytes, type OperationId, partsOf } from "../../model/operation.js";
+import { orFromReserve } from "../../volume/spending.js";
 import { type Name, succeeded, unless, type Volume } from "../../volume/volume.js";
 import { decodeFrame, encodeHeader, FrameType } from "../journal/frame.js";
 import type { Packed } from "../journal/packed.js";
@@ -69,7 +70,12 @@ export class Checkpoints {
    * older checkpoint in place of the final one would be true as well, but because of the final one other replicas may
    * have forgotten aborts that it would need.
    */
-  async write(incarnation: IncarnationId, checkpoint: Checkpoint): Promise<void> {
+  write(incarnation: IncarnationId, checkpoint: Checkpoint): Promise<void> {
+    // No replica can pack and free what lies behind the checkpoint (I20).
+    return orFromReserve(() => this.replace(incarnation, checkpoint));
+  }
+
+  private async replace(incarnation: IncarnationId, checkpoint: Checkpoint): Promise<void> {
     const payload = encodeCheckpoint(checkpoint);
     const { sequence } = checkpoint.at;
     const frame = { type: FrameType.checkpoint, sequence, durableSequence: sequence, payload };

@@ -4,6 +4,7 @@ import { bytesInRecord } from "../../model/content.js";
 import { type IncarnationId, type OperationId, partsOf } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
+import { orFromReserve } from "../../volume/spending.js";
 import type { Volume } from "../../volume/volume.js";
 import { Followed } from "./followed.js";
 import { FRAME_HEADER_BYTES, FrameType } from "./frame.js";
@@ -108,8 +109,10 @@ export class Journals {
     this.own.forgetBefore(this.firstSegmentOf(this.incarnation));
     for (const other of this.followed.keys()) if (this.packed.markOf(other)?.isFinal) this.followed.delete(other);
     if (this.writer.end.sequence === this.sealed) return;
-    this.writer.seal();
-    const { sequence, offset } = await this.writer.append(FrameType.abort, encodeAbort(unused, "begins a segment"));
+    const { sequence, offset } = await orFromReserve(() => {
+      this.writer.seal();
+      return this.writer.append(FrameType.abort, encodeAbort(unused, "begins a segment"));
+    });
     if (offset === 0) this.sealed = sequence;
   }
 

@@ -5,11 +5,28 @@ import type { Submission, Submit } from "./submit.js";
 const isFreeing = ({ intents }: Submission): boolean =>
   intents.length > 0 && intents.every(({ kind }) => kind === "DELETE" || kind === "REMOVE_DIRECTORY");
 
-/** Lets deletes use the reserve of a full volume, and keeps all other changes out of its room (I20). */
-export const withReserve =
-  (reserve: Reserve, submit: Submit): Submit =>
-  async (wanted, onBegin) => {
-    if (isFreeing(wanted)) return await orFromReserve(() => submit(wanted, onBegin));
+/**
+ * Lets deletes use the reserve of a full volume, and keeps all other changes out of its room (I20). `compact` frees what
+ * earlier deletes have taken for their batons and records.
+ */
+export function withReserve(reserve: Reserve, submit: Submit, compact: () => Promise<void>): Submit {
+  let compacting: Promise<void> | undefined;
+  const free: Submit = async (wanted, onBegin) => {
+    const attempt = () => orFromReserve(() => submit(wanted, onBegin));
+    try {
+      return await attempt();
+    } catch (error) {
+      if (!isFull(error) || !reserve.isShort) throw error;
+      compacting ??= compact().finally(() => {
+        compacting = undefined;
+      });
+      // The caller learns of a lack of room from the second attempt, and the background run reports any other failure.
+      await compacting.catch(() => undefined);
+      return await attempt();
+    }
+  };
+  return async (wanted, onBegin) => {
+    if (isFreeing(wanted)) return await free(wanted, onBegin);
     const admission = wanted.validateOnly ? undefined : reserve.admission();
     if (admission) await admission;
     try {
@@ -19,3 +36,4 @@ export const withReserve =
       throw error;
     }
   };
+}

@@ -1,0 +1,44 @@
+import { type FilePath, isWithin } from "../../model/path.js";
+import type { OperationRecord } from "../../model/record.js";
+import { changeIn } from "../archive.js";
+import type { Manifest } from "../manifest.js";
+import { rangeOf, sizeOf } from "../new-pack.js";
+import { expiredOf, policyOf } from "./policy.js";
+import { type Expired, protectionOf, tenuresOf } from "./retention.js";
+
+type Change = { readonly record: OperationRecord };
+
+function isBorrowing(change: Change): boolean {
+  const body = changeIn(change).content?.body;
+  return body !== undefined && !("inline" in body) && body.loan !== undefined;
+}
+
+/**
+ * The changes in `tree` that a compaction need not pack, because they have expired (I20). It judges each path as if it
+ * had only the changes of this closed cut. So the two newest of them stay (H11), and later changes can only expire more.
+ */
+export function expiredUnpacked<Each extends Change>(
+  manifest: Manifest,
+  paths: ReadonlyMap<FilePath, readonly Each[]>,
+  { tree, nowMs }: { readonly tree: string; readonly nowMs: number },
+): Map<Each, Expired> {
+  const found = new Map<Each, Expired>();
+  if (manifest.format !== 3 || manifest.sharing.length > 0) return found;
+  // Only a rewrite hands the bytes of a lender over, and a move borrows from another path.
+  if ([...paths.values()].some((changes) => changes.some(isBorrowing))) return found;
+  const isProtected = protectionOf(manifest);
+  for (const [path, changes] of paths) {
+    const policy = isWithin(path, tree) && policyOf(manifest.policies, path);
+    if (!policy) continue;
+    const byRevision = new Map(changes.map((each) => [changeIn(each).revision, each]));
+    const stretches = changes.map(({ record }) => ({
+      ...rangeOf(record),
+      pack: "journal",
+      sizeBytes: sizeOf(record),
+      isClosed: true,
+    }));
+    for (const expired of expiredOf(policy, tenuresOf(manifest, path, stretches), nowMs))
+      if (!isProtected(expired)) found.set(byRevision.get(expired.last) as Each, expired);
+  }
+  return found;
+}
