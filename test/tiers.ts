@@ -50,6 +50,7 @@ export const SLOW: readonly Slow[] = [
   { path: "test/history/steps" },
   { path: "test/history/simulated" },
   { path: "test/history/loans/random" },
+  { path: "test/system/loans" },
   { path: "test/history/loans/loans", except: /own bytes|format 2|a range needs|a replay/ },
   { path: "test/history/packs/pack" },
   { path: "test/history/verify/damages" },

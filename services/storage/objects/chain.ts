@@ -1,11 +1,17 @@
-import { type Content, sameBytes } from "../../model/content.js";
-import { composeAll, isLent, lentRange, type RevisionId, type Run } from "../../model/loan.js";
+import { LRUCache } from "lru-cache";
+import { bytesInRecord, type Content, sameBytes } from "../../model/content.js";
+import { compose, composeAll, isLent, keyOf, lentRange, type RevisionId, type Run } from "../../model/loan.js";
 import { ContentCorruptError } from "./corrupt.js";
 
 /** Runs that are shorter are joined, or each line of a log would be a write or a message of its own. */
 const CHUNK_BYTES = 256 * 1024;
 /** A read of the root passes over so many bytes that it does not need. Beyond them it begins anew. */
 const SKIP_BYTES_MAX = 1024 * 1024;
+
+/** Own bytes up to this size stay with their chain. */
+const HELD_BYTES_MAX = 256;
+/** The runs of all chains that are kept: 20 MiB at most. */
+const RUNS_CACHED_MAX = 40_000;
 
 /** Finds the contents of revisions, in journals and packs. */
 export interface RevisionContents {
@@ -17,35 +23,66 @@ export interface RevisionContents {
 /** Reads a range of a content that does not borrow. It may report damage only at its end. */
 export type RootReader = (root: Content, from: number, to: number) => AsyncIterable<Uint8Array>;
 
+/** A record with own bytes. Only few of them are kept here, since a chain may have many megabytes. */
+interface Link {
+  readonly id: RevisionId;
+  readonly own: Uint8Array | undefined;
+}
+
+/** Follows chains, and keeps the last ones. Each change of a file then adds one record to the chain of its base. */
+export class Chains {
+  private readonly known = new LRUCache<string, Chain>({
+    maxSize: RUNS_CACHED_MAX,
+    sizeCalculation: ({ runs, root }) => 1 + runs.length + Math.ceil(bytesInRecord(root) / HELD_BYTES_MAX),
+  });
+
+  constructor(private readonly contents: RevisionContents) {}
+
+  /** `generation` is that of the packs at a look right before. Throws ContentCorruptError. */
+  async follow(first: RevisionId, sha256: Uint8Array, generation: number): Promise<Chain> {
+    const nameOf = (id: RevisionId): string => `${generation} ${id.operation} ${keyOf(id)}`;
+    const links: Run<Link>[][] = [];
+    let [id, wanted] = [first, sha256];
+    let rest = this.known.get(nameOf(id));
+    while (!rest) {
+      const content = await this.contents.find(id);
+      if (!content || !sameBytes(content.sha256, wanted)) throw missing(id);
+      if (!("own" in content.body)) {
+        rest = new Chain(this.contents, content, lentRange(0, content.sizeBytes), 0);
+        break;
+      }
+      const { own, loan } = content.body;
+      // A copy, because a view would keep its whole record.
+      const link = { id, own: own.length <= HELD_BYTES_MAX ? new Uint8Array(own) : undefined };
+      links.push(loan.runs.map(({ source, offset, length }) => ({ source: source && link, offset, length })));
+      [id, wanted] = [loan.lender, loan.lenderSha256];
+      rest = this.known.get(nameOf(id));
+    }
+    if (links.length === 0) return rest;
+    const chain = new Chain(this.contents, rest.root, composeAll([...links, rest.runs]), links.length + rest.links);
+    this.known.set(nameOf(first), chain);
+    return chain;
+  }
+}
+
 /**
  * The records through which a content in a journal borrows, back to its root: the first lender that an object, a record
  * or a pack has whole. Compaction and retention may outdate a chain at any moment. It then fails, and is followed anew.
  */
-export class Chain {
-  private constructor(
+class Chain {
+  constructor(
     private readonly contents: RevisionContents,
     readonly root: Content,
-    /** Newest first. They hold no bytes, which may be many. */
-    readonly links: readonly (readonly Run<RevisionId>[])[],
+    /** What they borrow is from the root. */
+    readonly runs: readonly Run<Link>[],
+    /** The number of records. */
+    readonly links: number,
   ) {}
-
-  /** Throws ContentCorruptError. */
-  static async follow(contents: RevisionContents, first: RevisionId, sha256: Uint8Array): Promise<Chain> {
-    const links: Run<RevisionId>[][] = [];
-    for (let [id, wanted] = [first, sha256]; ; ) {
-      const content = await contents.find(id);
-      if (!content || !sameBytes(content.sha256, wanted)) throw missing(id);
-      if (!("own" in content.body)) return new Chain(contents, content, links);
-      const { runs, lender, lenderSha256 } = content.body.loan;
-      links.push(runs.map(({ source, offset, length }) => ({ source: source && id, offset, length })));
-      [id, wanted] = [lender, lenderSha256];
-    }
-  }
 
   async *read(from: number, to: number, readRoot: RootReader): AsyncGenerator<Uint8Array> {
     let parts: Uint8Array[] = [];
     let partsBytes = 0;
-    for await (const part of this.parts(composeAll([lentRange(from, to), ...this.links]), readRoot)) {
+    for await (const part of this.parts(compose(lentRange(from, to), this.runs), readRoot)) {
       parts.push(part);
       partsBytes += part.length;
       if (partsBytes < CHUNK_BYTES) continue;
@@ -56,7 +93,7 @@ export class Chain {
   }
 
   /** Edits keep the order of bytes, so one pass over the root serves all runs that lie near each other. */
-  private async *parts(runs: readonly Run<RevisionId>[], readRoot: RootReader): AsyncGenerator<Uint8Array> {
+  private async *parts(runs: readonly Run<Link>[], readRoot: RootReader): AsyncGenerator<Uint8Array> {
     for (let at = 0; at < runs.length; ) {
       const first = runs[at]!;
       if (first.source) {
@@ -79,7 +116,8 @@ export class Chain {
   }
 
   /** The checksum of its frame has covered them. */
-  private async ownBytes(id: RevisionId, { offset, length }: Run<unknown>): Promise<Uint8Array> {
+  private async ownBytes({ id, own }: Link, { offset, length }: Run<unknown>): Promise<Uint8Array> {
+    if (own) return own.subarray(offset, offset + length);
     const content = await this.contents.find(id);
     if (!content || !("own" in content.body)) throw missing(id);
     return content.body.own.subarray(offset, offset + length);

@@ -5,7 +5,7 @@ import type { RevisionId } from "../../model/loan.js";
 import { isOperationId, type OperationId } from "../../model/operation.js";
 import { codeOf, type Handle, type Name, succeeded, type Volume } from "../../volume/volume.js";
 import { aroundRange, blockSumsOf, checkedBlocks } from "./block-sums.js";
-import { Chain, type RevisionContents, type RootReader } from "./chain.js";
+import { Chains, type RevisionContents, type RootReader } from "./chain.js";
 import { ContentCorruptError } from "./corrupt.js";
 
 const CHUNK_BYTES = 256 * 1024;
@@ -30,11 +30,15 @@ export interface PackedContents {
  * Compaction moves both into packs. A content that borrows has only its own bytes in its record.
  */
 export class Store {
+  private readonly chains: Chains;
+
   constructor(
     private readonly volume: Volume,
     private readonly packed: PackedContents,
     private readonly contents: RevisionContents,
-  ) {}
+  ) {
+    this.chains = new Chains(contents);
+  }
 
   /** Older versions know no loans. */
   get mayBorrow(): boolean {
@@ -170,11 +174,8 @@ export class Store {
     for (let position = from; ; ) {
       const generation = await this.packed.refresh();
       try {
-        for await (const chunk of (await Chain.follow(this.contents, id, content.sha256)).read(
-          position,
-          to,
-          readRoot,
-        )) {
+        const chain = await this.chains.follow(id, content.sha256, generation);
+        for await (const chunk of chain.read(position, to, readRoot)) {
           position += chunk.length;
           yield chunk;
         }
@@ -193,8 +194,8 @@ export class Store {
     for (const id = content.body.of; ; ) {
       const generation = await this.packed.refresh();
       try {
-        const { root, links } = await Chain.follow(this.contents, id, content.sha256);
-        const result = await use(root, links.length);
+        const { root, links } = await this.chains.follow(id, content.sha256, generation);
+        const result = await use(root, links);
         if (result !== false || (await this.packed.refresh()) === generation) return result;
       } catch (error) {
         await this.throwUnlessOutdated(error, id, generation);

@@ -10,7 +10,7 @@ import { Throttle } from "../../../services/history/packs/throttle.js";
 import { RetentionPlan } from "../../../services/history/retention/plan.js";
 import { rewrite } from "../../../services/history/rewrite.js";
 import { ContentCorruptError } from "../../../services/storage/objects/store.js";
-import { type Core, type CoreOptions, World } from "../../support/core.js";
+import { type Core, type CoreOptions, type Tamper, World } from "../../support/core.js";
 import { policy, prune } from "../kept.js";
 import { noise } from "../packs/shelf.js";
 import { Quota } from "../quota.js";
@@ -129,6 +129,31 @@ test("H15: a lender that is left out of its pack alone hands its bytes to borrow
     [3],
   );
   assert(bytesIn(root, "history/packs/*") < SIZE_BYTES + 20_000);
+  await edits.check();
+});
+
+test("the bytes of a lender are copied once, although its heirs in other packs have expired, too", async (t) => {
+  const large = new Set<string>();
+  const look = (): void => {
+    for (const file of largePacks()) large.add(file);
+  };
+  let largePacks = (): string[] => [];
+  const tamper: Tamper = {
+    syncDirectory: (real, name) => {
+      if (name.at.endsWith("packs")) look();
+      return real.syncDirectory(name);
+    },
+  };
+  const { core, edits, ...rest } = await site(t, { tamper });
+  ({ largePacks } = rest);
+  for (const lines of [["two", "three"], ["four", "five", "six"], []]) {
+    await core.history.compact();
+    for (const line of lines) await edits.append("log", line);
+  }
+  await core.history.setPolicies(() => [policy({ last: 2 })]);
+  assert.equal((await core.history.applyRetention({ path: at("log"), dryRun: false })).revisionsRemoved, 4);
+  assert.equal(large.size, 2);
+  assert.equal(largePacks().length, 1);
   await edits.check();
 });
 

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { appendFileSync, readFileSync } from "node:fs";
 import { test } from "node:test";
+import { parseKeys } from "../../../services/history/packs/keys.js";
 import { World } from "../../support/core.js";
 import { policy, prune } from "../kept.js";
 import { noise } from "../packs/shelf.js";
@@ -19,7 +20,8 @@ for (let seed = 1; seed <= SEEDS; seed++)
     const bytes = (sizeBytes: number) => (below(6) ? noise(`${seed} ${draws++}`, sizeBytes) : Buffer.alloc(sizeBytes));
     const world = await World.start(t);
     const config = { inlineBytesMax: 500, volumeKind: seed % 2 ? "local" : "network" } as const;
-    const cores = [await world.core({ config }), await world.core({ config })] as const;
+    const packKeys = seed % 2 ? parseKeys(noise("key", 32).toString("hex")) : [];
+    const cores = [await world.core({ config, packKeys }), await world.core({ config, packKeys })] as const;
     const edits = new Edits(cores[0]);
     await cores[0].history.setPolicies(() => [policy({ last: 2 + below(4) })]);
     await edits.write("a", bytes(400_000));
@@ -56,7 +58,10 @@ for (let seed = 1; seed <= SEEDS; seed++)
         const { content } = (await edits.kept(path))[0]!;
         const reading = any(cores).store.read(content);
         const parts = [(await reading.next()).value ?? Buffer.alloc(0)];
-        await any([() => edits.core.history.compact(), () => edits.core.history.compact(), () => prune(edits.core)])();
+        const { history } = edits.core;
+        // Retention for one path merges no packs, so lenders hand their bytes to other packs.
+        const forPath = () => history.applyRetention({ path: at(path), dryRun: false });
+        await any([() => history.compact(), () => history.tend(), forPath, forPath, () => prune(edits.core)])();
         for await (const part of reading) parts.push(part);
         assert(edits.live.get(path)!.equals(Buffer.concat(parts)));
       },
