@@ -136,7 +136,7 @@ export const SCRIPTS: Readonly<Record<string, Script>> = {
     Date.now(),
   ],
   // RELEASE
-  "45151dcc31aa0d1ae91a2bd26bff21656ce9824d": release,
+  "745078339cc25ece4c63f7ce340b59a220b3eddc": release,
   // COVER
   a53383a0f436e8cd3025856f93af4523c12c4532: (redis, prefix, [generation]) => {
     if (redis.get(`${prefix}ready`) === null) return 0;

@@ -3,6 +3,8 @@ import { BOUNDS, LOOK, SWEEP, script } from "./scripts.js";
 
 /** How many changes the log keeps once no change was made for the whole term of request ids. */
 const CHANGES_AT_REST = 4_000;
+/** Entries of a set that one script call copies at most. */
+const REWRITTEN_MAX = 10_000;
 
 /** Removes what has expired. Returns `ready`, the bytes of a bounded index, and whether it waits for its refill. */
 export const TEND = script(`${LOOK}${SWEEP}
@@ -43,9 +45,16 @@ for at = 1, #ARGV, 4 do
 end
 if not isBounded then return 0 end
 redis.call('HINCRBY', P .. 'counts', 'paths', 0 - paths)
+local chunks = redis.call('HINCRBY', P .. 'counts', 'ages', 0 - ages)
+-- Redis shrinks the table of a sorted set only while commands use it, so a set that has become small is written anew.
+local peak = math.max(chunks + ages, tonumber(redis.call('HGET', P .. 'counts', 'peak') or 0))
+if chunks <= ${REWRITTEN_MAX} and chunks * 4 < peak then
+  for _, name in ipairs({ 'paths', 'ages' }) do redis.pcall('ZUNIONSTORE', P .. name, 1, P .. name) end
+  peak = chunks
+end
+redis.call('HSET', P .. 'counts', 'peak', peak)
 -- Keys that were lost stay in the sum, so it begins anew whenever the index is empty.
-local isEmpty = redis.call('HINCRBY', P .. 'counts', 'ages', 0 - ages) <= 0
-local left = isEmpty and 0 or math.max(0, tonumber(isBounded) - bytes)
+local left = chunks <= 0 and 0 or math.max(0, tonumber(isBounded) - bytes)
 redis.call('HSET', P .. 'counts', 'bytes', string.format('%.0f', left))
 return left`);
 

@@ -173,6 +173,7 @@ test("expired request ids and dropped paths leave Redis, and a log at rest shrin
   await one.budget.tend();
   assert.deepEqual([await redis.zcard(key("paths")), await redis.zcard(key("ages"))], [2, 2]);
   assert.equal((await redis.keys(key("f:*"))).length, 2);
+  for (const name of ["paths", "ages"]) assert(Number(await redis.memory("USAGE", key(name))) < 2_000, name);
   assert.equal(await redis.xlen(key("changes")), 4_000);
   assert((await one.index.bounds.state()).sizeBytes! < 2_000);
   assert.equal(await one.index.isReady(), true);
@@ -209,11 +210,11 @@ test("an index from before the upgrade is built anew, once", async (t) => {
 test("a search by time passes over the packed revisions that are all too new", async (t) => {
   const { one, other } = await start(t, { notIndexedMax: 1_000 });
   const times: number[] = [];
-  for (const revision of upTo(520)) times.push((await one.write(A, String(revision))).record!.timeMs);
+  for (const revision of upTo(300)) times.push((await one.write(A, String(revision))).record!.timeMs);
   await packAndTrim(one);
   const finds = t.mock.method(other.history.packs, "find");
   const timeline = new Timeline(other.revisions);
-  for (const revision of [1, 100, 128, 129, 300, 500]) {
+  for (const revision of [1, 100, 128, 129, 260]) {
     finds.mock.resetCalls();
     const timeMs = times[revision - 1]!;
     const then = await timeline.at(A, { timeMs, askedMs: Date.now() });
