@@ -6,6 +6,7 @@ import type { FilePath } from "../../../services/model/path.js";
 import { Outcomes } from "../../../services/read/query/outcomes.js";
 import { Timeline } from "../../../services/read/query/timeline.js";
 import { ManagedPaths } from "../../../services/restore/managed-paths.js";
+import { isCold, retire } from "../../history/cold/scene.js";
 import { upTo } from "../../history/kept.js";
 import { until } from "../../redis/groups.js";
 import { type Core, type CoreOptions, toWrite, World } from "../../support/core.js";
@@ -51,7 +52,8 @@ test("I5, I8: packed paths leave Redis, and readers, writers and repeated reques
   await writeAll(one, names);
   await one.remove("d/gone");
   await one.announced();
-  await one.history.compact();
+  await retire(one, other);
+  assert(await isCold(other, A));
   await write(one, "d/young", [1]);
   await one.budget.tend();
   assert.deepEqual(await inRedis(), ["d/young"]);
@@ -192,19 +194,26 @@ test("the index of a volume of format 2 keeps everything, in the form that versi
   }
 });
 
-test("an index from before the upgrade is built anew, once", async (t) => {
-  const { one, redis, key } = await start(t);
-  await write(one, A, [1]);
-  await redis.hdel(key("counts"), "bytes", "ages");
+test("I5: an index from before the upgrade is built anew, once, and is bounded from then on", async (t) => {
+  const { one, other, inRedis } = await start(t, { upgradeAfterMs: 0 }, { format: 2 });
+  await write(one, A, upTo(8));
+  await until("the volume has format 3", async () => {
+    const noting = setInterval(() => other.history.barrier.note().catch(t.diagnostic.bind(t)), 20);
+    await one.history.tend().finally(() => clearInterval(noting));
+    return one.journals.packed.isFormat3;
+  });
+  assert((await other.write(A, "2", "a-2")).replayed);
   await one.budget.tend();
-  await until(
-    "it is bounded",
-    async () => (await one.index.isReady()) && (await redis.hexists(key("counts"), "bytes")),
-  );
+  await until("the index is bounded", async () => {
+    const { built, sizeBytes } = await one.index.bounds.state();
+    return built && sizeBytes !== undefined;
+  });
   const { built } = await one.index.bounds.state();
   await one.budget.tend();
   assert.equal((await one.index.bounds.state()).built, built);
-  assert((await one.write(A, "1", "a-1")).replayed);
+  assert.deepEqual(await inRedis(), []);
+  assert((await other.write(A, "1", "a-1")).replayed);
+  await write(other, A, upTo(16, 9));
 });
 
 test("a search by time passes over the packed revisions that are all too new", async (t) => {
