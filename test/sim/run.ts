@@ -181,7 +181,11 @@ function checkLeftovers(world: Simulation, last: Replica): void {
   // The staging directory of a replica that died before it had identified itself stays, and must be empty.
   const staged = (directory: string): string[] =>
     names(directory).flatMap((name) => (isInnerDirectory(name) ? staged(`${directory}/${name}`) : [name]));
-  for (const each of names("staging")) assert.deepEqual(staged(`staging/${each}`), [], "something of the dead is left");
+  for (const each of names("staging")) {
+    // The last replica still runs, and may be writing a checkpoint.
+    const left = staged(`staging/${each}`).filter((name) => each !== own || !name.startsWith("checkpoint."));
+    assert.deepEqual(left, [], "something of the dead is left");
+  }
   assert(names("staging").includes(own ?? ""));
   assert.deepEqual(names("committed"), [], "decided operations are not finished");
 }
