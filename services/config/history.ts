@@ -20,7 +20,7 @@ export const historySettings = {
     24 * HOUR_MS,
     0,
     3650 * 24 * HOUR_MS,
-    "How long a replica runs before it [upgrades a volume to format 2](backup-and-upgrade.md#format-2). Until then you can go back, and nothing is compacted.",
+    "How long a replica runs before it [upgrades a volume to the newest format](backup-and-upgrade.md#format-3). The time counts once no older version runs. Until then you can go back.",
   ),
   packKeyFile: file(
     "A file of keys that [encrypt packs](history.md#encryption): 64 hex digits on each line. The first key encrypts, and all decrypt. It is read at the start.",

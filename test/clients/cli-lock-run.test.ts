@@ -23,7 +23,8 @@ for (const hasTerminal of [false, true])
     /** The script has `$LOCK` for itself. `sh until` writes its id to "pid", and runs until "go" is there. */
     async function prints(name: string, script: string, expected: string): Promise<void> {
       const path = `${name}-${hasTerminal}`;
-      const start = hasTerminal ? "script -qec 'bash case >out' /dev/null >&2" : "bash case >out";
+      // Without SHELL, script uses sh, and dash does not pass exported functions on.
+      const start = hasTerminal ? "SHELL=$BASH script -qec 'bash case >out' /dev/null >&2" : "bash case >out";
       const { stdout, stderr } = await shell(
         `${HELPERS}\nexport LOCK=${path}; export -f await runs\ncat >case <<'END'\n${script}\nEND\n${start}; cat out`,
       );

@@ -4,7 +4,7 @@ import { readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { test } from "node:test";
 import type { FilePath } from "../../services/model/path.js";
-import { policy, prune, read } from "../history/kept.js";
+import { policy, prune, read, upTo } from "../history/kept.js";
 import { firstVersion } from "../redis/first-version.js";
 import { Cleanup } from "../support/cleanup.js";
 import { World } from "../support/core.js";
@@ -12,8 +12,8 @@ import { startRedis } from "../support/redis.js";
 import { startReplica } from "../support/replica.js";
 import { tempVolume } from "../support/volume.js";
 import { connect } from "../support/world.js";
-import { compacted } from "./compacted.js";
-import { CONTENTS } from "./contents.js";
+import { allCold, compacted } from "./compacted.js";
+import { CONTENTS, LOG } from "./contents.js";
 
 async function unpacked(cleanup: Cleanup, name: string) {
   const volume = await tempVolume(cleanup);
@@ -21,7 +21,7 @@ async function unpacked(cleanup: Cleanup, name: string) {
   return { cleanup, volume, redis: [(await startRedis({ cleanup })).url] };
 }
 
-for (const name of ["1", "1-spread-staging", "2"])
+for (const name of ["1", "1-spread-staging", "2", "3"])
   for (const volumeKind of ["local", "network"])
     test(`a volume of format ${name} opens whole as a ${volumeKind} volume, and keeps its format`, async (t) => {
       const site = await unpacked(Cleanup.of(t), name);
@@ -33,6 +33,10 @@ for (const name of ["1", "1-spread-staging", "2"])
         assert.equal(await readFile(path.join(site.volume, file), "utf8"), `${texts.at(-1) ?? ""}more\n`);
         for (const [at, text] of texts.entries())
           if (text) assert.equal(Buffer.from((await client.readRevision(file, at + 1)).bytes).toString(), text);
+      }
+      for (const revision of name === "3" ? upTo(LOG.parts.length) : []) {
+        const { bytes } = await client.readRevision(LOG.path, revision);
+        assert.equal(Buffer.from(bytes).toString(), LOG.parts.slice(0, revision).join(""));
       }
       assert.equal(await format(), before);
     });
@@ -47,6 +51,7 @@ test("I3: version 0.1 refuses a volume whose staged names it would not find", as
 for (const [name, volumeKind] of [
   ["1", "local"],
   ["1-spread-staging", "network"],
+  ["2", "local"],
 ] as const)
   test(`a volume of format ${name} is upgraded and compacted in the background, and loses nothing`, async (t) => {
     const site = await unpacked(Cleanup.of(t), name);
@@ -58,7 +63,9 @@ for (const [name, volumeKind] of [
       config: { ...config, packKeyFile, compactMs: 200, upgradeAfterMs: 0 },
     });
     await compacted(site.volume);
+    await allCold(site.volume);
     await first.stop();
+    assert.match(await readFile(path.join(site.volume, ".safefile/format"), "utf8"), /"version":3/);
     const redis = [(await startRedis(site)).url];
     await assert.rejects(startReplica({ ...site, redis, config }), /packKeyFile/);
     const { client } = connect(
@@ -68,6 +75,8 @@ for (const [name, volumeKind] of [
     for (const [file, texts] of Object.entries(CONTENTS))
       for (const [at, text] of texts.entries())
         if (text) assert.equal(Buffer.from((await client.readRevision(file, at + 1)).bytes).toString(), text);
+    for (const [file, texts] of Object.entries(CONTENTS))
+      assert.equal(Number((await client.write(file, Buffer.from("next"))).revision?.revision), texts.length + 1);
   });
 
 test("format 2 waits for version 0.1 to leave, keeps the objects that it shared, and shuts it out", {
@@ -102,8 +111,8 @@ test("format 2 waits for version 0.1 to leave, keeps the objects that it shared,
   assert.equal((await prune(core)).revisionsRemoved, 2);
   assert.equal(await read(core, (await core.revisions.find("a" as FilePath, 4)).content), large);
 
-  await assert.rejects(startReplica(site), /the volume has format 2/);
+  await assert.rejects(startReplica(site), /the volume has format 3/);
   // As for a replica that had read the format right before it changed.
   await writeFile(file, format);
-  await assert.rejects(startReplica(site), /generations/);
+  await assert.rejects(startReplica(site), /generations|incarnations/);
 });

@@ -10,8 +10,8 @@ import { startRedis } from "../support/redis.js";
 import { startReplica } from "../support/replica.js";
 import { tempVolume } from "../support/volume.js";
 import { connect } from "../support/world.js";
-import { compacted } from "./compacted.js";
-import { CONTENTS } from "./contents.js";
+import { allCold, compacted } from "./compacted.js";
+import { CONTENTS, LOG } from "./contents.js";
 
 /** Gives the replica a host name and a boot id that no machine has. */
 const ELSEWHERE = `hostname fixture && cat /proc/sys/kernel/random/uuid > boot &&
@@ -28,9 +28,14 @@ try {
   const config = main ? { volumeKind } : { volumeKind, compactMs: 1000 };
   const replica = await startReplica({ cleanup, volume, redis, under, config, ...(main && { main }) });
   const { client } = connect(cleanup, replica);
-  for (const [path, texts] of Object.entries(CONTENTS))
-    for (const text of texts) await (text === undefined ? client.remove(path) : client.write(path, Buffer.from(text)));
-  if (!main) await compacted(volume);
+  const changes = Object.entries(CONTENTS).flatMap(([path, texts]) => texts.map((text) => ({ path, text })));
+  for (const part of main ? [] : LOG.parts.slice(0, -1)) await client.append(LOG.path, Buffer.from(part));
+  for (const [at, { path, text }] of changes.entries()) {
+    // So the volume has cold paths, and one with a baton and a record in a journal.
+    if (!main && at === changes.length - 1) await compacted(volume).then(() => allCold(volume));
+    await (text === undefined ? client.remove(path) : client.write(path, Buffer.from(text)));
+  }
+  if (!main) await client.append(LOG.path, Buffer.from(LOG.parts.at(-1) ?? ""));
   await replica.kill();
   execFileSync("tar", ["--format=posix", "--numeric-owner", "-czf", archive, "-C", volume, "."]);
 } finally {

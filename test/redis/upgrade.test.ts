@@ -6,6 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { isReason, type SafefileClient } from "@safefile/client";
 import { Redis as RedisClient } from "ioredis";
 import { EXIT_CONFIG } from "../../services/model/exit-codes.js";
+import { allCold } from "../formats/compacted.js";
 import { Cleanup } from "../support/cleanup.js";
 import { startRedis } from "../support/redis.js";
 import type { Replica } from "../support/replica.js";
@@ -31,9 +32,11 @@ async function siteOf(cleanup: Cleanup) {
   };
   return {
     volume,
+    made,
     admin,
     append,
-    start: (options: { main?: string } = {}) => begin({ cleanup, volume, redis: [redis.url], config, ...options }),
+    start: (options: { main?: string; config?: typeof config } = {}) =>
+      begin({ cleanup, volume, redis: [redis.url], config, ...options }),
     clientOf: (replica: Replica): SafefileClient => connect(cleanup, replica).client,
     /** Repeats every request so far, and checks the file. */
     async repeatAll(client: SafefileClient): Promise<void> {
@@ -140,4 +143,45 @@ test("an index that version 0.2.0 shared with 0.1.0 is rebuilt unless 0.2.0 has 
   await repeatAll(client);
   assert.notEqual(await admin.get(key), built);
   assert.equal(await admin.hget(counts, "older"), null);
+});
+
+test("I3, I5: a rolling upgrade from version 0.2.0 ends in format 3, under load, and shuts that version out", {
+  timeout: 600_000,
+}, async (t) => {
+  const cleanup = Cleanup.of(t);
+  const main = await releasedVersion(cleanup, "0.2.0");
+  if (!main) return t.skip("this needs the git history");
+  const { volume, append, start, clientOf, repeatAll, made } = await siteOf(cleanup);
+  const file = path.join(volume, ".safefile/format");
+  const eager = { ...config, compactMs: 200, upgradeAfterMs: 0 };
+  const old = await start({ main, config: eager });
+  const first = clientOf(old);
+  const { lockId, targets } = await first.locks.acquire("locked");
+  await first.locks.release(lockId);
+  const clients = [first, clientOf(await start({ config: eager }))];
+  const format = await readFile(file, "utf8");
+  let round = 0;
+  const load = () => Promise.all(clients.map((client, at) => append(client, `${at}-${round++}`)));
+  const packs = () => readdir(path.join(volume, ".safefile/history/packs")).catch(() => []);
+  while (round < 20 || (await packs()).length === 0) await load();
+  assert.equal(await readFile(file, "utf8"), format, "it waits for the old version");
+
+  clients[0] = clientOf(await start({ config: eager }));
+  await old.stop();
+  const isUpgraded = async () =>
+    (await readdir(path.join(volume, ".safefile/batons"), { recursive: true }).catch(() => [])).some((name) =>
+      /^..\/[0-9a-f]{40}$/.test(name),
+    );
+  for (const untilMs = Date.now() + 60_000; !(await isUpgraded()); await load()) assert(Date.now() < untilMs);
+  await load();
+  await allCold(volume);
+  const [next = first] = clients;
+  await repeatAll(next);
+  assert.equal(Number((await next.stat("log")).revision), made.size);
+  assert.equal((await next.readRevision("log", 1)).bytes.length, "line\n".length);
+  assert((await next.locks.acquire("locked")).targets[0]!.fencingToken > targets[0]!.fencingToken);
+  await assert.rejects(start({ main }), /the volume has format 3/);
+  // As for a replica that had read the format right before it changed.
+  await writeFile(file, format);
+  await assert.rejects(start({ main }), /incarnations/);
 });

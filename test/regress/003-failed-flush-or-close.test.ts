@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { DurabilityError } from "../../services/volume/volume.js";
 import { refusal, World } from "../support/core.js";
 import { failNext, failNoMore } from "../support/fs-faults.js";
@@ -26,6 +27,9 @@ test("I5: a change whose file fails to close after the commit point is reported 
   const live = path.join(world.root, "a");
   const fault = failNext("close", new RegExp(`^${live}$`));
   const { record } = await core.write("a", "committed");
+  // The answer does not wait for the close.
+  for (const untilMs = performance.now() + 20_000; core.left.length === 0 && performance.now() < untilMs; )
+    await sleep(5);
   assert.equal(fault.left, 0, "nothing failed, so nothing was tested");
   assert.equal(record?.changes[0]?.revision, 1);
   assert.equal(await readFile(live, "utf8"), "committed");
