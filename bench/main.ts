@@ -9,12 +9,14 @@ import { CASES, type Case } from "./cases.js";
 import type { ContenderName } from "./contenders/index.js";
 import { auditEntries } from "./figures/audit.js";
 import { callerLimits } from "./figures/caller-limits.js";
+import { coldPaths } from "./figures/cold-paths.js";
 import { type Figure, figuresTable, type Measure } from "./figures/figure.js";
 import { listing } from "./figures/listing.js";
 import { memory } from "./figures/memory.js";
 import { packedHistory } from "./figures/packed-history.js";
 import { replay } from "./figures/replay.js";
 import { revisions } from "./figures/revisions.js";
+import { scale } from "./figures/scale.js";
 import { trees } from "./figures/trees.js";
 import { versions } from "./figures/versions.js";
 import type { Findings } from "./load.js";
@@ -83,6 +85,8 @@ const FIGURES: Readonly<Record<string, Measure>> = {
   memory,
   revisions,
   "packed history": packedHistory,
+  scale,
+  "cold paths": coldPaths,
   versions,
   replay,
   trees,

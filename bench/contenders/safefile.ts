@@ -22,7 +22,7 @@ export async function startSafefile(
   env: Readonly<Record<string, string>> = {},
 ): Promise<Safefile> {
   const [volume, dir] = [path.join(directory, "volume"), path.join(directory, "redis")];
-  for (const each of [volume, dir]) await mkdir(each);
+  for (const each of [volume, dir]) await mkdir(each, { recursive: true });
   const redis = await startRedis({ cleanup, appendonly: true, dir });
   const start = () =>
     startReplica({ cleanup, volume, redis: [redis.url], env: { SAFEFILE_LOG_LEVEL: "info", ...env } });

@@ -11,6 +11,7 @@ import { GlusterFs } from "../../test/network/glusterfs.js";
 import { mountOnTwoHosts, newDirectory, type Start } from "../../test/network/shared-volume.js";
 import { Cleanup } from "../../test/support/cleanup.js";
 import { HandLoop } from "../contenders/hand-loop.js";
+import { coldBesideHot } from "../figures/cold-paths.js";
 import { bareProtocol } from "./bare-protocol.js";
 import { bareService } from "./bare-service.js";
 import { plainReaders } from "./plain-readers.js";
@@ -21,6 +22,9 @@ const ROUND_MS = 3_000;
 /** As in the other benchmarks: V8 compiles a replica's code during its first thousands of calls. */
 const WARM_MS = 15_000;
 const PATHS = 48;
+const COLD_PATHS = 400;
+/** With ONLY=cold, it only compares cold paths with hot ones. */
+const IS_WHOLE = process.env.ONLY !== "cold";
 const CALLERS = [1, 16];
 const BYTES = Buffer.alloc(4096, "x");
 
@@ -68,8 +72,8 @@ async function measure(name: string, start: Start): Promise<void> {
     // The second time replaces files.
     for (const write of [hand, safefile, bare, served, hand, safefile, bare, served])
       await Promise.all(Array.from({ length: PATHS }, (_, at) => write(`d/${at}`)));
-    for (const write of [hand, served, safefile]) await rate(write, 16, WARM_MS);
-    for (const callers of CALLERS) {
+    for (const write of IS_WHOLE ? [hand, served, safefile] : [safefile]) await rate(write, 16, WARM_MS);
+    for (const callers of IS_WHOLE ? CALLERS : []) {
       const rounds: Round[] = [];
       for (let round = 0; round < ROUNDS; round++)
         rounds.push({
@@ -80,8 +84,10 @@ async function measure(name: string, start: Start): Promise<void> {
         });
       process.stdout.write(`${name}, ${callers} callers: ${summary(rounds)}\n`);
     }
+    for (const { what, value } of await coldBesideHot(running[0]!.client, COLD_PATHS, ROUNDS))
+      process.stdout.write(`${name}, ${what}: ${value}\n`);
     await running[0]?.replica.stop();
-    for (const line of [await requests(volume), ...(await plainReaders(volume))])
+    for (const line of IS_WHOLE ? [await requests(volume), ...(await plainReaders(volume))] : [])
       process.stdout.write(`${name}, ${line}\n`);
   } finally {
     await cleanup.end();

@@ -58,6 +58,12 @@ for (const [name, volumeKind] of [
     const packKeyFile = path.join(await tempVolume(site.cleanup), "key");
     await writeFile(packKeyFile, `${"5a".repeat(32)}\n`);
     const config = { volumeKind, leaseMs: 1_000, heartbeatMs: 200, incarnationDeadMs: 1_000 };
+    if (name === "2") {
+      // This volume has a policy, by which that revision has expired long ago.
+      const before = await startReplica({ ...site, config });
+      await connect(site.cleanup, before).client.pin("team/notes.txt", 1);
+      await before.stop();
+    }
     const first = await startReplica({
       ...site,
       config: { ...config, packKeyFile, compactMs: 200, upgradeAfterMs: 0 },

@@ -13,7 +13,7 @@ import type { Appended } from "../../storage/journal/writer.js";
  *   finished    The change is published and its batons are passed on. The watermark may pass the record.
  *   stopped     The operation did not commit. Redis hears nothing of it, and the watermark may pass the record.
  *
- * An operation whose outcome is unknown stays begun: its record is looked at again when the index is repaired.
+ * An operation whose outcome is unknown stays begun until the volume has told it.
  */
 export class Announcement {
   constructor(

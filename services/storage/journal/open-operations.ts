@@ -10,7 +10,7 @@ export interface OpenOperation {
 
 /**
  * Tells how far this replica's journal is resolved, which is what a checkpoint says: up to the record before the oldest
- * open operation. An operation whose outcome is unknown stays open until the process ends.
+ * open operation. An operation whose outcome is unknown stays open until the volume has told it.
  */
 export class OpenOperations {
   private readonly open = new Set<{ before: JournalEnd }>();
