@@ -104,8 +104,15 @@ function openPack(file: string, trailerSha256: string | undefined, secrets: Buff
   const rawOf = (number: number): Buffer => {
     if (last?.number === number) return last.raw;
     const entry = blocks[number]!;
-    const block = read(entry.number(1), entry.number(2));
-    check(hash("sha256", block, "buffer").equals(entry.bytes(4)), `its block ${number} is damaged`);
+    const storedOf = (each: typeof entry) => read(each.number(1), each.number(2));
+    const isSound = (bytes: Buffer) => hash("sha256", bytes, "buffer").equals(entry.bytes(4));
+    let block = storedOf(entry);
+    if (!isSound(block) && entry.number(15) > 0) {
+      block = Buffer.from(rawOf(entry.number(15)).subarray(0, entry.number(2)));
+      for (const other of blocks.filter((each) => each !== entry && each.number(15) === entry.number(15)))
+        for (const [at, byte] of storedOf(other).subarray(0, block.length).entries()) block[at]! ^= byte;
+    }
+    check(isSound(block), `its block ${number} is damaged`);
     last = { number, raw: unseal(block, number) };
     return last.raw;
   };

@@ -35,6 +35,10 @@ export const SLOW: readonly Slow[] = [
     only: /the same twice/,
     shares: { fast: { SAFEFILE_TEST_SEEDS: "100" }, slow: { SAFEFILE_TEST_SEEDS: "1900", SAFEFILE_TEST_SEED: "101" } },
   },
+  {
+    path: "test/history/damage/",
+    except: /a deleted (segment|pack)|newest records are lost|in the directory|a replay/,
+  },
   // These wait for the clients of other languages, which CI builds meanwhile.
   { path: "test/conformance/conformance", except: /^typescript client$/ },
   { path: "test/conformance/" },

@@ -73,6 +73,7 @@ export class Archive implements Packed, PackedContents {
     readonly manifests: Manifests,
     readonly packs: Packs,
   ) {
+    packs.onDamage = (error) => this.onDamage(fromPack(error));
     this.tables = new HeadTables(manifests, packs);
   }
 

@@ -4,7 +4,7 @@ import { type IncarnationId, isIncarnationId, partsOf } from "../model/operation
 import type { FilePath } from "../model/path.js";
 import { FrameType } from "../storage/journal/frame.js";
 import type { Scanned } from "../storage/journal/journals.js";
-import type { HeadEntry } from "../storage/journal/packed.js";
+import { type HeadEntry, HistoryDamagedError } from "../storage/journal/packed.js";
 import { JOURNAL_START, type Mark } from "../storage/journal/position.js";
 import { readFrameAt } from "../storage/journal/reader.js";
 import { objectNameOf } from "../storage/objects/store.js";
@@ -26,6 +26,7 @@ import { keepRemains } from "./remains.js";
 import { assertStillExpired } from "./retention/retention.js";
 import { expiredUnpacked } from "./retention/unpacked.js";
 import { Verdicts } from "./retention/verdicts.js";
+import { liveCopyOf } from "./salvage.js";
 import type { Steps } from "./steps.js";
 
 /** What goes into one new pack at most. Its records are in memory meanwhile. */
@@ -289,6 +290,12 @@ export class Compaction {
         if (object) return pack.leave(content, object);
         const added = await pack.addContent(content, () => store.read(content));
         if (!(added instanceof Error)) return added;
+        const copy = await liveCopyOf(this.dependencies.volume, content, path);
+        const saved = copy && (await pack.addContent(content, copy));
+        if (saved && !(saved instanceof Error)) {
+          warn("a damaged content was packed from the live file", new HistoryDamagedError(added.message));
+          return saved;
+        }
         if ("object" in content.body) damaged.push(objectNameOf(content.body.object));
         const { revision } = idOf(of.record, which);
         warn("a content cannot be packed", new RevisionCorruptError({ path, revision, where: added.message }, added));

@@ -179,7 +179,7 @@ export class History {
     });
   }
 
-  /** Writes a pack anew, with copies in the place of damaged contents. Throws PackDamagedError for damaged records. */
+  /** Writes a pack anew, with copies in the place of damaged contents. Throws PackDamagedError if it would only lose records. */
   repack(name: string, copyOf: CopyOf, signal?: AbortSignal): Promise<{ repaired: number; lost: number }> {
     return this.maintain(signal, (run) =>
       run.withRetries(

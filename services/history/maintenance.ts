@@ -4,7 +4,7 @@ import { HistoryDamagedError } from "../storage/journal/packed.js";
 import { DoubtError } from "../storage/protocol/found.js";
 import { isFull } from "../volume/spending.js";
 import { DurabilityError } from "../volume/volume.js";
-import { fromPack } from "./archive.js";
+import { fromPack, isPackDamage } from "./archive.js";
 import { Compaction } from "./compaction.js";
 import type { HistoryDependencies } from "./dependencies.js";
 import { buildHeads } from "./heads/build.js";
@@ -21,6 +21,7 @@ import { Removals } from "./retention/removals.js";
 import type { Expired } from "./retention/retention.js";
 import { isVisitDue, Visit } from "./retention/visit.js";
 import { type CopyOf, rewrite } from "./rewrite.js";
+import { liveCopyOf } from "./salvage.js";
 import { keptBytesOf, noRoomFor, Steps } from "./steps.js";
 import { Sweep } from "./sweep.js";
 
@@ -39,6 +40,8 @@ export class Maintenance {
   private readonly steps: Steps;
   private readonly throttle: Throttle;
   private readonly sweep: Sweep;
+  /** The damaged packs that this run has tried to write anew. */
+  private readonly mended = new Set<string>();
   private hasBuilt = false;
   /** By name: what has become of the packs that were written anew out of turn, because they borrow from another. */
   private readonly successors = new Map<string, ListedPack>();
@@ -185,7 +188,8 @@ export class Maintenance {
     const merged = new Set(groups.flat());
     for (const pack of packs.filter((each) => !merged.has(each))) {
       const tally = plan?.tallyOf(pack);
-      if ((isEager && tally) || (isTended(pack) && (await this.isDue(pack, tally)))) groups.push([pack]);
+      if ((isEager && tally && !this.mended.has(pack.name)) || (isTended(pack) && (await this.isDue(pack, tally))))
+        groups.push([pack]);
     }
     const keptOf = (sources: readonly ListedPack[]): number => keptBytesOf(sources, (pack) => plan?.tallyOf(pack));
     // Each rewrite makes room for the next, so those that keep the least come first.
@@ -198,9 +202,16 @@ export class Maintenance {
         try {
           await this.under(manifest, this.replace(manifest, sources, plan, isEager));
         } catch (error) {
-          if (error instanceof PackDamagedError || error instanceof PackMissingError) this.damaged.add(error.pack);
-          else if (!this.steps.isTight || !isFull(error)) throw error;
-          failures.push(isFull(error) ? noRoomFor(keptOf(sources), error) : error);
+          if (error instanceof PackDamagedError || error instanceof PackMissingError) {
+            // The group needs a pack that is beyond help, and waits for its backup.
+            if (this.mended.has(error.pack)) return;
+            const own = sources.find(({ name }) => name === error.pack);
+            await this.mend(error, !own || plan?.tallyOf(own) !== undefined);
+            // The other packs of the group still have their turn.
+            throw new OvertakenError();
+          }
+          if (!this.steps.isTight || !isFull(error)) throw error;
+          failures.push(noRoomFor(keptOf(sources), error));
         }
         await (sources.some(({ looseBytes }) => looseBytes) ? this.sweep.run(this.nowMs) : this.removeSources());
       });
@@ -270,12 +281,36 @@ export class Maintenance {
     });
   }
 
-  async repack(name: string, copyOf: CopyOf): Promise<{ repaired: number; lost: number }> {
+  /**
+   * Writes a damaged pack anew from what is left of it, or else sets it aside: it stays listed, so that a backup can
+   * replace it. Its lost records are given up only if it `holdsUp` retention (I18).
+   */
+  private async mend(damage: PackDamagedError | PackMissingError, holdsUp: boolean): Promise<void> {
+    const { volume, warn } = this.dependencies;
+    this.mended.add(damage.pack);
+    warn("a pack is damaged; compaction and retention go on with what is sound", fromPack(damage));
+    try {
+      await this.repack(damage.pack, (content, path) => liveCopyOf(volume, content, path), holdsUp);
+    } catch (error) {
+      if (error instanceof OvertakenError) this.mended.delete(damage.pack);
+      if (!isPackDamage(error) && !isFull(error)) throw error;
+      this.damaged.add(damage.pack);
+    }
+  }
+
+  async repack(name: string, copyOf: CopyOf, acceptsLoss = false): Promise<{ repaired: number; lost: number }> {
     const { nowMs, throttle } = this;
     const manifest = await this.manifest();
     const sources = manifest.packs.filter((pack) => pack.name === name);
     if (sources.length === 0) return { repaired: 0, lost: 0 };
-    const rewriting = rewrite(this.dependencies, manifest, { expired: [], sources, copyOf, throttle, nowMs });
+    const rewriting = rewrite(this.dependencies, manifest, {
+      expired: [],
+      sources,
+      copyOf,
+      acceptsLoss,
+      throttle,
+      nowMs,
+    });
     const { repaired, lost } = await this.under(manifest, rewriting);
     await this.removeSources();
     return { repaired, lost };

@@ -86,7 +86,14 @@ export class NewPack implements AsyncDisposable {
     await dependencies.archive.manifests.durable();
     const { volumeId } = await openFormat(dependencies.volume);
     const operation = dependencies.incarnation.nextOperation();
-    const options = { name: `${generation}.${operation}`, volumeId, operation, level, throttle };
+    const options = {
+      name: `${generation}.${operation}`,
+      volumeId,
+      operation,
+      level,
+      throttle,
+      hasParity: dependencies.archive.isFormat3,
+    };
     return new NewPack(
       dependencies,
       await PackWriter.create(dependencies.archive.packs, options),

@@ -1,10 +1,11 @@
-import { type IncarnationId, partsOf } from "../model/operation.js";
+import { type IncarnationId, type OperationId, partsOf } from "../model/operation.js";
 import { type Mark, segmentName } from "../storage/journal/position.js";
 import { JournalCorruptError } from "../storage/journal/reader.js";
 import { ownerOf } from "../storage/objects/store.js";
 import { linkFound } from "../storage/protocol/found.js";
 import { ignoreDamage } from "../storage/protocol/heads.js";
 import { namesIn } from "../storage/protocol/names.js";
+import type { Volume } from "../volume/volume.js";
 import type { HistoryDependencies } from "./dependencies.js";
 
 /**
@@ -21,14 +22,27 @@ export async function keepRemains(
   const names: string[] = [];
   for (const segment of await journals.holes.segmentsOf(incarnation, at.segment))
     if (!next || segment <= next.segment) names.push(segmentName(incarnation, segment));
-  for (const shard of await namesIn(volume, "objects"))
-    for (const object of (await volume.list(volume.control(`objects/${shard}`))) ?? []) {
-      const operation = ownerOf(object)?.operation;
-      if (!operation || partsOf(operation).incarnation !== incarnation) continue;
-      if (!(await journals.find(operation).catch(ignoreDamage))) names.push(`objects/${shard}/${object}`);
-    }
   await linkFound(volume, names);
+  await keepObjects(
+    volume,
+    async (operation) =>
+      partsOf(operation).incarnation === incarnation && !(await journals.find(operation).catch(ignoreDamage)),
+  );
   const which = next ? `records ${at.sequence + 1} to ${next.sequence - 1}` : `the records after ${at.sequence}`;
   const problem = `${which} are lost; what is left of them is in .safefile/found/`;
   journals.onDamage(new JournalCorruptError({ incarnation, ...at }, problem));
+}
+
+/** Links the objects of some operations into `found/`, before the sweep takes them for garbage. */
+export async function keepObjects(
+  volume: Volume,
+  isLost: (operation: OperationId) => Promise<boolean> | boolean,
+): Promise<void> {
+  const names: string[] = [];
+  for (const shard of (await namesIn(volume, "objects")).filter((name) => /^[0-9]{2}$/.test(name)))
+    for (const object of (await volume.list(volume.control(`objects/${shard}`))) ?? []) {
+      const operation = ownerOf(object)?.operation;
+      if (operation && (await isLost(operation))) names.push(`objects/${shard}/${object}`);
+    }
+  await linkFound(volume, names);
 }

@@ -13,6 +13,7 @@ import type { Throttle } from "./packs/throttle.js";
 import { fromReceipt } from "./receipt.js";
 import { type RetentionPlan, sumOf } from "./retention/plan.js";
 import { assertStillExpired, type Expired } from "./retention/retention.js";
+import { salvageTables } from "./salvage.js";
 
 /** Finds another copy of a damaged content. Its bytes are checked when they are read. */
 export type CopyOf = (content: Content, path: FilePath) => Promise<Bytes | undefined>;
@@ -24,10 +25,12 @@ export interface Rewrite {
   readonly plan?: RetentionPlan | undefined;
   /** The expired changes of the sources that stay for now. */
   readonly deferred?: Tally | undefined;
-  /** Without it, a damaged content fails the rewrite. */
+  /** Without it, any damage fails the rewrite. */
   readonly copyOf?: CopyOf;
   /** False leaves loose contents in their objects. */
   readonly gathers?: boolean;
+  /** With `copyOf`: goes on without the changes of damaged tables even if none of them can be saved. */
+  readonly acceptsLoss?: boolean;
   readonly throttle: Throttle;
   readonly nowMs: number;
 }
@@ -72,11 +75,15 @@ async function replace(
   const names = new Set(sources.map(({ name }) => name));
   if (manifest.packs.filter(({ name }) => names.has(name)).length < names.size) throw new OvertakenError();
   const read: PackedPath[] = [];
-  for (const source of sources) for await (const path of packs.paths(source, { throttle })) read.push(path);
+  const salvaged = new Map<ListedPack, Awaited<ReturnType<typeof salvageTables>>>();
+  for (const source of sources) {
+    if (copyOf) salvaged.set(source, await salvageTables(packs, source, throttle, wanted.acceptsLoss ?? false));
+    for await (const path of salvaged.get(source)?.paths ?? packs.paths(source, { throttle })) read.push(path);
+  }
   const paths = Map.groupBy(read, ({ path }) => path);
   const going = Map.groupBy(expired, ({ path }) => path);
-  const found = { repaired: 0, lost: 0 };
-  let isNewlyLost = false;
+  const found = { repaired: 0, lost: [...salvaged.values()].reduce((sum, { lost }) => sum + lost, 0) };
+  let isNewlyLost = [...salvaged.values()].some(({ isDamaged }) => isDamaged);
 
   await using pack = await NewPack.begin(dependencies, manifest, 9, throttle, wanted.nowMs);
   const addWhole: AddWhole = async (content, path, bytes) => {
@@ -110,7 +117,8 @@ async function replace(
     if (revisions.size > 0) await dependencies.forget(path, [...revisions]);
   }
   for (const source of sources) {
-    for await (const stored of packs.receipts(source, { throttle })) pack.addReceipt(fromReceipt(stored));
+    for await (const stored of salvaged.get(source)?.receipts ?? packs.receipts(source, { throttle }))
+      pack.addReceipt(fromReceipt(stored));
     for (const [incarnation, span] of Object.entries(source.spans)) pack.addSpan(incarnation, span);
   }
   // The entries of these paths no longer lead retention to what has expired, so only the estimate remembers it.

@@ -20,6 +20,7 @@ test("I9: a replay does not publish a damaged object (was: an object read in one
   assert(object);
   await writeFile(path.join(objects, object), Buffer.alloc(SIZE_BYTES, "b"));
   const next = await found(root);
-  await assert.rejects(next.replay.runIfNeeded(), ContentCorruptError);
+  assert.equal((await next.replay.runIfNeeded())?.republished, 0);
+  assert(next.logged.some((error) => (error as Error).cause instanceof ContentCorruptError));
   assert(!existsSync(path.join(root, "large")));
 });

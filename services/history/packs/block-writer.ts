@@ -2,7 +2,7 @@ import { create, toBinary } from "@bufbuild/protobuf";
 import { type PackBlock, PackBlockSchema, PackDirectorySchema } from "../../gen/safefile/storage/v1/pack_pb.js";
 import type { Handle } from "../../volume/volume.js";
 import { BlockKind, type Sealed } from "./block.js";
-import { joined, sha256Of } from "./bytes.js";
+import { joined, sha256Of, xorOf } from "./bytes.js";
 import type { PackLocation } from "./entries.js";
 import { encodeTrailer } from "./envelope.js";
 import type { PackRef } from "./pack.js";
@@ -20,17 +20,23 @@ const UNWRITTEN_BYTES_MAX = 256 * 1024;
 const INLINE_BYTES_MAX = 32 * 1024;
 /** The blocks that the directory does not list count from here, so that no two blocks of a file share a nonce. */
 const FIRST_UNLISTED = 2 ** 31;
+/** So many blocks share one block of parity. A second copy of each would double the largest part of the metadata. */
+const PARITY_BLOCKS_MAX = 8;
 
 interface Settings {
   readonly header: Buffer;
   readonly key: Uint8Array | undefined;
   readonly level: number;
   readonly work: Work;
+  /** Adds parity for the blocks of revisions. */
+  readonly hasParity?: boolean | undefined;
 }
 
 /** Writes a pack from front to end: `addChunk`, then `addTable`, then `end`. */
 export class BlockWriter {
   private readonly blocks: PackBlock[] = [];
+  /** The blocks whose parity is still to be written. It comes last, away from them. */
+  private readonly guarded: { readonly block: PackBlock; readonly stored: Uint8Array }[] = [];
   private chunks: Uint8Array[] = [];
   private chunksBytes = 0;
   private sizeBytes = 0;
@@ -59,6 +65,7 @@ export class BlockWriter {
 
   /** Writes directory and trailer, and makes the file's content durable. */
   async end(): Promise<Omit<PackRef, "name">> {
+    await this.addParity();
     const directory = create(PackDirectorySchema, { blocks: this.blocks });
     const { stored } = await this.seal(BlockKind.directory, toBinary(PackDirectorySchema, directory));
     const offset = await this.append(stored);
@@ -68,6 +75,15 @@ export class BlockWriter {
     await this.write();
     await this.handle.sync();
     return { sizeBytes: this.sizeBytes, sha256: sha256Of(trailer) };
+  }
+
+  /** Neighbours go into different groups where there are several, since one damage often takes both. */
+  private async addParity(): Promise<void> {
+    const count = Math.ceil(this.guarded.length / PARITY_BLOCKS_MAX);
+    for (const group of Map.groupBy(this.guarded.splice(0), (_, at) => at % count).values()) {
+      for (const { block } of group) block.parity = this.blocks.length;
+      await this.add(BlockKind.parity, xorOf(group.map(({ stored }) => stored)), { firstKey: "", lastKey: "" });
+    }
   }
 
   private async endContents(): Promise<void> {
@@ -85,6 +101,8 @@ export class BlockWriter {
     this.blocks.push(
       create(PackBlockSchema, { offset, length: stored.length, kind, sha256, firstKey, lastKey, dueMs }),
     );
+    if (this.settings.hasParity && kind === BlockKind.revisions)
+      this.guarded.push({ block: this.blocks.at(-1)!, stored });
   }
 
   /** Adds a block that only another block names. */

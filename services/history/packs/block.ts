@@ -14,6 +14,8 @@ export enum BlockKind {
   /** Of head tables: a leaf, and a list of leaves. */
   heads = 5,
   section = 6,
+  /** The stored bytes of some blocks of revisions, joined by XOR. It makes any one of them again. */
+  parity = 15,
 }
 
 enum Codec {
@@ -21,7 +23,7 @@ enum Codec {
   zstd = 1,
 }
 
-const HEADER_BYTES = 16;
+export const BLOCK_HEADER_BYTES = 16;
 const TAG_BYTES = 16;
 
 /** Blocks are encrypted with the key of their pack, and their number as the nonce. */
@@ -46,7 +48,7 @@ export function seal(raw: Uint8Array, kind: BlockKind, level: number, { key, blo
   const compressed = zstdCompressSync(raw, { params, pledgedSrcSize: raw.length });
   const codec = compressed.length < raw.length ? Codec.zstd : Codec.none;
   const plain = codec === Codec.zstd ? compressed : raw;
-  const header = Buffer.alloc(HEADER_BYTES);
+  const header = Buffer.alloc(BLOCK_HEADER_BYTES);
   header.writeUInt32LE(plain.length + (key ? TAG_BYTES : 0), 4);
   header.writeUInt32LE(raw.length, 8);
   header.writeUInt8(kind, 12);
@@ -58,7 +60,7 @@ export function seal(raw: Uint8Array, kind: BlockKind, level: number, { key, blo
 }
 
 /** The size of a block's raw bytes according to its header, which may be damaged. */
-export const rawBytesOf = (stored: Buffer): number => (stored.length < HEADER_BYTES ? 0 : stored.readUInt32LE(8));
+export const rawBytesOf = (stored: Buffer): number => (stored.length < BLOCK_HEADER_BYTES ? 0 : stored.readUInt32LE(8));
 
 /** The raw bytes of a block. Nothing is decrypted or decompressed before its digest was compared. */
 export function unseal(sealed: Sealed, { key, block }: Cipher): Uint8Array | "damaged" | "unknown codec" {
@@ -66,10 +68,10 @@ export function unseal(sealed: Sealed, { key, block }: Cipher): Uint8Array | "da
   if (!sha256Of(stored).equals(sealed.sha256)) return "damaged";
   const codec = stored.readUInt8(13);
   if (!(codec in Codec)) return "unknown codec";
-  let plain = stored.subarray(HEADER_BYTES);
+  let plain = stored.subarray(BLOCK_HEADER_BYTES);
   if (key) {
     const cipher = createDecipheriv("aes-256-gcm", key, nonceOf(block), { authTagLength: TAG_BYTES });
-    cipher.setAAD(stored.subarray(4, HEADER_BYTES)).setAuthTag(plain.subarray(-TAG_BYTES));
+    cipher.setAAD(stored.subarray(4, BLOCK_HEADER_BYTES)).setAuthTag(plain.subarray(-TAG_BYTES));
     plain = cipher.update(plain.subarray(0, -TAG_BYTES));
     cipher.final();
   }

@@ -1,4 +1,5 @@
 import { hash } from "node:crypto";
+import type { Handle } from "../../volume/volume.js";
 
 export const sha256Of = (bytes: Uint8Array): Buffer => hash("sha256", bytes, "buffer");
 
@@ -12,5 +13,18 @@ export function joined(parts: readonly Uint8Array[]): Buffer {
     all.set(part, at);
     at += part.length;
   }
+  return all;
+}
+
+/** Fewer bytes than `length` where the file ends. */
+export async function readAt(handle: Handle, position: number, length: number): Promise<Buffer> {
+  const bytes = Buffer.allocUnsafeSlow(length);
+  return bytes.subarray(0, await handle.read(bytes, position));
+}
+
+/** The XOR of `parts`, as long as the longest. */
+export function xorOf(parts: readonly Uint8Array[]): Buffer {
+  const all = Buffer.allocUnsafeSlow(Math.max(0, ...parts.map(({ length }) => length))).fill(0);
+  for (const part of parts) for (let at = 0; at < part.length; at++) all[at]! ^= part[at]!;
   return all;
 }

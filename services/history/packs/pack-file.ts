@@ -1,9 +1,18 @@
 import { fromBinary } from "@bufbuild/protobuf";
-import { type PackDirectory, PackDirectorySchema } from "../../gen/safefile/storage/v1/pack_pb.js";
+import { PackDirectorySchema } from "../../gen/safefile/storage/v1/pack_pb.js";
 import { codeOf, type Handle, type Volume } from "../../volume/volume.js";
 import { BlockKind, rawBytesOf, unseal } from "./block.js";
-import { asBuffer, joined, sha256Of } from "./bytes.js";
-import { decodeTrailer, HEADER_BYTES, isTrailer, newerPack, openHeader, TRAILER_BYTES } from "./envelope.js";
+import { headersOf, isHeaderOf, walkBlocks } from "./block-walk.js";
+import { asBuffer, joined, readAt, sha256Of, xorOf } from "./bytes.js";
+import {
+  decodeTrailer,
+  HEADER_BYTES,
+  isTrailer,
+  newerPack,
+  openHeader,
+  TRAILER_BYTES,
+  type Trailer,
+} from "./envelope.js";
 import type { PackKey } from "./keys.js";
 import { PACKS_DIRECTORY, PackDamagedError, PackMissingError, type PackRef } from "./pack.js";
 import { asKey, type KeyRange } from "./table.js";
@@ -17,6 +26,8 @@ export interface PackDependencies {
   /** The first encrypts new packs. */
   readonly keys: readonly PackKey[];
   readonly work: Work;
+  /** Hears of damage that has cost nothing so far. */
+  readonly onDamage?: ((error: PackDamagedError) => void) | undefined;
 }
 
 export interface Block extends KeyRange {
@@ -27,32 +38,20 @@ export interface Block extends KeyRange {
   readonly sha256: Uint8Array;
   /** In a head table: the earliest `dueMs` of its entries. */
   readonly dueMs: number;
+  /** The number of its block of parity; 0 or undefined for none. */
+  readonly parity?: number;
 }
 
 /** A pack whose directory was read and checked. It keeps no descriptor, so a removed pack frees its space at once. */
 export class PackFile {
-  readonly blocks: readonly Block[];
   private readonly byKind: Map<BlockKind, Block[]>;
 
   private constructor(
     private readonly dependencies: PackDependencies,
     readonly ref: PackRef,
     private readonly key: Uint8Array | undefined,
-    directory: PackDirectory,
+    readonly blocks: readonly Block[],
   ) {
-    this.blocks = directory.blocks.map(({ kind, offset, length, sha256, firstKey, lastKey, dueMs }, number) => {
-      if (!(kind in BlockKind)) throw newerPack(ref.name);
-      return {
-        number,
-        kind,
-        offset: Number(offset),
-        length,
-        sha256,
-        dueMs,
-        firstKey: asKey(firstKey),
-        lastKey: asKey(lastKey),
-      };
-    });
     this.byKind = Map.groupBy(this.blocks, ({ kind }) => kind);
   }
 
@@ -69,9 +68,31 @@ export class PackFile {
       if (!sha256Of(joined([header, stored])).equals(trailer.sha256))
         throw new PackDamagedError(ref.name, trailer.offset, "its header or directory does not match its digest");
       const key = openHeader(ref.name, header, dependencies.keys);
-      const raw = unseal({ stored, sha256: sha256Of(stored) }, { key, block: trailer.block });
-      if (typeof raw === "string") throw newerPack(ref.name);
-      return new PackFile(dependencies, ref, key, fromBinary(PackDirectorySchema, raw));
+      return new PackFile(dependencies, ref, key, blocksIn(ref, stored, trailer, key));
+    });
+  }
+
+  /**
+   * Opens a pack that `open` refuses. A damaged header is made again, and blocks are found without a directory. It needs
+   * no `ref.sha256`. Throws PackDamagedError if the header is damaged together with directory or trailer.
+   */
+  static salvage(dependencies: PackDependencies, ref: PackRef): Promise<PackFile> {
+    return withFile(dependencies.volume, ref, async (handle) => {
+      const end = await readAt(handle, Math.max(0, ref.sizeBytes - TRAILER_BYTES), TRAILER_BYTES);
+      const trailer = sha256Of(end).equals(ref.sha256) && isTrailer(end) ? decodeTrailer(end) : undefined;
+      const header = await readAt(handle, 0, HEADER_BYTES);
+      if (isHeaderOf(ref.name, header)) {
+        const key = openHeader(ref.name, header, dependencies.keys);
+        return new PackFile(dependencies, ref, key, await walkBlocks(handle, key, trailer?.offset));
+      }
+      const beyondHelp = new PackDamagedError(ref.name, 0, "its header is damaged, or is that of another pack");
+      if (!trailer) throw beyondHelp;
+      const stored = await readAt(handle, trailer.offset, trailer.length);
+      const headers = await headersOf(dependencies, ref.name, header);
+      const right = headers.find((each) => sha256Of(joined([each, stored])).equals(trailer.sha256));
+      if (!right) throw beyondHelp;
+      const key = openHeader(ref.name, right, dependencies.keys);
+      return new PackFile(dependencies, ref, key, blocksIn(ref, stored, trailer, key));
     });
   }
 
@@ -79,9 +100,18 @@ export class PackFile {
     return this.byKind.get(kind) ?? [];
   }
 
-  /** The raw bytes of a block, from the volume. */
+  /** The raw bytes of a block, from the volume; a damaged one is made from its parity, if it has any. */
   async read(block: Block): Promise<Buffer> {
-    return await this.unsealed(block, await this.stored(block));
+    try {
+      return await this.unsealed(block, await this.stored(block));
+    } catch (error) {
+      if (!block.parity || !(error instanceof PackDamagedError)) throw error;
+      this.dependencies.onDamage?.(error);
+      const parts = [await this.read(this.blocks[block.parity]!)];
+      for (const other of this.blocks)
+        if (other.parity === block.parity && other.number !== block.number) parts.push(await this.stored(other));
+      return await this.unsealed(block, joined([xorOf(parts).subarray(0, block.length)]));
+    }
   }
 
   /** `read` for blocks that lie side by side, with one call to the volume. */
@@ -130,6 +160,18 @@ export class PackFile {
   }
 }
 
+/** The blocks that a sound directory lists. */
+function blocksIn({ name }: PackRef, stored: Buffer, trailer: Trailer, key: Uint8Array | undefined): Block[] {
+  const raw = unseal({ stored, sha256: sha256Of(stored) }, { key, block: trailer.block });
+  if (typeof raw === "string") throw newerPack(name);
+  return fromBinary(PackDirectorySchema, raw).blocks.map((block, number) => {
+    const { kind, length, sha256, dueMs, parity } = block;
+    if (!(kind in BlockKind)) throw newerPack(name);
+    const [firstKey, lastKey] = [asKey(block.firstKey), asKey(block.lastKey)];
+    return { number, kind, offset: Number(block.offset), parity, length, sha256, dueMs, firstKey, lastKey };
+  });
+}
+
 /** A pack that no manifest names, on the word of its own trailer. Only the digests of its contents prove anything. */
 export function refOf(volume: Volume, name: string): Promise<PackRef> {
   return withFile(volume, { name }, async (handle) => {
@@ -155,9 +197,4 @@ async function withFile<T>(
     const isGone = codeOf(error) === "ENOENT" || (codeOf(error) === "ESTALE" && !(await volume.isThere(file)));
     throw isGone ? new PackMissingError(name) : error;
   }
-}
-
-async function readAt(handle: Handle, position: number, length: number): Promise<Buffer> {
-  const bytes = Buffer.allocUnsafeSlow(length);
-  return bytes.subarray(0, await handle.read(bytes, position));
 }

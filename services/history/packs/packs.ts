@@ -60,6 +60,8 @@ export interface ScanOptions {
 export class Packs implements PackDependencies {
   readonly keys: readonly PackKey[];
   readonly work: Work;
+  /** With it, a pack whose header, directory or trailer is damaged is opened from its other parts (I18). */
+  onDamage: ((error: PackDamagedError) => void) | undefined;
   private readonly files = new Cache<PackFile>(DIRECTORIES_BYTES_MAX, ({ blocks }) =>
     Math.min(DIRECTORIES_BYTES_MAX / 2, DIRECTORY_BYTES_MIN + blocks.length * DIRECTORY_ENTRY_BYTES),
   );
@@ -79,8 +81,16 @@ export class Packs implements PackDependencies {
     return new Packs(this.volume, this);
   }
 
-  file(ref: PackRef): Promise<PackFile> {
-    return this.files.get(ref.name + asKey(ref.sha256), () => PackFile.open(this, ref));
+  async file(ref: PackRef): Promise<PackFile> {
+    try {
+      return await this.files.get(ref.name + asKey(ref.sha256), () => PackFile.open(this, ref));
+    } catch (error) {
+      // A head table is built again instead.
+      if (!this.onDamage || !(error instanceof PackDamagedError) || ref.name.endsWith(".heads")) throw error;
+      this.onDamage(error);
+      // Under another key, so that the next call notices when the file is back from a backup.
+      return await this.files.get(`${ref.name} salvaged`, () => PackFile.salvage(this, ref));
+    }
   }
 
   /** The change of `path` that made a revision, its own or an external one, or that an operation made. */
@@ -259,7 +269,8 @@ export class Packs implements PackDependencies {
 
   private cached(file: PackFile, block: Block): Promise<Buffer> {
     const cache = block.kind === BlockKind.contents ? this.contents : this.tables;
-    return cache.get(`${file.ref.name}/${block.number}`, () => file.read(block));
+    // By its place: a salvaged pack has a block that never reads under the number of a sound one.
+    return cache.get(`${file.ref.name}/${block.offset}/${block.length}`, () => file.read(block));
   }
 }
 

@@ -32,6 +32,8 @@ export interface PackOptions {
   readonly operation: OperationId;
   /** Of zstd. */
   readonly level: number;
+  /** Adds parity for the table of revisions. Only format 3 does. */
+  readonly hasParity?: boolean;
   readonly throttle?: Throttle | undefined;
 }
 
@@ -74,8 +76,14 @@ export class PackWriter implements AsyncDisposable {
   ) {
     const [key] = packs.keys;
     const header = encodeHeader(options.volumeId, options.operation, key);
-    const { level } = options;
-    this.blocks = new BlockWriter(handle, { header, key: key && keyOfPack(key, header), level, work: packs.work });
+    const { level, hasParity } = options;
+    this.blocks = new BlockWriter(handle, {
+      header,
+      key: key && keyOfPack(key, header),
+      level,
+      hasParity,
+      work: packs.work,
+    });
     this.chunks = new Chunks(this.blocks);
     this.throttle = options.throttle ?? new Throttle(0);
     this.loans = new LoanWriter(this.blocks, this.throttle);
@@ -209,7 +217,9 @@ export class PackWriter implements AsyncDisposable {
     const reader = this.packs.fresh();
     const file = await reader.file(ref);
     for (const block of file.blocks) {
-      await (block.kind === BlockKind.contents ? file.check(block) : file.read(block));
+      // A read would pass over a damaged block that has parity.
+      if (block.kind === BlockKind.contents || block.parity) await file.check(block);
+      if (block.kind !== BlockKind.contents) await file.read(block);
       await this.throttle.spend(0);
     }
     const own = this.loans.written();

@@ -4,9 +4,11 @@ import { basename } from "node:path";
 import { test } from "node:test";
 import type { FilePath } from "../../../services/model/path.js";
 import { Timeline } from "../../../services/read/query/timeline.js";
+import { ManagedPaths } from "../../../services/restore/managed-paths.js";
+import { ExportPlan } from "../../../services/restore/tar/export-plan.js";
 import { type Core, ioError, refusal, toWrite } from "../../support/core.js";
 import { textOf, upTo } from "../kept.js";
-import { stored } from "../verify/store.js";
+import { flip, stored } from "../verify/store.js";
 import { flipRecord, liveOf, logOf, loseIndex, scenes, write } from "./scene.js";
 
 const scene = scenes();
@@ -46,6 +48,27 @@ for (const [what, [damage, log]] of Object.entries(SEGMENT_DAMAGES))
     const later = await start();
     await write(later, "a", [7]);
     assert.equal(await logOf(later, "a"), `${log} 7`);
+  });
+
+const CHECKPOINT_DAMAGES: Record<string, (file: string, older: Buffer) => unknown> = {
+  flipped: (file) => flip(file, 10),
+  cut: (file) => truncateSync(file, 20),
+  deleted: (file) => rmSync(file),
+  older: (file, older) => writeFileSync(file, older),
+};
+
+for (const [what, damage] of Object.entries(CHECKPOINT_DAMAGES))
+  test(`I18: a final checkpoint that is ${what} costs nothing, and stops no compaction`, async (t) => {
+    const { root, writer, start } = await scene(t);
+    await inSegments(root, writer, 1);
+    const file = `${root}/.safefile/checkpoints/${writer.incarnation.id}`;
+    const older = readFileSync(file);
+    await write(writer, "a", [3, 4]);
+    const core = await start();
+    await core.survivor.end(writer.incarnation.id);
+    damage(file, older);
+    await core.history.compact();
+    assert.deepEqual([await logOf(core, "a"), stored(root, `journal/${writer.incarnation.id}`)], ["1 2 3 4", []]);
   });
 
 test("I18: the object of a lost record is kept for a person", async (t) => {
@@ -106,6 +129,23 @@ test("I18: a point in time at which a file may have had a lost revision is not a
   const at = async (timeMs = 0) => (await timeline.at(A, { timeMs, askedMs: Date.now() })).revision?.revision;
   assert.deepEqual([await at(times[0]), await at(times[2])], [1, 3]);
   await assert.rejects(at(times[1]), /Revision 2 of a is lost/);
+});
+
+test("I18: an export names the file whose revision is lost, and takes the others", async (t) => {
+  const { root, writer, start } = await scene(t);
+  for (const path of ["a", "b"]) await write(writer, path, [1, 2]);
+  const timeMs = (await writer.revisions.find("b" as FilePath, 2)).timeMs;
+  for (const path of ["a", "b"]) await write(writer, path, [3]);
+  flipRecord(root, "a", 2);
+  const core = await start();
+  const managed = new ManagedPaths(core.index, core.tails, core.revisions);
+  const parts = { ...core, managed, timeline: new Timeline(core.revisions) };
+  const request = { path: "" as const, point: { timeMs, askedMs: Date.now() }, include: [], exclude: [] };
+  const planOf = (allowIncomplete: boolean) => new ExportPlan(parts, { ...request, allowIncomplete }, t.signal);
+  await assert.rejects(planOf(false).select(), /Revision 2 of a is lost/);
+  const plan = planOf(true);
+  assert.deepEqual(await plan.select(), [{ path: "b", from: "revision", revision: 2 }]);
+  assert.match(String(plan.warnings.sentences), /^a had a revision then that is lost/);
 });
 
 test("I18: a journal that cannot be read for the moment is no loss", async (t) => {

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { copyFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
+import { BlockKind } from "../../../services/history/packs/block.js";
 import { parseKeys } from "../../../services/history/packs/keys.js";
 import { Packs } from "../../../services/history/packs/packs.js";
 import { World } from "../../support/core.js";
@@ -36,6 +37,10 @@ test("the script reads revisions out of packs, far from the repository", async (
   assert.equal(String(read(root, "ä b", "1")), "from outside");
   assert(edited.equals(read(root, "ä b".normalize("NFD"), "3")));
   refuses(/no pack has such a revision/, root, "ä b", "5");
+  const [listed] = (await core.history.manifests.current()).manifest.packs;
+  const [table] = (await core.history.packs.file(listed!)).blocksOf(BlockKind.revisions);
+  flip(stored(root, "history/packs/*[0-9]")[0]!, table!.offset + 20);
+  assert.equal(String(read(root, "ä b", "1")), "from outside", "parity stands in for a block of revisions");
   flip(stored(root, "history/packs/*[0-9]")[0]!, 100);
   refuses(/block 0 is damaged/, root, "ä b", "2");
 

@@ -72,16 +72,15 @@ test("a pack is repaired from another pack, and a manifest from its copy", async
   assert(!stored(root, "history/packs/*[0-9]").includes(pack!));
 });
 
-test("a pack with a damaged directory stays for its backup, and one without its key is no damage", async (t) => {
+test("a pack with a damaged directory is repaired from its blocks, and one without its key is no damage", async (t) => {
   const { world, core, verify, root } = await start(t);
   // By another replica, so that this one does not have the directory in memory.
   await core.checkpointer.run();
   await (await world.core({ config: SMALL })).history.compact();
   const [pack] = stored(root, "history/packs/*[0-9]");
-  const backup = flip(pack!, -70);
-  assert.deepEqual(await verify(), ["CORRUPT file"]);
-  writeFileSync(pack!, backup);
-  assert.deepEqual(await verify(), []);
+  flip(pack!, -70);
+  assert.deepEqual(await verify(), ["repaired file"]);
+  assert.deepEqual([await verify(), await revisionOf(core, "a", 1)], [[], OLD]);
   const ref = await packOf(new Packs(core.volume, { keys: parseKeys("ab".repeat(32)) }), { b: [OLD] });
   await core.history.manifests.update((now) => ({ ...now, packs: [{ ...now.packs[0]!, ...ref }] }));
   await assert.rejects(verify(), /encrypted with a key/);
