@@ -10,6 +10,8 @@ import type { Figure, Measure } from "./figure.js";
 
 const PATHS = 2_000;
 const ROUNDS = 5;
+/** A prune of it compacts and retires everything, and has next to nothing to judge. */
+const SMALL_TREE = "pruned";
 /** All files are alike, so that the packs hold nothing but metadata. */
 const BYTES = Buffer.alloc(4096, "x");
 
@@ -25,12 +27,13 @@ const pathsOf = (count: number): string[] => Array.from({ length: count }, (_, a
 /** In each round, a prune retires all batons. The first pass then meets cold paths, and the second one hot ones. */
 export async function coldBesideHot(client: SafefileClient, count: number, rounds: number): Promise<Figure[]> {
   const figures: Figure[] = [];
+  await client.write(SMALL_TREE, BYTES);
   for (const callers of [16, 1]) {
     const paths = pathsOf(callers === 1 ? count / 4 : count);
     const pairs: [cold: number, hot: number][] = [];
     // The first round makes the files, and warms the replica up.
     for (let round = 0; round <= rounds; round++) {
-      await client.applyRetention({ path: "none" });
+      await client.applyRetention({ path: SMALL_TREE });
       pairs.push([await rate(client, paths, callers), await rate(client, paths, callers)]);
     }
     pairs.shift();

@@ -156,7 +156,7 @@ class Site {
   }
 
   async lossOfRedis(client: SafefileClient): Promise<void> {
-    await client.applyRetention({ path: "none" });
+    await client.applyRetention({ path: directoryOf(0) });
     await this.redis.flushall("ASYNC");
     const write = () => client.write("after the loss", Buffer.from("x")).catch(() => undefined);
     const ms = await timed(async () => {

@@ -17,8 +17,8 @@ const PATHS_MAX = 100_000;
 const BEATS_MAX = 3;
 const LOOK_MS = 50;
 const PARALLEL = 16;
-/** After so many runs without a passed barrier, an operator hears of it, and a new round begins. */
-const RUNS_MAX = 3;
+/** After so many times `incarnationDeadMs` without a passed barrier, an operator hears of it, and a new round begins. */
+const HELD_FACTOR = 6;
 
 /** A directory of a hot path as it was listed before the barrier. */
 interface Noted {
@@ -32,7 +32,8 @@ interface Round {
   readonly barrier: number;
   readonly noted: readonly Noted[];
   readonly shards: readonly string[];
-  runs: number;
+  /** By the monotonic clock. */
+  readonly sinceMs: number;
 }
 
 /**
@@ -65,7 +66,7 @@ export class Retirement {
       const { round } = this;
       if (!goal || !round) return;
       const held = isNoted ? await this.barrier.missing(goal) : goal;
-      if (held) return this.giveUpIfLate(round, held);
+      if (held) return isNew ? undefined : this.giveUpIfLate(round, held);
       this.dependencies.barrierHeld(undefined);
       this.round = undefined;
       const retired = await this.retire(round, signal);
@@ -98,8 +99,7 @@ export class Retirement {
   }
 
   private giveUpIfLate(round: Round, held: BarrierHeldError): void {
-    round.runs += 1;
-    if (round.runs <= RUNS_MAX) return;
+    if (performance.now() - round.sinceMs < HELD_FACTOR * this.dependencies.limits.incarnationDeadMs) return;
     this.dependencies.barrierHeld(held);
     this.abandon();
   }
@@ -129,7 +129,7 @@ export class Retirement {
     if (noted.length === 0) return void (await this.removeShards(shards));
     // The next baton of such a path begins above the floor, so that no fencing token and no name comes twice.
     const barrier = await this.barrier.begin((now) => ({ ...now, epochFloor: Math.max(now.epochFloor ?? 0, highest) }));
-    return { barrier, noted, shards, runs: 0 };
+    return { barrier, noted, shards, sinceMs: performance.now() };
   }
 
   /** The names in the directory of a path; undefined while an operation is at work there. */

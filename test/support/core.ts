@@ -118,6 +118,7 @@ export async function startCore(root: string, redisUrl: string, options: CoreOpt
     leave,
     warn: (_what: string, error: unknown) => log(error),
     stuck: (_dead: string, error: unknown) => log(error),
+    barrierHeld: (error: unknown) => void (error && log(error)),
   };
   const host = thisHost(volume.bootId);
   const timeNotes = options.notesTime && new ExpendableFiles(volume, "clock");

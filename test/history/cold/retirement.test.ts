@@ -183,3 +183,15 @@ for (const [name, find] of Object.entries(FINDERS))
     assert.equal(head?.change.revision, name === "a writer" ? 4 : 3);
     assert.deepEqual((await keptOf(core, "a")).slice(0, 3), [1, 2, 3]);
   });
+
+test("a replica that holds a barrier for long is named, and retirement goes on when it has noted one", async () => {
+  const world = await newWorld();
+  const [core, silent] = [await world.core({ deadMs: 0 }), await world.core()];
+  await put(core, "a", 1);
+  await core.history.compact();
+  assert.deepEqual(core.logged, []);
+  await core.history.compact();
+  assert.match(String(core.logged), new RegExp(`The replica ${silent.incarnation.id} has not confirmed`));
+  await retire(core, silent);
+  assert.equal(await isCold(core, "a"), true);
+});
