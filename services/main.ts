@@ -1,53 +1,21 @@
-/** The program of a replica. With the argument `recover` it recovers a volume after a power cut, and ends. */
+/** The program of a replica. With the argument `recover` or `repair` it does that to a volume, and ends. */
 
 import { setMaxListeners } from "node:events";
 import { pino } from "pino";
-import { ListenError } from "./api/grpc/server.js";
 import { type Config, ConfigError, loadConfig } from "./config/config.js";
-import { NamedFileError } from "./config/named-files.js";
 import { VolumeUnavailableError } from "./errors/index.js";
-import { PackKeyError } from "./history/locked-packs.js";
-import { ManifestLostError } from "./history/witness.js";
-import { EXIT_CONFIG, EXIT_CUT_OFF, EXIT_FAILED, EXIT_LEFT } from "./model/exit-codes.js";
+import { EXIT_CONFIG, EXIT_CUT_OFF, EXIT_LEFT } from "./model/exit-codes.js";
 import { shutdownTelemetry } from "./monitoring/telemetry/register.js";
-import { RedisSettingError } from "./redis/examination.js";
-import { OldReplicaError } from "./replica/old-replicas.js";
 import { runRecover } from "./replica/recover-command.js";
+import { failureOf, refusalOf } from "./replica/refusals.js";
+import { REPAIR_FLAGS, runRepair } from "./replica/repair-command.js";
 import { Replica } from "./replica/replica.js";
-import { segmentName } from "./storage/journal/position.js";
-import { JournalCorruptError } from "./storage/journal/reader.js";
 import { volumeError } from "./storage/protocol/client-error.js";
-import { FormatError } from "./storage/protocol/format.js";
-import { isDamage } from "./storage/protocol/heads.js";
 import { keepTrimming } from "./volume/allocator.js";
 import { pulse } from "./volume/pulse.js";
-import { VolumeRefusedError } from "./volume/volume.js";
 
 /** When the process ends, it does not wait for file calls that take longer. Its exit code is then that of a kill. */
 const HUNG_MS = 1_000;
-
-/** Errors of the start whose message says what the operator has to change, and the line of the log for each. */
-const REFUSALS = [
-  [VolumeRefusedError, "volumeRoot cannot be used"],
-  [FormatError, "volumeRoot cannot be used"],
-  [ListenError, "listen cannot be used"],
-  [NamedFileError, "a file of the settings cannot be used"],
-  [ManifestLostError, "the manifest is lost"],
-  [PackKeyError, "packKeyFile cannot be used"],
-  [OldReplicaError, "a replica of version 0.1.0 serves the volume"],
-  [RedisSettingError, "Redis cannot be used as it is set"],
-] as const;
-
-/** What the log says about damage that keeps the replica from starting. */
-function damageFacts(error: Error): object {
-  const at = error instanceof JournalCorruptError ? error.at : undefined;
-  return {
-    error: error.message,
-    file: at && `.safefile/${segmentName(at.incarnation, at.segment)}`,
-    advice:
-      "The replica cannot start without this part of the history. Check the disk, put the damaged or missing file back from a backup that has all its records, and start again.",
-  };
-}
 
 // libuv reads this at the first file call. Its 4 threads are too few: each flush occupies one, a large content two, and
 // on a network volume each call occupies one.
@@ -96,18 +64,16 @@ async function serve(config: Config): Promise<void> {
 
   /** Ends the process when the operator has to change something before the replica can start. */
   const refuse = async (error: unknown, started?: Replica): Promise<never> => {
-    if (isDamage(error)) {
-      // The incarnation stays open, as after a crash: its recovery may have stopped halfway.
-      log.fatal(damageFacts(error as Error), "the history is damaged");
-      exit(EXIT_FAILED);
-    }
-    const what = REFUSALS.find(([type]) => error instanceof type)?.[1];
-    if (what === undefined && volumeError(error) instanceof VolumeUnavailableError)
+    const refusal = refusalOf(error, config.volumeRoot);
+    if (!refusal && volumeError(error) instanceof VolumeUnavailableError)
       leave(`the volume was lost during the start: ${String(error)}`);
-    if (what === undefined) throw error;
-    log.fatal({ error: (error as Error).message }, what);
-    await started?.stop().catch(() => false); // Closes the incarnation, so that no other replica has to resolve it.
-    return exit(EXIT_CONFIG);
+    const { what, code, ...facts } = refusal ?? failureOf(error, config.volumeRoot);
+    log.debug({ err: error }, "where the start has failed");
+    log.fatal(facts, what);
+    // Closes the incarnation, so that no other replica has to resolve it. After damage it stays open, as after a crash:
+    // its recovery may have stopped halfway.
+    if (code === EXIT_CONFIG) await started?.stop().catch(() => false);
+    return exit(code);
   };
 
   const onRefused = (error: Error): void => void refuse(error, replica);
@@ -129,12 +95,14 @@ async function serve(config: Config): Promise<void> {
 }
 
 const [command, ...others] = process.argv.slice(2);
-if ((command !== undefined && command !== "recover") || others.length > 0) {
+const flags = command === "repair" ? REPAIR_FLAGS : [];
+if (![undefined, "recover", "repair"].includes(command) || others.some((each) => !flags.includes(each))) {
   process.stderr.write(
-    `There is no ${JSON.stringify(process.argv.slice(2).join(" "))}. Without an argument this serves a volume; \`recover\` recovers it after a power cut and ends.\n`,
+    `There is no ${JSON.stringify(process.argv.slice(2).join(" "))}. Without an argument this serves a volume; \`recover\` recovers it after a power cut, and \`repair [${REPAIR_FLAGS.join("] [")}]\` makes again what it has lost.\n`,
   );
   process.exit(EXIT_CONFIG);
 }
 const config = readConfig();
 if (command === "recover") exit(await runRecover(config));
+else if (command === "repair") exit(await runRepair(config, others));
 else await serve(config);

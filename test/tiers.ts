@@ -51,6 +51,7 @@ export const SLOW: readonly Slow[] = [
   { path: "test/install/" },
   { path: "test/history/kills" },
   { path: "test/history/full", except: /without a free byte or inode/ },
+  { path: "test/history/repair/" },
   { path: "test/history/steps" },
   { path: "test/history/simulated" },
   { path: "test/history/loans/random" },
@@ -140,10 +141,15 @@ export const SLOW: readonly Slow[] = [
 ];
 
 /**
- * These files install packages and compile, and their temporary directory is in memory where there is room. On the disk,
+ * These files install packages, compile, or start hundreds of replicas, and their temporary directory is in memory where there is room. On the disk,
  * each replica of another test would wait for their gigabytes, because it flushes the whole file system.
  */
-export const IN_MEMORY: readonly string[] = ["test/install/clients", "test/install/npm", "test/install/packages"];
+export const IN_MEMORY: readonly string[] = [
+  "test/install/clients",
+  "test/install/npm",
+  "test/install/packages",
+  "test/history/repair/",
+];
 
 /** What a tier runs of a file. */
 export interface Part {

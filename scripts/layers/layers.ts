@@ -6,6 +6,7 @@ export const LAYERS: readonly (readonly string[])[] = [
   ["main.ts", "run.ts"],
   ["replica", "server"],
   ["api", "node-arguments.ts"],
+  ["history/repair"],
   ["history/verify", "restore/tar"],
   ["history", "restore"],
   ["history/packs", "monitoring/report", "monitoring/webhook"],

@@ -30,6 +30,6 @@ export async function assertKeys(packs: Pick<Packs, "volume" | "keys">, manifest
   if (locked.length === 0) return;
   const why = packs.keys.length > 0 ? "a key that is not in packKeyFile" : "a key, and packKeyFile is not set";
   throw new PackKeyError(
-    `The pack ${locked[0]?.name}${andMore(locked.length)} cannot be read: it is encrypted with ${why}. Give this replica a packKeyFile with all keys that the volume has used. Only if a key is gone for good, \`safefile-server repair DIR\` gives up the revisions in its packs.`,
+    `The pack ${locked[0]?.name}${andMore(locked.length)} cannot be read: it is encrypted with ${why}. Give this replica a packKeyFile with all keys that the volume has used. Only if a key is gone for good, \`safefile-server repair DIR --give-up-keys\` gives up the revisions in its packs.`,
   );
 }

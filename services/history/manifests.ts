@@ -8,7 +8,9 @@ import { ManifestLostError, Witness } from "./witness.js";
 
 export const HISTORY = "history";
 export const MANIFESTS = `${HISTORY}/manifests`;
-const BATON = "baton.";
+export const BATON = "baton.";
+/** Nothing reads it. Tools that tidy up delete empty files. */
+const BATON_TEXT = "The name of this file says which manifest counts.\n";
 /** A listing beside a rename may miss the baton, and a manifest may be removed between the listing and the read. */
 const LOOKS_MAX = 20;
 const ATTEMPTS_MAX = 100;
@@ -108,7 +110,7 @@ export class Manifests {
       for (const each of [draft, `${draft}/manifests`, `${draft}/packs`])
         await volume.makeDirectory(volume.control(each));
       await this.write(name, manifest, `${draft}/manifests`);
-      await volume.createWith(volume.control(`${draft}/${BATON}${name}`), "", true);
+      await volume.createWith(volume.control(`${draft}/${BATON}${name}`), BATON_TEXT, true);
       await this.sync(draft);
       await succeeded(volume.rename(volume.control(draft), volume.control(HISTORY)), ["ENOTEMPTY", "EEXIST"]);
       await this.sync(".", "fenced");
@@ -116,6 +118,20 @@ export class Manifests {
     } finally {
       await removeTree(volume, draft);
     }
+  }
+
+  /** For a repair, while no replica runs: makes `manifest` count, with an epoch after `epoch`. Older batons stay. */
+  async install(epoch: number, manifest: Manifest): Promise<void> {
+    const name = `${epoch + 1}.${this.nextOperation()}`;
+    await this.write(name, manifest, MANIFESTS);
+    await this.giveBaton(name);
+  }
+
+  /** For a repair, while no replica runs: makes a baton for the manifest `name`. */
+  async giveBaton(name: string): Promise<void> {
+    await this.volume.createWith(this.baton(name), BATON_TEXT, true);
+    await this.sync(HISTORY, ".");
+    await new Witness(this.volume).note(numberOf(name));
   }
 
   /**

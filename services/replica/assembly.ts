@@ -42,8 +42,10 @@ import { Servers } from "../redis/servers.js";
 import type { Restores } from "../restore/restores.js";
 import { Exports } from "../restore/tar/exports.js";
 import { Imports } from "../restore/tar/imports.js";
+import { openFormat } from "../storage/protocol/format.js";
 import { isAlone } from "../storage/protocol/incarnation.js";
 import { UnpublishedError } from "../storage/protocol/unpublished.js";
+import { remakeDirectories } from "../storage/recovery/directories.js";
 import { ExpendableFiles } from "../volume/expendable.js";
 import type { OnDurabilityError } from "../volume/handle.js";
 import { PosixVolume } from "../volume/posix.js";
@@ -59,6 +61,7 @@ import { Monitoring } from "./monitoring.js";
 import { Notices } from "./notices.js";
 import { readPackKeys } from "./pack-keys.js";
 import { buildRestores } from "./restore-jobs.js";
+import { assertServable } from "./storage.js";
 
 /** The largest directory that MoveFile and DeleteFile accept, as the protos state it. */
 const TREE_ENTRIES_MAX = 1000;
@@ -152,6 +155,11 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
     failStop(`a file cannot be made durable: ${String(error.cause)}`);
   const volume = await openVolume(config, log, onDurabilityError);
   log.info({ kind: volume.kind, why: volume.kindReason }, `the volume counts as a ${volume.kind} one`);
+  const format = await openFormat(volume);
+  // Before the first connection to Redis, whose answer may change the volume's id.
+  await assertServable(volume, packs);
+  const remade = await remakeDirectories(volume, format);
+  if (remade.length > 0) log.warn({ directories: remade }, "directories of .safefile were missing, and are made again");
   const onRedisError = (error: Error): void => log.warn({ error: error.message }, "redis");
   const indexUrl = config.indexUrl ?? (config.redisUrls[0] as string);
   const indexLimits = { ...config, commandTimeoutMs: config.indexTimeoutMs };

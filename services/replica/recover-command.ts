@@ -1,5 +1,6 @@
 import type { Config } from "../config/config.js";
 import { type Recovered, recoverVolume } from "./recover-volume.js";
+import { causeOf, refusalOf } from "./refusals.js";
 
 /** The exit code of a replica that could not go on. Nothing is lost, and the command may be run again. */
 const EXIT_FAILED = 70;
@@ -36,10 +37,10 @@ export async function runRecover(config: Config): Promise<number> {
     process.stdout.write(`${volumeRoot} ${sentenceOf(await recoverVolume(config))}\n`);
     return 0;
   } catch (error) {
-    const { message, cause } = error instanceof Error ? error : new Error(String(error));
-    const why = cause instanceof Error ? `${message} (${cause.message})` : message;
+    const advice = refusalOf(error, volumeRoot)?.advice;
+    const next = advice ?? "Nothing is lost; run this again when the cause is gone.";
     process.stderr.write(
-      `${volumeRoot} is not recovered: ${why}\nFiles changed last may be as they were before. Nothing is lost; run this again when the cause is gone.\n`,
+      `${volumeRoot} is not recovered: ${advice ? (error as Error).message : causeOf(error)}\nFiles changed last may be as they were before. ${next}\n`,
     );
     return EXIT_FAILED;
   }

@@ -1,17 +1,16 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import type { Config } from "../config/config.js";
-import { openFormat } from "../storage/protocol/format.js";
-import { Incarnation } from "../storage/protocol/incarnation.js";
+import { openFormat, wasServed } from "../storage/protocol/format.js";
 import { Closing } from "../storage/recovery/closing.js";
+import { remakeDirectories } from "../storage/recovery/directories.js";
 import { type BootState, Generations } from "../storage/recovery/generations.js";
+import { RepairMark } from "../storage/recovery/repair-mark.js";
 import { Replay, type Replayed } from "../storage/recovery/replay.js";
-import { refusalIn } from "../storage/recovery/unfinished.js";
-import { isVolume } from "../volume/is-volume.js";
+import { hasControl } from "../volume/is-volume.js";
 import { PosixVolume } from "../volume/posix.js";
-import { thisHost } from "../volume/process.js";
 import type { Volume } from "../volume/volume.js";
 import { readPackKeys } from "./pack-keys.js";
-import { assertServable, openStorage } from "./storage.js";
+import { assertServable } from "./storage.js";
+import { Visit } from "./visit.js";
 
 /** The state in which the volume was found, or what was done to recover it. */
 export type Recovered = Exclude<BootState, "BEHIND"> | "NO_VOLUME" | Replayed;
@@ -23,55 +22,28 @@ export type Recovered = Exclude<BootState, "BEHIND"> | "NO_VOLUME" | Replayed;
  */
 export async function recoverVolume(config: Config): Promise<Recovered> {
   // To open the directory would turn it into a volume, but it may be a mount point that is not mounted yet.
-  if (!(await isVolume(config.volumeRoot))) return "NO_VOLUME";
-  let fail: (reason: unknown) => void = () => undefined;
-  const failed = new Promise<never>((_resolve, reject) => {
-    fail = reject;
-  });
+  if (!(await hasControl(config.volumeRoot))) return "NO_VOLUME";
+  const { promise: failed, reject: fail } = Promise.withResolvers<never>();
   failed.catch(() => undefined);
   const volume = await PosixVolume.open(config.volumeRoot, config.volumeKind, fail);
-  await openFormat(volume);
-  const standing = await new Generations(volume).bootState();
-  const recovered = standing === "BEHIND" ? await Promise.race([failed, replay(volume, config, fail)]) : standing;
+  const recovered = (await wasServed(volume)) ? await Promise.race([failed, recover(volume, config)]) : "NO_VOLUME";
   await volume.close();
   return recovered;
 }
 
-async function replay(volume: Volume, config: Config, fail: (reason: unknown) => void): Promise<Recovered> {
-  const packs = { keys: await readPackKeys(config) };
-  await assertServable(volume, packs);
-  const incarnation = await Incarnation.begin(volume, thisHost(volume.bootId));
-  const ended = new AbortController();
-  const beats = beat(incarnation, config.heartbeatMs, ended.signal).catch(fail);
-  const storage = await openStorage(volume, incarnation, config, {
-    packs,
-    onJournalFailed: fail,
-    onCheckpointFailed: fail,
+async function recover(volume: Volume, config: Config): Promise<Recovered> {
+  await remakeDirectories(volume, await openFormat(volume));
+  const standing = await new Generations(volume).bootState();
+  if (standing !== "BEHIND") return standing;
+  await assertServable(volume, { keys: await readPackKeys(config) });
+  return await Visit.run(volume, config, async (visit) => {
+    const { journals, checkpoints, batons, heads, store } = await visit.storage();
+    await new RepairMark(volume).assertNotBegun();
+    const closing = new Closing(volume, batons);
+    const { incarnation } = visit;
+    const parallel = config.recoverParallel;
+    const replay = new Replay(volume, journals, checkpoints, batons, heads, store, incarnation, closing, parallel);
+    // Without a result, another process has recovered the volume meanwhile.
+    return (await replay.runIfNeeded()) ?? "CURRENT";
   });
-  const { writer, journals, checkpoints, checkpointer, batons, heads, store } = storage;
-  const closing = new Closing(volume, batons);
-  const parallel = config.recoverParallel;
-  const replay = new Replay(volume, journals, checkpoints, batons, heads, store, incarnation, closing, parallel);
-  const replayed = await replay.runIfNeeded();
-  await checkpointer.stop("final");
-  await writer.close();
-  ended.abort();
-  await beats;
-  // If something of this incarnation is left, the next replica resolves it.
-  await closing.closeOwn(incarnation.id);
-  // Without a result, another process has recovered the volume meanwhile.
-  return replayed ?? "CURRENT";
-}
-
-/** Shows that this incarnation lives. Replicas end an incarnation that is silent for too long. */
-async function beat(incarnation: Incarnation, everyMs: number, ended: AbortSignal): Promise<void> {
-  while (!ended.aborted) {
-    // On a full volume there is no heartbeat before the recovery has made room.
-    const isAlive = await incarnation.beat().catch((error: unknown) => {
-      if (!refusalIn(error)) throw error;
-      return true;
-    });
-    if (!isAlive) throw new Error("another replica declared this recovery dead, and continues it");
-    await sleep(everyMs, undefined, { signal: ended }).catch(() => undefined);
-  }
 }

@@ -12,6 +12,7 @@ import {
 import { isFromFormat1 } from "../history/upgrade.js";
 import { Deadlocks } from "../locks/deadlocks/deadlocks.js";
 import { toClientError } from "../storage/protocol/client-error.js";
+import { RepairMark } from "../storage/recovery/repair-mark.js";
 import { UnfinishedReplayError } from "../storage/recovery/unfinished.js";
 import { pulse } from "../volume/pulse.js";
 import { orFromReserve } from "../volume/spending.js";
@@ -138,12 +139,15 @@ export class Replica implements ReplicaState {
       ? new OldReplicas(engine.volume, engine.incarnation.host, this.config.incarnationDeadMs)
       : undefined;
     await old?.assertNone();
+    const repair = new RepairMark(engine.volume);
+    await repair.assertNotBegun();
     // Recovery does not wait for Redis: it needs only the volume, and other programs read these files already.
     await this.replay();
     await this.components.redis.usable();
     await index.connected();
     // Before the first heartbeat in Redis, which vouches for the keys to replicas that start later.
     await this.components.keySpace.keep(engine, this.loops, this.closing.signal, this.leave);
+    await repair.clear(() => this.withRetries(() => index.invalidate()));
     this.isConnected = true;
     await leases.connected();
     const deadlocks = new Deadlocks(leases, this.config);

@@ -19,6 +19,7 @@ import { Batons } from "../storage/protocol/batons.js";
 import { Heads } from "../storage/protocol/heads.js";
 import type { Incarnation } from "../storage/protocol/incarnation.js";
 import { openLane } from "../storage/protocol/lane/lane.js";
+import { RepairMark } from "../storage/recovery/repair-mark.js";
 import { codeOf, type Volume } from "../volume/volume.js";
 
 /** How many damages are remembered, so that each is reported once. */
@@ -35,10 +36,11 @@ export interface StorageOptions {
 }
 
 /**
- * Throws ManifestLostError or PackKeyError if a replica would do harm to the history (I19). It comes before an incarnation
- * begins, so that a refused start leaves nothing on the volume.
+ * Throws ManifestLostError, PackKeyError or UnfinishedRepairError if a replica would do harm to the history (I19). It comes
+ * before an incarnation begins, so that a refused start leaves nothing on the volume.
  */
 export async function assertServable(volume: Volume, packs: StorageOptions["packs"] = {}): Promise<void> {
+  await new RepairMark(volume).assertNotBegun();
   const manifests = new Manifests(volume, () => assert.fail("a look changes no manifest"));
   await assertCurrent(volume, manifests);
   await assertKeys({ volume, keys: packs.keys ?? [] }, manifests.known.manifest);

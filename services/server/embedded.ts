@@ -1,17 +1,21 @@
 import { existsSync } from "node:fs";
 import path from "node:path";
 import type { Config } from "../config/config.js";
+import { repairAdvice } from "../model/repair-advice.js";
 import { FormatError, openFormat } from "../storage/protocol/format.js";
+import { livingReplica } from "../storage/recovery/living-replica.js";
 import { PosixVolume } from "../volume/posix.js";
 import { Reserve } from "../volume/reserve.js";
 import { orFromReserve } from "../volume/spending.js";
 import { codeOf, succeeded, VolumeRefusedError } from "../volume/volume.js";
-import { livingReplica } from "./living-replica.js";
 import { checkListen } from "./port.js";
 import { findRedis } from "./redis-program.js";
 import { RunFile } from "./run-file.js";
 import { StartError } from "./start-error.js";
 import { supervise } from "./supervisor.js";
+
+/** For how many heartbeats a replica is watched. */
+const BEATS = 2;
 
 /**
  * Serves a volume with a Redis of its own. The files of Redis are on the volume, so that a snapshot or a container needs
@@ -25,7 +29,8 @@ export async function serveEmbedded(config: Config): Promise<void> {
   // A refused start leaves a new directory as it was. On a used one, the replica of a killed server may hold the port.
   if (!existsSync(state)) await checkAddresses();
   const runFile = await takeVolume(config, volume, state).catch((error: Error) => {
-    if (error instanceof VolumeRefusedError || error instanceof FormatError) throw new StartError(error.message);
+    if (error instanceof FormatError) throw new StartError(`${error.message}. ${repairAdvice(volume)}`);
+    if (error instanceof VolumeRefusedError) throw new StartError(error.message);
     if (codeOf(error) === undefined) throw error;
     throw new StartError(
       `${state} cannot be written (${codeOf(error)}). The server's own Redis keeps its files there: ` +
@@ -48,11 +53,11 @@ async function takeVolume(config: Config, root: string, state: string): Promise<
     await succeeded(reserved.createWith(volume.control("server/run.json"), "{}", false), ["EEXIST"]);
   });
   const runFile = await RunFile.take(path.join(state, "run.json"), root, "safefile-server");
-  const other = await livingReplica(volume, config.heartbeatMs);
+  const other = await livingReplica(volume, BEATS * config.heartbeatMs);
   await volume.close();
   if (!other) return runFile;
   throw new StartError(
-    `A replica (process ${other.pid} on ${other.host}) serves ${root}. ` +
+    `A replica (${other}) serves ${root}. ` +
       "All replicas of a volume need the same Redis: name it with --redis or --config.",
   );
 }

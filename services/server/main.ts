@@ -76,4 +76,17 @@ program
     become(REPLICA_MAIN, "recover");
   });
 
+program
+  .command("repair")
+  .description("make again what the volume has lost below .safefile, and say what is gone; stop all replicas first")
+  .argument("[DIR]", DIRECTORY, exact)
+  .option("--dry-run", "change nothing")
+  .option("--skip-contents", "read only records, which is faster; `safefile verify` reads the contents later")
+  .option("--give-up-keys", "go on without the packs whose key is not in packKeyFile")
+  .action((directory: string | undefined, given: Record<string, boolean>, { options }: Command) => {
+    settings(directory, program.opts());
+    const flags = options.flatMap((option) => (given[option.attributeName()] ? (option.long ?? []) : []));
+    become(REPLICA_MAIN, "repair", ...flags);
+  });
+
 await program.parseAsync().catch((error: unknown) => stopWith(error, EXIT_CONFIG));

@@ -8,7 +8,7 @@ export class StartError extends Error {}
 export function stopWith(error: unknown, refusedCode: number): never {
   if (error instanceof ConfigError) stop(`The settings cannot be used:\n${error.message}`, EXIT_CONFIG);
   if (error instanceof StartError) stop(error.message, refusedCode);
-  stop(String((error as Error).stack ?? error), EXIT_FAILED);
+  stop(`The start has failed: ${String(error)}`, EXIT_FAILED);
 }
 
 function stop(text: string, code: number): never {

@@ -27,6 +27,8 @@ const REDIS_STOP_MS_MAX = 10_000;
 /** How much longer a replica may take to stop than its settings allow for draining. */
 const REPLICA_STOP_MS_MORE = 5_000;
 const REDIS_OUTPUT_CHARS_MAX = 4_096;
+/** What Redis logs before it ends because its files are damaged, or one of them is missing. */
+const REDIS_DAMAGED = /reading the (append only|AOF)|AOF (manifest|file)|append log file|RDB|loading (the )?DB/i;
 /** What Redis logs when its files find no room. It ends then, because it cannot flush a write. */
 const REDIS_FULL = /No space left on device|[Qq]uota exceeded|Short write while writing to the AOF/;
 const LEVELS = { silent: 100, fatal: 60, error: 50, warn: 40, info: 30, debug: 20 } as const;
@@ -75,6 +77,7 @@ class Supervisor {
   #redisPort = 0;
   /** Whether Redis runs without files, because the volume was full. */
   #isInMemory = false;
+  #hasRenewedFiles = false;
   #address: string | undefined;
   #restartsMs: number[] = [];
 
@@ -165,6 +168,12 @@ class Supervisor {
     this.#redis = undefined;
     if (this.#stopping) return;
     if (child.pid !== undefined && (await foundNoRoom)) return await again();
+    if (child.pid !== undefined && !this.#hasRenewedFiles && REDIS_DAMAGED.test(output)) {
+      this.#hasRenewedFiles = true;
+      say("The files of Redis are damaged. It starts without them, and the index is rebuilt from the volume.");
+      await this.#removeFiles();
+      return await this.#startRedis();
+    }
     throw new StartError(
       `Redis did not start (${child.spawnfile}). If its files are damaged, delete ${dir}: the replica rebuilds them ` +
         `from the volume.\n${first}\n${output}`,
@@ -176,6 +185,10 @@ class Supervisor {
     this.#isInMemory = true;
     say("The volume is full. Redis goes on without its files until the next start, and the index is rebuilt.");
     // A later start must not load what is out of date by then.
+    await this.#removeFiles();
+  }
+
+  async #removeFiles(): Promise<void> {
     const dir = path.join(this.run.state, "redis");
     for (const name of await readdir(dir).catch(() => []))
       await rm(path.join(dir, name), { recursive: true, force: true });

@@ -1,9 +1,10 @@
 import { stat } from "node:fs/promises";
 import path from "node:path";
+import { CONTROL } from "./root.js";
 import { unless } from "./volume.js";
 
-/** Whether `directory` has been served as a volume before. Throws ENOENT when it is not there itself. */
-export async function isVolume(directory: string): Promise<boolean> {
+/** Whether `directory` has `.safefile`, which opening it as a volume would make. Throws ENOENT when it is not there itself. */
+export async function hasControl(directory: string): Promise<boolean> {
   await stat(path.join(directory, "."));
-  return (await unless(["ENOENT"], stat(path.join(directory, ".safefile/format")))) !== undefined;
+  return (await unless(["ENOENT"], stat(path.join(directory, CONTROL)))) !== undefined;
 }

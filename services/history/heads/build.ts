@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { OverloadedError } from "../../errors/index.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { fromPack, isPackDamage } from "../archive.js";
-import type { HistoryDependencies } from "../dependencies.js";
 import type { ListedPack, ListedTable, Manifest } from "../manifest.js";
 import { OvertakenError, successorOf } from "../new-pack.js";
 import { PACKS_DIRECTORY } from "../packs/pack.js";
@@ -11,7 +10,7 @@ import { withDue } from "../retention/due.js";
 import { laterOf, type Row } from "./entry.js";
 import { headsOfPack, laterRow } from "./from-packs.js";
 import { merged } from "./merged.js";
-import { DRAFT, discard, newTable, publish, rowsOf } from "./new-table.js";
+import { DRAFT, discard, newTable, publish, rowsOf, type TableDependencies } from "./new-table.js";
 import { tablesToMerge } from "./table-merges.js";
 import type { Rows } from "./table-writer.js";
 
@@ -32,7 +31,7 @@ export interface BuildOptions {
  *
  * Throws HistoryDamagedError if a pack is damaged and no sound tables stand in for it: a head could then be lost unseen.
  */
-export async function buildHeads(dependencies: HistoryDependencies, options: BuildOptions = {}): Promise<void> {
+export async function buildHeads(dependencies: TableDependencies, options: BuildOptions = {}): Promise<void> {
   const throttle = options.throttle ?? new Throttle(dependencies.limits.compactBytesPerSecond);
   await using build = new Build(dependencies, throttle, options.acceptsLoss ?? false);
   for (let round = 0; round < ROUNDS_MAX; round++) {
@@ -62,7 +61,7 @@ class Build implements AsyncDisposable {
   private areTablesWhole = true;
 
   constructor(
-    private readonly dependencies: HistoryDependencies,
+    private readonly dependencies: TableDependencies,
     private readonly throttle: Throttle,
     private readonly acceptsLoss: boolean,
   ) {}

@@ -8,6 +8,8 @@ import type { Throttle } from "../packs/throttle.js";
 import { byKey, toRow } from "./entry.js";
 import { type Rows, writeTable } from "./table-writer.js";
 
+export type TableDependencies = Pick<HistoryDependencies, "volume" | "incarnation" | "archive" | "limits">;
+
 /** Begins the name of a table that belongs to no generation yet. A sweep removes it once its writer is closed. */
 export const DRAFT = "draft";
 
@@ -15,7 +17,7 @@ export const rowsOf = (entries: Iterable<HeadEntry>): Rows => [Array.from(entrie
 
 /** Writes a table that can enter the generation after `generation`, or a draft. */
 export async function newTable(
-  { volume, incarnation, archive }: HistoryDependencies,
+  { volume, incarnation, archive }: TableDependencies,
   generation: number | typeof DRAFT,
   rows: Rows,
   throttle: Throttle,
@@ -27,7 +29,7 @@ export async function newTable(
 }
 
 /** Removes files of `history/packs/` that no manifest has named. */
-export async function discard({ volume }: HistoryDependencies, files: readonly { name: string }[]): Promise<void> {
+export async function discard({ volume }: TableDependencies, files: readonly { name: string }[]): Promise<void> {
   for (const { name } of files)
     await succeeded(volume.unlink(volume.control(`${PACKS_DIRECTORY}/${name}`)), ["ENOENT"]);
 }
@@ -37,7 +39,7 @@ export async function discard({ volume }: HistoryDependencies, files: readonly {
  * call, the files are removed.
  */
 export async function publish(
-  dependencies: HistoryDependencies,
+  dependencies: TableDependencies,
   files: readonly { name: string }[],
   change: (manifest: Manifest) => Manifest,
 ): Promise<void> {

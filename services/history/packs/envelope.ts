@@ -1,6 +1,12 @@
 /** The header and the trailer of a pack. */
 import { crc32c } from "@node-rs/crc32";
-import { type IncarnationId, incarnationBytes, type OperationId, partsOf } from "../../model/operation.js";
+import {
+  type IncarnationId,
+  incarnationBytes,
+  incarnationOf,
+  type OperationId,
+  partsOf,
+} from "../../model/operation.js";
 import { keyOfPack, type PackKey } from "./keys.js";
 import { PackRefusedError } from "./pack.js";
 
@@ -28,9 +34,16 @@ export function encodeHeader(volumeId: string, operation: OperationId, key: Pack
   return header;
 }
 
+const isHeader = (bytes: Buffer): boolean =>
+  bytes.length >= HEADER_BYTES && bytes.readUInt32LE(60) === crc32c(bytes.subarray(0, 60));
+
+/** Undefined for bytes that are no sound header. */
+export const volumeIdOf = (header: Buffer): string | undefined =>
+  isHeader(header) ? incarnationOf(header.subarray(16, 32)) : undefined;
+
 /** The id of the key that a header names; undefined for a plain pack, and for bytes that are no sound header. */
 export function keyIdOf(header: Buffer): number | undefined {
-  if (header.length < HEADER_BYTES || header.readUInt32LE(60) !== crc32c(header.subarray(0, 60))) return undefined;
+  if (!isHeader(header)) return undefined;
   return (header.readUInt16LE(10) & ENCRYPTED) === 0 ? undefined : header.readUInt32LE(12);
 }
 

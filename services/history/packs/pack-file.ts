@@ -188,7 +188,8 @@ async function withFile<T>(
   { name }: Pick<PackRef, "name">,
   use: (handle: Handle) => Promise<T>,
 ): Promise<T> {
-  const file = volume.control(`${PACKS_DIRECTORY}/${name}`);
+  // A repair also reads packs in `found/`.
+  const file = volume.control(name.includes("/") ? name : `${PACKS_DIRECTORY}/${name}`);
   try {
     await using handle = await volume.openRead(file);
     return await use(handle);

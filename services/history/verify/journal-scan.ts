@@ -1,8 +1,9 @@
 import { type IncarnationId, incarnationBytes, isIncarnationId } from "../../model/operation.js";
 import type { OperationRecord } from "../../model/record.js";
 import { decodeFrame, FRAME_HEADER_BYTES, type Frame, FrameType, frameBytesAt } from "../../storage/journal/frame.js";
+import type { Scanned } from "../../storage/journal/journals.js";
 import { JOURNAL_START, journalDirectory, type Mark, segmentName, segmentOf } from "../../storage/journal/position.js";
-import { decodeOperation } from "../../storage/journal/record.js";
+import { decodeAbort, decodeOperation } from "../../storage/journal/record.js";
 import { checkpointName } from "../../storage/protocol/names.js";
 import { type Handle, unless, type Volume } from "../../volume/volume.js";
 import { GONE, isUnreadable, type VerifyContext } from "./scope.js";
@@ -22,6 +23,10 @@ export async function journalsOf(volume: Volume): Promise<IncarnationId[]> {
   return [...new Set(lists.flatMap((names) => names ?? []))].filter(isIncarnationId).sort();
 }
 
+/** A repair has no journal of its own. */
+type ScanContext = Pick<VerifyContext, "volume" | "recordBytesMax" | "manifest" | "read"> &
+  Partial<Pick<VerifyContext, "incarnation" | "writer">>;
+
 /** One pass over what is not packed of a journal. Unlike the service's readers, it goes on behind any damage. */
 export class JournalScan {
   private readonly id: Buffer;
@@ -29,7 +34,7 @@ export class JournalScan {
   private durableSequence = 0;
 
   constructor(
-    private readonly scope: VerifyContext,
+    private readonly scope: ScanContext,
     private readonly incarnation: IncarnationId,
   ) {
     this.id = incarnationBytes(incarnation);
@@ -42,11 +47,17 @@ export class JournalScan {
   }
 
   async *records(): AsyncGenerator<{ sequence: number; record: OperationRecord }> {
+    for await (const scanned of this.all()) if (scanned.type === "operation") yield scanned;
+  }
+
+  /** As `records`, with the aborts. */
+  async *all(): AsyncGenerator<Scanned> {
     const { scope, incarnation } = this;
     const { volume } = scope;
     const packed = (await scope.manifest()).journals[incarnation];
     if (packed?.isOver) return;
-    this.durableSequence = incarnation === scope.incarnation.id ? scope.writer.end.sequence : await this.checkpointed();
+    this.durableSequence =
+      (incarnation === scope.incarnation?.id ? scope.writer?.end.sequence : undefined) ?? (await this.checkpointed());
     const from = packed?.at ?? JOURNAL_START;
     const names = (await volume.list(volume.control(journalDirectory(incarnation)))) ?? [];
     const segments = names.flatMap((name) => segmentOf(name) ?? []).filter((segment) => segment >= from.segment);
@@ -60,7 +71,10 @@ export class JournalScan {
         if (sequence > at.sequence + 1) this.gaps.push({ ...at, last: sequence - 1 });
         this.durableSequence = Math.max(this.durableSequence, frame.durableSequence);
         at = { sequence, segment, offset: end };
-        if (frame.type === FrameType.operation) yield { sequence, record: decodeOperation(Buffer.from(frame.payload)) };
+        if (frame.type === FrameType.abort)
+          yield { type: "abort", sequence, next: at, operation: decodeAbort(frame.payload) };
+        if (frame.type === FrameType.operation)
+          yield { type: "operation", sequence, next: at, record: decodeOperation(Buffer.from(frame.payload)) };
       }
     }
     this.gaps.push({ ...at, last: Number.POSITIVE_INFINITY });

@@ -17,10 +17,28 @@ export const VERSION = 3;
 /** The volume was made with format 1, so it begins without a retention policy. */
 export const UPGRADED = "upgraded";
 /** Allows the layout `spread`. A version that does not know it would take a staged operation for a committed one. */
-const SPREAD_STAGING = "spread-staging";
-const FEATURES = [SPREAD_STAGING, UPGRADED];
+export const SPREAD_STAGING = "spread-staging";
+export const FEATURES = [SPREAD_STAGING, UPGRADED];
 
 export class FormatError extends Error {}
+
+/** The volume lacks a file or directory without which no replica may serve it. */
+export class FormatDamagedError extends FormatError {
+  constructor(problem: string, options?: ErrorOptions) {
+    super(`${problem}, so the volume was not opened`, options);
+  }
+}
+
+/** Whether a replica has worked here. Each makes these names only after `format` is there. */
+async function hasTraces(volume: Volume): Promise<boolean> {
+  for (const directory of ["closed", "journal", "history", "batons", "objects", "found"])
+    if ((await volume.list(volume.control(directory)))?.length) return true;
+  return false;
+}
+
+/** Whether the directory is a volume already, also one that has lost its format. */
+export const wasServed = async (volume: Volume): Promise<boolean> =>
+  (await volume.stat(volume.control("format"))) !== undefined || (await hasTraces(volume));
 
 /**
  * Reads the format, or creates it on a new volume, with `version`. Throws FormatError if this version cannot serve the
@@ -29,7 +47,14 @@ export class FormatError extends Error {}
 export async function openFormat(volume: Volume, version = VERSION): Promise<Format> {
   const name = volume.control("format");
   const existing = await volume.readSmall(name);
-  if (existing !== undefined) return check(existing);
+  if (existing !== undefined) return checkFormat(existing);
+  // A new format would give an old volume another id, and a version that its files may not have.
+  if (await hasTraces(volume)) {
+    // Another replica may have made the volume since the first look.
+    const made = (await volume.isThere(name)) ? await volume.readSmall(name) : undefined;
+    if (made === undefined) throw new FormatDamagedError(".safefile/format is missing");
+    return checkFormat(made);
+  }
   for (const directory of TOP_DIRECTORIES) await succeeded(volume.makeDirectory(volume.control(directory)), ["EEXIST"]);
   const features = volume.kind === "network" ? [SPREAD_STAGING] : [];
   const format: Format = { volumeId: ulid(), version, features };
@@ -49,7 +74,7 @@ export async function openFormat(volume: Volume, version = VERSION): Promise<For
       "The file system has no hard links, which Safefile needs. Azure Files by SMB, FAT and mounts of object stores lack them; `safefile doctor` tests a directory.",
     );
   await volume.syncDirectory(volume.control("."));
-  return check((await volume.readSmall(name)) ?? "");
+  return checkFormat((await volume.readSmall(name)) ?? "");
 }
 
 /** Raises the version of the format to `wanted`, durably. */
@@ -67,10 +92,14 @@ export async function upgradeFormat(volume: Volume, operation: OperationId, want
 /** Gives a copy of a volume an id of its own, durably. Older packs keep the id in their headers. */
 export async function changeVolumeId(volume: Volume, volumeId: string): Promise<void> {
   const format = await openFormat(volume);
-  if (format.volumeId === volumeId) return;
+  if (format.volumeId !== volumeId) await writeFormat(volume, { ...format, volumeId });
+}
+
+/** Replaces the file, or makes it, durably. */
+export async function writeFormat(volume: Volume, format: Format): Promise<void> {
   const draft = volume.control(`format.${ulid()}`);
   try {
-    await volume.createWith(draft, `${JSON.stringify({ ...format, volumeId })}\n`, true);
+    await volume.createWith(draft, `${JSON.stringify(format)}\n`, true);
     await volume.rename(draft, volume.control("format"));
   } catch (error) {
     await volume.unlink(draft).catch(() => undefined);
@@ -84,15 +113,13 @@ export async function layoutOf(volume: Volume): Promise<Layout> {
   return volume.kind === "network" && (await openFormat(volume)).features.includes(SPREAD_STAGING) ? "spread" : "flat";
 }
 
-function check(text: string): Format {
+/** Throws FormatError. */
+export function checkFormat(text: string): Format {
   let format: Format;
   try {
     format = Format.parse(JSON.parse(text));
   } catch (error) {
-    throw new FormatError(
-      ".safefile/format is damaged, so the volume was not opened; put that file back from a backup of this volume",
-      { cause: error },
-    );
+    throw new FormatDamagedError(".safefile/format is damaged", { cause: error });
   }
   if (format.version > VERSION || format.features.some((feature) => !FEATURES.includes(feature)))
     throw new FormatError(

@@ -25,7 +25,7 @@ export const TOP_DIRECTORIES = [
  */
 export async function namesIn(volume: Volume, directory: (typeof TOP_DIRECTORIES)[number]): Promise<string[]> {
   const names = await volume.list(volume.control(directory));
-  assert(names, `.safefile/${directory} is missing, so the volume is damaged; restore the volume from a backup`);
+  assert(names, `.safefile/${directory} is missing, so the volume is damaged; a replica that starts makes it again`);
   return names;
 }
 

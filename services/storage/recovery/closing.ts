@@ -9,7 +9,8 @@ import { isInnerDirectory } from "../protocol/staging.js";
 export class Closing {
   constructor(
     private readonly volume: Volume,
-    private readonly batons: Batons,
+    /** A process that has taken no baton, and closes only itself, needs none. */
+    private readonly batons: Batons | undefined,
   ) {}
 
   /**
@@ -19,7 +20,7 @@ export class Closing {
   async closeOwn(id: IncarnationId): Promise<boolean> {
     for (const name of await namesIn(this.volume, "committed"))
       if (isOperationId(name) && partsOf(name).incarnation === id) return false;
-    await this.batons.kept.passAllOn();
+    await this.batons?.kept.passAllOn();
     const staging = stagingOf(id);
     const inner = (await this.volume.list(this.volume.control(staging)))?.filter(isInnerDirectory) ?? [];
     // This fails if a staged name is left. Without the directory, this incarnation can publish nothing any more.
@@ -48,7 +49,7 @@ export class Closing {
     for (const directory of ["fenced", "uploads", "births"] as const) {
       for (const name of await namesIn(this.volume, directory)) {
         if (!name.startsWith(`${incarnation}.`)) continue;
-        if (directory === "births") await this.batons.format2.helpBirth(name);
+        if (directory === "births") await this.batons?.format2.helpBirth(name);
         else await removeTree(this.volume, `${directory}/${name}`);
       }
     }

@@ -12,6 +12,8 @@ import { Generations } from "./generations.js";
 
 const PARALLEL = 16;
 const ATTEMPTS_MAX = 100;
+/** A client's lock raises an epoch without a record. No path is locked this often between two of its changes. */
+export const EPOCH_MARGIN = 2 ** 20;
 
 /**
  * Makes the batons anew that a person or a faulty file system has removed. A baton is retired only when all records of
@@ -82,7 +84,7 @@ export class LostBatons {
     const packed = await this.journals.packed.headOf(path);
     const own = isStopped ? { operation: newest.baseOperation, revision: newest.baseRevision } : newest;
     const { operation: last } = packed && packed.revision >= own.revision ? packed : own;
-    return { owner: last, last, aboveEpoch: newest.epoch };
+    return { owner: last, last, aboveEpoch: newest.epoch + EPOCH_MARGIN };
   }
 
   private async newest(path: FilePath): Promise<UnpackedChange | undefined> {

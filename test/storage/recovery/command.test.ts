@@ -184,7 +184,7 @@ test("`recover` explains what is wrong, and does not create a volume", async (t)
   assert.equal(unreadable.code, 70);
   assert.match(
     unreadable.output,
-    /is not recovered: .safefile\/format is damaged, so the volume was not opened; put that file back from a backup/,
+    /is not recovered: .safefile\/format is damaged, so the volume was not opened\n.*safefile-server repair /,
   );
 
   assert.equal((await recover(empty, { env: { SAFEFILE_RECOVER_PARALLEL: "many" } })).code, 78);

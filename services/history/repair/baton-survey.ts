@@ -1,0 +1,45 @@
+import type { PathHash } from "../../model/path.js";
+import { type Baton, newestBaton } from "../../storage/protocol/baton.js";
+import type { Volume } from "../../volume/volume.js";
+import { listed } from "./files.js";
+
+const SHARD = /^[0-9a-f]{2}$/;
+const HASH = /^[0-9a-f]{40}/;
+
+export type BatonLayout = 2 | 3;
+
+/** The names that a path has below `batons/`. */
+export interface PathBatons {
+  /** Below `.safefile/`. */
+  readonly files: readonly string[];
+  readonly newest: Baton | undefined;
+}
+
+async function* directories(volume: Volume): AsyncGenerator<{ name: string; leaf: string; layout: BatonLayout }> {
+  for (const shard of (await listed(volume, "batons")).filter((name) => SHARD.test(name)))
+    for (const leaf of await listed(volume, `batons/${shard}`))
+      if (SHARD.test(leaf) || HASH.test(leaf))
+        yield { name: `batons/${shard}/${leaf}`, leaf, layout: SHARD.test(leaf) ? 2 : 3 };
+}
+
+/** Both while an upgrade has not removed the old batons yet. */
+export async function batonLayouts(volume: Volume): Promise<Set<BatonLayout>> {
+  const layouts = new Set<BatonLayout>();
+  for await (const { layout } of directories(volume)) layouts.add(layout);
+  return layouts;
+}
+
+/** All batons of one layout. No replica runs, so a listing misses none. */
+export async function surveyBatons(volume: Volume, wanted: BatonLayout): Promise<Map<PathHash, PathBatons>> {
+  const batons = new Map<PathHash, PathBatons>();
+  for await (const { name, leaf, layout } of directories(volume)) {
+    if (layout !== wanted) continue;
+    const byHash = Map.groupBy(await listed(volume, name), (each) => (layout === 3 ? leaf : HASH.exec(each)?.[0]));
+    for (const [hash, names] of byHash as Map<PathHash | undefined, string[]>)
+      if (hash) {
+        const newest = newestBaton(layout === 3 ? { hash } : { hash, isFormat2: true }, names);
+        batons.set(hash, { files: names.map((each) => `${name}/${each}`), newest });
+      }
+  }
+  return batons;
+}

@@ -1,0 +1,20 @@
+/** Looks at a volume of which anything may be missing or unreadable. */
+import { unless, type Volume } from "../../volume/volume.js";
+import { GONE, isUnreadable } from "../verify/scope.js";
+
+/** The names in a directory below `.safefile/`, sorted; none if it is missing. */
+export const listed = async (volume: Volume, directory: string): Promise<string[]> =>
+  ((await unless(GONE, volume.list(volume.control(directory)))) ?? []).sort();
+
+/** Undefined for a file that is missing. One on a bad sector counts as empty. */
+export async function readAll(volume: Volume, name: string): Promise<Buffer | undefined> {
+  try {
+    await using handle = await unless(GONE, volume.openRead(volume.control(name)));
+    if (!handle) return undefined;
+    const bytes = Buffer.alloc((await handle.stat()).sizeBytes);
+    return bytes.subarray(0, await handle.read(bytes, 0));
+  } catch (error) {
+    if (!isUnreadable(error)) throw error;
+    return Buffer.alloc(0);
+  }
+}

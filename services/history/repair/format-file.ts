@@ -1,0 +1,89 @@
+/** Makes `.safefile/format` again, from what the other files show. */
+import { ulid } from "ulid";
+import { isIncarnationId } from "../../model/operation.js";
+import {
+  checkFormat,
+  FEATURES,
+  type Format,
+  FormatDamagedError,
+  FormatError,
+  SPREAD_STAGING,
+  UPGRADED,
+  VERSION,
+  writeFormat,
+} from "../../storage/protocol/format.js";
+import { keepFound } from "../../storage/protocol/found.js";
+import { identityOf } from "../../storage/protocol/incarnation.js";
+import type { Volume } from "../../volume/volume.js";
+import { batonLayouts } from "./baton-survey.js";
+import { listed, readAll } from "./files.js";
+import type { ManifestSurvey } from "./manifest-survey.js";
+import { packFiles } from "./pack-files.js";
+import { RepairRefusedError, type Report } from "./report.js";
+
+const VOLUME_ID = /"volumeId":"([0-7][0-9A-HJKMNP-TV-Z]{25})"/;
+
+/** Returns the format that the volume has afterwards. Throws RepairRefusedError for a volume of a newer version. */
+export async function mendFormat(volume: Volume, manifests: ManifestSurvey, report: Report): Promise<Format> {
+  const text = (await readAll(volume, "format"))?.toString();
+  const known = await formatsKnown(volume);
+  const stated = text === undefined ? undefined : parsed(text, known);
+  const least = await leastVersion(volume, manifests);
+  if (stated && stated.version >= least && stated.version <= Math.max(least, ...known, known.length ? 0 : VERSION))
+    return stated;
+  const isUpgraded = (await listed(volume, ".")).includes("starts");
+  const isOlder =
+    manifests.sound.length > 0 || (known.length > 0 && Math.max(...known) < 3) || (await batonLayouts(volume)).has(2);
+  // In doubt the newest format, since an older version would misread its files.
+  const version = isOlder ? least : VERSION;
+  const features = [...(volume.kind === "network" ? [SPREAD_STAGING] : []), ...(isUpgraded ? [UPGRADED] : [])];
+  const volumeId = VOLUME_ID.exec(text ?? "")?.[1] ?? (await packFiles(volume))[0]?.volumeId ?? ulid();
+  const format = { volumeId, version, features };
+  const why = text === undefined ? "is missing" : stated ? `says format ${stated.version}` : "is damaged";
+  await report.step(`write .safefile/format, which ${why}: format ${version}, volume ${volumeId}`, async () => {
+    if (text !== undefined) await keepFound(volume, "format");
+    await writeFormat(volume, format);
+  });
+  return format;
+}
+
+/** Undefined for a damaged text. The file has no checksum, so damage may look like the work of a newer version. */
+function parsed(text: string, known: readonly number[]): Format | undefined {
+  try {
+    return checkFormat(text);
+  } catch (error) {
+    if (error instanceof FormatDamagedError) return undefined;
+    if (!(error instanceof FormatError)) throw error;
+    const { version, features } = JSON.parse(text) as Format;
+    const isNewer = version > VERSION && (known.length === 0 || known.some((each) => each > VERSION));
+    const hasNewFeature = features.some((feature) => !FEATURES.some((own) => differences(own, feature) <= 1));
+    if (isNewer || hasNewFeature) throw new RepairRefusedError(error.message, { cause: error });
+    return undefined;
+  }
+}
+
+const differences = (left: string, right: string): number =>
+  left.length === right.length ? [...left].filter((letter, at) => letter !== right[at]).length : left.length;
+
+/** The newest format that each replica knew which has served the volume, as far as its file can be read. */
+async function formatsKnown(volume: Volume): Promise<number[]> {
+  const known = new Set<number>();
+  for (const directory of ["closed", "incarnations", "members"])
+    for (const incarnation of (await listed(volume, directory)).filter(isIncarnationId)) {
+      const identity = await identityOf(volume, incarnation);
+      if (identity) known.add(identity.format ?? 1);
+    }
+  return [...known];
+}
+
+async function leastVersion(volume: Volume, { sound }: ManifestSurvey): Promise<number> {
+  const names = await listed(volume, ".");
+  const packs = await listed(volume, "history/packs");
+  const isOfFormat3 =
+    sound.some(({ manifest }) => manifest.format === 3) ||
+    names.includes("members") ||
+    packs.some((name) => name.endsWith(".heads")) ||
+    (await batonLayouts(volume)).has(3);
+  if (isOfFormat3) return 3;
+  return names.some((name) => /^(history|starts|witness\..*)$/.test(name)) || sound.length > 0 ? 2 : 1;
+}

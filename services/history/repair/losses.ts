@@ -1,0 +1,136 @@
+/** Says which revisions the volume no longer has. */
+import { NO_OPERATION, type OperationId } from "../../model/operation.js";
+import { type FilePath, type PathHash, pathHash } from "../../model/path.js";
+import type { PackedHead } from "../../storage/journal/packed.js";
+import { journalDirectory } from "../../storage/journal/position.js";
+import { digestOf, objectNameOf } from "../../storage/objects/store.js";
+import { unless, type Volume } from "../../volume/volume.js";
+import { GONE, isUnreadable } from "../verify/scope.js";
+import type { Journaled, JournaledObject } from "./journal-survey.js";
+import { united, without } from "./ranges.js";
+import type { Report } from "./report.js";
+import type { Survey } from "./survey.js";
+
+const NO_RECORD = "no sound record is left";
+
+export class Losses {
+  constructor(
+    private readonly volume: Volume,
+    private readonly survey: Survey,
+    /** The heads that the tables name and the packs lack. */
+    private readonly tabled: ReadonlyMap<FilePath, PackedHead>,
+    private readonly report: Report,
+  ) {}
+
+  async tell(readsContents: boolean): Promise<void> {
+    const { survey, report } = this;
+    this.tellHoles();
+    const nameless = new Map(survey.batons);
+    for (const path of [...new Set([...survey.paths, ...this.tabled.keys()])].sort()) {
+      nameless.delete(pathHash(path));
+      this.tellRecords(path);
+      if (readsContents) await this.tellObjects(path);
+    }
+    for (const { path, revision, pack } of survey.packs.unreadable)
+      report.loseRevisions(path, revision, revision, `its content does not read from the pack ${pack}`);
+    for (const [hash, { newest }] of nameless) if (!newest || newest.last === NO_OPERATION) nameless.delete(hash);
+    if (nameless.size > 0) await this.tellNameless(new Set(nameless.keys()));
+    this.tellBorrowers();
+  }
+
+  private tellHoles(): void {
+    for (const [incarnation, { holes }] of this.survey.journals.journals) {
+      const mark = this.survey.manifest.journals[incarnation];
+      for (const { sequence, last } of mark?.isOver ? [] : holes) {
+        const first = Math.max(sequence, mark?.at.sequence ?? 0) + 1;
+        if (first <= last)
+          this.report.lose(`records ${first} to ${last} of .safefile/${journalDirectory(incarnation)}`);
+      }
+    }
+  }
+
+  private tellRecords(path: FilePath): void {
+    const { survey, report } = this;
+    const changes = survey.unpackedOf(path);
+    const had = united([
+      ...survey.packs.rangesOf(path),
+      ...this.committedOf(path).map(({ baseRevision, revision }) => ({ first: baseRevision + 1, last: revision })),
+    ]);
+    const tabled = this.tabled.get(path);
+    const top = changes.reduce(
+      (most, { baseRevision }) => Math.max(most, baseRevision),
+      Math.max(had.at(-1)?.last ?? 0, tabled?.revision ?? 0),
+    );
+    for (const { first, last } of without({ first: 1, last: top }, had))
+      report.loseRevisions(path, first, last, NO_RECORD);
+    const baton = survey.batons.get(pathHash(path))?.newest;
+    const known = new Set<OperationId | undefined>([
+      ...[NO_OPERATION, tabled?.operation, survey.packs.paths.get(path)?.head?.operation],
+      ...changes.flatMap(({ operation, baseOperation }) => [operation, baseOperation]),
+    ]);
+    if (baton && baton.epoch >= survey.epochOf(path) && !known.has(baton.last))
+      report.loseRevisions(path, top + 1, Number.POSITIVE_INFINITY, NO_RECORD);
+  }
+
+  private committedOf(path: FilePath): Journaled[] {
+    return this.survey.unpackedOf(path).filter(({ operation }) => !this.survey.isAborted(operation));
+  }
+
+  private async tellObjects(path: FilePath): Promise<void> {
+    for (const each of this.committedOf(path).flatMap(({ objects }) => objects))
+      if (!(await this.reads(each)))
+        this.report.loseRevisions(
+          path,
+          each.revision,
+          each.revision,
+          `${objectNameOf(each.object)} is damaged or missing`,
+        );
+  }
+
+  private async reads({ object, sizeBytes, sha256 }: JournaledObject): Promise<boolean> {
+    const { volume } = this;
+    try {
+      await using handle = await unless(GONE, volume.openRead(volume.control(objectNameOf(object))));
+      return (
+        (await handle?.stat())?.sizeBytes === sizeBytes &&
+        !!handle &&
+        (await digestOf(handle, sizeBytes)).equals(sha256)
+      );
+    } catch (error) {
+      if (!isUnreadable(error)) throw error;
+      return false;
+    }
+  }
+
+  /** A loss reaches the revisions that borrow from a lost one, and those that borrow from these. */
+  private tellBorrowers(): void {
+    const { survey, report } = this;
+    if (report.losses.length === 0) return;
+    const journaled = [...survey.journals.paths].flatMap((path) =>
+      this.committedOf(path).flatMap(({ loans }) => loans),
+    );
+    const byLender = Map.groupBy([...survey.packs.loans, ...journaled], ({ lender }): string => lender.path);
+    const told = new Set(report.losses.map(({ revisions }) => `${revisions?.first} ${revisions?.path}`));
+    // The list grows meanwhile.
+    for (const { revisions: lost } of report.losses)
+      for (const { path, revision, lender } of (lost && byLender.get(lost.path)) ?? []) {
+        if (!lost || lender.revision < lost.first || lender.revision > lost.last || told.has(`${revision} ${path}`))
+          continue;
+        told.add(`${revision} ${path}`);
+        const why = `it has bytes of revision ${lender.revision} of ${JSON.stringify(lender.path)}`;
+        report.loseRevisions(path, revision, revision, why);
+      }
+  }
+
+  /** A baton has only the hash of its path. The live tree may have the name. */
+  private async tellNameless(hashes: Set<PathHash>): Promise<void> {
+    const directories: (FilePath | "")[] = [""];
+    for (let at = directories.pop(); at !== undefined && hashes.size > 0; at = directories.pop())
+      for (const { name, type } of (await unless([...GONE, "EACCES"], this.volume.listLive(at))) ?? []) {
+        const path = (at === "" ? name : `${at}/${name}`) as FilePath;
+        if (type === "directory") directories.push(path);
+        if (hashes.delete(pathHash(path))) this.report.loseRevisions(path, 1, Number.POSITIVE_INFINITY, NO_RECORD);
+      }
+    for (const hash of hashes) this.report.lose(`all revisions of a deleted path, whose SHA-256 begins with ${hash}`);
+  }
+}

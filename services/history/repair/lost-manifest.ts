@@ -1,0 +1,149 @@
+/** Makes a manifest count again: the one that did, or a new one from what is left. */
+import { partsOf } from "../../model/operation.js";
+import { ownerOf } from "../../storage/objects/store.js";
+import type { Format } from "../../storage/protocol/format.js";
+import { keepFound } from "../../storage/protocol/found.js";
+import { formatKnownTo } from "../../storage/protocol/incarnation.js";
+import { makeDirectories } from "../../storage/recovery/directories.js";
+import type { Volume } from "../../volume/volume.js";
+import { EMPTY, type Manifest } from "../manifest.js";
+import { batonOfManifest, HISTORY, MANIFESTS, type Manifests, numberOf } from "../manifests.js";
+import { PACKS_DIRECTORY } from "../packs/pack.js";
+import { batonLayouts } from "./baton-survey.js";
+import { listed } from "./files.js";
+import type { JournalSurvey } from "./journal-survey.js";
+import type { ManifestSurvey, SoundManifest } from "./manifest-survey.js";
+import { marksOf } from "./marks.js";
+import type { PackChoice } from "./pack-choice.js";
+import { counted, type Report } from "./report.js";
+
+export interface Findings {
+  readonly format: Format;
+  readonly manifests: ManifestSurvey;
+  readonly packs: PackChoice;
+  readonly journals: JournalSurvey;
+}
+
+export class ManifestRepair {
+  private constructor(
+    private readonly volume: Volume,
+    private readonly findings: Findings,
+    /** What counts afterwards, but for its `epochFloor`; undefined on a volume that has never had a manifest. */
+    readonly manifest: Manifest | undefined,
+    /** Whether policies, pins and the floor of epochs may have changed since the newest manifest that is left. */
+    readonly isLost: boolean,
+  ) {}
+
+  static async plan(volume: Volume, findings: Findings): Promise<ManifestRepair> {
+    const { current } = findings.manifests;
+    const { adopted, locked } = findings.packs;
+    if (current && adopted.length + locked.length === 0)
+      return new ManifestRepair(volume, findings, current.manifest, false);
+    if (!current && !(await hadManifest(volume, findings)))
+      return new ManifestRepair(volume, findings, undefined, false);
+    const isLost = !current || adopted.some(({ name }) => numberOf(name) >= current.manifest.generation);
+    return new ManifestRepair(volume, findings, await rebuilt(volume, findings, isLost), isLost);
+  }
+
+  /** Whether the manifest is a new one. */
+  get isRebuilt(): boolean {
+    return this.manifest !== this.findings.manifests.current?.manifest;
+  }
+
+  /** `epochFloor` is for a new manifest of format 3. */
+  async run(manifests: Manifests, epochFloor: number, report: Report): Promise<void> {
+    const { volume, manifest, findings } = this;
+    if (!manifest) return;
+    this.tellLosses(report);
+    for (const { name, file } of findings.packs.returning)
+      await report.step(`bring the pack ${name} back from .safefile/${file}`, async () => {
+        await makeDirectories(volume, [HISTORY, PACKS_DIRECTORY]);
+        await keepFound(volume, `${PACKS_DIRECTORY}/${name}`);
+        await volume.rename(volume.control(file), volume.control(`${PACKS_DIRECTORY}/${name}`));
+        await volume.syncDirectory(volume.control(PACKS_DIRECTORY));
+      });
+    if (!this.isRebuilt) return await this.mendCurrent(findings.manifests.current as SoundManifest, manifests, report);
+    const { spare, locked } = findings.packs;
+    // Before the manifest, under which a sweep would judge them.
+    for (const { file } of spare) await report.step(`move .safefile/${file} to found/`, () => keepFound(volume, file));
+    await report.step(`write a new manifest, with ${counted(manifest.packs.length, "pack")}`, async () => {
+      await makeDirectories(volume, [HISTORY, MANIFESTS, PACKS_DIRECTORY]);
+      const older = (await listed(volume, MANIFESTS)).map((name) => `${MANIFESTS}/${name}`);
+      await manifests.install(findings.manifests.epoch, {
+        ...manifest,
+        ...(manifest.epochFloor === 0 && { epochFloor }),
+      });
+      for (const file of [...findings.manifests.batons.map(batonOfManifest), ...older]) await keepFound(volume, file);
+    });
+    for (const { file } of locked) await report.step(`move .safefile/${file} to found/`, () => keepFound(volume, file));
+  }
+
+  private async mendCurrent({ name, files }: SoundManifest, manifests: Manifests, report: Report): Promise<void> {
+    const { volume } = this;
+    const { batons } = this.findings.manifests;
+    if (batons.join() !== name)
+      await report.step(`make the baton of the history name the manifest ${name}`, async () => {
+        if (!batons.includes(name)) await manifests.giveBaton(name);
+        for (const other of batons) if (other !== name) await keepFound(volume, batonOfManifest(other));
+      });
+    if (files.filter((file) => file.startsWith(MANIFESTS)).length < 2)
+      await report.step("write the manifest again, one of whose copies is damaged or missing", () => manifests.check());
+  }
+
+  private tellLosses(report: Report): void {
+    const { manifests, packs } = this.findings;
+    const locked = new Set(packs.locked.map(({ name }) => name));
+    for (const name of locked) report.lose(`all revisions in the pack ${name}, whose key is given up`);
+    for (const { name, changes } of packs.missing)
+      if (!locked.has(name)) report.lose(`the pack ${name} with ${counted(changes, "change")}, which is missing`);
+    for (const { file } of packs.conflicting)
+      report.lose(
+        `the revisions that only .safefile/${file} has: it overlaps a pack that counts, and stays for a person`,
+      );
+    if (!this.isLost) return;
+    const older = manifests.current ?? manifests.sound[0];
+    const since = older ? ` that were set after the manifest ${older.name}` : "";
+    report.lose(`the policies and pins${since}. The volume keeps every revision until you set a policy again`);
+    for (const policy of older?.manifest.policies ?? [])
+      report.lose(`a policy of that manifest, which may be out of date and does not apply: ${JSON.stringify(policy)}`);
+  }
+}
+
+/** A volume of format 3 gets its first manifest before its first journal, and one of format 2 at some later time. */
+async function hadManifest(volume: Volume, { format, manifests, packs }: Findings): Promise<boolean> {
+  if (manifests.epoch > 0 || packs.adopted.length > 0 || (await listed(volume, ".")).includes(HISTORY)) return true;
+  return format.version >= 3 && [...(await listed(volume, "journal")), ...(await listed(volume, "closed"))].length > 0;
+}
+
+/** It has no head tables, so that they are built from its packs, also after a kill. */
+async function rebuilt(volume: Volume, { format, manifests, packs, journals }: Findings, isLost: boolean) {
+  const { heads: _heads, paused: _paused, ...older } = (manifests.current ?? manifests.sound[0])?.manifest ?? EMPTY;
+  const layouts = await batonLayouts(volume);
+  // With old batons alone, an upgrade may not have ended. It is repeated then.
+  const isCold = older.epochFloor !== undefined || (format.version >= 3 && (layouts.has(3) || !layouts.has(2)));
+  const marks = marksOf(packs.survey, journals, older.journals, await incarnationsWithObjects(volume));
+  const sharing: string[] = [];
+  for (const incarnation of journals.journals.keys())
+    if (!marks[incarnation]?.isOver && (await formatKnownTo(volume, incarnation)) < 2) sharing.push(incarnation);
+  const manifest: Manifest = {
+    ...older,
+    ...(isCold && { format: 3, epochFloor: 0 }),
+    generation: Math.max(manifests.generation, ...packs.survey.listed.map(({ name }) => numberOf(name))) + 1,
+    packs: packs.survey.listed,
+    journals: marks,
+    sharing,
+    // An older policy may remove what a later one kept (I19). An older pin or hold only keeps more.
+    policies: isLost ? [] : older.policies,
+  };
+  return manifest;
+}
+
+async function incarnationsWithObjects(volume: Volume): Promise<Set<string>> {
+  const found = new Set<string>();
+  for (const shard of await listed(volume, "objects"))
+    for (const object of await listed(volume, `objects/${shard}`)) {
+      const operation = ownerOf(object)?.operation;
+      if (operation) found.add(partsOf(operation).incarnation);
+    }
+  return found;
+}

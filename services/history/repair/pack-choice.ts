@@ -1,0 +1,105 @@
+/** Decides which of the packs on a volume count. */
+import type { ListedPack } from "../manifest.js";
+import { PackRefusedError } from "../packs/pack.js";
+import type { Packs } from "../packs/packs.js";
+import type { JournalSurvey } from "./journal-survey.js";
+import type { ManifestSurvey } from "./manifest-survey.js";
+import { isInPlace, type PackPlace, packFiles } from "./pack-files.js";
+import { PackReading, PackSurvey } from "./pack-survey.js";
+import { overlaps, without } from "./ranges.js";
+import { counted, RepairRefusedError } from "./report.js";
+
+export interface PackOptions {
+  readonly readsContents: boolean;
+  /** Whether to go on without the packs whose key is not given. */
+  readonly givesUpKeys?: boolean;
+}
+
+export interface PackChoice {
+  readonly survey: PackSurvey;
+  /** Those that count, and that the current manifest does not list. */
+  readonly adopted: PackPlace[];
+  /** Those that count, and lie in `found/`. */
+  readonly returning: PackPlace[];
+  /** Those of the current manifest that are nowhere. */
+  readonly missing: ListedPack[];
+  /** Those that have a key which is not given. */
+  readonly locked: PackPlace[];
+  /** Those that have revisions which nothing else has, but also some that another pack has (H2). */
+  readonly conflicting: PackPlace[];
+  /** Those in `history/packs/` that do not count. */
+  readonly spare: PackPlace[];
+}
+
+/**
+ * The packs of the current manifest count. Of the others, the newest comes first, because it has all that the sources of
+ * a merge had. Throws RepairRefusedError if a pack that may count cannot be read by this process.
+ */
+export async function choosePacks(
+  packs: Packs,
+  { current, sound }: ManifestSurvey,
+  journals: JournalSurvey,
+  { readsContents, givesUpKeys = false }: PackOptions,
+): Promise<PackChoice> {
+  const places = await packFiles(packs.volume);
+  const isLocked = ({ keyId }: PackPlace): boolean => keyId !== undefined && !packs.keys.some(({ id }) => id === keyId);
+  const listed = new Set(current?.manifest.packs.map(({ name }) => name));
+  const locked = places.filter((each) => isLocked(each) && isInPlace(each) && (!current || listed.has(each.name)));
+  if (locked.length > 0 && !givesUpKeys) throw lockedError(locked);
+  const survey = new PackSurvey();
+  const choice: PackChoice = { survey, locked, adopted: [], returning: [], missing: [], conflicting: [], spare: [] };
+  const entries = new Map(
+    sound.toReversed().flatMap(({ manifest }) => manifest.packs.map((each) => [each.name, each])),
+  );
+  const read = (place: PackPlace) =>
+    PackReading.of(packs, place, entries.get(place.name), readsContents).catch((error: unknown) => {
+      throw error instanceof PackRefusedError ? new RepairRefusedError(error.message, { cause: error }) : error;
+    });
+  const byName = Map.groupBy(
+    places.filter((each) => !isLocked(each)),
+    ({ name }) => name,
+  );
+  const take = (reading: PackReading): void => {
+    survey.add(reading);
+    if (!isInPlace(reading.place)) choice.returning.push(reading.place);
+  };
+  for (const pack of current?.manifest.packs ?? []) {
+    const reading = await bestOf(byName.get(pack.name) ?? [], read);
+    if (reading) take(reading);
+    else choice.missing.push(pack);
+  }
+  for (const [name, copies] of byName) {
+    const reading = listed.has(name) ? undefined : await bestOf(copies, read);
+    if (!reading) continue;
+    const fresh = reading.changes.filter((each) => without(each, survey.rangesOf(each.path)).length > 0);
+    // A writer that died may have left a pack whose records are all still in journals.
+    const isNeeded = fresh.some(({ operation }) => !journals.operations.has(operation));
+    const collides = [...reading.paths].some(([path, { ranges }]) =>
+      ranges.some((range) => overlaps(range, survey.rangesOf(path))),
+    );
+    if (!collides && (current ? isNeeded : fresh.length > 0)) {
+      take(reading);
+      choice.adopted.push(reading.place);
+      continue;
+    }
+    if (isNeeded) choice.conflicting.push(reading.place);
+    choice.spare.push(...copies.filter(isInPlace));
+  }
+  return choice;
+}
+
+/** Of the files with one name, the first that is sound, or else the one in `history/packs/`. */
+async function bestOf(copies: readonly PackPlace[], read: (place: PackPlace) => Promise<PackReading>) {
+  let first: PackReading | undefined;
+  for (const place of copies.toSorted((left, right) => Number(isInPlace(right)) - Number(isInPlace(left)))) {
+    const reading = await read(place);
+    if (!reading.isDamaged) return reading;
+    first ??= reading;
+  }
+  return first;
+}
+
+const lockedError = (locked: readonly PackPlace[]): RepairRefusedError =>
+  new RepairRefusedError(
+    `the key of ${counted(locked.length, "pack")}, such as ${locked[0]?.name}, is not given. Set packKeyFile to a file with all keys that the volume has used. Only if a key is gone for good, add --give-up-keys, which gives up the revisions in its packs`,
+  );

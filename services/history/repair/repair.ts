@@ -1,0 +1,98 @@
+/** The repair of a volume that no replica serves (I21, docs/internals/repair.md). */
+
+import { LockRecords } from "../../locks/client-locks/records.js";
+import type { FilePath } from "../../model/path.js";
+import type { PackedHead } from "../../storage/journal/packed.js";
+import type { Format } from "../../storage/protocol/format.js";
+import { EPOCH_MARGIN } from "../../storage/recovery/lost-batons.js";
+import type { Volume } from "../../volume/volume.js";
+import { isPackDamage } from "../archive.js";
+import { fromRow, isForgotten } from "../heads/entry.js";
+import { merged } from "../heads/merged.js";
+import { TableReader } from "../heads/table-reader.js";
+import { EMPTY, type ListedTable } from "../manifest.js";
+import type { Manifests } from "../manifests.js";
+import type { Packs } from "../packs/packs.js";
+import { surveyBatons } from "./baton-survey.js";
+import { BatonRepair } from "./batons.js";
+import { JournalSurvey } from "./journal-survey.js";
+import { Losses } from "./losses.js";
+import { ManifestRepair } from "./lost-manifest.js";
+import { surveyManifests } from "./manifest-survey.js";
+import { mendMembers } from "./members.js";
+import { choosePacks, type PackOptions } from "./pack-choice.js";
+import type { Report } from "./report.js";
+import { Survey } from "./survey.js";
+
+/** A lost manifest may have had a floor above all records: from earlier repairs, or from an upgrade that took an hour. */
+const LOST_FLOOR_MARGIN = 256 * EPOCH_MARGIN;
+
+/** What a repair works with. A dry run calls none of the functions. */
+export interface RepairDependencies {
+  readonly volume: Volume;
+  readonly packs: Packs;
+  readonly manifests: Manifests;
+  readonly recordBytesMax: number;
+  /** These two need a sound manifest. */
+  buildHeads(): Promise<void>;
+  mendLostBatons(): Promise<unknown>;
+}
+
+/** Reads all that is left, says what is lost, and then changes the volume. Each step may be the last before a kill. */
+export async function repair(dependencies: RepairDependencies, format: Format, options: PackOptions, report: Report) {
+  const { volume, packs, manifests } = dependencies;
+  const left = await surveyManifests(volume);
+  const journals = await JournalSurvey.read(volume, dependencies.recordBytesMax);
+  const choice = await choosePacks(packs, left, journals, options);
+  const manifestRepair = await ManifestRepair.plan(volume, { format, manifests: left, packs: choice, journals });
+  const { manifest = EMPTY, isLost } = manifestRepair;
+  const isCold = manifest.epochFloor !== undefined;
+  const survey = new Survey(manifest, choice.survey, journals, await surveyBatons(volume, isCold ? 3 : 2));
+  const tables = await readTables(packs, choice.locked.length > 0 ? [] : (left.current?.manifest.heads ?? []), survey);
+  const batonRepair = await BatonRepair.plan(volume, survey);
+  const floors = left.sound.map((each) => each.manifest.epochFloor ?? 0);
+  const epochFloor = (await highestEpoch(volume, survey, floors)) + (isLost ? LOST_FLOOR_MARGIN : EPOCH_MARGIN);
+
+  await new Losses(volume, survey, tables.unpacked, report).tell(options.readsContents);
+  await mendMembers(volume, report);
+  await manifestRepair.run(manifests, epochFloor, report);
+  if (isCold && !report.dryRun) {
+    // A baton that only client locks had raised leaves no trace when it is lost. So every repair lets the tokens jump.
+    await manifests.update((now) => ({ ...now, epochFloor }));
+    await batonRepair.raise(epochFloor);
+  }
+  if (manifest.format === 3 && (!manifest.heads || tables.damaged.length > 0)) {
+    const why = manifest.heads ? `: ${tables.damaged.join(", ")} is damaged or missing` : "";
+    await report.step(`build the head tables from the packs${why}`, dependencies.buildHeads);
+  }
+  await batonRepair.run(report, dependencies.mendLostBatons);
+}
+
+/** Finds the tables that are damaged, and the heads that no pack has. */
+async function readTables(packs: Packs, tables: readonly ListedTable[], survey: Survey) {
+  const reader = new TableReader(packs);
+  const damaged = new Set<string>();
+  async function* rowsOf(table: ListedTable) {
+    try {
+      yield* reader.scan(table, { onDamage: () => damaged.add(table.name) });
+    } catch (error) {
+      if (!isPackDamage(error)) throw error;
+      damaged.add(table.name);
+    }
+  }
+  const unpacked = new Map<FilePath, PackedHead>();
+  for await (const rows of merged(tables.map(rowsOf)))
+    for (const { path, operation, revision } of rows.filter((row) => !isForgotten(row)).map(fromRow))
+      if (revision > (survey.packs.paths.get(path)?.head?.revision ?? 0)) unpacked.set(path, { operation, revision });
+  return { damaged: [...damaged], unpacked };
+}
+
+/** Of all records, batons of both layouts, client locks and `floors`. */
+async function highestEpoch(volume: Volume, survey: Survey, floors: readonly number[]): Promise<number> {
+  let highest = Math.max(0, ...floors);
+  for (const path of survey.paths) highest = Math.max(highest, survey.epochOf(path));
+  const old = survey.manifest.epochFloor === undefined ? [] : (await surveyBatons(volume, 2)).values();
+  for (const { newest } of [...survey.batons.values(), ...old]) highest = Math.max(highest, newest?.epoch ?? 0);
+  for (const { tokens } of await new LockRecords(volume).all()) highest = Math.max(highest, ...tokens);
+  return highest;
+}

@@ -1,0 +1,61 @@
+/** What the log says about a start that has failed: the cause and the way out, and no stack. */
+import { ListenError } from "../api/grpc/server.js";
+import { NamedFileError } from "../config/named-files.js";
+import { PackKeyError } from "../history/locked-packs.js";
+import { ManifestLostError } from "../history/witness.js";
+import { EXIT_CONFIG, EXIT_FAILED } from "../model/exit-codes.js";
+import { repairAdvice } from "../model/repair-advice.js";
+import { RedisSettingError } from "../redis/examination.js";
+import { segmentName } from "../storage/journal/position.js";
+import { JournalCorruptError } from "../storage/journal/reader.js";
+import { FormatError } from "../storage/protocol/format.js";
+import { isDamage } from "../storage/protocol/heads.js";
+import { UnfinishedRepairError } from "../storage/recovery/repair-mark.js";
+import { VolumeRefusedError } from "../volume/volume.js";
+import { OldReplicaError } from "./old-replicas.js";
+
+export interface Refusal {
+  /** The line of the log. */
+  readonly what: string;
+  readonly code: number;
+  readonly error: string;
+  readonly file?: string | undefined;
+  readonly advice?: string | undefined;
+}
+
+/** Errors after which the operator has to act, the line of the log for each, and whether a repair may be the way out. */
+const REFUSALS = [
+  [VolumeRefusedError, "volumeRoot cannot be used", false],
+  [FormatError, "volumeRoot cannot be used", true],
+  [UnfinishedRepairError, "a repair has not ended", true],
+  [ListenError, "listen cannot be used", false],
+  [NamedFileError, "a file of the settings cannot be used", false],
+  [ManifestLostError, "the manifest is lost", true],
+  [PackKeyError, "packKeyFile cannot be used", false],
+  [OldReplicaError, "a replica of version 0.1.0 serves the volume", false],
+  [RedisSettingError, "Redis cannot be used as it is set", false],
+] as const;
+
+/** The message of an error, with that of its cause. */
+export function causeOf(error: unknown): string {
+  const { message, cause } = error instanceof Error ? error : new Error(String(error));
+  return cause instanceof Error ? `${message} (${cause.message})` : message;
+}
+
+/** Undefined for a failure that no check has foreseen. */
+export function refusalOf(error: unknown, root: string): Refusal | undefined {
+  const advice = repairAdvice(root);
+  const [, what, isRepairable] = REFUSALS.find(([type]) => error instanceof type) ?? [];
+  if (what) return { what, code: EXIT_CONFIG, error: (error as Error).message, ...(isRepairable && { advice }) };
+  if (!isDamage(error)) return undefined;
+  const at = error instanceof JournalCorruptError ? error.at : undefined;
+  const file = at && `.safefile/${segmentName(at.incarnation, at.segment)}`;
+  return { what: "the history is damaged", code: EXIT_FAILED, error: (error as Error).message, file, advice };
+}
+
+export const failureOf = (error: unknown, root: string): Refusal => ({
+  what: "the start has failed",
+  code: EXIT_FAILED,
+  error: causeOf(error),
+  advice: `If files below .safefile are damaged or missing: ${repairAdvice(root)} logLevel debug shows where the start failed.`,
+});

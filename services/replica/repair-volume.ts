@@ -1,0 +1,115 @@
+import type { Config } from "../config/config.js";
+import { buildHeads } from "../history/heads/build.js";
+import { Manifests } from "../history/manifests.js";
+import { Packs } from "../history/packs/packs.js";
+import { mendFormat } from "../history/repair/format-file.js";
+import { surveyManifests } from "../history/repair/manifest-survey.js";
+import type { PackOptions } from "../history/repair/pack-choice.js";
+import { repair } from "../history/repair/repair.js";
+import { RepairRefusedError, Report } from "../history/repair/report.js";
+import { type Format, wasServed } from "../storage/protocol/format.js";
+import { makeDirectories, missingDirectories } from "../storage/recovery/directories.js";
+import { livingReplica, membersLeft } from "../storage/recovery/living-replica.js";
+import { LostBatons } from "../storage/recovery/lost-batons.js";
+import { RepairMark } from "../storage/recovery/repair-mark.js";
+import { hasControl } from "../volume/is-volume.js";
+import { PosixVolume } from "../volume/posix.js";
+import { Reserve } from "../volume/reserve.js";
+import { fromReserve } from "../volume/spending.js";
+import { unless, type Volume } from "../volume/volume.js";
+import { readPackKeys } from "./pack-keys.js";
+import { Visit } from "./visit.js";
+
+export interface RepairOptions extends PackOptions {
+  readonly dryRun: boolean;
+}
+
+/**
+ * Makes again what a volume has lost, as far as the rest tells. It needs neither Redis nor a port, and may be killed and
+ * repeated. `print` gets each line of the report at once. Throws RepairRefusedError.
+ */
+export async function repairVolume(config: Config, options: RepairOptions, print: (line: string) => void) {
+  const noVolume = new RepairRefusedError("it holds no volume. If it is a mount point, mount the volume first");
+  // To open the directory would turn it into a volume.
+  if (!(await unless(["ENOENT", "ENOTDIR"], hasControl(config.volumeRoot)))) throw noVolume;
+  const keys = await readPackKeys(config);
+  // A failed flush also rejects its call, which ends the repair.
+  const real = await PosixVolume.open(config.volumeRoot, config.volumeKind, () => undefined);
+  try {
+    if (!(await wasServed(real))) throw noVolume;
+    const members = await membersLeft(real);
+    const other = await livingReplica(real, config.incarnationDeadMs);
+    if (other) throw new RepairRefusedError(`${other} serves it. Stop all replicas first`);
+    const report = new Report(options.dryRun, print);
+    const { volume } = await Reserve.open(real, config);
+    // A full volume that no replica can serve could never be emptied (I20).
+    await fromReserve(async () => {
+      const format = await mendFormat(volume, await surveyManifests(volume), report);
+      const missing = await missingDirectories(volume, format);
+      if (missing.length > 0)
+        await report.step(`make the missing directories ${missing.join(", ")}`, () => makeDirectories(volume, missing));
+      const work = { volume, config, format, options, report, packs: new Packs(volume, { keys }) };
+      await (options.dryRun ? mend(work, undefined) : mendAlone(work, members));
+    });
+    return report;
+  } finally {
+    await real.close();
+  }
+}
+
+interface Work {
+  readonly volume: Volume;
+  readonly config: Config;
+  readonly format: Format;
+  readonly options: RepairOptions;
+  readonly report: Report;
+  readonly packs: Packs;
+}
+
+/** `dead` are the members of which the caller knows that they do not run. */
+async function mendAlone(work: Work, dead: readonly string[]): Promise<void> {
+  const { volume, config } = work;
+  const mark = new RepairMark(volume);
+  await Visit.run(volume, config, async (visit) => {
+    const isFirst = await mark.begin();
+    try {
+      const late = (await membersLeft(volume)).filter((id) => id !== visit.incarnation.id && !dead.includes(id));
+      if (late.length > 0) throw new RepairRefusedError("a replica or another repair has just started. Stop it first");
+      await mend(work, visit);
+      await volume.syncAll();
+    } catch (error) {
+      // No step leaves the volume worse than it was, so a repair that fails keeps no replica from starting.
+      const isRefused = error instanceof RepairRefusedError;
+      await (isRefused ? isFirst && mark.withdraw() : mark.end().catch(() => undefined));
+      throw error;
+    }
+    await mark.end();
+  });
+}
+
+/** Without a visit nothing can be written. */
+function mend({ volume, config, format, options, report, packs }: Work, visit: Visit | undefined): Promise<void> {
+  const writing = (): Visit => {
+    if (!visit) throw new Error("a dry run has tried to change the volume");
+    return visit;
+  };
+  const dependencies = {
+    volume,
+    packs,
+    manifests: new Manifests(volume, () => writing().incarnation.nextOperation()),
+    recordBytesMax: config.recordBytesMax,
+    buildHeads: async () => {
+      const { incarnation } = writing();
+      const { archive } = await writing().storage();
+      await buildHeads(
+        { volume, incarnation, archive, limits: { ...config, compactBytesPerSecond: 0 } },
+        { acceptsLoss: true },
+      );
+    },
+    mendLostBatons: async () => {
+      const { journals, batons } = await writing().storage();
+      await new LostBatons(volume, journals, batons, writing().incarnation).mend();
+    },
+  };
+  return repair(dependencies, format, options, report);
+}

@@ -1,0 +1,49 @@
+import { isRefusal } from "../../errors/index.js";
+import { codeOf, succeeded, type Volume } from "../../volume/volume.js";
+import { type Format, FormatDamagedError, UPGRADED } from "../protocol/format.js";
+import { TOP_DIRECTORIES } from "../protocol/names.js";
+
+/** The directories that the volume should have, and lacks. Tools that drop empty directories leave it so. */
+export async function missingDirectories(volume: Volume, { version, features }: Format): Promise<string[]> {
+  // Upgrades put others in the place of these two, which must stay away to keep older versions out.
+  const successors: Readonly<Record<string, readonly [name: string, isDue: boolean]>> = {
+    generations: ["starts", features.includes(UPGRADED)],
+    incarnations: ["members", version >= 3],
+  };
+  const isThere = async (name: string): Promise<boolean> => (await volume.stat(volume.control(name))) !== undefined;
+  const missing: string[] = [];
+  for (const name of TOP_DIRECTORIES) {
+    const [successor, isDue] = successors[name] ?? [];
+    // In the order in which an upgrade goes, so that one of the two is seen.
+    if ((await isThere(name)) || (successor && (await isThere(successor)))) continue;
+    missing.push(successor && isDue ? successor : name);
+  }
+  if ((await isThere("history")) && !(await isThere("history/packs"))) missing.push("history/packs");
+  return missing;
+}
+
+/** Makes directories below `.safefile/`, durably. */
+export async function makeDirectories(volume: Volume, names: readonly string[]): Promise<void> {
+  for (const name of names) {
+    await succeeded(volume.makeDirectory(volume.control(name)), ["EEXIST"]);
+    await volume.syncDirectory(volume.control(`${name}/..`));
+  }
+}
+
+/**
+ * For a start: makes the missing directories again, and returns their names. Whatever was in one is gone either way,
+ * and batons, records and the manifest show that where it matters (I21).
+ */
+export async function remakeDirectories(volume: Volume, format: Format): Promise<string[]> {
+  const missing = await missingDirectories(volume, format);
+  // Before format 3, a path without a baton passes for one without a history.
+  if (format.version < 3 && missing.includes("batons")) throw new FormatDamagedError(".safefile/batons is missing");
+  try {
+    await makeDirectories(volume, missing);
+    return missing;
+  } catch (error) {
+    // A full or read-only volume is served as far as its directories allow.
+    if (!isRefusal(codeOf(error))) throw error;
+    return [];
+  }
+}

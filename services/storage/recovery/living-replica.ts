@@ -1,0 +1,37 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { type IncarnationId, isIncarnationId } from "../../model/operation.js";
+import { thisHost } from "../../volume/process.js";
+import type { Volume } from "../../volume/volume.js";
+import { MEMBER_DIRECTORIES, statMember } from "../journal/members.js";
+import { identityOf } from "../protocol/incarnation.js";
+
+/** The pause between two looks at the heartbeats. */
+const LOOK_MS = 100;
+
+/** As `membersOf`, for a volume that may have lost its directories. */
+export async function membersLeft(volume: Volume): Promise<IncarnationId[]> {
+  const names: string[] = [];
+  for (const directory of MEMBER_DIRECTORIES) names.push(...((await volume.list(volume.control(directory))) ?? []));
+  return names.filter(isIncarnationId);
+}
+
+/** Names the process of a replica whose heartbeat changes within `watchMs`, if there is one. */
+export async function livingReplica(volume: Volume, watchMs: number): Promise<string | undefined> {
+  const host = thisHost(volume.bootId);
+  const firstBeats = new Map<IncarnationId, bigint | undefined>();
+  for (const id of await membersLeft(volume)) {
+    const identity = await identityOf(volume, id);
+    // Only a heartbeat proves life: on a copy of a volume, the process is alive and serves the original.
+    if (!identity || !host.isProvenDead(identity)) firstBeats.set(id, (await statMember(volume, id))?.mtimeNs);
+  }
+  for (const untilMs = performance.now() + watchMs; firstBeats.size > 0 && performance.now() < untilMs; ) {
+    await sleep(LOOK_MS);
+    for (const [id, first] of firstBeats) {
+      // Opening the file makes a network file system ask its server again.
+      const identity = await identityOf(volume, id);
+      if (((await statMember(volume, id))?.mtimeNs ?? first) === first) continue;
+      return identity ? `process ${identity.pid} on ${identity.host}` : `incarnation ${id}`;
+    }
+  }
+  return undefined;
+}

@@ -1,0 +1,63 @@
+import { isRefusal } from "../../errors/index.js";
+import { codeOf, succeeded, type Volume } from "../../volume/volume.js";
+
+const BEGUN = "repairing";
+const ENDED = "repaired";
+
+export class UnfinishedRepairError extends Error {
+  constructor() {
+    super("A repair of the volume is under way, or was interrupted");
+  }
+}
+
+/**
+ * Keeps a repair and replicas apart, and tells the next replica that the index is from before the repair.
+ *
+ *     none        replicas serve
+ *        ↓        `begin`; then the repair looks for replicas, and each replica looks for this mark after it has registered
+ *     repairing   no replica starts
+ *        ↓        `end`
+ *     repaired    the index in Redis may name what the volume no longer has
+ *        ↓        `clear`, by a replica that has invalidated the index
+ *     none
+ */
+export class RepairMark {
+  constructor(private readonly volume: Volume) {}
+
+  /** False if an earlier repair has left its mark. */
+  async begin(): Promise<boolean> {
+    const text = "safefile-server repair has begun, and has not ended. Run it again.\n";
+    const isNew = await succeeded(this.volume.createWith(this.volume.control(BEGUN), text, true), ["EEXIST"]);
+    await this.sync();
+    return isNew;
+  }
+
+  /** Takes back `begin`, when nothing was changed. */
+  async withdraw(): Promise<void> {
+    await succeeded(this.volume.unlink(this.volume.control(BEGUN)), ["ENOENT"]);
+  }
+
+  async end(): Promise<void> {
+    await this.volume.rename(this.volume.control(BEGUN), this.volume.control(ENDED));
+    await this.sync();
+  }
+
+  /** Throws UnfinishedRepairError. */
+  async assertNotBegun(): Promise<void> {
+    if (await this.volume.isThere(this.volume.control(BEGUN))) throw new UnfinishedRepairError();
+  }
+
+  /** Calls `invalidate` if no replica has done that since the last repair. */
+  async clear(invalidate: () => Promise<void>): Promise<void> {
+    const name = this.volume.control(ENDED);
+    if (!(await this.volume.isThere(name))) return;
+    await invalidate();
+    await succeeded(this.volume.unlink(name), ["ENOENT"]).catch((error: unknown) => {
+      if (!isRefusal(codeOf(error))) throw error;
+    });
+  }
+
+  private sync(): Promise<void> {
+    return this.volume.syncDirectory(this.volume.control("."));
+  }
+}

@@ -1,0 +1,78 @@
+/** A volume with its Redis, whose replicas and repairs run in the test's process. */
+import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
+import { readdirSync, readFileSync } from "node:fs";
+import path from "node:path";
+import { SafefileClient } from "@safefile/client";
+import { pino } from "pino";
+import { type Config, schema } from "../../../services/config/config.js";
+import type { Report } from "../../../services/history/repair/report.js";
+import { repairVolume } from "../../../services/replica/repair-volume.js";
+import { Replica } from "../../../services/replica/replica.js";
+
+/** Few kilobytes make an object, and nobody waits long for a dead replica. */
+export const SETTINGS = {
+  inlineBytesMax: 1024,
+  journalGrowBytes: 65_536,
+  journalReserveBytes: 4096,
+  leaseMs: 400,
+  heartbeatMs: 50,
+  incarnationDeadMs: 300,
+  audit: "on",
+  reportMs: 100,
+} as const;
+
+export interface Served extends AsyncDisposable {
+  readonly client: SafefileClient;
+  /** The warnings and errors that the replica has logged. */
+  readonly logged: string[];
+}
+
+export class Site {
+  readonly config: Config;
+
+  constructor(
+    readonly root: string,
+    redisUrl: string,
+    settings: Partial<Config> = {},
+  ) {
+    const where = { volumeRoot: root, redisUrls: redisUrl, listen: "127.0.0.1:0" };
+    this.config = { ...schema.parse({ ...SETTINGS, ...where }), ...settings };
+  }
+
+  /** Throws what keeps the replica from starting. */
+  async serve(): Promise<Served> {
+    const logged: string[] = [];
+    const log = pino({ level: "warn" }, { write: (line) => void logged.push(line) });
+    const left: string[] = [];
+    const leave = (reason: string): void => void left.push(reason);
+    const replica = await Replica.start(this.config, log, leave, () => undefined);
+    const [address = ""] = await replica.serve().catch(async (error: unknown) => {
+      await replica.stop();
+      throw error;
+    });
+    const client = new SafefileClient({ address, retry: { attemptsMax: 30, backoffMsMin: 20, backoffMsMax: 200 } });
+    const stop = async (): Promise<void> => {
+      client.close();
+      await replica.stop();
+      assert.deepEqual(left, [], "the replica gave up");
+    };
+    return { client, logged, [Symbol.asyncDispose]: stop };
+  }
+
+  repair(dryRun = false): Promise<Report> {
+    return repairVolume(this.config, { dryRun, readsContents: true }, () => undefined);
+  }
+}
+
+/** The SHA-256 of each file below `.safefile/` of `root`, by its name there. */
+export function storeOf(root: string): Map<string, string> {
+  const control = path.join(root, ".safefile");
+  const files = readdirSync(control, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile());
+  const names = files.map((entry) => path.relative(control, path.join(entry.parentPath, entry.name))).sort();
+  const digestOf = (name: string) =>
+    createHash("sha256")
+      .update(readFileSync(path.join(control, name)))
+      .digest("hex");
+  return new Map(names.map((name) => [name, digestOf(name)]));
+}
