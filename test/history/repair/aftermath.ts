@@ -1,0 +1,148 @@
+/** What has to hold after any damage and one repair (I21). */
+import assert from "node:assert/strict";
+import { existsSync, readFileSync } from "node:fs";
+import path from "node:path";
+import { status } from "@grpc/grpc-js";
+import { RevisionKind, type SafefileClient, SafefileError } from "@safefile/client";
+import type { Report } from "../../../services/history/repair/report.js";
+import { refusalOf } from "../../../services/replica/refusals.js";
+import { until } from "../../locks/leases/servers.js";
+import { listOf } from "../packs/shelf.js";
+import { stored } from "../verify/store.js";
+import { storeOf } from "./site.js";
+import { PINNED, type Revision, type Template } from "./template.js";
+
+const WAIT_MS = 20_000;
+const nameOf = ({ path, revision }: Revision): string => `revision ${revision} of ${path}`;
+
+function asRefusal(error: unknown): SafefileError {
+  if (!(error instanceof SafefileError)) throw error;
+  return error;
+}
+
+export class Aftermath {
+  /** The files of the template that are damaged or gone. */
+  private readonly hit: ReadonlySet<string>;
+  private readonly live: ReadonlyMap<string, Buffer>;
+
+  /** Call this right after the damage. */
+  constructor(private readonly template: Template) {
+    const { root } = template.site;
+    const store = storeOf(root);
+    this.hit = new Set([...template.store.keys()].filter((name) => store.get(name) !== template.store.get(name)));
+    const names = [...template.revisions.map((each) => each.path), "outside"];
+    const there = names.filter((name) => existsSync(path.join(root, name)));
+    this.live = new Map(there.map((name) => [name, readFileSync(path.join(root, name))]));
+  }
+
+  /** A supervisor restarts the replica long before a person looks. It may serve and compact, or say what to do. */
+  async startUnrepaired(): Promise<void> {
+    await using served = await this.template.site.serve().catch((error: unknown) => {
+      if (!refusalOf(error, "DIR")?.advice?.includes("safefile-server repair DIR")) throw error;
+      return undefined;
+    });
+    await served?.client.applyRetention({ deadlineMs: WAIT_MS }).catch((error: unknown) => {
+      if (!(error instanceof SafefileError) || error.code === status.INTERNAL) throw error;
+    });
+  }
+
+  async repairAndCheck(): Promise<void> {
+    const { site } = this.template;
+    const report = await site.repair();
+    await using served = await site.serve();
+    const { client, logged } = served;
+    try {
+      const lost = await this.checkRevisions(client, report);
+      await this.checkPolicies(client, report);
+      await this.replaceAll(client);
+      await this.checkCompaction(client);
+      for (const each of await this.checkRevisions(client, report))
+        assert(lost.includes(each), `${nameOf(each)} was lost after the repair`);
+      this.checkKept(lost);
+    } catch (error) {
+      const told = [...report.steps, ...report.losses.map(({ text }) => text), ...new Set(logged)].slice(0, 25);
+      throw new Error(`${String(error)}\n${told.join("\n")}`, { cause: error });
+    }
+  }
+
+  /** Returns the revisions that are lost. */
+  private async checkRevisions(client: SafefileClient, { losses }: Report): Promise<Revision[]> {
+    const lost: Revision[] = [];
+    for (const each of this.template.revisions) {
+      const { path, revision, bytes, operation, files } = each;
+      const found = await client.getRevision(path, revision).catch(asRefusal);
+      const isThere =
+        !(found instanceof SafefileError) && found.operationId === operation && found.kind !== RevisionKind.LOST;
+      const read = isThere && bytes ? await client.readRevision(path, revision).catch(asRefusal) : undefined;
+      if (isThere && !(read instanceof SafefileError)) {
+        assert(!read || bytes?.equals(read.bytes), `${nameOf(each)} has other bytes`);
+        continue;
+      }
+      const answer = read ?? found;
+      const why = `${nameOf(each)} is lost (${answer instanceof Error ? answer.message : "another has its number"})`;
+      assert(
+        files.some((name) => this.hit.has(name)),
+        `${why}, but its files were sound`,
+      );
+      const told = losses.find(({ revisions: of }) => of?.path === path && of.first <= revision && revision <= of.last);
+      assert(told, `${why}, and the repair does not say so`);
+      const isShown =
+        answer instanceof SafefileError
+          ? answer.code === status.DATA_LOSS
+          : "kind" in answer && answer.kind === RevisionKind.LOST;
+      // Nothing tells how many of the newest revisions are lost, so their numbers may be unknown, and come again.
+      assert(isShown || told.revisions?.last === Number.POSITIVE_INFINITY, `${why}, and is not shown as lost`);
+      lost.push(each);
+    }
+    return lost;
+  }
+
+  private async checkPolicies(client: SafefileClient, { losses }: Report): Promise<void> {
+    const paths = (await client.getRetention()).filter(({ keepAll }) => !keepAll).map((policy) => policy.path);
+    if (losses.some(({ text }) => /policies and pins/.test(text))) return assert.deepEqual(paths, []);
+    assert.deepEqual(paths.sort(), ["", "thin"]);
+    const pinned = await client.getRevision(PINNED.path, PINNED.revision).catch(() => undefined);
+    assert(pinned?.pinned !== false, "the pin is gone, and the repair does not say so");
+  }
+
+  private async replaceAll(client: SafefileClient): Promise<void> {
+    for (const [name, before] of this.template.tokens) {
+      const { lockId, targets } = await client.locks.acquire(name);
+      assert((targets[0]?.fencingToken ?? 0n) > before, `a fencing token of ${name} is given twice`);
+      await client.locks.release(lockId);
+    }
+    const replace = async ([name, bytes]: [string, Buffer]): Promise<void> => {
+      assert(bytes.equals((await client.read(name)).bytes), `${name} has changed`);
+      // More revisions would let the policy remove some.
+      if (name === PINNED.path) await client.setRetention([], { removePaths: ["thin"] });
+      await client.write(name, Buffer.from("replaced"));
+      assert.equal(readFileSync(path.join(this.template.site.root, name), "utf8"), "replaced");
+      await listOf(client.revisions(name));
+    };
+    await Promise.all([...this.live].map(replace));
+    // A baton that is the only trace of a lost revision is not retired.
+    for (const name of new Set(this.template.revisions.map((each) => each.path)))
+      if (!this.live.has(name)) await client.write(name, Buffer.from("made again"));
+    for (const listing of [client.incidents(), client.restores(), client.locks.list()]) await listOf<unknown>(listing);
+  }
+
+  private async checkCompaction(client: SafefileClient): Promise<void> {
+    const { root } = this.template.site;
+    const left = () => [
+      ...stored(root, "journal/*").slice(0, -1),
+      ...[...storeOf(root).keys()].filter((name) => name.startsWith("batons/")),
+    ];
+    await until(async () => stored(root, "{incarnations,members}/*").length === 1, WAIT_MS);
+    for (let round = 0; round < 3 && (round === 0 || left().length > 0); round++)
+      await client.applyRetention({ deadlineMs: WAIT_MS });
+    assert.deepEqual(left(), [], "these are not packed, or not retired");
+  }
+
+  /** A sound file stays as long as it holds anything of a lost revision. */
+  private checkKept(lost: readonly Revision[]): void {
+    const digests = new Set(storeOf(this.template.site.root).values());
+    for (const each of lost)
+      for (const name of each.files.filter((file) => !this.hit.has(file) && !file.startsWith("journal/")))
+        assert(digests.has(this.template.store.get(name) ?? ""), `${name} of ${nameOf(each)} was deleted`);
+  }
+}
