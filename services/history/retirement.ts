@@ -4,6 +4,7 @@ import { isRepair, NO_OPERATION, partsOf } from "../model/operation.js";
 import type { PathHash } from "../model/path.js";
 import { type Baton, BLANK, batonsIn, isFinished, isPathHash, newestBaton } from "../storage/protocol/baton.js";
 import { GONE } from "../storage/protocol/baton-files.js";
+import { ignoreDamage } from "../storage/protocol/heads.js";
 import { namesIn } from "../storage/protocol/names.js";
 import { succeeded, unless } from "../volume/volume.js";
 import { type Barrier, BarrierHeldError } from "./barrier.js";
@@ -159,8 +160,9 @@ export class Retirement {
     const before = this.retired;
     await eachOf(noted, PARALLEL, async ({ directory, names, last }) => {
       signal?.throwIfAborted();
-      // Its record is lost, and only the baton still tells that the head tables are behind.
-      if (last !== NO_OPERATION && !archive.mayHave(last)) return;
+      // Its record is lost, and only the baton still tells that the head tables are behind. The span of a pack
+      // proves nothing, since it also covers a lost record between packed ones.
+      if (last !== NO_OPERATION && !(await archive.find(last).catch(ignoreDamage))) return;
       for (const name of names)
         if (!(await succeeded(volume.unlink(volume.control(`${directory}/${name}`)), GONE))) return;
       if (await this.removeIfEmpty(directory)) this.retired += 1;

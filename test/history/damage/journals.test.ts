@@ -7,7 +7,7 @@ import { Timeline } from "../../../services/read/query/timeline.js";
 import { ManagedPaths } from "../../../services/restore/managed-paths.js";
 import { ExportPlan } from "../../../services/restore/tar/export-plan.js";
 import { type Core, ioError, refusal, toWrite } from "../../support/core.js";
-import { textOf, upTo } from "../kept.js";
+import { prune, textOf, upTo } from "../kept.js";
 import { flip, stored } from "../verify/store.js";
 import { flipRecord, liveOf, logOf, loseIndex, scenes, write } from "./scene.js";
 
@@ -102,6 +102,19 @@ for (const [hasIndex, log] of [
     await core.history.compact();
     assert.equal(await logOf(await start(), "a"), log);
   });
+
+test("I18: retirement keeps the baton that alone tells of a lost head, also between packed records", async (t) => {
+  const { root, writer, start } = await scene(t);
+  await write(writer, "a", [1, 2]);
+  await write(writer, "b", [1]);
+  flipRecord(root, "a", 2);
+  const core = await start();
+  await core.survivor.end(writer.incarnation.id);
+  await prune(core);
+  assert.equal(core.history.retirement.retired, 1);
+  await loseIndex(core);
+  assert.equal(await logOf(await start(), "a"), "1 ?2");
+});
 
 test("I18: a stopped change does not take the place of a lost one", async (t) => {
   let isRefused = false;
