@@ -10,6 +10,7 @@ import type { ContenderName } from "./contenders/index.js";
 import { auditEntries } from "./figures/audit.js";
 import { callerLimits } from "./figures/caller-limits.js";
 import { coldPaths } from "./figures/cold-paths.js";
+import { compaction } from "./figures/compaction.js";
 import { type Figure, figuresTable, type Measure } from "./figures/figure.js";
 import { listing } from "./figures/listing.js";
 import { memory } from "./figures/memory.js";
@@ -87,6 +88,7 @@ const FIGURES: Readonly<Record<string, Measure>> = {
   "packed history": packedHistory,
   scale,
   "cold paths": coldPaths,
+  compaction,
   versions,
   replay,
   trees,

@@ -33,8 +33,8 @@ import type { Steps } from "./steps.js";
 const CHANGES_MAX = 12_000;
 const RECORD_BYTES_MAX = 32 * 1024 * 1024;
 const CONTENT_BYTES_MAX = 512 * 1024 * 1024;
-/** Batons that are looked at at once. */
-const PARALLEL = 8;
+/** Batons that are looked at at once. The volume's thread gets them in one message. */
+const PARALLEL = 32;
 
 /** How far a journal is to be packed. */
 interface Target {
@@ -77,6 +77,8 @@ const isFull = (batch: Batch, steps: Steps): boolean => loadOf(batch, steps) >= 
  */
 export class Compaction {
   private readonly cuts: Cuts;
+  /** The journals that have waited for a base since the last batch that got on. */
+  private readonly stalled = new Set<IncarnationId>();
 
   private constructor(
     private readonly dependencies: HistoryDependencies,
@@ -142,6 +144,7 @@ export class Compaction {
       await this.dependencies.archive.manifests.update((now) =>
         marked(successorOf(now, manifest.generation), batch.marks),
       );
+    for (const { record } of batch.committed) await this.verdicts.forget(record);
   }
 
   /** Cuts the batch down to the records whose bases are packed with them or before (H12). */
@@ -163,13 +166,15 @@ export class Compaction {
       else delete batch.marks[incarnation];
       return own.slice(0, lengths[at]);
     });
-    // What waits now can go on only if another journal brings more. Otherwise a later run packs it.
-    const isMoreToCome =
-      this.targets.size > 0 &&
-      (Object.keys(batch.marks).length > 0 || [...this.targets].some(({ incarnation }) => !waiting.has(incarnation)));
-    for (const target of read.filter(({ incarnation }) => waiting.has(incarnation)))
+    if (Object.keys(batch.marks).length > 0) this.stalled.clear();
+    else for (const incarnation of waiting) this.stalled.add(incarnation);
+    // What waits can go on only if another journal brings more. Otherwise a later run packs it.
+    const isMoreToCome = [...this.targets].some(({ incarnation }) => !this.stalled.has(incarnation));
+    for (const target of read.filter(({ incarnation }) => waiting.has(incarnation))) {
+      // To the end of the line: its large contents may have left no room for the record that it waits for.
+      this.targets.delete(target);
       if (isMoreToCome) this.targets.add(target);
-      else this.targets.delete(target);
+    }
   }
 
   /** Adds records of one journal to the batch. True if more of them can follow in the next one. */

@@ -163,7 +163,12 @@ export class History {
     const { time } = this.dependencies;
     if (trustsClock && !dryRun) await time.look(true);
     return await this.maintain(signal, async (run) => {
-      if (!dryRun) run.mayExpire(path, async () => run.shrink(await run.plan(path), true));
+      if (!dryRun)
+        run.mayExpire(path, async () => {
+          const plan = await run.plan(path);
+          await run.survey(plan);
+          await run.shrink(plan, true);
+        });
       await this.barrier.seal();
       await this.pack(run, signal);
       return await run.withRetries(async () => {

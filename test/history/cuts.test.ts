@@ -2,8 +2,12 @@
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { test } from "node:test";
+import { Compaction } from "../../services/history/compaction.js";
 import { Cuts, type Strand } from "../../services/history/cut.js";
+import type { HistoryDependencies } from "../../services/history/dependencies.js";
 import { entryOf } from "../../services/history/heads/entry.js";
+import { Throttle } from "../../services/history/packs/throttle.js";
+import { Steps } from "../../services/history/steps.js";
 import { type IncarnationId, NO_OPERATION, operationId } from "../../services/model/operation.js";
 import type { FilePath } from "../../services/model/path.js";
 import type { OperationRecord } from "../../services/model/record.js";
@@ -36,6 +40,22 @@ test("H12: a record waits for a base behind another replica's checkpoint, with a
   assert.equal(await packedOf(one), "a@9 b@2 c@1");
   await assertClosed(one.history);
   await assertHeads(one.history);
+});
+
+test("H12: journals that wait for each other are packed although a batch has room for one record", async (t) => {
+  const world = await World.start(t);
+  const [one, other, lagging] = [await world.core(), await world.core(), await world.core()];
+  for (const core of [other, one, other, one, lagging, one]) await core.write("a", "x".repeat(100));
+  await other.write("a", "x".repeat(100));
+  for (const { checkpointer } of [one, other]) await checkpointer.run();
+  const dependencies: HistoryDependencies = Reflect.get(one.history, "dependencies");
+  const steps = Object.defineProperty(new Steps(dependencies), "packBytesMax", { value: 150 });
+  const compaction = await Compaction.begin(dependencies, new Throttle(0), Date.now(), steps);
+  for (let count = 0; !compaction.isDone; count++) {
+    assert(count < 20, "the run does not end");
+    await compaction.step((await one.history.manifests.current()).manifest);
+  }
+  assert.equal(await packedOf(one), "a@4");
 });
 
 test("H12: a base that is lost with its journal holds up neither compaction nor retention", async (t) => {

@@ -8,6 +8,7 @@ import { dueMsAfter } from "../../services/history/retention/due.js";
 import { expiredOf, type Lifetime, nextExpiryMsOf } from "../../services/history/retention/policy.js";
 import type { FilePath } from "../../services/model/path.js";
 import type { HeadEntry } from "../../services/storage/journal/packed.js";
+import type { Name } from "../../services/volume/volume.js";
 import { randomFrom } from "../storage/protocol/scheduler.js";
 import { type Core, World } from "../support/core.js";
 import { assertTidy, keptOf, policy, textOf, upTo } from "./kept.js";
@@ -63,12 +64,14 @@ test("H14: nothing expires before a path is due, and something does at the time 
 async function start(t: TestContext) {
   const world = await World.start(t);
   const opened: string[] = [];
+  const noted = (name: Name): Name => {
+    if (name.at.includes("history/packs")) opened.push(name.at.replace(/.*\//, ""));
+    return name;
+  };
   const core = await world.core({
     tamper: {
-      openRead: (real, name) => {
-        if (name.at.includes("history/packs")) opened.push(name.at.replace(/.*\//, ""));
-        return real.openRead(name);
-      },
+      openRead: (real, name) => real.openRead(noted(name)),
+      readPiece: (real, name, ...range) => real.readPiece(noted(name), ...range),
     },
     config: { requestIdKeepMs: 1000 * DAY_MS },
   });

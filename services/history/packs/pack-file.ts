@@ -1,6 +1,6 @@
 import { fromBinary } from "@bufbuild/protobuf";
 import { PackDirectorySchema } from "../../gen/safefile/storage/v1/pack_pb.js";
-import { codeOf, type Handle, type Volume } from "../../volume/volume.js";
+import { codeOf, type Handle, type Name, type Volume } from "../../volume/volume.js";
 import { BlockKind, rawBytesOf, unseal } from "./block.js";
 import { headersOf, isHeaderOf, walkBlocks } from "./block-walk.js";
 import { asBuffer, joined, readAt, sha256Of, xorOf } from "./bytes.js";
@@ -20,6 +20,8 @@ import { inline, type Work } from "./work.js";
 
 /** A block up to this size is decompressed in less time than the trip to a thread takes. */
 const INLINE_BYTES_MAX = 96 * 1024;
+/** The blocks of tables are no larger than this when they are stored. */
+const PIECE_BYTES_MAX = 32 * 1024;
 
 export interface PackDependencies {
   readonly volume: Volume;
@@ -152,7 +154,11 @@ export class PackFile {
   }
 
   private stored({ offset, length }: Block): Promise<Buffer> {
-    return withFile(this.dependencies.volume, this.ref, (handle) => readAt(handle, offset, length));
+    const { volume } = this.dependencies;
+    // One call in the place of three, which is most of what a lookup costs. A network volume would pass its caches by.
+    if (volume.kind === "local" && length <= PIECE_BYTES_MAX)
+      return onFile(volume, this.ref, async (file) => asBuffer(await volume.readPiece(file, length, offset)));
+    return withFile(volume, this.ref, (handle) => readAt(handle, offset, length));
   }
 
   private damaged({ offset, kind }: Block): PackDamagedError {
@@ -183,16 +189,18 @@ export function refOf(volume: Volume, name: string): Promise<PackRef> {
   });
 }
 
-async function withFile<T>(
-  volume: Volume,
-  { name }: Pick<PackRef, "name">,
-  use: (handle: Handle) => Promise<T>,
-): Promise<T> {
+function withFile<T>(volume: Volume, ref: Pick<PackRef, "name">, use: (handle: Handle) => Promise<T>): Promise<T> {
+  return onFile(volume, ref, async (file) => {
+    await using handle = await volume.openRead(file);
+    return await use(handle);
+  });
+}
+
+async function onFile<T>(volume: Volume, { name }: Pick<PackRef, "name">, use: (file: Name) => Promise<T>): Promise<T> {
   // A repair also reads packs in `found/`.
   const file = volume.control(name.includes("/") ? name : `${PACKS_DIRECTORY}/${name}`);
   try {
-    await using handle = await volume.openRead(file);
-    return await use(handle);
+    return await use(file);
   } catch (error) {
     // ESTALE: another host has removed the file while it was open here. If it is still there, that proves no loss.
     const isGone = codeOf(error) === "ENOENT" || (codeOf(error) === "ESTALE" && !(await volume.isThere(file)));

@@ -248,7 +248,8 @@ export class Packs implements PackDependencies {
     for await (const _part of this.read(content, [{ ...piece, offset: 0, length: content.sizeBytes }]));
   }
 
-  private async piece({ pack, block: number, offset, length }: Piece): Promise<Buffer> {
+  /** The bytes of a piece, as a view of a cached block. */
+  async piece({ pack, block: number, offset, length }: Piece): Promise<Buffer> {
     const file = await this.file(pack);
     const block = file.blocks[number];
     const bytes = block && (await this.cached(file, block)).subarray(offset, offset + length);

@@ -83,8 +83,8 @@ export class TableBuilder {
     return isNew;
   }
 
-  /** Empties the table into blocks. */
-  async *blocks(throttle: Throttle): AsyncGenerator<KeyRange & { raw: Buffer }> {
+  /** Empties the table into blocks of about `blockBytes`. */
+  async *blocks(throttle: Throttle, blockBytes = BLOCK_BYTES): AsyncGenerator<KeyRange & { raw: Buffer }> {
     const header = Buffer.alloc(ENTRY_HEADER_BYTES);
     let [text, firstKey, lastKey] = ["", "", ""];
     for (const bucket of this.buckets.filter(({ size }) => size > 0)) {
@@ -95,7 +95,7 @@ export class TableBuilder {
         if (text === "") firstKey = key;
         lastKey = key;
         text += header.toString("latin1") + key + value;
-        if (text.length < BLOCK_BYTES) continue;
+        if (text.length < blockBytes) continue;
         yield { raw: Buffer.from(text, "latin1"), firstKey, lastKey };
         text = "";
       }

@@ -9,7 +9,7 @@ import { encodeOperation } from "../../storage/journal/record.js";
 import type { Handle, Name } from "../../volume/volume.js";
 import { BlockKind } from "./block.js";
 import { BlockWriter } from "./block-writer.js";
-import { joined } from "./bytes.js";
+import { asBuffer, joined, sha256Of } from "./bytes.js";
 import { WHOLE_BYTES_MAX } from "./chunker.js";
 import { type Chunk, Chunks, placesOf } from "./chunks.js";
 import { encodeChange, encodePath, revisionKey, type StoredBody, type StoredLoan } from "./entries.js";
@@ -23,6 +23,9 @@ import { Throttle } from "./throttle.js";
 
 /** How much of a content goes to the chunker at once. */
 const CUT_BYTES = 2 * 1024 * 1024;
+
+/** A change of a cold path reads one such block for its head. Four times this saves a few bytes for each path. */
+const REVISIONS_BLOCK_BYTES = 16 * 1024;
 
 export interface PackOptions {
   /** In `history/packs/`, which must exist. */
@@ -105,24 +108,26 @@ export class PackWriter implements AsyncDisposable {
     const digest = asKey(sha256);
     const known = this.contents.get(digest);
     if (known?.sizeBytes === sizeBytes) return known;
-    const found = createHash("sha256");
+    // For a small content, a Hash object costs more than the hashing.
+    const found = sizeBytes > WHOLE_BYTES_MAX ? createHash("sha256") : undefined;
     const chunks: Chunk[] = [];
     let parts: Uint8Array[] = [];
     let [readBytes, cutBytes] = [0, 0];
     for await (const part of read()) {
       readBytes += part.length;
       if (readBytes > sizeBytes) throw new ContentMismatchError();
-      found.update(part);
+      found?.update(part);
       parts.push(part);
       await this.throttle.spend(part.length);
       if (readBytes - cutBytes < CUT_BYTES) continue;
       parts = [await this.cut(joined(parts), sizeBytes, false, chunks)];
       cutBytes = readBytes;
     }
-    if (readBytes !== sizeBytes || !found.digest().equals(sha256)) throw new ContentMismatchError();
-    if (sizeBytes > WHOLE_BYTES_MAX) await this.cut(joined(parts), sizeBytes, true, chunks);
-    else if (sizeBytes > 0)
-      chunks.push(await this.chunks.add(parts.length === 1 ? parts[0]! : joined(parts), digest, undefined));
+    const rest = parts.length === 1 && !found ? parts[0]! : joined(parts);
+    if (readBytes !== sizeBytes || !(found?.digest() ?? sha256Of(rest)).equals(sha256))
+      throw new ContentMismatchError();
+    if (found) await this.cut(asBuffer(rest), sizeBytes, true, chunks);
+    else if (sizeBytes > 0) chunks.push(await this.chunks.add(rest, digest, undefined));
     // A copy of the list has no spare room.
     const added = { digest, sizeBytes, chunks: chunks.slice() };
     this.contents.set(digest, added);
@@ -169,7 +174,7 @@ export class PackWriter implements AsyncDisposable {
   async finish(): Promise<{ ref: PackRef }> {
     const { volume } = this.packs;
     await this.chunks.place();
-    await this.blocks.addTable(BlockKind.revisions, this.revisions.blocks(this.throttle));
+    await this.blocks.addTable(BlockKind.revisions, this.revisions.blocks(this.throttle, REVISIONS_BLOCK_BYTES));
     await this.blocks.addTable(BlockKind.receipts, this.receipts.blocks(this.throttle));
     await this.blocks.addTable(BlockKind.loans, this.loans.table.blocks(this.throttle));
     const ref = { name: this.options.name, ...(await this.blocks.end()) };
@@ -229,9 +234,12 @@ export class PackWriter implements AsyncDisposable {
     ))
       await this.throttle.spend(part.length);
     for (const { digest, sizeBytes, chunks } of this.contents.values()) {
-      const pieces = placesOf(chunks).map((place) => ({ ...place, pack: ref }));
-      for await (const part of reader.read({ sha256: Buffer.from(digest, "latin1"), sizeBytes }, pieces))
-        await this.throttle.spend(part.length);
+      const pieces = placesOf(chunks).map(({ block, offset, length }) => ({ pack: ref, block, offset, length }));
+      const content = { sha256: Buffer.from(digest, "latin1"), sizeBytes };
+      // A small content is compared where it lies. After a mismatch, `read` throws the error.
+      if (pieces.length === 1 && sha256Of(await reader.piece(pieces[0]!)).equals(content.sha256))
+        await this.throttle.spend(sizeBytes);
+      else for await (const part of reader.read(content, pieces)) await this.throttle.spend(part.length);
     }
   }
 }

@@ -37,6 +37,11 @@ export class Verdicts {
     return verdicts.size === 1 ? [...verdicts][0] : undefined;
   }
 
+  /** Frees the walks that end with a record which is packed now, so that a long run does not hold every path. */
+  async forget({ operation, changes }: OperationRecord): Promise<void> {
+    for (const { path } of changes) if ((await this.walks.get(path))?.baton.last === operation) this.walks.delete(path);
+  }
+
   private async leadsTo(operation: OperationId, change: PathChange, known: ReadonlyMap<OperationId, OperationRecord>) {
     const { path, epoch, revision } = change;
     let walk = await this.walkOf(path);

@@ -41,6 +41,10 @@ async function start(t: TestContext) {
       counts.opens += 1;
       return inner.openRead(name);
     },
+    readPiece: (inner, ...piece) => {
+      counts.opens += 1;
+      return inner.readPiece(...piece);
+    },
   });
   const packs = new Packs(volume, { keys: parseKeys("ab".repeat(32)) });
   const write = (rows: Rows) => {
