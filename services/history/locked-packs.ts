@@ -24,10 +24,14 @@ export async function lockedPacks<Pack extends Pick<ListedPack, "name">>(
   return locked;
 }
 
+/** For each reader, the files of the last manifest that has passed. A file never changes its key. */
+const unlocked = new WeakMap<object, ReadonlySet<string>>();
+
 /** Throws PackKeyError unless the replica has the key of every pack and head table. */
 export async function assertKeys(packs: Pick<Packs, "volume" | "keys">, manifest: Manifest): Promise<void> {
-  const locked = await lockedPacks(packs, { packs: [...manifest.packs, ...(manifest.heads ?? [])] });
-  if (locked.length === 0) return;
+  const files = [...manifest.packs, ...(manifest.heads ?? [])];
+  const locked = await lockedPacks(packs, { packs: files.filter(({ name }) => !unlocked.get(packs)?.has(name)) });
+  if (locked.length === 0) return void unlocked.set(packs, new Set(files.map(({ name }) => name)));
   const why = packs.keys.length > 0 ? "a key that is not in packKeyFile" : "a key, and packKeyFile is not set";
   throw new PackKeyError(
     `The pack ${locked[0]?.name}${andMore(locked.length)} cannot be read: it is encrypted with ${why}. Give this replica a packKeyFile with all keys that the volume has used. Only if a key is gone for good, \`safefile-server repair DIR --give-up-keys\` gives up the revisions in its packs.`,

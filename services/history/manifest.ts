@@ -27,6 +27,8 @@ const ListedPack = z.object({
   hasGaps: z.boolean(),
   /** The sizes of the contents that it has left in their objects (loose.ts). Only in format 3. */
   looseBytes: whole.optional(),
+  /** False spares retention a look at its table of loans. Only in format 3. */
+  hasLoans: z.boolean().optional(),
   expired: Tally.optional(),
   /** By incarnation. */
   spans: z.record(z.string(), Span),

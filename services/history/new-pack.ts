@@ -61,6 +61,7 @@ export class NewPack implements AsyncDisposable {
   private readonly spans: Record<string, Span> = {};
   private readonly operations = new Set<string>();
   private looseBytes = 0;
+  private hasLoans = false;
 
   private constructor(
     private readonly dependencies: HistoryDependencies,
@@ -110,6 +111,7 @@ export class NewPack implements AsyncDisposable {
 
   /** The same for a content that borrows. */
   addLoan(...loan: Parameters<PackWriter["addLoan"]>): Promise<AddedBody | Error> {
+    this.hasLoans = true;
     return this.unlessDamaged(this.writer.addLoan(...loan));
   }
 
@@ -204,7 +206,8 @@ export class NewPack implements AsyncDisposable {
     }
     await publish(dependencies, [pack, ...tables], (manifest) => {
       const next = change(successorOf(manifest, generation));
-      return { ...next, packs: [...next.packs, pack], ...(next.heads && { heads: [...next.heads, ...tables] }) };
+      const listed = next.format === 3 ? { ...pack, hasLoans: this.hasLoans } : pack;
+      return { ...next, packs: [...next.packs, listed], ...(next.heads && { heads: [...next.heads, ...tables] }) };
     });
     return pack;
   }

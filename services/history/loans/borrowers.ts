@@ -47,7 +47,7 @@ export async function loansFrom(
       if (isLender(lender)) loans.push({ lender, borrower, pack });
     };
     try {
-      if (!(await packs.hasLoans(pack))) continue;
+      if (!(pack.hasLoans ?? (await packs.hasLoans(pack)))) continue;
       for (const [path, own] of paths) {
         const first = own.reduce((least, each) => Math.min(least, each.first), Number.MAX_SAFE_INTEGER);
         const last = own.reduce((most, each) => Math.max(most, each.last), 0);

@@ -136,12 +136,12 @@ for (const code of ["EIO", "ESTALE"])
     const { root, writer, start } = await scene(t);
     const { file } = await packed(root, writer);
     let isFailing = false;
+    const fails = (name: { at: string }) => isFailing && name.at.endsWith(file.slice(file.lastIndexOf("/")));
     const core = await start({
       tamper: {
-        openRead: (real, name) =>
-          isFailing && name.at.endsWith(file.slice(file.lastIndexOf("/")))
-            ? Promise.reject(ioError(code))
-            : real.openRead(name),
+        openRead: (real, name) => (fails(name) ? Promise.reject(ioError(code)) : real.openRead(name)),
+        readPiece: (real, name, ...range) =>
+          fails(name) ? Promise.reject(ioError(code)) : real.readPiece(name, ...range),
       },
     });
     isFailing = true;
