@@ -16,12 +16,14 @@ import type { ManifestSurvey, SoundManifest } from "./manifest-survey.js";
 import { marksOf } from "./marks.js";
 import type { PackChoice } from "./pack-choice.js";
 import { counted, type Report } from "./report.js";
+import type { TableSurvey } from "./table-survey.js";
 
 export interface Findings {
   readonly format: Format;
   readonly manifests: ManifestSurvey;
   readonly packs: PackChoice;
   readonly journals: JournalSurvey;
+  readonly tables: TableSurvey;
 }
 
 export class ManifestRepair {
@@ -100,6 +102,7 @@ export class ManifestRepair {
       report.lose(
         `the revisions that only .safefile/${file} has: it overlaps a pack that counts, and stays for a person`,
       );
+    for (const { name } of packs.unread) report.lose(`the revisions that only the damaged pack ${name} had, if any`);
     if (!this.isLost) return;
     const older = manifests.current ?? manifests.sound[0];
     const since = older ? ` that were set after the manifest ${older.name}` : "";
@@ -115,9 +118,8 @@ async function hadManifest(volume: Volume, { format, manifests, packs }: Finding
   return format.version >= 3 && [...(await listed(volume, "journal")), ...(await listed(volume, "closed"))].length > 0;
 }
 
-/** It has no head tables, so that they are built from its packs, also after a kill. */
-async function rebuilt(volume: Volume, { format, manifests, packs, journals }: Findings, isLost: boolean) {
-  const { heads: _heads, paused: _paused, ...older } = (manifests.current ?? manifests.sound[0])?.manifest ?? EMPTY;
+async function rebuilt(volume: Volume, { format, manifests, packs, journals, tables }: Findings, isLost: boolean) {
+  const { heads, paused: _paused, ...older } = (manifests.current ?? manifests.sound[0])?.manifest ?? EMPTY;
   const layouts = await batonLayouts(volume);
   // With old batons alone, an upgrade may not have ended. It is repeated then.
   const isCold = older.epochFloor !== undefined || (format.version >= 3 && (layouts.has(3) || !layouts.has(2)));
@@ -130,6 +132,8 @@ async function rebuilt(volume: Volume, { format, manifests, packs, journals }: F
     ...(isCold && { format: 3, epochFloor: 0 }),
     generation: Math.max(manifests.generation, ...packs.survey.listed.map(({ name }) => numberOf(name))) + 1,
     packs: packs.survey.listed,
+    // Tables that lack a head would fork its path. Without any, the packs answer until new ones are built.
+    ...(!isLost && packs.locked.length === 0 && tables.isComplete && heads && { heads }),
     journals: marks,
     sharing,
     // An older policy may remove what a later one kept (I19). An older pin or hold only keeps more.

@@ -27,6 +27,8 @@ export interface PackChoice {
   readonly locked: PackPlace[];
   /** Those that have revisions which nothing else has, but also some that another pack has (H2). */
   readonly conflicting: PackPlace[];
+  /** Damaged ones that may have counted, and of which nothing new reads. */
+  readonly unread: PackPlace[];
   /** Those in `history/packs/` that do not count. */
   readonly spare: PackPlace[];
 }
@@ -47,7 +49,16 @@ export async function choosePacks(
   const locked = places.filter((each) => isLocked(each) && isInPlace(each) && (!current || listed.has(each.name)));
   if (locked.length > 0 && !givesUpKeys) throw lockedError(locked);
   const survey = new PackSurvey();
-  const choice: PackChoice = { survey, locked, adopted: [], returning: [], missing: [], conflicting: [], spare: [] };
+  const choice: PackChoice = {
+    survey,
+    locked,
+    adopted: [],
+    returning: [],
+    missing: [],
+    conflicting: [],
+    unread: [],
+    spare: [],
+  };
   const entries = new Map(
     sound.toReversed().flatMap(({ manifest }) => manifest.packs.map((each) => [each.name, each])),
   );
@@ -72,17 +83,18 @@ export async function choosePacks(
     const reading = listed.has(name) ? undefined : await bestOf(copies, read);
     if (!reading) continue;
     const fresh = reading.changes.filter((each) => without(each, survey.rangesOf(each.path)).length > 0);
-    // A writer that died may have left a pack whose records are all still in journals.
+    // A writer that died may have left a pack, whole or torn, whose records are all still in journals.
     const isNeeded = fresh.some(({ operation }) => !journals.operations.has(operation));
     const collides = [...reading.paths].some(([path, { ranges }]) =>
       ranges.some((range) => overlaps(range, survey.rangesOf(path))),
     );
-    if (!collides && (current ? isNeeded : fresh.length > 0)) {
+    if (!collides && (current || reading.isDamaged ? isNeeded : fresh.length > 0)) {
       take(reading);
       choice.adopted.push(reading.place);
       continue;
     }
     if (isNeeded) choice.conflicting.push(reading.place);
+    else if (!current && reading.isDamaged && isInPlace(reading.place)) choice.unread.push(reading.place);
     choice.spare.push(...copies.filter(isInPlace));
   }
   return choice;

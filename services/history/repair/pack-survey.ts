@@ -52,7 +52,12 @@ export class PackReading {
     const unproven = { name, sizeBytes: place.sizeBytes, sha256: new Uint8Array(32) };
     const ref = known ? { ...known, name } : await refOf(packs.volume, name).catch((error) => or(unproven, error));
     const reading = new PackReading(place, ref, known);
-    await reading.read(packs, readsContents).catch((error: unknown) => {
+    // With a listener it salvages a damaged pack, as a replica does.
+    const salvaging = packs.fresh();
+    salvaging.onDamage = () => {
+      reading.isDamaged = true;
+    };
+    await reading.read(salvaging, readsContents).catch((error: unknown) => {
       reading.isDamaged = or(true, error);
     });
     return reading;
@@ -65,9 +70,7 @@ export class PackReading {
   }
 
   private async read(packs: Packs, readsContents: boolean): Promise<void> {
-    const onDamage = (): void => {
-      this.isDamaged = true;
-    };
+    const { onDamage } = packs;
     for await (const { path, ranges, changes } of packs.paths(this.ref, { onDamage })) {
       const removed = ranges.filter(({ isRemoved }) => isRemoved);
       const [newest] = changes;

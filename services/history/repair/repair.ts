@@ -1,16 +1,10 @@
 /** The repair of a volume that no replica serves (I21, docs/internals/repair.md). */
 
 import { LockRecords } from "../../locks/client-locks/records.js";
-import type { FilePath } from "../../model/path.js";
-import type { PackedHead } from "../../storage/journal/packed.js";
 import type { Format } from "../../storage/protocol/format.js";
 import { EPOCH_MARGIN } from "../../storage/recovery/lost-batons.js";
 import type { Volume } from "../../volume/volume.js";
-import { isPackDamage } from "../archive.js";
-import { fromRow, isForgotten } from "../heads/entry.js";
-import { merged } from "../heads/merged.js";
-import { TableReader } from "../heads/table-reader.js";
-import { EMPTY, type ListedTable } from "../manifest.js";
+import { EMPTY } from "../manifest.js";
 import type { Manifests } from "../manifests.js";
 import type { Packs } from "../packs/packs.js";
 import { surveyBatons } from "./baton-survey.js";
@@ -23,6 +17,7 @@ import { mendMembers } from "./members.js";
 import { choosePacks, type PackOptions } from "./pack-choice.js";
 import type { Report } from "./report.js";
 import { Survey } from "./survey.js";
+import { surveyTables } from "./table-survey.js";
 
 /** A lost manifest may have had a floor above all records: from earlier repairs, or from an upgrade that took an hour. */
 const LOST_FLOOR_MARGIN = 256 * EPOCH_MARGIN;
@@ -44,16 +39,23 @@ export async function repair(dependencies: RepairDependencies, format: Format, o
   const left = await surveyManifests(volume);
   const journals = await JournalSurvey.read(volume, dependencies.recordBytesMax);
   const choice = await choosePacks(packs, left, journals, options);
-  const manifestRepair = await ManifestRepair.plan(volume, { format, manifests: left, packs: choice, journals });
+  const heads = choice.locked.length > 0 ? [] : (left.current?.manifest.heads ?? []);
+  const tables = await surveyTables(packs, heads, choice.survey);
+  const manifestRepair = await ManifestRepair.plan(volume, {
+    format,
+    manifests: left,
+    packs: choice,
+    journals,
+    tables,
+  });
   const { manifest = EMPTY, isLost } = manifestRepair;
   const isCold = manifest.epochFloor !== undefined;
   const survey = new Survey(manifest, choice.survey, journals, await surveyBatons(volume, isCold ? 3 : 2));
-  const tables = await readTables(packs, choice.locked.length > 0 ? [] : (left.current?.manifest.heads ?? []), survey);
   const batonRepair = await BatonRepair.plan(volume, survey);
   const floors = left.sound.map((each) => each.manifest.epochFloor ?? 0);
   const epochFloor = (await highestEpoch(volume, survey, floors)) + (isLost ? LOST_FLOOR_MARGIN : EPOCH_MARGIN);
 
-  await new Losses(volume, survey, tables.unpacked, report).tell(options.readsContents);
+  await new Losses(volume, survey, tables.lost, report).tell(options.readsContents);
   await mendMembers(volume, report);
   await manifestRepair.run(manifests, epochFloor, report);
   if (isCold && !report.dryRun) {
@@ -61,30 +63,11 @@ export async function repair(dependencies: RepairDependencies, format: Format, o
     await manifests.update((now) => ({ ...now, epochFloor }));
     await batonRepair.raise(epochFloor);
   }
-  if (manifest.format === 3 && (!manifest.heads || tables.damaged.length > 0)) {
-    const why = manifest.heads ? `: ${tables.damaged.join(", ")} is damaged or missing` : "";
+  if (manifest.format === 3 && (!manifest.heads || tables.damaged.length > 0 || !tables.isComplete)) {
+    const why = tables.damaged.length > 0 ? `: ${tables.damaged.join(", ")} is damaged or missing` : "";
     await report.step(`build the head tables from the packs${why}`, dependencies.buildHeads);
   }
   await batonRepair.run(report, dependencies.mendLostBatons);
-}
-
-/** Finds the tables that are damaged, and the heads that no pack has. */
-async function readTables(packs: Packs, tables: readonly ListedTable[], survey: Survey) {
-  const reader = new TableReader(packs);
-  const damaged = new Set<string>();
-  async function* rowsOf(table: ListedTable) {
-    try {
-      yield* reader.scan(table, { onDamage: () => damaged.add(table.name) });
-    } catch (error) {
-      if (!isPackDamage(error)) throw error;
-      damaged.add(table.name);
-    }
-  }
-  const unpacked = new Map<FilePath, PackedHead>();
-  for await (const rows of merged(tables.map(rowsOf)))
-    for (const { path, operation, revision } of rows.filter((row) => !isForgotten(row)).map(fromRow))
-      if (revision > (survey.packs.paths.get(path)?.head?.revision ?? 0)) unpacked.set(path, { operation, revision });
-  return { damaged: [...damaged], unpacked };
 }
 
 /** Of all records, batons of both layouts, client locks and `floors`. */

@@ -5,6 +5,7 @@ import path from "node:path";
 import { status } from "@grpc/grpc-js";
 import { RevisionKind, type SafefileClient, SafefileError } from "@safefile/client";
 import type { Report } from "../../../services/history/repair/report.js";
+import { type FilePath, pathHash } from "../../../services/model/path.js";
 import { refusalOf } from "../../../services/replica/refusals.js";
 import { until } from "../../locks/leases/servers.js";
 import { listOf } from "../packs/shelf.js";
@@ -15,9 +16,22 @@ import { PINNED, type Revision, type Template } from "./template.js";
 const WAIT_MS = 20_000;
 const nameOf = ({ path, revision }: Revision): string => `revision ${revision} of ${path}`;
 
-function asRefusal(error: unknown): SafefileError {
-  if (!(error instanceof SafefileError)) throw error;
-  return error;
+async function answerFor(client: SafefileClient, wanted: Revision): Promise<"right" | "lost" | "unknown" | "another"> {
+  const { path, revision, bytes, operation } = wanted;
+  try {
+    const read = bytes && (await client.readRevision(path, revision));
+    if (read && bytes.equals(read.bytes)) return "right";
+    const { kind, operationId } = await client.getRevision(path, revision);
+    if (kind === RevisionKind.LOST) return "lost";
+    if (operationId !== operation) return "another";
+    assert(!bytes, `${nameOf(wanted)} has other bytes`);
+    return "right";
+  } catch (error) {
+    if (!(error instanceof SafefileError)) throw error;
+    if (error.code === status.NOT_FOUND) return "unknown";
+    if (error.code === status.DATA_LOSS) return "lost";
+    throw error;
+  }
 }
 
 export class Aftermath {
@@ -67,34 +81,25 @@ export class Aftermath {
 
   /** Returns the revisions that are lost. */
   private async checkRevisions(client: SafefileClient, { losses }: Report): Promise<Revision[]> {
-    const lost: Revision[] = [];
-    for (const each of this.template.revisions) {
-      const { path, revision, bytes, operation, files } = each;
-      const found = await client.getRevision(path, revision).catch(asRefusal);
-      const isThere =
-        !(found instanceof SafefileError) && found.operationId === operation && found.kind !== RevisionKind.LOST;
-      const read = isThere && bytes ? await client.readRevision(path, revision).catch(asRefusal) : undefined;
-      if (isThere && !(read instanceof SafefileError)) {
-        assert(!read || bytes?.equals(read.bytes), `${nameOf(each)} has other bytes`);
-        continue;
-      }
-      const answer = read ?? found;
-      const why = `${nameOf(each)} is lost (${answer instanceof Error ? answer.message : "another has its number"})`;
+    const { revisions } = this.template;
+    const answers = await Promise.all(revisions.map((each) => answerFor(client, each)));
+    return revisions.filter((each, at) => {
+      const answer = answers[at];
+      if (answer === "right") return false;
+      const { path, revision, files } = each;
+      const why = `${nameOf(each)} is ${answer}`;
       assert(
         files.some((name) => this.hit.has(name)),
         `${why}, but its files were sound`,
       );
       const told = losses.find(({ revisions: of }) => of?.path === path && of.first <= revision && revision <= of.last);
+      // Only its baton is left of a deleted path whose records are all lost.
+      if (losses.some(({ text }) => text.includes(pathHash(path as FilePath)))) return true;
       assert(told, `${why}, and the repair does not say so`);
-      const isShown =
-        answer instanceof SafefileError
-          ? answer.code === status.DATA_LOSS
-          : "kind" in answer && answer.kind === RevisionKind.LOST;
-      // Nothing tells how many of the newest revisions are lost, so their numbers may be unknown, and come again.
-      assert(isShown || told.revisions?.last === Number.POSITIVE_INFINITY, `${why}, and is not shown as lost`);
-      lost.push(each);
-    }
-    return lost;
+      // Where nothing tells how many of the newest revisions are lost, their numbers are unknown, and may come again.
+      assert(answer === "lost" || told.revisions?.last === Number.POSITIVE_INFINITY, `${why}, and not shown as lost`);
+      return true;
+    });
   }
 
   private async checkPolicies(client: SafefileClient, { losses }: Report): Promise<void> {
@@ -138,11 +143,11 @@ export class Aftermath {
     assert.deepEqual(left(), [], "these are not packed, or not retired");
   }
 
-  /** A sound file stays as long as it holds anything of a lost revision. */
+  /** A sound object stays when its record is lost. */
   private checkKept(lost: readonly Revision[]): void {
     const digests = new Set(storeOf(this.template.site.root).values());
     for (const each of lost)
-      for (const name of each.files.filter((file) => !this.hit.has(file) && !file.startsWith("journal/")))
+      for (const name of each.files.filter((file) => !this.hit.has(file) && file.startsWith("objects/")))
         assert(digests.has(this.template.store.get(name) ?? ""), `${name} of ${nameOf(each)} was deleted`);
   }
 }

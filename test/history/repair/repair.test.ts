@@ -169,6 +169,18 @@ test("I21: what Redis remembers of lost changes does no harm after a repair", as
   assert.deepEqual(await write("made again"), [4n, "made again"]);
 });
 
+test("I21: a pack that has lost its end is listed again, although the manifest is lost, too", async (t) => {
+  const { root, site } = await start(t);
+  await fill(site);
+  for (const pack of stored(root, "history/packs/*[0-9]")) writeFileSync(pack, readFileSync(pack).subarray(0, -80));
+  remove(root, "history/manifests");
+  assert.deepEqual(
+    (await site.repair()).losses.flatMap(({ revisions }) => revisions ?? []),
+    [],
+  );
+  await assertWhole(site);
+});
+
 test("packs are given up for a lost key only on demand, and come back with it", async (t) => {
   const packKeyFile = path.join(await tempVolume(Cleanup.of(t)), "key");
   writeFileSync(packKeyFile, `${"5a".repeat(32)}\n`);

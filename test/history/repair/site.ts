@@ -10,16 +10,17 @@ import type { Report } from "../../../services/history/repair/report.js";
 import { repairVolume } from "../../../services/replica/repair-volume.js";
 import { Replica } from "../../../services/replica/replica.js";
 
-/** Few kilobytes make an object, and nobody waits long for a dead replica. */
+/** Few kilobytes make an object, and no test waits long for a dead replica. */
 export const SETTINGS = {
   inlineBytesMax: 1024,
   journalGrowBytes: 65_536,
   journalReserveBytes: 4096,
+  recordBytesMax: 2 * 1024 * 1024,
   leaseMs: 400,
-  heartbeatMs: 50,
+  heartbeatMs: 200,
   incarnationDeadMs: 300,
   audit: "on",
-  reportMs: 100,
+  compactBytesPerSecond: 0,
 } as const;
 
 export interface Served extends AsyncDisposable {

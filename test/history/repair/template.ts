@@ -76,7 +76,7 @@ export class Template {
   private async fill(cleanup: Cleanup, url: string): Promise<void> {
     const { root } = this.site;
     const start = async () => {
-      const config = { ...SETTINGS, checkpointMs: 50 };
+      const config = { ...SETTINGS, checkpointMs: 50, reportMs: 100 };
       const replica = await startReplica({ cleanup, volume: root, redis: [url], config });
       return { replica, client: connect(cleanup, replica).client };
     };
