@@ -3,6 +3,7 @@ import { NO_OPERATION, type OperationId } from "../model/operation.js";
 import type { FilePath } from "../model/path.js";
 import type { ColdHead } from "../storage/protocol/baton.js";
 import type { ColdGuess, ColdPaths } from "../storage/protocol/cold-paths.js";
+import { openFormat } from "../storage/protocol/format.js";
 import type { Incarnation } from "../storage/protocol/incarnation.js";
 import type { Volume } from "../volume/volume.js";
 import type { Archive } from "./archive.js";
@@ -49,6 +50,12 @@ export class ColdHeads implements ColdPaths {
     // After a power cut the replica that began the pause is gone. If it is not, it tries again.
     if (this.known.paused !== undefined) await endPause(this.archive.manifests, this.known.paused);
     this.hasJoined = true;
+  }
+
+  /** A journal without a manifest proves that the manifest is lost, so a new volume that was full gets that first. */
+  async beforeJournal(): Promise<void> {
+    if (!this.hasJoined && !this.archive.manifests.known.name && (await openFormat(this.volume)).version >= 3)
+      await this.join();
   }
 
   waiting(): Promise<void> | undefined {

@@ -63,7 +63,9 @@ export async function openStorage(volume: Volume, incarnation: Incarnation, conf
   await cold.join().catch((error: unknown) => {
     if (!isRefusal(codeOf(error))) throw error;
   });
-  const writer = await JournalWriter.open(volume, incarnation.id, limits, options.onJournalFailed);
+  const writer = await JournalWriter.open(volume, incarnation.id, limits, options.onJournalFailed, () =>
+    cold.beforeJournal(),
+  );
   const journals = new Journals(volume, incarnation.id, writer, config, archive);
   const openOperations = new OpenOperations(writer);
   const checkpoints = new Checkpoints(volume, incarnation.id, config.recordBytesMax, archive);

@@ -94,6 +94,7 @@ export class JournalWriter {
     private readonly incarnation: IncarnationId,
     private readonly limits: JournalLimits,
     private readonly onFailure: (error: unknown) => void,
+    private readonly beforeBegin: () => Promise<void>,
   ) {
     this.id = incarnationBytes(incarnation);
     this.zeros = new Uint8Array(limits.growBytes);
@@ -101,15 +102,16 @@ export class JournalWriter {
 
   /**
    * On a full or read-only volume, the journal begins with the first record that finds room. It never begins before
-   * `incarnations/<id>` exists, which says whose it is.
+   * `incarnations/<id>` exists, which says whose it is, nor while `beforeBegin` fails.
    */
   static async open(
     volume: Volume,
     incarnation: IncarnationId,
     limits: JournalLimits,
     onFailure: (error: unknown) => void,
+    beforeBegin: () => Promise<void> = async () => undefined,
   ): Promise<JournalWriter> {
-    const writer = new JournalWriter(volume, incarnation, limits, onFailure);
+    const writer = new JournalWriter(volume, incarnation, limits, onFailure, beforeBegin);
     if (await statMember(volume, incarnation))
       await writer.begin().catch((error: unknown) => {
         if (!isRefusal(codeOf(error))) throw error;
@@ -118,6 +120,7 @@ export class JournalWriter {
   }
 
   private async begin(sizeBytes = this.limits.reserveBytes, stepBytes?: number): Promise<void> {
+    await this.beforeBegin();
     const directory = this.volume.control(journalDirectory(this.incarnation));
     await this.volume.makeDirectory(directory);
     try {
