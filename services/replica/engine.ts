@@ -280,6 +280,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     index,
     leases,
     clientLocks,
+    fence,
     breaking: new Breaking(leases, lockRecords, fence),
     incarnation,
     writer,

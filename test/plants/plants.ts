@@ -1,3 +1,4 @@
+import { COLD_PATH_PLANTS } from "./cold-paths.js";
 import type { Edit } from "./copy.js";
 
 /** A suite that must notice certain planted bugs. Its settings keep it short, yet find them reliably. */
@@ -29,6 +30,8 @@ export const SUITES = {
   "job logs": { file: "test/restore/recorder.test.js", env: {} },
   "recent past": { file: "test/read/query/recent-past.test.js", env: {} },
   checkpoints: { file: "test/storage/recovery/checkpoint-order.test.js", env: {} },
+  "cold races": { file: "test/history/cold/races.test.js", env: {} },
+  retirement: { file: "test/history/cold/retirement.test.js", env: {}, only: "^I[13]:" },
   "stale guess": { file: "test/storage/protocol/stale-guess.test.js", env: {} },
   interleavings: { file: "test/storage/protocol/interleaving.test.js", env: { SAFEFILE_TEST_INTERLEAVINGS: "40" } },
   contended: {
@@ -96,6 +99,7 @@ export const LEFT_TO_THE_KERNEL: Edit = {
 };
 
 export const PLANTS: readonly Plant[] = [
+  ...COLD_PATH_PLANTS,
   {
     name: "the kernel writes new contents back whenever it likes",
     ...LEFT_TO_THE_KERNEL,
@@ -335,8 +339,8 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "a fencing token does not rise",
     file: "services/storage/protocol/baton-files.js",
-    text: "Math.max(epoch, aboveEpoch) + 1",
-    planted: "Math.max(epoch, aboveEpoch) + (owner === last ? 0 : 1)",
+    text: "Math.max(seen.epoch, aboveEpoch) + 1",
+    planted: "Math.max(seen.epoch, aboveEpoch) + (owner === last ? 0 : 1)",
     suite: "tokens",
     says: /raised and not flushed|evaluated to a falsy value/,
   },

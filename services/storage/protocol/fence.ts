@@ -41,6 +41,11 @@ export class Fence {
     const stopped = new Map<OperationId, Resolution>();
     const raised: Baton[] = [];
     for (const path of paths) raised.push(await this.raiseOne(path as FilePath, stopped));
+    // The upgrade does not wait for a replica that was declared dead, and the old batons say nothing after it.
+    if (raised.some(({ isFormat2 }) => isFormat2)) {
+      await this.batons.cold.refresh();
+      if (this.batons.cold.isOn) return await this.raise(paths);
+    }
     const directories = new Set<string>();
     for (const baton of raised) {
       if (this.durable.get(baton.hash) !== barrier) directories.add("batons").add(shardOf(baton.hash));
