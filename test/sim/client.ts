@@ -10,6 +10,8 @@ import { PATHS } from "./paths.js";
 import type { Replica } from "./replica.js";
 
 const TRIES_MAX = 12;
+/** Long enough for a barrier to pass, so that paths go cold between two changes. */
+const REST_MS_MAX = 4000;
 /** After these errors the caller does not repeat the request: they are about the file, and not about the moment. */
 const FINAL = new Set(["PRECONDITION_FAILED", "ALREADY_EXISTS", "PATH_NOT_FOUND", "BACKUP_VERSION", "LOCK_FENCED"]);
 /** Errors that say that an assumption of the service is broken. No caller may ever get one. */
@@ -33,7 +35,31 @@ export class Client {
     for (let change = 0; change < changes; change++) {
       await this.change(this.world.chance(0.7) ? this.stampedId() : `${this.name}-${change}`);
       if (this.world.chance(0.3)) await sleep(this.world.random() * 300);
+      if (this.world.compacts) await sleep(this.world.random() * REST_MS_MAX);
+      if (this.world.chance(0.15)) await this.lock(this.world.pick(PATHS));
+      if (this.world.chance(0.3)) await this.readHead(this.world.pick(PATHS));
     }
+  }
+
+  /** Gets a fencing token as a client lock does. It has no lease, so it meets writers as a lock does after theirs ran out. */
+  private async lock(path: string): Promise<void> {
+    const { ledger } = this.world;
+    const before = ledger.tokens.get(path) ?? 0;
+    const [token] = (await this.at(({ fence }) => fence.raise([path as FilePath])))?.tokens ?? [];
+    if (token === undefined) return;
+    this.world.count("token given");
+    if (token <= before) throw new Violation(`I3: ${path} got the fencing token ${token} after ${before}`);
+    ledger.sawToken(path, token);
+  }
+
+  private async readHead(path: string): Promise<void> {
+    const before = this.world.ledger.newestAcknowledged(path);
+    const found = await this.at(
+      async ({ revisions }) => (await revisions.head(path as FilePath))?.change.revision ?? 0,
+    );
+    if (found === undefined) return;
+    this.world.count("head read");
+    if (found < before) throw new Violation(`I1: the head of ${path} is ${found} after ${before} was acknowledged`);
   }
 
   /** A UUID of version 7, by a clock that is wrong now and then. */
@@ -216,6 +242,7 @@ export class Client {
     world.note(`${request.id} is acknowledged as ${receipt.operation}${receipt.replayed ? " (again)" : ""}`);
     if (receipt.replayed) world.count("answered with the first outcome");
     if (receipt.record?.changes.some(({ external }) => external)) world.count("EXTERNAL found");
+    for (const { path, epoch } of receipt.record?.changes ?? []) world.ledger.sawToken(path, epoch);
     world.ledger.acknowledge(attempt, receipt.operation, revisions);
   }
 

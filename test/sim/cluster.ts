@@ -1,9 +1,11 @@
 import assert from "node:assert/strict";
 import { type Config, schema } from "../../services/config/config.js";
 import { isOperationId, isRepair, type OperationId } from "../../services/model/operation.js";
+import { isDamage } from "../../services/storage/protocol/heads.js";
 import type { ProcessIdentity } from "../../services/volume/process.js";
 import type { DurabilityError } from "../../services/volume/volume.js";
 import { randomFrom } from "../storage/protocol/scheduler.js";
+import { BatonWatch } from "./baton-watch.js";
 import { FakeDisk, type Flavour, failure, type LiveChange } from "./fake-disk.js";
 import { FakeRedis } from "./fake-redis.js";
 import { FakeVolume, type Meddling } from "./fake-volume.js";
@@ -15,6 +17,9 @@ import { Replica } from "./replica.js";
 import { Scheduler } from "./scheduler.js";
 
 const STEPS_MAX = 30_000;
+/** The share of the seeds in which replicas compact, retire batons and upgrade. Such a run is several times as long. */
+const COMPACTING_SHARE = 0.05;
+const HOT_DIRECTORY = /^batons\/..\/.{40}$/;
 const TRACE_KEPT = 60;
 const IS_VERBOSE = Boolean(process.env.SAFEFILE_SIM_VERBOSE);
 
@@ -38,6 +43,7 @@ const CONFIG: Config = {
   heartbeatMs: 700,
   incarnationDeadMs: 2500,
   baseSettleMs: 100,
+  upgradeAfterMs: 1000,
 };
 
 export class Violation extends Error {}
@@ -66,18 +72,23 @@ export class Simulation {
   boots = 1;
   private pids = 0;
   isRedisAway = false;
-  private epochs = new Map<string, number>();
+  readonly compacts: boolean;
+  /** The format with which the volume begins. Replicas that compact also upgrade it. */
+  readonly format: 2 | 3;
+  readonly batons = new BatonWatch(this);
 
   constructor(
     readonly seed: number,
     flavour?: Flavour,
-    private readonly compacts = false,
+    alwaysCompacts = false,
   ) {
     this.random = randomFrom(seed);
     this.scheduler = new Scheduler(this.random);
     this.kind = this.chance(0.8) ? "local" : "network";
     this.flavour = flavour ?? "ordered";
     this.sharesNamespace = this.chance(0.7);
+    this.compacts = this.chance(COMPACTING_SHARE) || alwaysCompacts;
+    this.format = this.chance(this.compacts ? 0.3 : 0.15) ? 2 : 3;
     this.redis = new FakeRedis(() => this.scheduler.nowMs);
     this.disk = new FakeDisk(this.flavour, () => this.scheduler.nowMs);
     this.mishaps = new Mishaps(this);
@@ -166,6 +177,7 @@ export class Simulation {
       // The protocol handles a lost reply to a rename or link. For other calls the server remembers its answers for a
       // while.
       losesReply: (call) => (call === "rename" || call === "link") && this.mishaps.strikes("reply", "reply lost"),
+      splitsListing: (name) => HOT_DIRECTORY.test(name) && this.chance(0.5),
       onDurabilityError: (error: DurabilityError) => leave(String(error.cause)),
     };
     const redisTurn = async (command: string): Promise<void> => {
@@ -193,7 +205,11 @@ export class Simulation {
       isProvenDead: (other) =>
         other.bootId === bootId && other.pidNamespace === identity.pidNamespace && this.dead.has(other.pid),
       leave,
+      // Nothing removes a baton here but retirement and a power cut, after which the replay makes it again.
+      batonsMended: (paths) => this.fail(new Violation(`the batons of ${paths.join(", ")} count as lost`)),
       warn: (what, error) => {
+        // No mishap here damages what was durable, so a report of damage is a false alarm.
+        if (error instanceof assert.AssertionError || error instanceof TypeError || isDamage(error)) this.fail(error);
         this.count(`warned: ${what.replace(/ [0-9A-Z]{26}/, "")}`);
         this.note(`${actor.name} warns: ${what}: ${String(error)}`);
       },
@@ -231,24 +247,19 @@ export class Simulation {
 
   // ----------------------------------------------------------------------------------------------- observations
 
-  /** Checks every change of a live name, and the epoch of every baton. */
+  /** Checks every change of a live name, and of a baton. */
   watch(): void {
-    this.disk.onLiveChange = (change) => {
-      try {
-        this.check(change);
-      } catch (error) {
-        this.fail(error);
-      }
-    };
-    this.disk.onBaton = (name) => {
-      const [hash = "", epoch = ""] = name.split(".");
-      if (!/^\d+$/.test(epoch)) return;
-      const before = this.epochs.get(hash) ?? 0;
-      // The epoch may go back in a power cut when no record names it, because then no process knows it.
-      if (Number(epoch) < before && this.boots === 1)
-        this.fail(new Violation(`the epoch of a baton went from ${before} to ${epoch}`));
-      this.epochs.set(hash, Number(epoch));
-    };
+    const checking =
+      <T>(check: (change: T) => void) =>
+      (change: T): void => {
+        try {
+          check(change);
+        } catch (error) {
+          this.fail(error);
+        }
+      };
+    this.disk.onLiveChange = checking((change) => this.check(change));
+    this.disk.onControlChange = checking((place) => this.batons.see(place));
   }
 
   private check({ path, before, after, source }: LiveChange): void {

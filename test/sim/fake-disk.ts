@@ -30,7 +30,6 @@ interface Entry extends Place {
 
 const ROOT_RIGHTS: Rights = { mode: 0o755, uid: 0, gid: 0, xattrs: {} };
 const DEVICE = 7n;
-const BATON = /^[0-9a-f]{40}\.\d/;
 
 /** A file system in memory that knows what would survive a power cut. All its calls are synchronous. */
 export class FakeDisk {
@@ -40,8 +39,8 @@ export class FakeDisk {
   /** Whether the disk has no more room. */
   isFull = false;
   onLiveChange: (change: LiveChange) => void = () => undefined;
-  /** Called with the name of each new or renamed baton. */
-  onBaton: (name: string) => void = () => undefined;
+  /** Called for each name below `.safefile/` that a call has made or removed. */
+  onControlChange: (place: Place) => void = () => undefined;
   /**
    * Changes of names that are not durable yet. Each array is one call, which in an ordered file system survives as a
    * whole.
@@ -110,9 +109,10 @@ export class FakeDisk {
       if (!directory.isControl) {
         const path = directory.path === "" ? name : `${directory.path}/${name}`;
         this.onLiveChange({ path, before, after: inode, source });
-      } else if (inode && BATON.test(name)) this.onBaton(name);
+      }
     }
     this.log.push(entries);
+    for (const entry of entries) if (entry.directory.isControl) this.onControlChange(entry);
   }
 
   private mustBeFree(place: Place, what: string): void {

@@ -193,6 +193,8 @@ export class FakeRedisClient extends EventEmitter {
         return this.script(key, args.slice(1));
       case "scan":
         return ["0", server.keys.filter((each) => /:[fr]:/.test(each))];
+      case "ping":
+        return "PONG";
       case "info":
         return `# Server\r\nrun_id:${RUN_ID}\r\n`;
       case "publish":
@@ -224,6 +226,7 @@ export class FakeRedisClient extends EventEmitter {
   }
 
   get = (...args: unknown[]) => this.one("get", ...args);
+  ping = () => this.one("ping");
   info = (...args: unknown[]) => this.one("info", ...args);
   set = (...args: unknown[]) => this.one("set", ...args);
   hget = (...args: unknown[]) => this.one("hget", ...args);

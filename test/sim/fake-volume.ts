@@ -28,6 +28,8 @@ export interface Meddling {
   failsFlush(name: string): boolean;
   /** Whether the reply to this change of a name is lost, so that the client sends it again. */
   losesReply(call: string): boolean;
+  /** Whether this listing takes two steps. Then it may miss a name that changes meanwhile, or show both ends of a rename. */
+  splitsListing?(name: string): boolean;
   /** Called after a failed flush, when nothing more may be acknowledged. */
   onDurabilityError(error: DurabilityError): void;
 }
@@ -277,7 +279,14 @@ export class FakeVolume implements Volume {
 
   async refresh(): Promise<void> {}
 
-  list(name: Name): Promise<string[] | undefined> {
+  async list(name: Name): Promise<string[] | undefined> {
+    const first = await this.listAtOnce(name);
+    if (!first || !this.meddling.splitsListing?.(name.at)) return first;
+    const second = (await this.listAtOnce(name)) ?? [];
+    return Math.random() < 0.7 ? first.filter((each) => second.includes(each)) : [...new Set([...first, ...second])];
+  }
+
+  private listAtOnce(name: Name): Promise<string[] | undefined> {
     const look = this.step("list", name.at, () => {
       const found = this.disk.need(this.place(name), "list");
       if (!(found instanceof DirectoryInode)) throw failure("ENOTDIR", `list ${name.at}`);

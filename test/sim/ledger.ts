@@ -59,6 +59,9 @@ export class Ledger {
   /** For each path the operations in the order in which they were published. A power cut begins a new list. */
   private readonly published = new Map<string, string[][]>();
 
+  /** The highest fencing token, or epoch of a change, that a caller was told for each path. */
+  readonly tokens = new Map<string, number>();
+
   begin(id: string, asked: readonly Asked[]): Request {
     const request: Request = { id, asked, attempts: [], acknowledged: undefined };
     this.requests.set(id, request);
@@ -76,6 +79,17 @@ export class Ledger {
     const first = request.acknowledged;
     if (first) assert.equal(operation, first.operation, `I5: request ${request.id} was acknowledged as two operations`);
     request.acknowledged = { operation, revisions };
+  }
+
+  sawToken(path: string, token: number): void {
+    this.tokens.set(path, Math.max(token, this.tokens.get(path) ?? 0));
+  }
+
+  newestAcknowledged(path: string): number {
+    return Math.max(
+      0,
+      ...[...this.requests.values()].map(({ acknowledged }) => acknowledged?.revisions.get(path) ?? 0),
+    );
   }
 
   fromOutside(path: string, content: string | undefined): void {

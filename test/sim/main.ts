@@ -1,6 +1,6 @@
 /**
  * `make sim`: runs many seeds and prints what happened in them. SEEDS is their number, FROM the first one, FLAVOUR
- * loose or ordered. With COMPACT=1, all replicas compact the history meanwhile.
+ * loose or ordered. In some seeds, and with COMPACT=1 in all, replicas compact, retire batons and upgrade meanwhile.
  */
 import { laneCounts } from "../../services/storage/protocol/lane/counts.js";
 import type { Flavour } from "./fake-disk.js";

@@ -26,6 +26,8 @@ export type Happening = (typeof HAPPENINGS)[number];
 
 /** After this many steps no new mishap happens, so that a run ends. */
 const MISHAP_STEPS_MAX = 1000;
+/** A run with compaction has this many times as many steps, over which its mishaps are spread. */
+const COMPACTING_STRETCH = 6;
 const CUTS_MAX = 3;
 
 /** The probability of each kind of mishap, for each step or call. The seed decides which kinds a run has. */
@@ -48,28 +50,31 @@ interface Chances {
 /** Causes the mishaps of a simulation, as its seed decides. */
 export class Mishaps {
   private readonly chances: Chances;
+  private readonly stretch: number;
 
   constructor(private readonly world: Simulation) {
-    const some = (most: number): number => (world.chance(0.45) ? world.random() * most : 0);
+    this.stretch = world.compacts ? COMPACTING_STRETCH : 1;
+    const upTo = (most: number): number => (world.random() * most) / this.stretch;
+    const some = (most: number): number => (world.chance(0.45) ? upTo(most) : 0);
     this.chances = {
       kill: some(0.006),
       pause: some(0.01),
-      cut: world.chance(0.6) ? world.random() * 0.005 : 0,
+      cut: world.chance(0.6) ? upTo(0.005) : 0,
       flush: some(0.003),
       unreachable: some(0.002),
       lostAnswer: some(0.03),
       leases: some(0.01),
       full: some(0.003),
-      read: world.chance(0.2) ? world.random() * 0.01 : 0,
-      sync: world.chance(0.3) ? world.random() * 0.02 : 0,
-      reply: world.kind === "network" ? some(0.05) : 0,
+      read: world.chance(0.2) ? upTo(0.01) : 0,
+      sync: world.chance(0.3) ? upTo(0.02) : 0,
+      reply: world.kind === "network" ? some(0.05) * this.stretch : 0,
       outside: some(0.01),
       jump: some(0.01),
     };
   }
 
   private get isStormy(): boolean {
-    return !this.world.isCalm && this.world.scheduler.steps < MISHAP_STEPS_MAX;
+    return !this.world.isCalm && this.world.scheduler.steps < MISHAP_STEPS_MAX * this.stretch;
   }
 
   /** Decides whether a mishap of this kind happens now. `share` makes it rarer. */

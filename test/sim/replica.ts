@@ -12,6 +12,7 @@ import type { FakeVolume } from "./fake-volume.js";
 import type { Actor } from "./scheduler.js";
 
 const CHECKPOINT_CHANCE = 0.3;
+const MAINTENANCE_CHANCE = 0.6;
 
 /** The surroundings of a simulated replica. */
 export interface Ground {
@@ -20,13 +21,14 @@ export interface Ground {
   readonly redis: FakeRedis;
   readonly redisMeddling: RedisMeddling;
   readonly config: Config;
-  /** Whether it compacts the history, also while other replicas do. */
+  /** Whether it compacts the history, retires batons and upgrades the volume, also while other replicas do. */
   readonly compacts?: boolean;
   readonly identity: ProcessIdentity;
   isProvenDead(other: ProcessIdentity): boolean;
   /** Ends the process. */
   leave(reason: string): void;
   warn(what: string, error: unknown): void;
+  batonsMended(paths: readonly string[]): void;
 }
 
 /** The life of one replica: the same steps as in services/replica/replica.ts, without gRPC. */
@@ -87,7 +89,12 @@ export class Replica {
     // No process counts as proven alive, so that also wrong guesses are tested.
     const host: Host = { identity, isProvenDead, isProvenAlive: () => false };
     const observer = { stage: <T>(_stage: unknown, _operation: unknown, call: () => Promise<T>) => call() };
-    const told = { leave, warn, stuck: (dead: string, error: unknown) => warn(`stuck with ${dead}`, error) };
+    const told = {
+      leave,
+      warn,
+      batonsMended: this.ground.batonsMended,
+      stuck: (dead: string, error: unknown) => warn(`stuck with ${dead}`, error),
+    };
     const engine = await buildEngine({ volume, host, index, leases, observer, packs: { work: inline } }, config, told);
     this.engine = engine;
     this.repeat(() => this.beat(engine));
@@ -98,9 +105,21 @@ export class Replica {
     this.repeat(async () => {
       if (Math.random() < CHECKPOINT_CHANCE) await engine.checkpointer.run();
     });
-    if (this.ground.compacts) this.repeat(() => engine.history.compact({ mergeAll: Math.random() < 0.5 }));
-    if (this.ground.compacts) this.keepIndexEmpty(engine);
+    if (this.ground.compacts) {
+      this.repeat(() => engine.history.barrier.note());
+      this.repeat(() => this.maintain(engine));
+      this.keepIndexEmpty(engine);
+    }
     this.isServing = true;
+  }
+
+  /** Most often the run in the background, which leaves the work to the oldest replica. Operators ask any replica. */
+  private async maintain({ history }: Engine): Promise<void> {
+    if (Math.random() > MAINTENANCE_CHANCE) return;
+    const draw = Math.random();
+    if (draw < 0.65) await history.tend();
+    else if (draw < 0.95) await history.compact({ mergeAll: Math.random() < 0.5 });
+    else await history.upgrade();
   }
 
   /** With no budget at all, every revision leaves Redis as soon as it is packed. */

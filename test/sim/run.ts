@@ -2,12 +2,15 @@ import assert from "node:assert/strict";
 import type { FilePath } from "../../services/model/path.js";
 import { pathHash } from "../../services/model/path.js";
 import type { Engine } from "../../services/replica/engine.js";
+import { MEMBER_DIRECTORIES } from "../../services/storage/journal/members.js";
+import { type Baton, batonName } from "../../services/storage/protocol/baton.js";
 import { openFormat } from "../../services/storage/protocol/format.js";
 import { isInnerDirectory } from "../../services/storage/protocol/staging.js";
 import { Client } from "./client.js";
 import { Simulation } from "./cluster.js";
 import type { Flavour } from "./fake-disk.js";
 import { FakeVolume } from "./fake-volume.js";
+import { DirectoryInode } from "./inode.js";
 import type { Told } from "./ledger.js";
 import { PATHS } from "./paths.js";
 import type { Replica } from "./replica.js";
@@ -27,7 +30,7 @@ export async function runSeed(seed: number, flavour?: Flavour, compacts = false)
   const restore = world.scheduler.install();
   let violation: string | undefined;
   try {
-    await openFormat(new FakeVolume(world.disk, world.kind, "first"));
+    await openFormat(new FakeVolume(world.disk, world.kind, "first"), world.format);
     world.disk.syncAll();
     world.watch();
     await live(world);
@@ -35,7 +38,7 @@ export async function runSeed(seed: number, flavour?: Flavour, compacts = false)
   } catch (error) {
     const { kind } = world;
     const what = error instanceof Error ? `${error.message}\n${error.stack}\n${cause(error)}` : String(error);
-    violation = `seed ${seed} (${world.flavour}, ${kind}): ${what}\nlast steps:\n${world.lastSteps}`;
+    violation = `seed ${seed} (${world.flavour}, ${kind}, format ${world.format}): ${what}\nlast steps:\n${world.lastSteps}`;
   } finally {
     world.stop();
     restore();
@@ -79,9 +82,10 @@ async function judge(world: Simulation): Promise<void> {
   for (const replica of world.slots) if (replica && replica !== last) world.kill(replica);
   const engine = last.engine as Engine;
   const others = (): string[] =>
-    [...world.disk.walk(world.disk.control, ["incarnations"]).entries.keys()].filter(
-      (each) => each !== engine.incarnation.id,
-    );
+    MEMBER_DIRECTORIES.flatMap((name) => {
+      const found = world.disk.control.entries.get(name);
+      return found instanceof DirectoryInode ? [...found.entries.keys()] : [];
+    }).filter((each) => each !== engine.incarnation.id);
   await world.until("the recovery of the dead", () => others().length === 0);
   await world.settled(
     "the judgement",
@@ -103,11 +107,12 @@ async function look(world: Simulation, engine: Engine, last: Replica): Promise<v
       committed.set(operation, paths.set(path, revision));
     }
     ledger.checkPath(path, history, world.live(path));
-    checkNames(world, path, history);
+    checkNames(world, path, history, !engine.batons.cold.isOn);
     checkIndex(world, path, history);
   }
   ledger.checkRequests(committed);
   checkLeftovers(world, last);
+  if (world.compacts) await checkRetirement(world, engine);
   world.count("revisions checked");
 }
 
@@ -133,29 +138,30 @@ async function historyOf(engine: Engine, path: string): Promise<Told[]> {
   return history;
 }
 
-/** Checks that a path has exactly one baton, which is finished and names the head. */
-function checkNames(world: Simulation, path: string, history: readonly Told[]): void {
-  const hash = pathHash(path as FilePath);
-  let names: string[];
-  try {
-    const directory = world.disk.walk(world.disk.control, ["batons", hash.slice(0, 2), hash]);
-    names = [...directory.entries.keys()].filter((name) => !name.startsWith("blank."));
-  } catch {
-    names = [];
-  }
-  // The path is cold. That its head is right shows in its history.
-  if (names.length === 0) return;
-  assert.equal(names.length, 1, `${path} has batons ${names.join(", ")}`);
-  const [, epoch, owner, last] = /^(\d+)\.(-|\w+\.\w+)\.(-|\w+\.\w+)$/.exec(names[0] as string) ?? [];
+/** Checks that a path has exactly one baton, which is finished and names the head; or none, if it is cold. */
+function checkNames(world: Simulation, path: string, history: readonly Told[], isFormat2: boolean): void {
+  const batons = world.batons.of(path, isFormat2);
+  if (batons.length === 0 && (history.length === 0 || (world.compacts && !isFormat2))) return;
+  assert.equal(batons.length, 1, `${path} has batons ${batons.map(batonName).join(", ")}`);
+  const { epoch, owner, last } = batons[0] as Baton;
   const head = history.at(-1)?.operation ?? "-";
   assert.equal(last, head, `the baton of ${path} does not name its head`);
   // A replica may have taken the baton and died before its record was durable. `closed/` says that its operation can
   // never commit.
-  const isClosed = world.disk
-    .walk(world.disk.control, ["closed"])
-    .entries.has((owner as string).split(".")[0] as string);
+  const isClosed = world.disk.walk(world.disk.control, ["closed"]).entries.has(owner.split(".")[0] as string);
   assert(owner === last || isClosed, `the baton of ${path} is held by ${owner}, which is not closed`);
-  assert(Number(epoch) >= (history.at(-1)?.epoch ?? 0), `the baton of ${path} is older than a record`);
+  assert(epoch >= (history.at(-1)?.epoch ?? 0), `the baton of ${path} is older than a record`);
+}
+
+/** Whatever has happened, a replica that is alone can upgrade the volume and make every path cold. That changes no head. */
+async function checkRetirement(world: Simulation, { history, revisions }: Engine): Promise<void> {
+  const heads = () =>
+    Promise.all(PATHS.map(async (path) => (await revisions.head(path as FilePath))?.record.operation));
+  const before = await heads();
+  await history.upgrade();
+  await history.compact();
+  for (const path of PATHS) assert.deepEqual(world.batons.of(path, false), [], `${path} does not go cold`);
+  assert.deepEqual(await heads(), before, "I1: retirement has changed a head");
 }
 
 /** Checks that the rebuilt index agrees with the journals (I8). */

@@ -22,6 +22,11 @@ const FOLLOWING = [
   "answered with the first outcome",
   "incarnation left",
   "finished on the lane",
+  "token given",
+  "head read",
+  "baton retired beside callers",
+  "cold path hot again",
+  "path changed before and after the upgrade",
 ];
 
 test(`a run with the same seed is the same twice, for ${TWICE} seeds`, async () => {

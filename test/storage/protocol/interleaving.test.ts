@@ -19,13 +19,20 @@ import { Takeover } from "../../../services/storage/protocol/takeover.js";
 import { historyOf } from "../../../services/storage/recovery/history.js";
 import { PosixVolume } from "../../../services/volume/posix.js";
 import { codeOf, unless, type Volume } from "../../../services/volume/volume.js";
-import { NOTHING_RETIRED } from "../../support/batons.js";
+import { MemoryManifest } from "./memory-manifest.js";
 import { randomFrom, Scheduler } from "./scheduler.js";
 
 const RUNS = Number(process.env.SAFEFILE_TEST_INTERLEAVINGS ?? 300);
 const FIRST_SEED = Number(process.env.SAFEFILE_TEST_SEED ?? 1);
 const PATHS = ["p", "q"] as FilePath[];
 const STOP_CHANCE = 0.01;
+/**
+ * In one of so many runs batons are retired meanwhile, and writers rest for some calls so that this can happen. Such a run
+ * is longer, so its actors stop more rarely.
+ */
+const RETIRING_EVERY = 8;
+const REST_CALLS_MAX = 80;
+const RETIREMENT_RUNS = 100;
 const NEVER = new AbortController().signal;
 
 /** `both` writes both paths. `look` writes one path and only reads the other one's baton. */
@@ -208,6 +215,9 @@ function checkReplay(shared: Shared): void {
       );
 }
 
+/** How often a writer came to a path whose baton was retired. */
+let warmed = 0;
+
 async function run(seed: number): Promise<number> {
   const random = randomFrom(seed);
   const directory = await mkdtemp(path.join(tmpdir(), "safefile-interleaving-"));
@@ -217,14 +227,24 @@ async function run(seed: number): Promise<number> {
     const shared = new Shared();
     const scheduler = new Scheduler(random);
     const actors = 2 + Math.floor(random() * 3);
+    const manifest = await MemoryManifest.create(volume, () =>
+      [...shared.records.values()].filter(({ operation }) => shared.told.get(operation) === "COMMITTED"),
+    );
+    const retires = seed % RETIRING_EVERY === 0;
+    if (retires) {
+      const gated = scheduler.gate(actors, volume as Volume);
+      scheduler.start(actors, async () => {
+        for (let run = 0; run < RETIREMENT_RUNS; run++) for (const each of PATHS) await manifest.retire(gated, each);
+      });
+    }
     for (let actor = 0; actor <= actors; actor++) {
       const incarnation = ulid() as IncarnationId;
       await volume.makeDirectory(volume.control(stagingOf(incarnation)));
       if (actor === actors) {
         // The last writer starts when all others have ended or stopped forever. It must still get through (progress).
-        await scheduler.run(() => random() < STOP_CHANCE);
+        await scheduler.run(() => random() < STOP_CHANCE / (retires ? 10 : 1));
         checkReplay(shared);
-        const batons = new Batons(volume, NOTHING_RETIRED, PATHS.length);
+        const batons = new Batons(volume, manifest, PATHS.length);
         for (const [at, target] of PATHS.entries())
           await write(volume, shared, batons, operationId(incarnation, at + 1), "write", target);
         checkLooks(shared, (target) => operationId(incarnation, PATHS.indexOf(target) + 1));
@@ -249,15 +269,22 @@ async function run(seed: number): Promise<number> {
         break;
       }
       const gated = scheduler.gate(actor, volume as Volume);
-      const plan = Array.from({ length: 2 }, (_, at) => ({
+      const plan = Array.from({ length: retires ? 3 : 2 }, (_, at) => ({
         operation: operationId(incarnation, at + 1),
         kind: KINDS[Math.floor(random() * KINDS.length)] as Kind,
         target: PATHS[random() < 0.7 ? 0 : 1] as FilePath,
+        rest: retires ? Math.floor(random() * REST_CALLS_MAX) : 0,
       }));
       // The batons remembered from the first operation may be stale by the second one.
-      const batons = new Batons(gated, NOTHING_RETIRED, PATHS.length);
+      const batons = new Batons(gated, manifest, PATHS.length);
       scheduler.start(actor, async () => {
-        for (const { operation, kind, target } of plan) await write(gated, shared, batons, operation, kind, target);
+        for (const { operation, kind, target, rest } of plan) {
+          for (let call = 0; call < rest; call++) await scheduler.turn(actor);
+          if (retires && (await batons.look(target))?.isCold) warmed += 1;
+          manifest.open.add(operation);
+          await write(gated, shared, batons, operation, kind, target);
+          manifest.open.delete(operation);
+        }
       });
     }
     return scheduler.steps;
@@ -269,12 +296,15 @@ async function run(seed: number): Promise<number> {
   }
 }
 
-test(`I3/I5/I17: ${RUNS} random interleavings of the file-system calls of several writers, some of which stop forever`, {
+test(`I3/I5/I17: ${RUNS} random interleavings of the file-system calls of several writers, some of which stop forever, and of retirement`, {
   timeout: 60_000 + RUNS * 200,
 }, async (t) => {
   let steps = 0;
   for (let seed = FIRST_SEED; seed < FIRST_SEED + RUNS; seed++) steps += await run(seed);
-  t.diagnostic(`${RUNS} runs from seed ${FIRST_SEED}, ${steps} calls, ${laneCounts.finished} finished on the lane`);
+  t.diagnostic(
+    `${RUNS} runs from seed ${FIRST_SEED}, ${steps} calls, ${laneCounts.finished} finished on the lane, ${warmed} on cold paths`,
+  );
+  assert(warmed >= RUNS / RETIRING_EVERY / 4, `only ${warmed} changes of cold paths`);
   assert(laneCounts.finished > RUNS / 2);
   assert(steps > RUNS * 20);
 });

@@ -54,7 +54,8 @@ export class Scheduler {
     });
   }
 
-  private turn(actor: number): Promise<void> {
+  /** Waits for a turn of the actor. */
+  turn(actor: number): Promise<void> {
     return new Promise((resolve) => {
       this.waiting.set(actor, [...(this.waiting.get(actor) ?? []), resolve]);
       this.notify();
