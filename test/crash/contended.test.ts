@@ -8,6 +8,7 @@ import { isReason, type SafefileClient, SafefileError } from "@safefile/client";
 import { Cleanup, endWithParent } from "../support/cleanup.js";
 import { Cluster } from "./cluster.js";
 import { contentOf, nameIn } from "./content.js";
+import { RETIRING, Resting } from "./resting.js";
 import type { Order, Said } from "./writer.js";
 
 const COMMITS = Number(process.env.SAFEFILE_TEST_COMMITS ?? 500);
@@ -116,7 +117,11 @@ test(`I3: ${REPLICA_COMMITS} contended commits through ${REPLICAS} replicas that
   timeout: 60_000 + REPLICA_COMMITS * 2_000,
 }, async (t) => {
   const cleanup = Cleanup.of(t);
-  const cluster = await Cluster.start(cleanup, REPLICAS, { leaseMs: LEASE_MS, incarnationDeadMs: 600_000 });
+  const cluster = await Cluster.start(cleanup, REPLICAS, {
+    ...RETIRING,
+    leaseMs: LEASE_MS,
+    incarnationDeadMs: 600_000,
+  });
   const [client] = cluster.clients;
   assert(client);
   const acknowledged = new Map<string, number[]>();
@@ -127,13 +132,15 @@ test(`I3: ${REPLICA_COMMITS} contended commits through ${REPLICAS} replicas that
   const over = new AbortController();
   cleanup.defer(() => over.abort());
   const answers: Record<string, number> = {};
+  const resting = new Resting(cluster.volume, PATHS);
+  const rests = resting.run(over.signal);
   let commits = 0;
   const write = async (writer: number): Promise<void> => {
-    for (let n = 0; commits < REPLICA_COMMITS; n++) {
+    for (let n = 0; commits < REPLICA_COMMITS || resting.warmed === 0; n++) {
       const at = cluster.clients[(writer + n) % REPLICAS] as SafefileClient;
       const path = PATHS[n % PATHS.length] as string;
       const found = await at.read(path);
-      if (found.file.revision === 0n) continue;
+      if (found.file.revision === 0n || resting.has(path)) continue;
       const value = Number(nameIn(found.bytes).split(":")[0]) + 1;
       const options = { ifRevision: Number(found.file.revision), requestId: `w${writer}-${n}` };
       for (;;) {
@@ -161,7 +168,10 @@ test(`I3: ${REPLICA_COMMITS} contended commits through ${REPLICAS} replicas that
   await Promise.all(Array.from({ length: WRITERS }, (_, writer) => write(writer)));
   over.abort();
   const stops = await stopping;
+  await rests;
   await checkCounters(client, acknowledged);
-  t.diagnostic(`${commits} commits, ${stops} stops, answers: ${JSON.stringify(answers)}`);
+  t.diagnostic(
+    `${commits} commits, ${stops} stops, ${resting.warmed} times cold and hot again, answers: ${JSON.stringify(answers)}`,
+  );
   assert((answers.LOCK_FENCED ?? 0) + (answers.PRECONDITION_FAILED ?? 0) > REPLICA_COMMITS / 20);
 });

@@ -7,6 +7,7 @@ import { Cleanup } from "../support/cleanup.js";
 import { Cluster } from "./cluster.js";
 import { nameIn } from "./content.js";
 import { Caller, Ledger } from "./ledger.js";
+import { RETIRING, Resting } from "./resting.js";
 
 const ROUNDS = Number(process.env.SAFEFILE_TEST_KILLS ?? 20);
 const PRIVATE_WRITERS = 4;
@@ -18,21 +19,21 @@ test(`I1/I2/I7: ${ROUNDS} replicas killed at random under load lose no acknowled
   timeout: 60_000 + ROUNDS * 15_000,
 }, async (t) => {
   const cleanup = Cleanup.of(t);
-  const cluster = await Cluster.start(cleanup, 2);
+  const cluster = await Cluster.start(cleanup, 2, RETIRING);
   const ledger = new Ledger();
   const done = new AbortController();
   cleanup.defer(() => done.abort());
 
+  const paths = [...Array(PRIVATE_WRITERS).keys()].map((writer) => `own/${writer}.dat`);
+  const resting = new Resting(cluster.volume, [...paths, "shared.dat"]);
   const write = async (writer: number, target: string): Promise<void> => {
     const caller = new Caller(() => cluster.clients, writer);
-    for (let n = 1; !done.signal.aborted; n++)
-      await ledger.write(caller, {
-        path: target,
-        name: `w${writer}-${n}`,
-        sizeBytes: SIZES[n % SIZES.length] as number,
-      });
+    for (let n = 1; !done.signal.aborted; n++) {
+      const sizeBytes = SIZES[n % SIZES.length] as number;
+      if (resting.has(target)) await sleep(5);
+      else await ledger.write(caller, { path: target, name: `w${writer}-${n}`, sizeBytes });
+    }
   };
-  const paths = [...Array(PRIVATE_WRITERS).keys()].map((writer) => `own/${writer}.dat`);
   const writers = paths.map((target, writer) => write(writer, target));
   for (let writer = 0; writer < SHARED_WRITERS; writer++) writers.push(write(PRIVATE_WRITERS + writer, "shared.dat"));
 
@@ -50,7 +51,7 @@ test(`I1/I2/I7: ${ROUNDS} replicas killed at random under load lose no acknowled
       await sleep(2);
     }
   };
-  const work = Promise.all([...writers, look()]);
+  const work = Promise.all([...writers, look(), resting.run(done.signal)]);
   work.catch(() => done.abort());
 
   for (let round = 0; round < ROUNDS && !done.signal.aborted; round++) {
@@ -70,6 +71,7 @@ test(`I1/I2/I7: ${ROUNDS} replicas killed at random under load lose no acknowled
     }
     await cluster.add(victim);
   }
+  await resting.warmedAgain(0, done.signal);
   done.abort();
   await work;
   const client = cluster.clients[0];
@@ -79,7 +81,7 @@ test(`I1/I2/I7: ${ROUNDS} replicas killed at random under load lose no acknowled
   assert(cluster.onLane > ledger.committed / 4, `only ${cluster.onLane} changes went through the lane`);
   t.diagnostic(
     `${ROUNDS} kills, ${ledger.entries.length} writes, ${ledger.committed} acknowledged, ${cluster.onLane} on the lane, ${revisions} revisions read back, ` +
-      `${looks} looks at live files, answers: ${JSON.stringify(Object.fromEntries(ledger.reasons))}`,
+      `${resting.warmed} times cold and hot again, ${looks} looks at live files, answers: ${JSON.stringify(Object.fromEntries(ledger.reasons))}`,
   );
 });
 

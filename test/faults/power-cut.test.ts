@@ -5,6 +5,7 @@ import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Cluster } from "../crash/cluster.js";
 import { Caller, Ledger } from "../crash/ledger.js";
+import { RETIRING, Resting } from "../crash/resting.js";
 import { pretendReboot } from "../storage/recovery/copy.js";
 import { Cleanup } from "../support/cleanup.js";
 import { Disk, type FileSystem, whyNoDisk } from "./disk.js";
@@ -15,6 +16,8 @@ const WRITERS = 6;
 const SIZES = [150, 4_096, 20_000, 90_000];
 /** How often the replica writes checkpoints: hardly ever, or so often that some cuts happen during one. */
 const CHECKPOINTS_MS = (process.env.SAFEFILE_TEST_CHECKPOINTS_MS ?? "3600000,500,50").split(",").map(Number);
+/** Where checkpoints are more frequent than this, batons are retired too. A compaction would write a checkpoint. */
+const RARE_MS = 60_000;
 const RESTART_EVERY = 3;
 
 /** Every cut checks the whole history, so a new volume is begun now and then. */
@@ -31,16 +34,18 @@ async function cutPower(t: TestContext, cleanup: Cleanup, fileSystem: FileSystem
   cleanup.defer(() => done.abort());
   // The writers pause while a cut is examined. Otherwise many cuts would fill the disk.
   let pause: Promise<unknown> | undefined;
+  const resting = new Resting(volume, ["shared.dat", "own/2-0.dat", "own/3-1.dat"]);
   const writers = Array.from({ length: WRITERS }, async (_, writer) => {
     const caller = new Caller(() => cluster.clients, 0);
     for (let n = 0; !done.signal.aborted; n++) {
       await pause;
       const target = writer < 2 ? "shared.dat" : `own/${writer}-${n % 4}.dat`;
       const sizeBytes = SIZES[(n + writer) % SIZES.length] as number;
-      await ledger.write(caller, { path: target, name: `w${writer}-${n}`, sizeBytes });
+      if (resting.has(target)) await sleep(5);
+      else await ledger.write(caller, { path: target, name: `w${writer}-${n}`, sizeBytes });
     }
   });
-  const work = Promise.all(writers);
+  const work = Promise.all([...writers, resting.run(done.signal)]);
   work.catch(() => done.abort());
   let republished = 0;
   let replayed = 0;
@@ -52,7 +57,9 @@ async function cutPower(t: TestContext, cleanup: Cleanup, fileSystem: FileSystem
       const checkpointMs = CHECKPOINTS_MS[Math.floor(Math.random() * CHECKPOINTS_MS.length)] as number;
       intervals.push(checkpointMs);
       await cluster.running[0]?.replica.kill();
-      await cluster.add(0, { checkpointMs });
+      const retires = checkpointMs < RARE_MS;
+      await cluster.add(0, { checkpointMs, ...(retires && RETIRING) });
+      if (retires) await resting.warmedAgain(resting.warmed, done.signal);
     }
     await sleep(150 + Math.random() * 600);
     // What was acknowledged before the cut must be there after it. Writes without an answer may be.
@@ -80,7 +87,7 @@ async function cutPower(t: TestContext, cleanup: Cleanup, fileSystem: FileSystem
   done.abort();
   await work;
   t.diagnostic(
-    `${cuts} cuts, ${ledger.committed} acknowledged, ${cluster.onLane} on the lane, ${checked} revisions read back, ${replayed} paths looked at, ${republished} files published again; checkpoints every ${intervals} ms`,
+    `${cuts} cuts, ${ledger.committed} acknowledged, ${cluster.onLane} on the lane, ${resting.warmed} times cold and hot again, ${checked} revisions read back, ${replayed} paths looked at, ${republished} files published again; checkpoints every ${intervals} ms`,
   );
   assert(ledger.committed > cuts * 5);
   assert(cluster.onLane > ledger.committed / 4, `only ${cluster.onLane} changes went through the lane`);

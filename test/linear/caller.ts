@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { status as Code } from "@grpc/grpc-js";
 import { type FileInfo, isReason, type MutationResult, type SafefileClient, SafefileError } from "@safefile/client";
+import type { Resting } from "../crash/resting.js";
 import { type Answer, type Asked, type History, hexOf, nowNs, sha256Of } from "./history.js";
 
 const NOTHING: Answer = { revision: 0, sha256: "" };
@@ -28,10 +29,11 @@ export class Caller {
     this.at = number;
   }
 
-  async run(until: AbortSignal): Promise<void> {
+  async run(until: AbortSignal, resting: Pick<Resting, "has">): Promise<void> {
     while (!until.aborted) {
       const path = this.paths[Math.floor(Math.random() * this.paths.length)] as string;
-      const dice = Math.random();
+      // The lower half of the dice only reads.
+      const dice = Math.random() * (resting.has(path) ? 0.5 : 1);
       if (Math.random() < 0.05) this.at += 1;
       if (dice < 0.3) await this.read(path);
       else if (dice < 0.42) await this.stat(path);

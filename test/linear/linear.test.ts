@@ -13,8 +13,8 @@ test("I3, I5: the answers of replicas that are killed in turn are linearizable, 
   skip,
 }, async (t) => {
   const recording = { seconds: SECONDS, callers: 10, paths: 6, killSeconds: 3 };
-  const { history, kills, misheard } = await record(Cleanup.of(t), recording);
-  t.diagnostic(`${history.calls.length} calls, ${kills} kills`);
+  const { history, kills, warmed, misheard } = await record(Cleanup.of(t), recording);
+  t.diagnostic(`${history.calls.length} calls, ${kills} kills, ${warmed} times cold and hot again`);
   const { isLinearizable, reasons } = (judge as Judge).judge(history);
   assert(isLinearizable, reasons);
   assert.deepEqual(misheard, []);

@@ -25,14 +25,14 @@ const say = (line: string) => process.stdout.write(`${line}\n`);
 async function run(judge: Judge, number: number): Promise<boolean> {
   const cleanup = new Cleanup();
   try {
-    const { history, kills, failures, misheard, gaps } = await record(cleanup, recording);
+    const { history, kills, warmed, failures, misheard, gaps } = await record(cleanup, recording);
     const name = `${KEPT}/${new Date().toISOString().replaceAll(":", "")}`;
     await history.save(`${name}.jsonl`);
     const verdict = judge.judge(history, { seconds: JUDGE_SECONDS_MAX, picture: `${name}.html` });
     const failed = [...failures].map(([reason, count]) => `${count} ${reason}`).join(", ") || "none";
     const { length } = history.calls;
     say(
-      `run ${number}: ${length} calls, ${kills} kills, failed: ${failed}; ${verdict.isLinearizable ? "linearizable" : `NOT linearizable: ${name}.jsonl`}; watcher: ${gaps} gaps, ${misheard.length} paths misheard`,
+      `run ${number}: ${length} calls, ${kills} kills, ${warmed} times cold and hot again, failed: ${failed}; ${verdict.isLinearizable ? "linearizable" : `NOT linearizable: ${name}.jsonl`}; watcher: ${gaps} gaps, ${misheard.length} paths misheard`,
     );
     if (!verdict.isLinearizable) say(verdict.reasons);
     for (const problem of misheard) say(problem);

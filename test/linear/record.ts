@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { Cluster, type Place, type Running } from "../crash/cluster.js";
+import { RETIRING, Resting } from "../crash/resting.js";
 import type { Cleanup } from "../support/cleanup.js";
 import { Caller } from "./caller.js";
 import { History, nowNs } from "./history.js";
@@ -41,6 +42,8 @@ export interface Recorded {
   readonly cluster: Cluster;
   readonly paths: readonly string[];
   readonly kills: number;
+  /** How often a path went cold and hot again: at least once. */
+  readonly warmed: number;
   /** The longest that a caller waited for an answer, with all repeats, from a mishap to the next: in ms, by name. */
   readonly pauses: ReadonlyMap<string, number>;
   /** How many calls were refused or interrupted, by reason. */
@@ -51,10 +54,10 @@ export interface Recorded {
   readonly gaps: number;
 }
 
-/** Lets callers change and read a few files through two replicas, which are killed in turn. */
+/** Lets callers change and read a few files through two replicas, which retire batons and are killed in turn. */
 export async function record(cleanup: Cleanup, recording: Recording): Promise<Recorded> {
   const { seconds, callers, paths, killSeconds } = recording;
-  const cluster = await Cluster.start(cleanup, 2, recording.config, recording.places);
+  const cluster = await Cluster.start(cleanup, 2, { ...RETIRING, ...recording.config }, recording.places);
   const clients = () => cluster.clients;
   const names = Array.from({ length: paths }, (_, at) => `file-${at}`);
   const [done, end] = [new AbortController(), new AbortController()];
@@ -70,11 +73,13 @@ export async function record(cleanup: Cleanup, recording: Recording): Promise<Re
   await begun.promise;
 
   const history = new History();
+  const resting = new Resting(cluster.volume, names);
   const all = Array.from({ length: callers }, (_, at) => new Caller(at, clients, names, history));
-  const work = Promise.all(all.map((caller) => caller.run(done.signal)));
+  const work = Promise.all([resting.run(done.signal), ...all.map((caller) => caller.run(done.signal, resting))]);
   work.catch(() => done.abort());
   const { mishaps = KILLS } = recording;
   const happened = await happenInTurn(cluster, mishaps, { seconds, killSeconds }, done.signal);
+  await resting.warmedAgain(0, done.signal);
   done.abort();
   await work;
   await answering(cluster);
@@ -86,7 +91,18 @@ export async function record(cleanup: Cleanup, recording: Recording): Promise<Re
   for (const caller of all)
     for (const [reason, count] of caller.failures) failures.set(reason, (failures.get(reason) ?? 0) + count);
   const pauses = pausesOf(history, happened);
-  return { history, cluster, paths: names, kills: happened.length, pauses, failures, misheard, gaps: watched.gaps };
+  const { warmed } = resting;
+  return {
+    history,
+    cluster,
+    paths: names,
+    kills: happened.length,
+    warmed,
+    pauses,
+    failures,
+    misheard,
+    gaps: watched.gaps,
+  };
 }
 
 interface Happened {

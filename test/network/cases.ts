@@ -9,6 +9,7 @@ import { isStale } from "../../services/volume/steady.js";
 import { Cleanup } from "../support/cleanup.js";
 import { type Core, refusal, type Tamper, toRemove, toWrite, World } from "../support/core.js";
 import { startRedis } from "../support/redis.js";
+import { BATON_CASES } from "./batons.js";
 import { newDirectory, type SharedVolume } from "./shared-volume.js";
 
 /** The cores of two replicas, each with its own mount of an empty volume. */
@@ -74,6 +75,8 @@ async function fencedWhileOpen(
 }
 
 export const CASES: Readonly<Record<string, (pair: Pair) => Promise<void>>> = {
+  ...BATON_CASES,
+
   "I2: a move into a directory with a quota is refused or done, never half of it": async ({ one, roots }) => {
     await one.write("free/a", "only");
     await one.write("team/deep/other", "other");

@@ -1,6 +1,7 @@
 import { spawnSync } from "node:child_process";
 import { test } from "node:test";
 import { Cleanup } from "../support/cleanup.js";
+import { BATON_CASES } from "./batons.js";
 import { CASES, runCase } from "./cases.js";
 import { CephFs } from "./cephfs.js";
 import { GlusterFs } from "./glusterfs.js";
@@ -8,14 +9,28 @@ import { mountOnTwoHosts } from "./shared-volume.js";
 import { stress } from "./stress.js";
 
 const SECONDS = Number(process.env.SAFEFILE_TEST_NETWORK_SECONDS || 45);
+const GLUSTER = ["glusterd", "glusterfs", "gluster"];
 const FILE_SYSTEMS = [
-  { name: "GlusterFS", start: GlusterFs.start, needs: ["glusterd", "glusterfs", "gluster"] },
+  { name: "GlusterFS", start: GlusterFs.start, needs: GLUSTER },
   { name: "CephFS", start: CephFs.start, needs: ["ceph-mon", "ceph-osd", "ceph-mds", "ceph-fuse", "ceph"] },
 ];
 
-for (const { name, start, needs } of FILE_SYSTEMS) {
+function whyNot(needs: readonly string[]): string | false {
   const missing = needs.filter((program) => spawnSync("which", [program]).status !== 0);
-  const skip = missing.length > 0 && `not installed: ${missing.join(", ")}`;
+  return missing.length > 0 && `not installed: ${missing.join(", ")}`;
+}
+
+// There a directory exists once on each brick, so that no change of it is a single step.
+test("batons of two hosts on GlusterFS with three distributed bricks", {
+  skip: whyNot(GLUSTER),
+  timeout: 200_000,
+}, async (t) => {
+  const { volume } = await mountOnTwoHosts(Cleanup.of(t), (...where) => GlusterFs.start(...where, 3));
+  for (const [title, run] of Object.entries(BATON_CASES)) await t.test(title, () => runCase(volume, run));
+});
+
+for (const { name, start, needs } of FILE_SYSTEMS) {
+  const skip = whyNot(needs);
   const timeout = 400_000 + SECONDS * 2_000;
 
   test(`replicas of two hosts on ${name}`, { skip, timeout }, async (t) => {

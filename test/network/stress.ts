@@ -54,7 +54,9 @@ export async function stress(
   }));
   const recorded = await record(cleanup, { ...recording, paths: 4, places, mishaps });
   const failed = [...recorded.failures].map(([reason, count]) => `${count} ${reason}`).join(", ");
-  say(`${recorded.history.calls.length} calls, ${recorded.kills} mishaps; failed: ${failed || "none"}`);
+  say(
+    `${recorded.history.calls.length} calls, ${recorded.kills} mishaps, ${recorded.warmed} times cold and hot again; failed: ${failed || "none"}`,
+  );
   for (const [name, ms] of recorded.pauses) say(`longest pause of a caller, ${name}: ${ms} ms`);
   const { isLinearizable, reasons } = judge.judge(recorded.history);
   assert(isLinearizable, reasons);
