@@ -104,6 +104,11 @@ export class ManifestRepair {
       );
     for (const { name } of packs.unread) report.lose(`the revisions that only the damaged pack ${name} had, if any`);
     if (!this.isLost) return;
+    // Other losses, or no pack at all, suggest that more than the manifest is gone.
+    if (report.losses.length > 0 || packs.survey.listed.length === 0)
+      report.lose(
+        "any pack that is missing, too. Nothing names its revisions, and a file that only it had begins anew",
+      );
     const older = manifests.current ?? manifests.sound[0];
     const since = older ? ` that were set after the manifest ${older.name}` : "";
     report.lose(`the policies and pins${since}. The volume keeps every revision until you set a policy again`);

@@ -25,7 +25,8 @@ export class Checkpoints {
   /** The checkpoint of `incarnation`; undefined if there is none, or none to be trusted. */
   async read(incarnation: IncarnationId): Promise<Checkpoint | undefined> {
     if (this.packed.markOf(incarnation)?.isFinal) return this.packed.markOf(incarnation);
-    const written = await this.readFile(incarnation);
+    const found = await this.readFile(incarnation);
+    const written = found && (await this.isReached(incarnation, found.at)) ? found : undefined;
     await this.packed.refresh();
     const mark = this.packed.markOf(incarnation);
     return mark && (!written || mark.isFinal || mark.at.sequence > written.at.sequence) ? mark : written;
@@ -41,8 +42,7 @@ export class Checkpoints {
     await open.read(bytes, 0);
     const frame = decodeFrame(bytes, 0, incarnationBytes(incarnation), this.recordBytesMax);
     if (typeof frame !== "object" || frame.type !== FrameType.checkpoint) return undefined;
-    const checkpoint = decodeCheckpoint(frame.sequence, frame.payload);
-    return (await this.isReached(incarnation, checkpoint.at)) ? checkpoint : undefined;
+    return decodeCheckpoint(frame.sequence, frame.payload);
   }
 
   /** The sequence of the last record of each incarnation that has ended. */
@@ -70,9 +70,12 @@ export class Checkpoints {
    * older checkpoint in place of the final one would be true as well, but because of the final one other replicas may
    * have forgotten aborts that it would need.
    */
-  write(incarnation: IncarnationId, checkpoint: Checkpoint): Promise<void> {
+  async write(incarnation: IncarnationId, checkpoint: Checkpoint): Promise<void> {
+    // One that its journal no longer reaches is the proof that records are lost. An earlier one would hide that (I19).
+    const found = incarnation === this.own ? undefined : await this.readFile(incarnation);
+    if (found && found.at.sequence > checkpoint.at.sequence && !(await this.isReached(incarnation, found.at))) return;
     // No replica can pack and free what lies behind the checkpoint (I20).
-    return orFromReserve(() => this.replace(incarnation, checkpoint));
+    await orFromReserve(() => this.replace(incarnation, checkpoint));
   }
 
   private async replace(incarnation: IncarnationId, checkpoint: Checkpoint): Promise<void> {

@@ -95,6 +95,9 @@ export class Aftermath {
       const told = losses.find(({ revisions: of }) => of?.path === path && of.first <= revision && revision <= of.last);
       // Only its baton is left of a deleted path whose records are all lost.
       if (losses.some(({ text }) => text.includes(pathHash(path as FilePath)))) return true;
+      // Nothing is left of a pack that went together with the manifest.
+      const isPacked = files.some((name) => name.startsWith("history/packs/") && this.hit.has(name));
+      if (isPacked && losses.some(({ text }) => text.startsWith("any pack that is missing"))) return true;
       assert(told, `${why}, and the repair does not say so`);
       // Where nothing tells how many of the newest revisions are lost, their numbers are unknown, and may come again.
       assert(answer === "lost" || told.revisions?.last === Number.POSITIVE_INFINITY, `${why}, and not shown as lost`);
