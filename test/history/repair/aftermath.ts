@@ -150,7 +150,7 @@ export class Aftermath {
   private checkKept(lost: readonly Revision[]): void {
     const digests = new Set(storeOf(this.template.site.root).values());
     for (const each of lost)
-      for (const name of each.files.filter((file) => !this.hit.has(file) && file.startsWith("objects/")))
+      for (const name of each.files.filter((file) => !this.hit.has(file) && file.includes(`/${each.operation}.`)))
         assert(digests.has(this.template.store.get(name) ?? ""), `${name} of ${nameOf(each)} was deleted`);
   }
 }
