@@ -127,7 +127,13 @@ export class History {
   }
 
   usage(): Promise<Usage> {
-    return usageOf(this.dependencies);
+    return usageOf(this.dependencies, true);
+  }
+
+  /** The part of `usage` for which no pack is read. */
+  async sizes(): Promise<Pick<Usage, "logicalBytes" | "storedBytes">> {
+    const { logicalBytes, storedBytes } = await usageOf(this.dependencies, false);
+    return { logicalBytes, storedBytes };
   }
 
   /** Packs all that is resolved, and merges packs. Removes no revision. */

@@ -16,8 +16,11 @@ export interface Usage {
   readonly storedBytes: number;
 }
 
-/** Reads all records. Changes and compaction go on meanwhile, so the figures are close and not exact. */
-export async function usageOf(dependencies: HistoryDependencies): Promise<Usage> {
+/**
+ * Changes and compaction go on meanwhile, so the figures are close and not exact. To count paths and revisions reads all
+ * packed records. Without `countsPacked`, only the bytes are right.
+ */
+export async function usageOf(dependencies: HistoryDependencies, countsPacked: boolean): Promise<Usage> {
   const { volume, journals, archive, limits } = dependencies;
   const throttle = new Throttle(limits.compactBytesPerSecond);
   await archive.refresh();
@@ -41,7 +44,7 @@ export async function usageOf(dependencies: HistoryDependencies): Promise<Usage>
       usage.revisions += revisions;
       usage.logicalBytes += sizeBytes;
     }
-    for await (const { path, stretches } of packedPaths(dependencies, manifest, throttle)) {
+    for await (const { path, stretches } of countsPacked ? packedPaths(dependencies, manifest, throttle) : []) {
       if (!paths.has(path)) usage.paths += 1;
       usage.revisions += revisionsIn(stretches.filter(({ pack }) => pack));
     }

@@ -65,13 +65,16 @@ export class Monitoring {
       () => this.gauges(),
       nowMs,
     );
+    const ofHistory = <T>(count: () => Promise<T>): Probe<T> =>
+      new Probe(async () => {
+        if (!state.hasRecovered) throw new Error("the history is counted once the volume is recovered");
+        return await count();
+      }, COUNT_PAUSE_FACTOR);
     const sources: Sources = {
       recorder: this.recorder,
       fileSystem: new Probe(() => fileSystemOf(volume)),
-      backup: new Probe(async () => {
-        if (!state.hasRecovered) throw new Error("the history is counted once the volume is recovered");
-        return await engine.history.usage();
-      }, COUNT_PAUSE_FACTOR),
+      backup: ofHistory(() => engine.history.usage()),
+      backupBytes: ofHistory(() => engine.history.sizes()),
       incidents: new Probe(async () => (await incidents.ledger.all()).map(({ incident }) => incident)),
       locks: new Probe(async () => {
         const rows = await everyone(leases.quorum);

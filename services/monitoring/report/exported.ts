@@ -33,7 +33,7 @@ export function exportState(sources: Sources): void {
     observe("volumeFree", found.value.freeBytes);
   });
   onExport(async (observe) => {
-    const found = await sources.backup.read();
+    const found = await sources.backupBytes.read();
     if (!found) return;
     observe("logical", found.value.logicalBytes);
     observe("stored", found.value.storedBytes);

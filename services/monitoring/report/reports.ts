@@ -28,6 +28,8 @@ export interface Sources {
   readonly recorder: ReportRecorder;
   readonly fileSystem: Probe<FileSystem>;
   readonly backup: Probe<BackupSize>;
+  /** For metrics, which are asked for all the time: this reads no pack. */
+  readonly backupBytes: Probe<Pick<BackupSize, "logicalBytes" | "storedBytes">>;
   readonly locks: Probe<{ readonly held: number; readonly waiting: number }>;
   readonly incidents: Probe<readonly Incident[]>;
   redis(): Promise<readonly RedisState[]>;

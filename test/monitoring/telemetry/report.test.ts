@@ -114,7 +114,8 @@ test("the report equals the count of a known workload, through a kill, a restart
     assert.equal(incidents.REPLICA_DEAD, 1n);
     const { paths, revisions, logicalBytes, storeBytes } = history!;
     assert.deepEqual([paths, revisions, logicalBytes].map(Number), [WRITES + 6, WRITES + 8, 100 * (WRITES + 8)]);
-    const sizes = execFileSync("find", [`${volume}/.safefile/journal`, "-type", "f", "-printf", "%s "]).toString();
+    const stored = ["journal", "history"].map((name) => `${volume}/.safefile/${name}`);
+    const sizes = execFileSync("find", [...stored, "-type", "f", "-printf", "%s "]).toString();
     assert.equal(
       Number(storeBytes),
       sizes.split(" ").reduce((sum, size) => sum + Number(size), 0),

@@ -6,6 +6,7 @@ import { Redis } from "ioredis";
 import type { OperationId } from "../../../services/model/operation.js";
 import { type FilePath, pathHash } from "../../../services/model/path.js";
 import { MissingRecordError } from "../../../services/storage/protocol/heads.js";
+import { batonAt } from "../../support/batons.js";
 import { World } from "../../support/core.js";
 import { startRedis } from "../../support/redis.js";
 import { flush } from "../../support/world.js";
@@ -48,8 +49,8 @@ test("I8: a rebuilt index contains a published change whose replica died before 
     tamper: {
       rename: async (real, source, target) => {
         if (isHolding && source.at.includes(pathHash(F)) && source.at.includes(owner.incarnation.id)) {
-          const name = path.basename(target.at).split(".");
-          if (name.slice(2, 4).join(".") === name.slice(4).join(".")) {
+          const baton = batonAt(target.at);
+          if (baton && baton.owner === baton.last) {
             published.resolve();
             await new Promise<void>(() => undefined); // The replica dies here.
           }
@@ -68,7 +69,7 @@ test("I8: a rebuilt index contains a published change whose replica died before 
   assert.equal(await other.index.indexedRevision(F), 2);
 });
 
-test("I18: a rebuild reports a baton that names a missing record, and skips a path that has no baton", async (t) => {
+test("I18: a rebuild reports a baton that names a missing record, and makes a lost baton anew", async (t) => {
   const world = await World.start(t);
   const core = await world.core();
   for (const name of ["f", "g"]) await core.write(name, "one");
@@ -78,9 +79,10 @@ test("I18: a rebuild reports a baton that names a missing record, and skips a pa
   await core.batons.move(seen, { ...seen, owner: lost, last: lost });
   assert.equal((await core.rebuild.run()).revisions, 3);
   assert(core.logged[0] instanceof MissingRecordError);
-  const directory = path.join(world.root, ".safefile/batons", pathHash(F).slice(0, 2), pathHash(F).slice(2, 4));
+  const directory = path.join(world.root, ".safefile/batons", pathHash(F).slice(0, 2), pathHash(F));
   for (const name of await readdir(directory)) await rm(path.join(directory, name));
-  assert.equal((await core.rebuild.run()).revisions, 1);
+  assert.equal((await core.rebuild.run()).revisions, 2);
+  assert.equal((await core.batons.look(F))?.last, seen.last);
 });
 
 test("I8: after Redis is restored from an older state, a replica indexes its own changes again, and those of the replica that it ended", async (t) => {
