@@ -12,6 +12,7 @@ import { callerLimits } from "./figures/caller-limits.js";
 import { coldPaths } from "./figures/cold-paths.js";
 import { compaction } from "./figures/compaction.js";
 import { type Figure, figuresTable, type Measure } from "./figures/figure.js";
+import { forgetting } from "./figures/forgetting.js";
 import { listing } from "./figures/listing.js";
 import { memory } from "./figures/memory.js";
 import { packedHistory } from "./figures/packed-history.js";
@@ -89,6 +90,7 @@ const FIGURES: Readonly<Record<string, Measure>> = {
   scale,
   "cold paths": coldPaths,
   compaction,
+  forgetting,
   versions,
   replay,
   trees,

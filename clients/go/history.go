@@ -99,6 +99,19 @@ func (c *Client) ApplyRetention(
 	return c.recovery.ApplyRetention(ctx, inVolume(c, request))
 }
 
+// Purge removes the revisions of a path from every file of the store, for good. Check Complete in the answer: pins,
+// copies and the newest revision of a live file remain. Without a deadline in ctx it may take an hour.
+func (c *Client) Purge(
+	ctx context.Context, request *safefilev1.PurgeRevisionsRequest,
+) (*safefilev1.PurgeRevisionsResponse, error) {
+	if _, ok := ctx.Deadline(); !ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, retentionDeadline)
+		defer cancel()
+	}
+	return c.recovery.PurgeRevisions(ctx, inVolume(c, request))
+}
+
 // VerifyStore compares the store with its digests, and yields progress, findings and at last the summary. After a
 // broken connection it fails; call again with Resume.
 func (c *Client) VerifyStore(

@@ -184,6 +184,7 @@ export const RPC_TABLE = {
     cancelRestore: row(nothing, { restore_id: "own" }),
     verifyStore: administer,
     applyRetention: administer,
+    purgeRevisions: administer,
     getRetention: administer,
     setRetention: administer,
     exportTree: row(({ path }: At) => [need("read", path, "path", "tree")]),

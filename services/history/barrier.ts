@@ -126,17 +126,34 @@ export class Barrier {
 
   /** Waits up to `waitMs` for the other replicas, then has `compact` pack. Throws BarrierHeldError. */
   async pass(barrier: number, compact: () => Promise<void>, waitMs: number, signal?: AbortSignal): Promise<void> {
-    for (const untilMs = performance.now() + waitMs; ; await sleep(LOOK_MS, undefined, { signal })) {
-      await this.note();
-      const goal = await this.goalOf(barrier);
-      if (goal instanceof BarrierHeldError) {
-        if (performance.now() >= untilMs) throw goal;
-        continue;
-      }
+    const goal = await this.untilNoted(barrier, performance.now() + waitMs, signal);
+    await compact();
+    const missing = await this.missing(goal);
+    if (missing) throw missing;
+  }
+
+  /**
+   * Begins a barrier and passes it, while changes go on. A record may then build on one behind another replica's
+   * checkpoint, so further barriers ask for later checkpoints.
+   */
+  async settle(compact: () => Promise<void>, waitMs: number, signal?: AbortSignal): Promise<void> {
+    const goal = await this.untilNoted(await this.begin(), performance.now() + waitMs, signal);
+    for (const untilMs = performance.now() + waitMs; ; ) {
       await compact();
       const missing = await this.missing(goal);
-      if (missing) throw missing;
-      return;
+      if (!missing) return;
+      if (performance.now() >= untilMs) throw missing;
+      await this.untilNoted(await this.begin(), untilMs + waitMs, signal);
+      await sleep(LOOK_MS, undefined, { signal });
+    }
+  }
+
+  private async untilNoted(barrier: number, untilMs: number, signal: AbortSignal | undefined): Promise<Goal> {
+    for (; ; await sleep(LOOK_MS, undefined, { signal })) {
+      await this.note();
+      const goal = await this.goalOf(barrier);
+      if (!(goal instanceof BarrierHeldError)) return goal;
+      if (performance.now() >= untilMs) throw goal;
     }
   }
 }

@@ -10,6 +10,7 @@ import type { Archive } from "./archive.js";
 import { endPause } from "./barrier.js";
 import type { Manifest } from "./manifest.js";
 import { batonOfManifest } from "./manifests.js";
+import { declineOffer, isOffered } from "./offer.js";
 import { beginHistory } from "./upgrade.js";
 
 /** The longest that the upgrade holds changes back, also if its replica dies. */
@@ -86,8 +87,11 @@ export class ColdHeads implements ColdPaths {
   async headForWriter(path: FilePath): Promise<ColdHead> {
     const { manifests } = this.archive;
     for (;;) {
-      // A change must not build on a manifest that a power cut could take back.
-      if ((await manifests.current()).name !== this.durableName) this.durableName = (await manifests.durable()).name;
+      const { manifest } = await manifests.current();
+      // The maker of the offer may have looked for batons before the blank one was there.
+      if (isOffered(manifest, path)) await declineOffer(manifests, path);
+      // A change must not build on a manifest that a power cut could take back, also if that has no head for the path.
+      if (manifests.known.name !== this.durableName) this.durableName = (await manifests.durable()).name;
       const { durableName } = this;
       const head = await this.headOf(path);
       if (manifests.known.name === durableName) return head;
@@ -96,8 +100,8 @@ export class ColdHeads implements ColdPaths {
 
   async guess(path: FilePath): Promise<ColdGuess | undefined> {
     const { manifests } = this.archive;
-    const { name } = manifests.known;
-    if (name !== this.durableName) return undefined;
+    const { name, manifest } = manifests.known;
+    if (name !== this.durableName || isOffered(manifest, path)) return undefined;
     // `headForWriter` meets the same failure, and reports it.
     const head = await this.headOf(path).catch(() => undefined);
     return head && manifests.known.name === name ? { ...head, witness: batonOfManifest(name) } : undefined;

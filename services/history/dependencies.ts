@@ -38,6 +38,8 @@ export interface HistoryDependencies {
   barrierHeld(error: Error | undefined): void;
   /** Takes revisions out of the index. */
   forget(path: FilePath, revisions: readonly number[]): Promise<void>;
+  /** Takes whole paths out of the index, each up to its packed head. */
+  drop(heads: readonly { readonly path: FilePath; readonly revision: number }[]): Promise<void>;
   /** Something failed or is damaged, and the rest goes on. */
   warn(what: string, error: unknown): void;
 }

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { ArgumentInvalidError, LimitExceededError } from "../errors/index.js";
+import { ArgumentInvalidError, BackupVersionError, LimitExceededError } from "../errors/index.js";
 import type { FilePath } from "../model/path.js";
 import { RevisionRemovedError } from "../read/query/removed.js";
 import { gapAt } from "../storage/journal/packed.js";
@@ -10,6 +10,10 @@ import { Maintenance } from "./maintenance.js";
 import type { Manifests } from "./manifests.js";
 import { isOldest, olderMember } from "./members.js";
 import type { Packs } from "./packs/packs.js";
+import { Purge, type Purged } from "./purge/purge.js";
+import type { PurgeTarget } from "./purge/selection.js";
+import { forgetsAny } from "./retention/deleted.js";
+import type { RetentionPlan } from "./retention/plan.js";
 import type { Policy } from "./retention/policy.js";
 import { Removals, type RemovedRun } from "./retention/removals.js";
 import { Retirement } from "./retirement.js";
@@ -25,6 +29,8 @@ const PINS_MAX = 10_000;
 const BEHIND_BEATS = 5;
 /** The pause after a search for expired revisions is this many times as long as it took. */
 const PLAN_PAUSE_FACTOR = 20;
+/** A purge waits this many times `incarnationDeadMs` for a barrier: a dead replica holds it until it is closed. */
+const PURGE_WAIT_FACTOR = 3;
 
 export interface RetentionRequest {
   /** The file or tree; "" is the whole volume. */
@@ -40,6 +46,7 @@ export interface RetentionRequest {
 export interface Retained {
   readonly revisionsSeen: number;
   readonly revisionsRemoved: number;
+  readonly pathsForgotten: number;
   /** The sizes of the removed revisions, added up. */
   readonly bytesRemoved: number;
   /** By how much the packs have shrunk; 0 in a dry run. */
@@ -75,6 +82,8 @@ export class History {
 
   /** Replaces the policies in one step. `change` may be called more than once. */
   async setPolicies(change: (now: readonly Policy[]) => readonly Policy[]): Promise<readonly Policy[]> {
+    // An older version would drop that rule, and knows no offers.
+    if (!this.dependencies.batons.cold.isOn && forgetsAny(change(await this.policies()))) await this.upgrade();
     await upgrade(this.dependencies);
     let policies: readonly Policy[] = [];
     await this.manifests.update((manifest) => {
@@ -101,6 +110,9 @@ export class History {
       if (!isPinned) return { ...manifest, pins: others };
       const gap = gapAt(await this.dependencies.archive.gapsOf(path), revision);
       if (gap) throw new RevisionRemovedError(path, gap, revision);
+      // The path was forgotten since the caller has looked. The pin would wait for a revision of the next file.
+      if (manifest.erasures && !(await this.dependencies.batons.look(path)))
+        throw new BackupVersionError({ path, revision });
       if (others.length >= PINS_MAX)
         throw new LimitExceededError({ field: "pinned", limit: `${PINS_MAX} pinned revisions on one volume` });
       return { ...manifest, pins: [...others, { path, revision }] };
@@ -174,19 +186,63 @@ export class History {
           const plan = await run.plan(path);
           await run.survey(plan);
           await run.shrink(plan, true);
+          await run.forget(path);
         });
       await this.barrier.seal();
       await this.pack(run, signal);
-      return await run.withRetries(async () => {
+      // On a full volume, the rest of retention may make the room that forgetting lacks.
+      const [forgotten] = await Promise.allSettled([dryRun || run.forget(path)]);
+      const done = await run.withRetries(async () => {
         const plan = await run.plan(path, dryRun ? policies : undefined, trustsClock && dryRun ? time.heldMs : 0);
         const found = new Removals();
-        await run.survey(plan, dryRun ? (change) => found.add(change) : undefined);
+        const lapsed = dryRun ? await run.under(plan.manifest, this.findLapsed(plan, found)) : undefined;
+        await run.survey(plan, lapsed && ((change) => lapsed.has(change.path) || found.add(change)));
         const seen = plan.revisionsSeen + run.removed.revisions;
         if (dryRun) return retained(seen, found, 0);
         await run.shrink(plan, true);
         if (path === "") await run.tendTables(true);
         return retained(seen, run.removed, run.bytesFreed);
       });
+      if (forgotten.status === "rejected") throw forgotten.reason;
+      return done;
+    });
+  }
+
+  /** For a dry run: adds all revisions of the deleted paths whose time is over, and returns those paths. */
+  private async findLapsed(plan: RetentionPlan, found: Removals): Promise<ReadonlySet<FilePath>> {
+    const { manifest, tree } = plan;
+    const paths = new Set<FilePath>();
+    if (forgetsAny(manifest.policies))
+      for await (const head of this.dependencies.archive.tables.within(manifest, tree))
+        if (plan.hasLapsed(head)) {
+          paths.add(head.path);
+          found.addPaths(await plan.changesOf(head));
+        }
+    return paths;
+  }
+
+  /** Removes revisions from every file of the store, or only says what that would do. */
+  async purge({
+    dryRun,
+    signal,
+    ...target
+  }: PurgeTarget & Pick<RetentionRequest, "dryRun" | "signal">): Promise<Purged> {
+    const { volume, batons, limits } = this.dependencies;
+    if (dryRun && (await openFormat(volume)).version === 1) {
+      const problem = "is not possible on a volume of format 1. `safefile prune` upgrades it, and removes nothing";
+      throw new ArgumentInvalidError({ field: "dry_run", problem });
+    }
+    if (!dryRun) await this.upgrade(signal);
+    const waitMs = PURGE_WAIT_FACTOR * Math.max(limits.incarnationDeadMs, limits.heartbeatMs);
+    return await this.maintain(signal, async (run) => {
+      const settle = async (): Promise<void> => {
+        if (batons.cold.isOn) return await this.barrier.settle(() => run.compact(), waitMs, signal);
+        // Older versions refuse a manifest with a barrier.
+        await this.barrier.seal();
+        await run.compact();
+      };
+      const purge = new Purge(this.dependencies, run, { settle, retire: () => this.pack(run, signal) }, target);
+      return await (dryRun ? purge.plan() : purge.carryOut());
     });
   }
 
@@ -231,17 +287,25 @@ export class History {
         const plan = await run.plan("");
         await run.findExpired(plan);
         await run.shrink(plan, false);
+        await run.forget("");
       });
       // Retention is tried after a failure, too: on a volume that is nearly full it may make the room.
       const [compacted] = await Promise.allSettled([this.pack(run, signal)]);
       await run.withRetries(async () => {
         const startMs = performance.now();
-        const plan = await run.plan("");
+        let plan = await run.plan("");
         if (startMs >= this.planMs) {
           await run.findExpired(plan);
           this.planMs = startMs + PLAN_PAUSE_FACTOR * (performance.now() - startMs);
         }
+        const [forgotten] = await Promise.allSettled([run.forgetDue(plan)]);
+        if (forgotten.status === "rejected" || forgotten.value) {
+          const { isSurveyed } = plan;
+          plan = await run.plan("");
+          if (isSurveyed) await run.survey(plan);
+        }
         await run.shrink(plan, false);
+        if (forgotten.status === "rejected") throw forgotten.reason;
       });
       if (compacted.status === "rejected") throw compacted.reason;
     });
@@ -288,7 +352,15 @@ export class History {
 }
 
 function retained(revisionsSeen: number, removals: Removals, bytesFreed: number): Retained {
-  const { revisions: revisionsRemoved, sizeBytes: bytesRemoved } = removals;
+  const { revisions: revisionsRemoved, sizeBytes: bytesRemoved, paths: pathsForgotten } = removals;
   const { runs: removed, isCut } = removals.list();
-  return { revisionsSeen, revisionsRemoved, bytesRemoved, bytesFreed: Math.max(0, bytesFreed), removed, isCut };
+  return {
+    revisionsSeen,
+    revisionsRemoved,
+    pathsForgotten,
+    bytesRemoved,
+    bytesFreed: Math.max(0, bytesFreed),
+    removed,
+    isCut,
+  };
 }

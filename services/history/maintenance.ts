@@ -7,6 +7,7 @@ import { DurabilityError } from "../volume/volume.js";
 import { fromPack, isPackDamage } from "./archive.js";
 import { Compaction } from "./compaction.js";
 import type { HistoryDependencies } from "./dependencies.js";
+import { Erasing } from "./erasing.js";
 import { buildHeads } from "./heads/build.js";
 import { mergeTables, tablesToMerge } from "./heads/table-merges.js";
 import { expiredLoans } from "./loans/expired-loans.js";
@@ -15,6 +16,7 @@ import { mergesOf } from "./merges.js";
 import { hasExpired, OvertakenError } from "./new-pack.js";
 import { PackDamagedError, PackMissingError } from "./packs/pack.js";
 import { Throttle } from "./packs/throttle.js";
+import { forgetsAny } from "./retention/deleted.js";
 import { RetentionPlan, sumOf } from "./retention/plan.js";
 import type { Policy } from "./retention/policy.js";
 import { Removals } from "./retention/removals.js";
@@ -30,6 +32,8 @@ const RETRY_MS = 25;
 /** In the background, a pack is written anew when this share of it has expired, or after a day for less. */
 const EXPIRED_SHARE = 1 / 3;
 const DAY_MS = 24 * 3_600_000;
+/** A pack of this size is written anew for a single deleted path. */
+const SMALL_PACK_BYTES = 8 * 1024 * 1024;
 
 /** The steps of one run over the history. Each may break off anywhere, and run beside those of another replica. */
 export class Maintenance {
@@ -38,7 +42,8 @@ export class Maintenance {
   /** Applies retention. Packing calls it between its steps while it has no room but the reserve. */
   private makeRoom: (() => Promise<unknown>) | undefined;
   private readonly steps: Steps;
-  private readonly throttle: Throttle;
+  readonly throttle: Throttle;
+  readonly erasing: Erasing;
   private readonly sweep: Sweep;
   /** The damaged packs that this run has tried to write anew. */
   private readonly mended = new Set<string>();
@@ -56,6 +61,18 @@ export class Maintenance {
     this.throttle = new Throttle(dependencies.limits.compactBytesPerSecond, signal);
     this.sweep = new Sweep(dependencies);
     this.steps = new Steps(dependencies);
+    this.erasing = new Erasing(dependencies, {
+      ...{ steps: this.steps, throttle: this.throttle, nowMs, damaged },
+      withRetries: (work) => this.withRetries(work),
+      under: (manifest, work) => this.under(manifest, work),
+      removeSources: () => this.removeSources(),
+      sweep: () => this.sweep.run(nowMs),
+      onRemoved: (changes, bytesFreed, isForgotten) => {
+        this.bytesFreed += bytesFreed;
+        if (isForgotten) this.removed.addPaths(changes);
+        else for (const change of changes) this.removed.add(change);
+      },
+    });
   }
 
   /** Lets packing apply retention to `tree` when the volume is full. `prune` does that for what is packed. */
@@ -171,6 +188,26 @@ export class Maintenance {
       await this.dependencies.archive.tables.note(error);
     }
     await this.tendTables();
+  }
+
+  /** Forgets all deleted paths of `tree` whose time is over. */
+  async forget(tree: string): Promise<void> {
+    if (forgetsAny((await this.manifest()).policies)) await this.erasing.forgetLapsed(tree);
+  }
+
+  /** The same in the background, after `findExpired`: where it is worth the copying. True if the packs have changed. */
+  async forgetDue(plan: RetentionPlan): Promise<boolean> {
+    const { packs, policies, generation } = await this.manifest();
+    if (!forgetsAny(policies)) return false;
+    const due: ListedPack[] = [];
+    for (const pack of packs) {
+      const tally = plan.tallyOf(pack);
+      const isCheap = plan.hasMetLapsed && pack.sizeBytes <= SMALL_PACK_BYTES;
+      if (tally && (isCheap || (await this.isDue(pack, tally)))) due.push(pack);
+    }
+    // Without room there was no visit, and so there are no estimates.
+    await this.erasing.forgetLapsed("", this.steps.isTight ? undefined : due);
+    return (await this.manifest()).generation !== generation;
   }
 
   survey(plan: RetentionPlan, onExpired?: (change: Expired) => void): Promise<void> {
@@ -340,7 +377,7 @@ export class Maintenance {
   }
 
   /** A failure means nothing once the generation has passed: a sweep may have removed the sources, or the new pack. */
-  private async under<T>({ generation }: Manifest, work: Promise<T>): Promise<T> {
+  async under<T>({ generation }: Manifest, work: Promise<T>): Promise<T> {
     try {
       return await work;
     } catch (error) {

@@ -79,6 +79,12 @@ const Manifest = z.strictObject({
   paused: whole.optional(),
   /** No retired baton had a higher epoch. Undefined while every path has a baton of format 2. */
   epochFloor: whole.optional(),
+  /** The cold paths about which a replica is deciding, by the starts of their hashes (offer.ts). */
+  offer: z.object({ id: z.string(), paths: z.array(z.string()) }).optional(),
+  /** Counts the swaps that have forgotten paths or purged revisions. A replica empties its caches when it changes. */
+  erasures: whole.optional(),
+  /** Packs that no longer count, and of whose paths some are forgotten. They hold nothing that is missing elsewhere. */
+  forgottenPacks: z.array(z.string()).optional(),
   policies: z.array(Policy).readonly(),
   pins: z.array(z.object({ path: z.string(), revision: whole })),
   holds: z.array(

@@ -43,6 +43,8 @@ export class Manifests {
   private synced = "";
   /** Manifests up to this epoch are out of date. */
   private refused: { readonly epoch: number; readonly why: string } | undefined;
+  /** Called when a manifest shows that revisions were erased, before any caller gets that manifest. */
+  onErasure: () => void = () => undefined;
 
   constructor(
     private readonly volume: Volume,
@@ -185,7 +187,9 @@ export class Manifests {
   }
 
   private see(current: Current): Current {
-    if (!this.seen.name || numberOf(current.name) > numberOf(this.seen.name)) this.seen = current;
+    const before = this.seen;
+    if (!before.name || numberOf(current.name) > numberOf(before.name)) this.seen = current;
+    if (this.seen.manifest.erasures !== before.manifest.erasures) this.onErasure();
     return this.seen;
   }
 

@@ -182,21 +182,27 @@ export class NewPack implements AsyncDisposable {
     };
   }
 
-  /**
-   * Makes the pack durable, reads it back, and adds it to what `change` makes of the manifest, together with a table of
-   * `heads` if there are any. Throws OvertakenError.
-   */
-  async publish(change: (manifest: Manifest) => Manifest, heads: readonly HeadEntry[] = []): Promise<ListedPack> {
-    const { dependencies, generation } = this;
+  /** Makes the pack durable, and reads it back. The caller lists or discards it. */
+  async finish(): Promise<ListedPack> {
     const { ref } = await this.writer.finish();
-    const pack = {
+    return {
       ...ref,
       ...this.facts,
       ...(this.looseBytes > 0 && { looseBytes: this.looseBytes }),
       ...(this.expired && { expired: this.expired }),
+      ...(this.dependencies.archive.isFormat3 && { hasLoans: this.hasLoans }),
       spans: this.spans,
       writtenMs: this.nowMs,
     };
+  }
+
+  /**
+   * Finishes the pack, and adds it to what `change` makes of the manifest, together with a table of
+   * `heads` if there are any. Throws OvertakenError.
+   */
+  async publish(change: (manifest: Manifest) => Manifest, heads: readonly HeadEntry[] = []): Promise<ListedPack> {
+    const { dependencies, generation } = this;
+    const pack = await this.finish();
     const tables: ListedTable[] = [];
     try {
       if (heads.length > 0) tables.push(await newTable(dependencies, generation, rowsOf(heads), this.throttle));
@@ -206,8 +212,7 @@ export class NewPack implements AsyncDisposable {
     }
     await publish(dependencies, [pack, ...tables], (manifest) => {
       const next = change(successorOf(manifest, generation));
-      const listed = next.format === 3 ? { ...pack, hasLoans: this.hasLoans } : pack;
-      return { ...next, packs: [...next.packs, listed], ...(next.heads && { heads: [...next.heads, ...tables] }) };
+      return { ...next, packs: [...next.packs, pack], ...(next.heads && { heads: [...next.heads, ...tables] }) };
     });
     return pack;
   }

@@ -5,6 +5,7 @@ import { gapAt } from "../storage/journal/packed.js";
 import { JournalReader } from "../storage/journal/reader.js";
 import { decodeOperation } from "../storage/journal/record.js";
 import { isDamage } from "../storage/protocol/heads.js";
+import type { Volume } from "../volume/volume.js";
 import { changeIn } from "./archive.js";
 import type { HistoryDependencies } from "./dependencies.js";
 import { type ListedPack, type Manifest, packsOf } from "./manifest.js";
@@ -30,6 +31,8 @@ export class Redundancy {
 
   async ofPack(name: string): Promise<boolean> {
     const { volume, archive } = this.dependencies;
+    // What it has of forgotten paths is in no other file, and is not lost.
+    if (this.manifest.forgottenPacks?.includes(name)) return (await this.missingPacks()).length === 0;
     try {
       for await (const { changes } of archive.packs.paths(await refOf(volume, name)))
         for (const each of changes) if (!(await this.isHeld(each.record, changeIn(each)))) return false;
@@ -51,7 +54,7 @@ export class Redundancy {
 
   private async holdsAllOf(incarnation: IncarnationId, segment: number): Promise<boolean> {
     try {
-      for await (const record of this.recordsIn(incarnation, segment))
+      for await (const record of recordsIn(this.dependencies.volume, incarnation, segment))
         for (const change of record.changes)
           if (!(await this.isHeld(record, change)) && !(await this.hasFailed(record, change))) return false;
       return true;
@@ -64,13 +67,6 @@ export class Redundancy {
   /** Whether no pack is lost that may hold something of `operation`. */
   async ofOperation(operation: OperationId): Promise<boolean> {
     return packsOf({ ...this.manifest, packs: await this.missingPacks() }, operation).length === 0;
-  }
-
-  private async *recordsIn(incarnation: IncarnationId, segment: number): AsyncGenerator<OperationRecord> {
-    const span = { from: { sequence: undefined, segment, offset: 0 }, isOneSegment: true };
-    const reader = new JournalReader(this.dependencies.volume, incarnation, RECORD_BYTES_MAX, "salvaging", span);
-    for await (const frames of reader.readOn())
-      for (const { type, payload } of frames) if (type === FrameType.operation) yield decodeOperation(payload);
   }
 
   /** Whether a listed pack or a journal has the change, or retention has removed it. */
@@ -105,4 +101,16 @@ export class Redundancy {
     this.missing ??= search();
     return this.missing;
   }
+}
+
+/** The sound records of one segment, also before the mark. */
+export async function* recordsIn(
+  volume: Volume,
+  incarnation: IncarnationId,
+  segment: number,
+): AsyncGenerator<OperationRecord> {
+  const span = { from: { sequence: undefined, segment, offset: 0 }, isOneSegment: true };
+  const reader = new JournalReader(volume, incarnation, RECORD_BYTES_MAX, "salvaging", span);
+  for await (const frames of reader.readOn())
+    for (const { type, payload } of frames) if (type === FrameType.operation) yield decodeOperation(payload);
 }

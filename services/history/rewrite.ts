@@ -10,6 +10,7 @@ import type { ListedPack, Manifest, Tally } from "./manifest.js";
 import { type Bytes, idOf, NewPack, OvertakenError, rangeOf } from "./new-pack.js";
 import { PACKS_DIRECTORY, type PackedChange, type PackedPath } from "./packs/pack.js";
 import type { Throttle } from "./packs/throttle.js";
+import { halvesOf } from "./purge/halves.js";
 import { fromReceipt } from "./receipt.js";
 import { type RetentionPlan, sumOf } from "./retention/plan.js";
 import { assertStillExpired, type Expired } from "./retention/retention.js";
@@ -25,6 +26,10 @@ export interface Rewrite {
   readonly plan?: RetentionPlan | undefined;
   /** The expired changes of the sources that stay for now. */
   readonly deferred?: Tally | undefined;
+  /** The revisions go whatever the policies say, and may be one of the two of a change. */
+  readonly isErasure?: boolean;
+  /** Paths to leave out without a gap. Only under an offer (forgetting.ts). */
+  readonly forgotten?: ReadonlySet<FilePath>;
   /** Without it, any damage fails the rewrite. */
   readonly copyOf?: CopyOf;
   /** False leaves loose contents in their objects. */
@@ -43,9 +48,21 @@ export interface Rewrite {
  * step counts only if the packs are still those of which none borrowed (H15).
  */
 export async function rewrite(dependencies: HistoryDependencies, first: Manifest, wanted: Rewrite) {
+  const names = new Set(wanted.sources.map(({ name }) => name));
+  const { manifest, bytesFreed, replaced } = await handOver(dependencies, first, names, wanted);
+  const last = await replace(dependencies, manifest, wanted, memberOf(wanted.expired));
+  return { ...last, bytesFreed: bytesFreed + last.bytesFreed, replaced };
+}
+
+/** Writes the packs anew that borrow from what has expired, but for those of `names`. Returns the manifest after that. */
+export async function handOver(
+  dependencies: HistoryDependencies,
+  first: Manifest,
+  names: ReadonlySet<string>,
+  wanted: Pick<Rewrite, "expired" | "throttle" | "nowMs">,
+) {
   const { packs, manifests } = dependencies.archive;
   const isGoing = memberOf(wanted.expired);
-  const names = new Set(wanted.sources.map(({ name }) => name));
   const replaced = new Map<string, ListedPack>();
   let [manifest, bytesFreed] = [first, 0];
   for (const borrowing of new Set((await loansFrom(packs, first, wanted.expired)).map(({ pack }) => pack))) {
@@ -59,8 +76,7 @@ export async function rewrite(dependencies: HistoryDependencies, first: Manifest
     ({ manifest } = await manifests.current());
     if (manifest.generation !== generation + 1) throw new OvertakenError();
   }
-  const last = await replace(dependencies, manifest, wanted, isGoing);
-  return { ...last, bytesFreed: bytesFreed + last.bytesFreed, replaced };
+  return { manifest, bytesFreed, replaced };
 }
 
 /** Writes one pack in the place of the sources. Nothing in it borrows from a revision that `isGoing`. */
@@ -70,10 +86,36 @@ async function replace(
   wanted: Rewrite,
   isGoing: ReturnType<typeof memberOf>,
 ) {
+  const { sources, expired, plan, isErasure } = wanted;
+  const names = new Set(sources.map(({ name }) => name));
+  if (manifest.packs.filter(({ name }) => names.has(name)).length < names.size) throw new OvertakenError();
+  await using pack = await NewPack.begin(dependencies, manifest, 9, wanted.throttle, wanted.nowMs);
+  const { found, isNewlyLost } = await copyInto(pack, dependencies, manifest, wanted, isGoing);
+  const written = await pack.publish((now) => {
+    assertStillExpired(now, isErasure ? now.policies : plan?.manifest.policies, expired);
+    const damaged = isNewlyLost ? [...names].map((name) => `${PACKS_DIRECTORY}/${name}`) : [];
+    const others = now.packs.filter(({ name }) => !names.has(name));
+    const erasures = isErasure ? (now.erasures ?? 0) + 1 : now.erasures;
+    return { ...now, packs: others, erasures, keptForRepair: [...now.keptForRepair, ...damaged] };
+  });
+  return {
+    ...found,
+    written,
+    bytesFreed: sources.reduce((sum, source) => sum + storedBytesOf(source), -storedBytesOf(written)),
+  };
+}
+
+/** Copies into `pack` what stays of the sources. */
+export async function copyInto(
+  pack: NewPack,
+  dependencies: HistoryDependencies,
+  manifest: Manifest,
+  wanted: Rewrite,
+  isGoing: ReturnType<typeof memberOf>,
+) {
   const { sources, expired, plan, copyOf, throttle } = wanted;
   const { packs } = dependencies.archive;
   const names = new Set(sources.map(({ name }) => name));
-  if (manifest.packs.filter(({ name }) => names.has(name)).length < names.size) throw new OvertakenError();
   const read: PackedPath[] = [];
   const salvaged = new Map<ListedPack, Awaited<ReturnType<typeof salvageTables>>>();
   for (const source of sources) {
@@ -85,7 +127,6 @@ async function replace(
   const found = { repaired: 0, lost: [...salvaged.values()].reduce((sum, { lost }) => sum + lost, 0) };
   let isNewlyLost = [...salvaged.values()].some(({ isDamaged }) => isDamaged);
 
-  await using pack = await NewPack.begin(dependencies, manifest, 9, throttle, wanted.nowMs);
   const addWhole: AddWhole = async (content, path, bytes) => {
     const own = bytes && (await pack.addContent(content, bytes));
     if (own && !(own instanceof Error)) return own;
@@ -99,18 +140,30 @@ async function replace(
   };
   const hasCopy = copyOf && (async (content: Content, path: FilePath) => (await copyOf(content, path)) !== undefined);
   const relending = new Relending(new Layouts(packs, manifest), pack, { isGoing, addWhole, hasCopy, throttle });
+  const parted = new Set<PackedChange>();
   const add = async (content: Content, of: PackedChange, which: "body" | "externalBody") => {
-    const object = wanted.gathers === false && objectOf(of[which]);
+    // The receipt leads a sweep to a loose content, and knows only the change as a whole.
+    const object = wanted.gathers === false && !parted.has(of) && objectOf(of[which]);
     return object ? pack.leave(content, object) : await relending.add(idOf(of.record, which), content, of[which]);
   };
   for (const path of [...paths.keys()].sort()) {
     const held = paths.get(path) ?? [];
     const revisions = new Set(going.get(path)?.flatMap(({ first, last }) => [first, last]));
-    const { kept = [], gone = [] } = Object.groupBy(
-      held.flatMap(({ changes }) => changes),
-      (each) => (revisions.has(changeIn(each).revision) ? "gone" : "kept"),
+    const changes = held
+      .flatMap((each) => each.changes)
+      .flatMap((each) => {
+        const { external, revision } = changeIn(each);
+        if (!external || revisions.has(revision) === revisions.has(revision - 1)) return each;
+        const halves = halvesOf(each);
+        for (const half of halves) parted.add(half);
+        return halves;
+      });
+    const isForgotten = wanted.forgotten?.has(path);
+    const { kept = [], gone = [] } = Object.groupBy(changes, (each) =>
+      isForgotten || revisions.has(changeIn(each).revision) ? "gone" : "kept",
     );
     for (const each of gone) if (objectsOf(each).length > 0) pack.keepReceipt(each.record.operation);
+    if (isForgotten) continue;
     const gaps = held.flatMap(({ ranges }) => ranges.filter(({ isRemoved }) => isRemoved));
     await pack.addPath(path, kept, [...gaps, ...gone.map(({ record }) => rangeOf(record))], add);
     // Before the pack counts, so that a crash leaves nothing in Redis. Readers find a packed revision without it.
@@ -124,17 +177,7 @@ async function replace(
   // The entries of these paths no longer lead retention to what has expired, so only the estimate remembers it.
   const left = manifest.packs.filter((each) => names.has(each.name) && !plan?.covers(manifest, each));
   pack.expired = sumOf([...left.map((each) => each.expired), wanted.deferred]);
-  const written = await pack.publish((now) => {
-    assertStillExpired(now, plan?.manifest.policies, expired);
-    const damaged = isNewlyLost ? [...names].map((name) => `${PACKS_DIRECTORY}/${name}`) : [];
-    const others = now.packs.filter(({ name }) => !names.has(name));
-    return { ...now, packs: others, keptForRepair: [...now.keptForRepair, ...damaged] };
-  });
-  return {
-    ...found,
-    written,
-    bytesFreed: sources.reduce((sum, source) => sum + storedBytesOf(source), -storedBytesOf(written)),
-  };
+  return { found, isNewlyLost };
 }
 
-const storedBytesOf = ({ sizeBytes, looseBytes = 0 }: ListedPack): number => sizeBytes + looseBytes;
+export const storedBytesOf = ({ sizeBytes, looseBytes = 0 }: ListedPack): number => sizeBytes + looseBytes;

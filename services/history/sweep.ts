@@ -126,7 +126,7 @@ export class Sweep {
     await this.remove("checkpoints", isOver);
   }
 
-  /** Drops lapsed holds, and the marks of removed journals from which nothing was packed. */
+  /** Drops lapsed holds and offers, and the marks of removed journals from which nothing was packed. */
   private async forget(manifest: Manifest, nowMs: number): Promise<void> {
     const { volume, archive, checkpoints } = this.dependencies;
     const lapsed = new Set<string>();
@@ -139,11 +139,13 @@ export class Sweep {
     const empty = new Set<string>();
     for (const [name, { isOver, foreignAborts }] of Object.entries(manifest.journals))
       if (isOver && !there.has(name) && foreignAborts.length === 0) empty.add(name);
-    if (lapsed.size + empty.size === 0) return;
+    const offer = (await this.isOfClosed(manifest.offer?.id.split(".")[0])) ? manifest.offer : undefined;
+    if (lapsed.size + empty.size === 0 && !offer) return;
     // Another sweep may have removed those journals and not synced that yet.
     await checkpoints.syncNames();
     await archive.manifests.update((now) => ({
       ...now,
+      offer: now.offer?.id === offer?.id ? undefined : now.offer,
       holds: now.holds.filter(({ id, incarnation }) => !lapsed.has(`${id} ${incarnation}`)),
       journals: Object.fromEntries(Object.entries(now.journals).filter(([name]) => !empty.has(name))),
     }));

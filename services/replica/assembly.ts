@@ -314,7 +314,7 @@ function serve(
   );
   const reading = new Reading(volumeName, files, revisions, engine.store, config.readsMax);
   const onWatchError = (error: unknown): void => log.warn({ error: String(error) }, "watches of files");
-  const chains = new Chains(revisions, heads);
+  const chains = new Chains(revisions, heads, (operation) => engine.batons.cold.mayBePacked(operation));
   const caughtUp = (signal: AbortSignal): Promise<void> => engine.announcer.caughtUp(signal);
   const watches = new Watches(new Feed(index, onWatchError), index.changes, chains, config, onWatchError, caughtUp);
   const onBroken = (broken: Broken, traceId: string): Promise<void> => {

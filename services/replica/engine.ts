@@ -268,6 +268,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     checkpointer,
     barrierHeld: (error) => listener.barrierHeld?.(error),
     forget: (path, removed) => index.forget(path, removed),
+    drop: (packed) => index.drop(packed),
     warn: listener.warn,
   });
   // A delete must not upgrade a volume of format 1, which has no manifest.

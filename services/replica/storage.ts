@@ -77,6 +77,10 @@ export async function openStorage(volume: Volume, incarnation: Incarnation, conf
   };
   journals.onDamage = onDamage;
   archive.onDamage = onDamage;
+  const store = new Store(volume, archive, new RecordedContents(journals));
+  manifests.onErasure = () => {
+    for (const each of [journals, store, archive.packs]) each.emptyCaches();
+  };
   return {
     writer,
     archive,
@@ -86,6 +90,6 @@ export async function openStorage(volume: Volume, incarnation: Incarnation, conf
     checkpointer: new Checkpointer(journals, openOperations, checkpoints, writer, config, options.onCheckpointFailed),
     batons,
     heads: new Heads(volume, journals, config.headsCachedMax, batons),
-    store: new Store(volume, archive, new RecordedContents(journals)),
+    store,
   };
 }

@@ -5,6 +5,7 @@ import { LockEntrySchema, LockSchema } from "#gen/lock_service_pb.js";
 import {
   ApplyRetentionResponseSchema,
   DiffRevisionsResponseSchema,
+  PurgeRevisionsResponseSchema,
   RestoreSchema,
   RetentionPolicySchema,
   VerifyStoreResponseSchema,
@@ -41,6 +42,7 @@ const WHOLE: Readonly<Record<string, DescMessage>> = {
   diff: DiffRevisionsResponseSchema,
   undelete: MutationResultSchema,
   applyRetention: ApplyRetentionResponseSchema,
+  purge: PurgeRevisionsResponseSchema,
   getRestore: RestoreSchema,
   cancelRestore: RestoreSchema,
 };

@@ -14,6 +14,7 @@ exceptions:
       - ListRestoresRequest
       - VerifyStoreRequest
       - ApplyRetentionRequest
+      - PurgeRevisionsRequest
       - SetRetentionRequest
       - ExportTreeRequest
       - ImportHeader

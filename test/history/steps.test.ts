@@ -14,7 +14,9 @@ import { FakeDisk, failure } from "../sim/fake-disk.js";
 import { FakeRedis, FakeRedisClient } from "../sim/fake-redis.js";
 import { FakeVolume, type Meddling, UNDISTURBED } from "../sim/fake-volume.js";
 import { randomFrom } from "../storage/protocol/scheduler.js";
+import { toRemove, toWrite } from "../support/core.js";
 import { check, checkAgain, checkRequest, follow, prepare, write } from "./course.js";
+import { forgetAtOnce, numbersOf, purge } from "./forget/scene.js";
 import { assertHeads, assertTidy, INLINE, keptOf, policy, prune, upTo } from "./kept.js";
 
 /** With "all", reading calls are steps, too, and no step is left out. */
@@ -271,6 +273,75 @@ atEachStep(
     await next.history.tend();
     assert.deepEqual(await keptOf(next, "a"), [3, 4]);
     await next.history.compact();
+    await assertTidy(next);
+    assert.deepEqual(site.warned, []);
+  },
+);
+
+async function change(engine: Engine, intent: ReturnType<typeof toWrite>) {
+  const options = { identity: "", validateOnly: false, lockWaitMs: 60_000, priority: 0, labels: {}, traceId: "" };
+  const { signal } = new AbortController();
+  const { receipt } = await engine.submit({ ...options, intents: [intent], requestId: "", signal });
+  await engine.announcer.drained(signal);
+  return receipt.record?.changes[0]?.revision;
+}
+
+/** Two packs have the path `gone`, whose revision 3 is its deletion. */
+async function prepareDeleted(engine: Engine): Promise<void> {
+  for (const revision of upTo(2)) {
+    await write(engine, revision);
+    await change(engine, toWrite("gone", `secret ${revision}`));
+    if (revision === 1) await engine.history.compact();
+  }
+  await change(engine, toRemove("gone"));
+  await write(engine, 3);
+}
+
+const PURGING: Work = {
+  format: 3,
+  prepare: prepareDeleted,
+  follow: async (engine) => {
+    await purge(engine, "a", { revision: 2 });
+    await purge(engine, "gone");
+  },
+};
+
+atEachStep("H16: a power cut at any step of a purge loses nothing else", PURGING, 13, async ({ site, step }) => {
+  site.cut(step);
+  const next = await site.survivor();
+  assert.deepEqual(await keptOf(next, "b"), [1, 2, 3]);
+  assert.match((await keptOf(next, "a")).join(), /^1,(2,)?3$/);
+  await purge(next, "a", { revision: 2 });
+  if ((await numbersOf(next, "gone")).length > 0) await purge(next, "gone");
+  assert.deepEqual(await keptOf(next, "a"), [1, 3]);
+  assert.equal(await change(next, toWrite("gone", "new")), 1);
+  await next.history.compact();
+  await assertTidy(next);
+  assert.deepEqual(site.warned, []);
+});
+
+const FORGETTING: Work = {
+  format: 3,
+  prepare: async (engine) => {
+    await prepareDeleted(engine);
+    await engine.history.compact();
+    await forgetAtOnce(engine);
+  },
+  follow: (engine) => prune(engine),
+};
+
+atEachStep(
+  "H16: a write at any step of forgetting follows all of the old file or none, also after a power cut",
+  FORGETTING,
+  3,
+  async ({ site, step, resume }) => {
+    const revision = await change(await site.start(), toWrite("gone", "new"));
+    assert(revision === 1 || revision === 4);
+    if (step % 2 === 0) assert.equal(await resume(), undefined);
+    site.cut(step);
+    const next = await site.survivor();
+    await next.history.compact();
+    assert.deepEqual(await numbersOf(next, "gone"), upTo(revision));
     await assertTidy(next);
     assert.deepEqual(site.warned, []);
   },

@@ -27,6 +27,7 @@ export const BAD_BYTES: readonly BadCase[] = BYTES.flatMap(([what, bytes]) => {
       watchRestore,
       executeTransaction,
       file.writeFiles,
+      recovery.purgeRevisions,
       recovery.listIncidents,
       admin.watchEvents,
       admin.listAuditEvents,

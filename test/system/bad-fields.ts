@@ -117,6 +117,7 @@ const BAD_VOLUMES: BadCase[] = (
     ["CopyFile", ask(file.copyFile, { volume, path: "a.txt", targetPath: "new" })],
     ["ExecuteTransaction", ask(file.executeTransaction, { volume, operations: [{ path: "a.txt" }] })],
     ["RebuildIndex", ask(recovery.rebuildIndex, { volume })],
+    ["PurgeRevisions", ask(recovery.purgeRevisions, { volume, path: "a.txt" })],
     ["ListIncidents", ask(recovery.listIncidents, { volume })],
     ["ListAuditEvents", ask(admin.listAuditEvents, { volume })],
     ["VerifyAudit", ask(admin.verifyAudit, { volume })],

@@ -27,6 +27,7 @@ const MORE: readonly { rpc: string; call: (path: string) => Call }[] = [
   { rpc: "PinRevision", call: (path) => ask(recovery.pinRevision, { path, revision: 1n, pinned: true }) },
   { rpc: "VerifyStore", call: (path) => ask(recovery.verifyStore, { path }) },
   { rpc: "ApplyRetention", call: (path) => ask(recovery.applyRetention, { path }) },
+  { rpc: "PurgeRevisions", call: (path) => ask(recovery.purgeRevisions, { path, revision: 999n }) },
   { rpc: "ExportTree", call: (path) => ask(recovery.exportTree, { path }) },
   { rpc: "ImportTree", call: (path) => ask(recovery.importTree, { part: { case: "header", value: { path } } }) },
   { rpc: "AcquireLock", call: (path) => ask(locking.acquireLock, { targets: [{ path }] }) },

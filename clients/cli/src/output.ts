@@ -57,6 +57,16 @@ export class Output {
     if (!this.json) this.streams.stderr.write(`${shownLine(line)}\n`);
   }
 
+  /** Whether a person reads stderr, and can answer a question. */
+  get isAttended(): boolean {
+    return !this.json && process.stdin.isTTY === true && this.streams.stderr.isTTY === true;
+  }
+
+  /** Prints a question on stderr, and stays on its line. */
+  ask(question: string): void {
+    this.streams.stderr.write(`${shownLine(question)} `);
+  }
+
   /** Prints why the command failed on stderr. */
   failure(failure: Failure): void {
     if (this.json) this.streams.stderr.write(`${shownJson({ error: failure })}\n`);

@@ -1,4 +1,4 @@
-import type { PolicyFields, RetentionPolicy } from "@safefile/client";
+import type { PolicyFields, RetentionPolicy, RevisionRange } from "@safefile/client";
 import { InvalidArgumentError } from "commander";
 import { type CommandContext, count, volumePath } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
@@ -11,7 +11,9 @@ const COUNTS = ["keepLast", "keepHourly", "keepDaily", "keepWeekly", "keepMonthl
 const SECONDS = { y: 365 * 86_400, w: 7 * 86_400, d: 86_400, h: 3_600, min: 60, s: 1 };
 const BYTES = { TiB: 2 ** 40, TB: 1e12, GiB: 2 ** 30, GB: 1e9, MiB: 2 ** 20, MB: 1e6, KiB: 2 ** 10, kB: 1e3, B: 1 };
 
-export type RuleFlags = Readonly<Partial<Record<(typeof COUNTS)[number] | "keepWithin" | "keepSize", number>>> & {
+export type RuleFlags = Readonly<
+  Partial<Record<(typeof COUNTS)[number] | "keepWithin" | "keepSize" | "keepDeleted", number>>
+> & {
   readonly keepAll?: boolean;
 };
 
@@ -40,6 +42,8 @@ export async function retention(
   if (!ruling)
     output.note(`No policy applies to ${path || "the volume as a whole"}. Without one, every revision stays.`);
   if (isChange) output.note(`The next compaction applies the policies; ${output.proposal`prune`} does it now.`);
+  if (options.keepDeleted && !ruling?.keepDeleted)
+    throw new CliError("The policy was set without --keep-deleted, which this replica does not know.", EXIT.partial);
 }
 
 /** `prune [PATH]` */
@@ -58,13 +62,7 @@ export async function prune(
   if (path !== "" && answer.revisionsSeen === 0n && !(await isKnown(context, path)))
     throw new CliError(`Nothing is at ${path}, and it has no revisions. Nothing was removed.`, EXIT.notFound);
   const done = dryRun ? "would remove" : "removed";
-  for (const { path: file, firstRevision, lastRevision, sizeBytes } of answer.removed) {
-    const [first, last] = [Number(firstRevision), Number(lastRevision)];
-    await output.item(
-      { event: "removed", path: file, firstRevision: first, lastRevision: last, sizeBytes: Number(sizeBytes) },
-      `${done} ${first === last ? `r${first}` : `r${first}-r${last}`} of ${file}`,
-    );
-  }
+  await showRemoved(context, done, answer.removed);
   const [revisionsSeen, revisionsRemoved] = [Number(answer.revisionsSeen), Number(answer.revisionsRemoved)];
   const [bytesRemoved, bytesFreed] = [Number(answer.bytesRemoved), Number(answer.bytesFreed)];
   const freed = dryRun ? "" : `; ${sizeText(bytesFreed)} freed on the volume`;
@@ -76,6 +74,7 @@ export async function prune(
       revisionsRemoved,
       bytesRemoved,
       bytesFreed,
+      pathsForgotten: Number(answer.pathsForgotten),
       truncated: answer.truncated,
     },
     `${done} ${revisionsRemoved} of ${count(revisionsSeen, "revision")}, with ${sizeText(bytesRemoved)} of content${freed}`,
@@ -88,32 +87,51 @@ export async function prune(
     output.note("The list was cut, and the counts are complete. A narrower path gives a shorter list.");
 }
 
+export async function showRemoved({ output }: CommandContext, done: string, ranges: readonly RevisionRange[]) {
+  for (const { path, firstRevision, lastRevision, sizeBytes, forgotten } of ranges) {
+    const [first, last] = [Number(firstRevision), Number(lastRevision)];
+    const range = { path, firstRevision: first, lastRevision: last, sizeBytes: Number(sizeBytes) };
+    await output.item(
+      { event: "removed", ...range, ...(forgotten && { forgotten }) },
+      `${done} ${first === last ? `r${first}` : `r${first}-r${last}`} of ${path}${forgotten ? ", and the path itself" : ""}`,
+    );
+  }
+}
+
 const isWithin = (path: string, tree: string): boolean => tree === "" || `${path}/`.startsWith(`${tree}/`);
 
 /** The policy that the flags describe; none without such flags. */
 function policiesOf(path: string, flags: RuleFlags): PolicyFields[] {
   if (!Object.keys(flags).some((name) => name.startsWith("keep"))) return [];
-  const { keepAll, keepWithin = 0, keepSize = 0 } = flags;
+  const { keepAll, keepWithin = 0, keepSize = 0, keepDeleted } = flags;
   const counts = Object.fromEntries(COUNTS.map((name) => [name, Math.min(flags[name] ?? 0, 2 ** 31 - 1)]));
-  return [{ path, keepAll, ...counts, keepWithin: { seconds: BigInt(keepWithin) }, keepBytes: BigInt(keepSize) }];
+  const rules = { keepWithin: { seconds: BigInt(keepWithin) }, keepBytes: BigInt(keepSize) };
+  return [
+    { path, keepAll, ...counts, ...rules, ...(keepDeleted && { keepDeleted: { seconds: BigInt(keepDeleted) } }) },
+  ];
 }
 
 const policyDocument = (policy: RetentionPolicy) => ({
   path: policy.path,
   keepAll: policy.keepAll,
   ...Object.fromEntries(COUNTS.map((name) => [name, policy[name]])),
-  keepWithinSeconds: Number(policy.keepWithin?.seconds ?? 0) + (policy.keepWithin?.nanos ?? 0) / 1e9,
+  keepWithinSeconds: secondsOf(policy.keepWithin),
   keepBytes: Number(policy.keepBytes),
+  keepDeletedSeconds: secondsOf(policy.keepDeleted),
 });
+
+const secondsOf = (duration: RetentionPolicy["keepWithin"]): number =>
+  Number(duration?.seconds ?? 0) + (duration?.nanos ?? 0) / 1e9;
 
 /** The flags that would set this policy. */
 function flagsOf(policy: RetentionPolicy): string[] {
-  const { keepAll, keepWithinSeconds, keepBytes } = policyDocument(policy);
+  const { keepAll, keepWithinSeconds, keepBytes, keepDeletedSeconds } = policyDocument(policy);
   return [
     keepAll ? "--keep-all" : "",
     keepWithinSeconds ? `--keep-within ${inUnit(Math.ceil(keepWithinSeconds), SECONDS)}` : "",
     ...COUNTS.map((name) => (policy[name] ? `--keep-${name.slice(4).toLowerCase()} ${policy[name]}` : "")),
     keepBytes ? `--keep-size ${inUnit(keepBytes, BYTES)}` : "",
+    keepDeletedSeconds ? `--keep-deleted ${inUnit(Math.ceil(keepDeletedSeconds), SECONDS)}` : "",
   ].filter((flag) => flag !== "");
 }
 

@@ -284,6 +284,75 @@ func (VerifyProblem) EnumDescriptor() ([]byte, []int) {
 	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{3}
 }
 
+// Why a revision remains after a purge.
+type RemainingReason int32
+
+const (
+	// Never sent.
+	RemainingReason_REMAINING_REASON_UNSPECIFIED RemainingReason = 0
+	// It is the newest revision of a file. Overwrite or delete the file, and purge again.
+	RemainingReason_REMAINING_REASON_NEWEST RemainingReason = 1
+	// It is pinned.
+	RemainingReason_REMAINING_REASON_PINNED RemainingReason = 2
+	// A running restore or export needs it.
+	RemainingReason_REMAINING_REASON_HELD RemainingReason = 3
+	// Its path was changed or locked during the purge. Purge again.
+	RemainingReason_REMAINING_REASON_IN_USE RemainingReason = 4
+	// It was not named, and has the same content as a purged revision.
+	RemainingReason_REMAINING_REASON_SAME_CONTENT RemainingReason = 5
+	// It was not named, and shares stored bytes with a purged revision, as an append does with the revision before it.
+	RemainingReason_REMAINING_REASON_SHARED_BYTES RemainingReason = 6
+)
+
+// Enum value maps for RemainingReason.
+var (
+	RemainingReason_name = map[int32]string{
+		0: "REMAINING_REASON_UNSPECIFIED",
+		1: "REMAINING_REASON_NEWEST",
+		2: "REMAINING_REASON_PINNED",
+		3: "REMAINING_REASON_HELD",
+		4: "REMAINING_REASON_IN_USE",
+		5: "REMAINING_REASON_SAME_CONTENT",
+		6: "REMAINING_REASON_SHARED_BYTES",
+	}
+	RemainingReason_value = map[string]int32{
+		"REMAINING_REASON_UNSPECIFIED":  0,
+		"REMAINING_REASON_NEWEST":       1,
+		"REMAINING_REASON_PINNED":       2,
+		"REMAINING_REASON_HELD":         3,
+		"REMAINING_REASON_IN_USE":       4,
+		"REMAINING_REASON_SAME_CONTENT": 5,
+		"REMAINING_REASON_SHARED_BYTES": 6,
+	}
+)
+
+func (x RemainingReason) Enum() *RemainingReason {
+	p := new(RemainingReason)
+	*p = x
+	return p
+}
+
+func (x RemainingReason) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (RemainingReason) Descriptor() protoreflect.EnumDescriptor {
+	return file_safefile_v1_recovery_service_proto_enumTypes[4].Descriptor()
+}
+
+func (RemainingReason) Type() protoreflect.EnumType {
+	return &file_safefile_v1_recovery_service_proto_enumTypes[4]
+}
+
+func (x RemainingReason) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use RemainingReason.Descriptor instead.
+func (RemainingReason) EnumDescriptor() ([]byte, []int) {
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{4}
+}
+
 // The path whose revisions to list.
 type ListRevisionsRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3169,7 +3238,9 @@ type RevisionRange struct {
 	// The number of the newest.
 	LastRevision int64 `protobuf:"varint,3,opt,name=last_revision,json=lastRevision,proto3" json:"last_revision,omitempty"`
 	// The size of their contents together, in bytes.
-	SizeBytes     int64 `protobuf:"varint,4,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
+	SizeBytes int64 `protobuf:"varint,4,opt,name=size_bytes,json=sizeBytes,proto3" json:"size_bytes,omitempty"`
+	// True when the path went with all its revisions. A new file there begins with revision 1.
+	Forgotten     bool `protobuf:"varint,5,opt,name=forgotten,proto3" json:"forgotten,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3232,6 +3303,13 @@ func (x *RevisionRange) GetSizeBytes() int64 {
 	return 0
 }
 
+func (x *RevisionRange) GetForgotten() bool {
+	if x != nil {
+		return x.Forgotten
+	}
+	return false
+}
+
 // What retention removed.
 type ApplyRetentionResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3252,9 +3330,11 @@ type ApplyRetentionResponse struct {
 	// True when `removed` has been cut. The counts are complete; a narrower `path` lists the rest.
 	Truncated bool `protobuf:"varint,8,opt,name=truncated,proto3" json:"truncated,omitempty"`
 	// How far the clock has jumped ahead of the time by which the policies were applied. Unset when it has not.
-	HeldBack      *durationpb.Duration `protobuf:"bytes,9,opt,name=held_back,json=heldBack,proto3" json:"held_back,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	HeldBack *durationpb.Duration `protobuf:"bytes,9,opt,name=held_back,json=heldBack,proto3" json:"held_back,omitempty"`
+	// How many deleted paths went with all their revisions.
+	PathsForgotten int64 `protobuf:"varint,10,opt,name=paths_forgotten,json=pathsForgotten,proto3" json:"paths_forgotten,omitempty"`
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *ApplyRetentionResponse) Reset() {
@@ -3350,13 +3430,284 @@ func (x *ApplyRetentionResponse) GetHeldBack() *durationpb.Duration {
 	return nil
 }
 
+func (x *ApplyRetentionResponse) GetPathsForgotten() int64 {
+	if x != nil {
+		return x.PathsForgotten
+	}
+	return 0
+}
+
+// The revisions to purge.
+type PurgeRevisionsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The volume. Empty means the replica's only volume.
+	Volume string `protobuf:"bytes,1,opt,name=volume,proto3" json:"volume,omitempty"`
+	// The file, or with `recursive` the directory. It must not be empty.
+	Path string `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
+	// Only this revision, which must not be the newest. Zero means all. It is no error if it is removed already.
+	Revision int64 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
+	// Also all paths below `path`. Not with `revision`.
+	Recursive bool `protobuf:"varint,4,opt,name=recursive,proto3" json:"recursive,omitempty"`
+	// Removes nothing, and lists what would go and what would remain.
+	DryRun        bool `protobuf:"varint,5,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PurgeRevisionsRequest) Reset() {
+	*x = PurgeRevisionsRequest{}
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[36]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PurgeRevisionsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PurgeRevisionsRequest) ProtoMessage() {}
+
+func (x *PurgeRevisionsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[36]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PurgeRevisionsRequest.ProtoReflect.Descriptor instead.
+func (*PurgeRevisionsRequest) Descriptor() ([]byte, []int) {
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{36}
+}
+
+func (x *PurgeRevisionsRequest) GetVolume() string {
+	if x != nil {
+		return x.Volume
+	}
+	return ""
+}
+
+func (x *PurgeRevisionsRequest) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *PurgeRevisionsRequest) GetRevision() int64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *PurgeRevisionsRequest) GetRecursive() bool {
+	if x != nil {
+		return x.Recursive
+	}
+	return false
+}
+
+func (x *PurgeRevisionsRequest) GetDryRun() bool {
+	if x != nil {
+		return x.DryRun
+	}
+	return false
+}
+
+// A revision that a purge has left, and that was named or holds purged content.
+type RemainingRevision struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The path.
+	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	// The number of the revision.
+	Revision int64 `protobuf:"varint,2,opt,name=revision,proto3" json:"revision,omitempty"`
+	// Why it remains.
+	Reason        RemainingReason `protobuf:"varint,3,opt,name=reason,proto3,enum=safefile.v1.RemainingReason" json:"reason,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RemainingRevision) Reset() {
+	*x = RemainingRevision{}
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[37]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RemainingRevision) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RemainingRevision) ProtoMessage() {}
+
+func (x *RemainingRevision) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[37]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RemainingRevision.ProtoReflect.Descriptor instead.
+func (*RemainingRevision) Descriptor() ([]byte, []int) {
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{37}
+}
+
+func (x *RemainingRevision) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *RemainingRevision) GetRevision() int64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *RemainingRevision) GetReason() RemainingReason {
+	if x != nil {
+		return x.Reason
+	}
+	return RemainingReason_REMAINING_REASON_UNSPECIFIED
+}
+
+// What a purge removed, and what remains.
+type PurgeRevisionsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// True when all named revisions are gone, no other revision holds their content, and `unreached` is empty.
+	Complete bool `protobuf:"varint,1,opt,name=complete,proto3" json:"complete,omitempty"`
+	// How many revisions were removed.
+	RevisionsRemoved int64 `protobuf:"varint,2,opt,name=revisions_removed,json=revisionsRemoved,proto3" json:"revisions_removed,omitempty"`
+	// The size of their contents, in bytes.
+	BytesRemoved int64 `protobuf:"varint,3,opt,name=bytes_removed,json=bytesRemoved,proto3" json:"bytes_removed,omitempty"`
+	// How many deleted paths went with all their revisions.
+	PathsForgotten int64 `protobuf:"varint,4,opt,name=paths_forgotten,json=pathsForgotten,proto3" json:"paths_forgotten,omitempty"`
+	// The removed revisions, sorted by path.
+	Removed []*RevisionRange `protobuf:"bytes,5,rep,name=removed,proto3" json:"removed,omitempty"`
+	// The revisions that remain, sorted by path.
+	Remaining []*RemainingRevision `protobuf:"bytes,6,rep,name=remaining,proto3" json:"remaining,omitempty"`
+	// Names below `.safefile/` that may hold the content and that a purge cannot change, such as `found`. At most 100.
+	Unreached []string `protobuf:"bytes,7,rep,name=unreached,proto3" json:"unreached,omitempty"`
+	// What else the caller should know, for people: for example, that uploads are under way.
+	Warnings []string `protobuf:"bytes,8,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// True when `removed` or `remaining` has been cut. The counts are complete.
+	Truncated     bool `protobuf:"varint,9,opt,name=truncated,proto3" json:"truncated,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PurgeRevisionsResponse) Reset() {
+	*x = PurgeRevisionsResponse{}
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[38]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PurgeRevisionsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PurgeRevisionsResponse) ProtoMessage() {}
+
+func (x *PurgeRevisionsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[38]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PurgeRevisionsResponse.ProtoReflect.Descriptor instead.
+func (*PurgeRevisionsResponse) Descriptor() ([]byte, []int) {
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{38}
+}
+
+func (x *PurgeRevisionsResponse) GetComplete() bool {
+	if x != nil {
+		return x.Complete
+	}
+	return false
+}
+
+func (x *PurgeRevisionsResponse) GetRevisionsRemoved() int64 {
+	if x != nil {
+		return x.RevisionsRemoved
+	}
+	return 0
+}
+
+func (x *PurgeRevisionsResponse) GetBytesRemoved() int64 {
+	if x != nil {
+		return x.BytesRemoved
+	}
+	return 0
+}
+
+func (x *PurgeRevisionsResponse) GetPathsForgotten() int64 {
+	if x != nil {
+		return x.PathsForgotten
+	}
+	return 0
+}
+
+func (x *PurgeRevisionsResponse) GetRemoved() []*RevisionRange {
+	if x != nil {
+		return x.Removed
+	}
+	return nil
+}
+
+func (x *PurgeRevisionsResponse) GetRemaining() []*RemainingRevision {
+	if x != nil {
+		return x.Remaining
+	}
+	return nil
+}
+
+func (x *PurgeRevisionsResponse) GetUnreached() []string {
+	if x != nil {
+		return x.Unreached
+	}
+	return nil
+}
+
+func (x *PurgeRevisionsResponse) GetWarnings() []string {
+	if x != nil {
+		return x.Warnings
+	}
+	return nil
+}
+
+func (x *PurgeRevisionsResponse) GetTruncated() bool {
+	if x != nil {
+		return x.Truncated
+	}
+	return false
+}
+
 // Which revisions of each file stay. One rule is enough to keep a revision, and zero turns a rule off. A policy needs at
 // least one rule. Negative values are INVALID_ARGUMENT.
 type RetentionPolicy struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The file or tree. Empty means the whole volume. The policy with the longest path applies; without any, all stays.
 	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
-	// Keeps everything. Not with another rule.
+	// Keeps everything. Not with another rule, except `keep_deleted`.
 	KeepAll bool `protobuf:"varint,2,opt,name=keep_all,json=keepAll,proto3" json:"keep_all,omitempty"`
 	// Keeps this many of the newest revisions.
 	KeepLast int32 `protobuf:"varint,3,opt,name=keep_last,json=keepLast,proto3" json:"keep_last,omitempty"`
@@ -3373,14 +3724,18 @@ type RetentionPolicy struct {
 	// Keeps all that the file has held within this time.
 	KeepWithin *durationpb.Duration `protobuf:"bytes,9,opt,name=keep_within,json=keepWithin,proto3" json:"keep_within,omitempty"`
 	// Limits what the other rules keep of one file, in bytes: the oldest revisions go first. Alone, it keeps all that fit.
-	KeepBytes     int64 `protobuf:"varint,10,opt,name=keep_bytes,json=keepBytes,proto3" json:"keep_bytes,omitempty"`
+	KeepBytes int64 `protobuf:"varint,10,opt,name=keep_bytes,json=keepBytes,proto3" json:"keep_bytes,omitempty"`
+	// Forgets a path with all its revisions this long after its deletion, whatever the other rules keep, unless a pin or a
+	// running restore needs it. A new file there begins with revision 1. Unset or zero means never. It needs another rule
+	// beside it, and gives the volume format 3. An older replica ignores it.
+	KeepDeleted   *durationpb.Duration `protobuf:"bytes,11,opt,name=keep_deleted,json=keepDeleted,proto3" json:"keep_deleted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RetentionPolicy) Reset() {
 	*x = RetentionPolicy{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[36]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3392,7 +3747,7 @@ func (x *RetentionPolicy) String() string {
 func (*RetentionPolicy) ProtoMessage() {}
 
 func (x *RetentionPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[36]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3405,7 +3760,7 @@ func (x *RetentionPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RetentionPolicy.ProtoReflect.Descriptor instead.
 func (*RetentionPolicy) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{36}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *RetentionPolicy) GetPath() string {
@@ -3478,6 +3833,13 @@ func (x *RetentionPolicy) GetKeepBytes() int64 {
 	return 0
 }
 
+func (x *RetentionPolicy) GetKeepDeleted() *durationpb.Duration {
+	if x != nil {
+		return x.KeepDeleted
+	}
+	return nil
+}
+
 // The volume whose policies to list.
 type GetRetentionRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -3489,7 +3851,7 @@ type GetRetentionRequest struct {
 
 func (x *GetRetentionRequest) Reset() {
 	*x = GetRetentionRequest{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[37]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3501,7 +3863,7 @@ func (x *GetRetentionRequest) String() string {
 func (*GetRetentionRequest) ProtoMessage() {}
 
 func (x *GetRetentionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[37]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3514,7 +3876,7 @@ func (x *GetRetentionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRetentionRequest.ProtoReflect.Descriptor instead.
 func (*GetRetentionRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{37}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *GetRetentionRequest) GetVolume() string {
@@ -3535,7 +3897,7 @@ type GetRetentionResponse struct {
 
 func (x *GetRetentionResponse) Reset() {
 	*x = GetRetentionResponse{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[38]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3547,7 +3909,7 @@ func (x *GetRetentionResponse) String() string {
 func (*GetRetentionResponse) ProtoMessage() {}
 
 func (x *GetRetentionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[38]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3560,7 +3922,7 @@ func (x *GetRetentionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRetentionResponse.ProtoReflect.Descriptor instead.
 func (*GetRetentionResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{38}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *GetRetentionResponse) GetPolicies() []*RetentionPolicy {
@@ -3585,7 +3947,7 @@ type SetRetentionRequest struct {
 
 func (x *SetRetentionRequest) Reset() {
 	*x = SetRetentionRequest{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[39]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3597,7 +3959,7 @@ func (x *SetRetentionRequest) String() string {
 func (*SetRetentionRequest) ProtoMessage() {}
 
 func (x *SetRetentionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[39]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3610,7 +3972,7 @@ func (x *SetRetentionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRetentionRequest.ProtoReflect.Descriptor instead.
 func (*SetRetentionRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{39}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *SetRetentionRequest) GetVolume() string {
@@ -3645,7 +4007,7 @@ type SetRetentionResponse struct {
 
 func (x *SetRetentionResponse) Reset() {
 	*x = SetRetentionResponse{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[40]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3657,7 +4019,7 @@ func (x *SetRetentionResponse) String() string {
 func (*SetRetentionResponse) ProtoMessage() {}
 
 func (x *SetRetentionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[40]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3670,7 +4032,7 @@ func (x *SetRetentionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRetentionResponse.ProtoReflect.Descriptor instead.
 func (*SetRetentionResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{40}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *SetRetentionResponse) GetPolicies() []*RetentionPolicy {
@@ -3707,7 +4069,7 @@ type ExportTreeRequest struct {
 
 func (x *ExportTreeRequest) Reset() {
 	*x = ExportTreeRequest{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[41]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3719,7 +4081,7 @@ func (x *ExportTreeRequest) String() string {
 func (*ExportTreeRequest) ProtoMessage() {}
 
 func (x *ExportTreeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[41]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3732,7 +4094,7 @@ func (x *ExportTreeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportTreeRequest.ProtoReflect.Descriptor instead.
 func (*ExportTreeRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{41}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *ExportTreeRequest) GetVolume() string {
@@ -3830,7 +4192,7 @@ type ExportTreeResponse struct {
 
 func (x *ExportTreeResponse) Reset() {
 	*x = ExportTreeResponse{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[42]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3842,7 +4204,7 @@ func (x *ExportTreeResponse) String() string {
 func (*ExportTreeResponse) ProtoMessage() {}
 
 func (x *ExportTreeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[42]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3855,7 +4217,7 @@ func (x *ExportTreeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExportTreeResponse.ProtoReflect.Descriptor instead.
 func (*ExportTreeResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{42}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ExportTreeResponse) GetPart() isExportTreeResponse_Part {
@@ -3950,7 +4312,7 @@ type ImportHeader struct {
 
 func (x *ImportHeader) Reset() {
 	*x = ImportHeader{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[43]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3962,7 +4324,7 @@ func (x *ImportHeader) String() string {
 func (*ImportHeader) ProtoMessage() {}
 
 func (x *ImportHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[43]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3975,7 +4337,7 @@ func (x *ImportHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportHeader.ProtoReflect.Descriptor instead.
 func (*ImportHeader) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{43}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ImportHeader) GetVolume() string {
@@ -4072,7 +4434,7 @@ type ImportTreeRequest struct {
 
 func (x *ImportTreeRequest) Reset() {
 	*x = ImportTreeRequest{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[44]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4084,7 +4446,7 @@ func (x *ImportTreeRequest) String() string {
 func (*ImportTreeRequest) ProtoMessage() {}
 
 func (x *ImportTreeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[44]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4097,7 +4459,7 @@ func (x *ImportTreeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportTreeRequest.ProtoReflect.Descriptor instead.
 func (*ImportTreeRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{44}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *ImportTreeRequest) GetPart() isImportTreeRequest_Part {
@@ -4176,7 +4538,7 @@ type ImportTreeResponse struct {
 
 func (x *ImportTreeResponse) Reset() {
 	*x = ImportTreeResponse{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[45]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4188,7 +4550,7 @@ func (x *ImportTreeResponse) String() string {
 func (*ImportTreeResponse) ProtoMessage() {}
 
 func (x *ImportTreeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[45]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4201,7 +4563,7 @@ func (x *ImportTreeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ImportTreeResponse.ProtoReflect.Descriptor instead.
 func (*ImportTreeResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{45}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ImportTreeResponse) GetRestoreId() string {
@@ -4243,7 +4605,7 @@ type RebuildIndexRequest struct {
 
 func (x *RebuildIndexRequest) Reset() {
 	*x = RebuildIndexRequest{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[46]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4255,7 +4617,7 @@ func (x *RebuildIndexRequest) String() string {
 func (*RebuildIndexRequest) ProtoMessage() {}
 
 func (x *RebuildIndexRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[46]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4268,7 +4630,7 @@ func (x *RebuildIndexRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebuildIndexRequest.ProtoReflect.Descriptor instead.
 func (*RebuildIndexRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{46}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *RebuildIndexRequest) GetVolume() string {
@@ -4297,7 +4659,7 @@ type RebuildIndexResponse struct {
 
 func (x *RebuildIndexResponse) Reset() {
 	*x = RebuildIndexResponse{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[47]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4309,7 +4671,7 @@ func (x *RebuildIndexResponse) String() string {
 func (*RebuildIndexResponse) ProtoMessage() {}
 
 func (x *RebuildIndexResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[47]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4322,7 +4684,7 @@ func (x *RebuildIndexResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebuildIndexResponse.ProtoReflect.Descriptor instead.
 func (*RebuildIndexResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{47}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *RebuildIndexResponse) GetPaths() int64 {
@@ -4378,7 +4740,7 @@ type ListIncidentsRequest struct {
 
 func (x *ListIncidentsRequest) Reset() {
 	*x = ListIncidentsRequest{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[48]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4390,7 +4752,7 @@ func (x *ListIncidentsRequest) String() string {
 func (*ListIncidentsRequest) ProtoMessage() {}
 
 func (x *ListIncidentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[48]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4403,7 +4765,7 @@ func (x *ListIncidentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListIncidentsRequest.ProtoReflect.Descriptor instead.
 func (*ListIncidentsRequest) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{48}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *ListIncidentsRequest) GetVolume() string {
@@ -4447,7 +4809,7 @@ type ListIncidentsResponse struct {
 
 func (x *ListIncidentsResponse) Reset() {
 	*x = ListIncidentsResponse{}
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[49]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4459,7 +4821,7 @@ func (x *ListIncidentsResponse) String() string {
 func (*ListIncidentsResponse) ProtoMessage() {}
 
 func (x *ListIncidentsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_v1_recovery_service_proto_msgTypes[49]
+	mi := &file_safefile_v1_recovery_service_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4472,7 +4834,7 @@ func (x *ListIncidentsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListIncidentsResponse.ProtoReflect.Descriptor instead.
 func (*ListIncidentsResponse) Descriptor() ([]byte, []int) {
-	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{49}
+	return file_safefile_v1_recovery_service_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ListIncidentsResponse) GetIncidents() []*Incident {
@@ -4728,13 +5090,14 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"request_id\x18\x04 \x01(\tR\trequestId\x128\n" +
 	"\bpolicies\x18\x05 \x03(\v2\x1c.safefile.v1.RetentionPolicyR\bpolicies\x12\x1f\n" +
 	"\vtrust_clock\x18\x06 \x01(\bR\n" +
-	"trustClock\"\x8e\x01\n" +
+	"trustClock\"\xac\x01\n" +
 	"\rRevisionRange\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12%\n" +
 	"\x0efirst_revision\x18\x02 \x01(\x03R\rfirstRevision\x12#\n" +
 	"\rlast_revision\x18\x03 \x01(\x03R\flastRevision\x12\x1d\n" +
 	"\n" +
-	"size_bytes\x18\x04 \x01(\x03R\tsizeBytes\"\x94\x03\n" +
+	"size_bytes\x18\x04 \x01(\x03R\tsizeBytes\x12\x1c\n" +
+	"\tforgotten\x18\x05 \x01(\bR\tforgotten\"\xbd\x03\n" +
 	"\x16ApplyRetentionResponse\x12%\n" +
 	"\x0erevisions_seen\x18\x01 \x01(\x03R\rrevisionsSeen\x12+\n" +
 	"\x11revisions_removed\x18\x02 \x01(\x03R\x10revisionsRemoved\x12\x1f\n" +
@@ -4746,7 +5109,29 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\rbytes_removed\x18\x06 \x01(\x03R\fbytesRemoved\x124\n" +
 	"\aremoved\x18\a \x03(\v2\x1a.safefile.v1.RevisionRangeR\aremoved\x12\x1c\n" +
 	"\ttruncated\x18\b \x01(\bR\ttruncated\x126\n" +
-	"\theld_back\x18\t \x01(\v2\x19.google.protobuf.DurationR\bheldBack\"\xdd\x02\n" +
+	"\theld_back\x18\t \x01(\v2\x19.google.protobuf.DurationR\bheldBack\x12'\n" +
+	"\x0fpaths_forgotten\x18\n" +
+	" \x01(\x03R\x0epathsForgotten\"\x96\x01\n" +
+	"\x15PurgeRevisionsRequest\x12\x16\n" +
+	"\x06volume\x18\x01 \x01(\tR\x06volume\x12\x12\n" +
+	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1a\n" +
+	"\brevision\x18\x03 \x01(\x03R\brevision\x12\x1c\n" +
+	"\trecursive\x18\x04 \x01(\bR\trecursive\x12\x17\n" +
+	"\adry_run\x18\x05 \x01(\bR\x06dryRun\"y\n" +
+	"\x11RemainingRevision\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12\x1a\n" +
+	"\brevision\x18\x02 \x01(\x03R\brevision\x124\n" +
+	"\x06reason\x18\x03 \x01(\x0e2\x1c.safefile.v1.RemainingReasonR\x06reason\"\xfb\x02\n" +
+	"\x16PurgeRevisionsResponse\x12\x1a\n" +
+	"\bcomplete\x18\x01 \x01(\bR\bcomplete\x12+\n" +
+	"\x11revisions_removed\x18\x02 \x01(\x03R\x10revisionsRemoved\x12#\n" +
+	"\rbytes_removed\x18\x03 \x01(\x03R\fbytesRemoved\x12'\n" +
+	"\x0fpaths_forgotten\x18\x04 \x01(\x03R\x0epathsForgotten\x124\n" +
+	"\aremoved\x18\x05 \x03(\v2\x1a.safefile.v1.RevisionRangeR\aremoved\x12<\n" +
+	"\tremaining\x18\x06 \x03(\v2\x1e.safefile.v1.RemainingRevisionR\tremaining\x12\x1c\n" +
+	"\tunreached\x18\a \x03(\tR\tunreached\x12\x1a\n" +
+	"\bwarnings\x18\b \x03(\tR\bwarnings\x12\x1c\n" +
+	"\ttruncated\x18\t \x01(\bR\ttruncated\"\x9b\x03\n" +
 	"\x0fRetentionPolicy\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x12\x19\n" +
 	"\bkeep_all\x18\x02 \x01(\bR\akeepAll\x12\x1b\n" +
@@ -4764,7 +5149,8 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"keepWithin\x12\x1d\n" +
 	"\n" +
 	"keep_bytes\x18\n" +
-	" \x01(\x03R\tkeepBytes\"-\n" +
+	" \x01(\x03R\tkeepBytes\x12<\n" +
+	"\fkeep_deleted\x18\v \x01(\v2\x19.google.protobuf.DurationR\vkeepDeleted\"-\n" +
 	"\x13GetRetentionRequest\x12\x16\n" +
 	"\x06volume\x18\x01 \x01(\tR\x06volume\"P\n" +
 	"\x14GetRetentionResponse\x128\n" +
@@ -4863,7 +5249,15 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\x1aVERIFY_PROBLEM_UNSPECIFIED\x10\x00\x12\x1a\n" +
 	"\x16VERIFY_PROBLEM_CORRUPT\x10\x01\x12\x1a\n" +
 	"\x16VERIFY_PROBLEM_MISSING\x10\x02\x12\x1f\n" +
-	"\x1bVERIFY_PROBLEM_LIVE_DIFFERS\x10\x032\xb6\r\n" +
+	"\x1bVERIFY_PROBLEM_LIVE_DIFFERS\x10\x03*\xeb\x01\n" +
+	"\x0fRemainingReason\x12 \n" +
+	"\x1cREMAINING_REASON_UNSPECIFIED\x10\x00\x12\x1b\n" +
+	"\x17REMAINING_REASON_NEWEST\x10\x01\x12\x1b\n" +
+	"\x17REMAINING_REASON_PINNED\x10\x02\x12\x19\n" +
+	"\x15REMAINING_REASON_HELD\x10\x03\x12\x1b\n" +
+	"\x17REMAINING_REASON_IN_USE\x10\x04\x12!\n" +
+	"\x1dREMAINING_REASON_SAME_CONTENT\x10\x05\x12!\n" +
+	"\x1dREMAINING_REASON_SHARED_BYTES\x10\x062\x91\x0e\n" +
 	"\x0fRecoveryService\x12V\n" +
 	"\rListRevisions\x12!.safefile.v1.ListRevisionsRequest\x1a\".safefile.v1.ListRevisionsResponse\x12P\n" +
 	"\vGetRevision\x12\x1f.safefile.v1.GetRevisionRequest\x1a .safefile.v1.GetRevisionResponse\x12U\n" +
@@ -4879,7 +5273,8 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\fWatchRestore\x12 .safefile.v1.WatchRestoreRequest\x1a!.safefile.v1.WatchRestoreResponse0\x01\x12V\n" +
 	"\rCancelRestore\x12!.safefile.v1.CancelRestoreRequest\x1a\".safefile.v1.CancelRestoreResponse\x12R\n" +
 	"\vVerifyStore\x12\x1f.safefile.v1.VerifyStoreRequest\x1a .safefile.v1.VerifyStoreResponse0\x01\x12Y\n" +
-	"\x0eApplyRetention\x12\".safefile.v1.ApplyRetentionRequest\x1a#.safefile.v1.ApplyRetentionResponse\x12S\n" +
+	"\x0eApplyRetention\x12\".safefile.v1.ApplyRetentionRequest\x1a#.safefile.v1.ApplyRetentionResponse\x12Y\n" +
+	"\x0ePurgeRevisions\x12\".safefile.v1.PurgeRevisionsRequest\x1a#.safefile.v1.PurgeRevisionsResponse\x12S\n" +
 	"\fGetRetention\x12 .safefile.v1.GetRetentionRequest\x1a!.safefile.v1.GetRetentionResponse\x12S\n" +
 	"\fSetRetention\x12 .safefile.v1.SetRetentionRequest\x1a!.safefile.v1.SetRetentionResponse\x12O\n" +
 	"\n" +
@@ -4902,185 +5297,195 @@ func file_safefile_v1_recovery_service_proto_rawDescGZIP() []byte {
 	return file_safefile_v1_recovery_service_proto_rawDescData
 }
 
-var file_safefile_v1_recovery_service_proto_enumTypes = make([]protoimpl.EnumInfo, 4)
-var file_safefile_v1_recovery_service_proto_msgTypes = make([]protoimpl.MessageInfo, 53)
+var file_safefile_v1_recovery_service_proto_enumTypes = make([]protoimpl.EnumInfo, 5)
+var file_safefile_v1_recovery_service_proto_msgTypes = make([]protoimpl.MessageInfo, 56)
 var file_safefile_v1_recovery_service_proto_goTypes = []any{
 	(OverwritePolicy)(0),           // 0: safefile.v1.OverwritePolicy
 	(RestoreState)(0),              // 1: safefile.v1.RestoreState
 	(RestoreAction)(0),             // 2: safefile.v1.RestoreAction
 	(VerifyProblem)(0),             // 3: safefile.v1.VerifyProblem
-	(*ListRevisionsRequest)(nil),   // 4: safefile.v1.ListRevisionsRequest
-	(*ListRevisionsResponse)(nil),  // 5: safefile.v1.ListRevisionsResponse
-	(*GetRevisionRequest)(nil),     // 6: safefile.v1.GetRevisionRequest
-	(*GetRevisionResponse)(nil),    // 7: safefile.v1.GetRevisionResponse
-	(*ReadRevisionRequest)(nil),    // 8: safefile.v1.ReadRevisionRequest
-	(*ReadRevisionResponse)(nil),   // 9: safefile.v1.ReadRevisionResponse
-	(*DiffRevisionsRequest)(nil),   // 10: safefile.v1.DiffRevisionsRequest
-	(*DiffRevisionsResponse)(nil),  // 11: safefile.v1.DiffRevisionsResponse
-	(*RollbackFileRequest)(nil),    // 12: safefile.v1.RollbackFileRequest
-	(*RollbackFileResponse)(nil),   // 13: safefile.v1.RollbackFileResponse
-	(*UndeleteFileRequest)(nil),    // 14: safefile.v1.UndeleteFileRequest
-	(*UndeleteFileResponse)(nil),   // 15: safefile.v1.UndeleteFileResponse
-	(*PinRevisionRequest)(nil),     // 16: safefile.v1.PinRevisionRequest
-	(*PinRevisionResponse)(nil),    // 17: safefile.v1.PinRevisionResponse
-	(*UndoSelector)(nil),           // 18: safefile.v1.UndoSelector
-	(*StartRestoreRequest)(nil),    // 19: safefile.v1.StartRestoreRequest
-	(*StartRestoreResponse)(nil),   // 20: safefile.v1.StartRestoreResponse
-	(*RestoreProgress)(nil),        // 21: safefile.v1.RestoreProgress
-	(*RestoreItem)(nil),            // 22: safefile.v1.RestoreItem
-	(*Restore)(nil),                // 23: safefile.v1.Restore
-	(*GetRestoreRequest)(nil),      // 24: safefile.v1.GetRestoreRequest
-	(*GetRestoreResponse)(nil),     // 25: safefile.v1.GetRestoreResponse
-	(*ListRestoresRequest)(nil),    // 26: safefile.v1.ListRestoresRequest
-	(*ListRestoresResponse)(nil),   // 27: safefile.v1.ListRestoresResponse
-	(*WatchRestoreRequest)(nil),    // 28: safefile.v1.WatchRestoreRequest
-	(*WatchRestoreResponse)(nil),   // 29: safefile.v1.WatchRestoreResponse
-	(*CancelRestoreRequest)(nil),   // 30: safefile.v1.CancelRestoreRequest
-	(*CancelRestoreResponse)(nil),  // 31: safefile.v1.CancelRestoreResponse
-	(*VerifyStoreRequest)(nil),     // 32: safefile.v1.VerifyStoreRequest
-	(*VerifyProgress)(nil),         // 33: safefile.v1.VerifyProgress
-	(*VerifyFinding)(nil),          // 34: safefile.v1.VerifyFinding
-	(*VerifySummary)(nil),          // 35: safefile.v1.VerifySummary
-	(*VerifyStoreResponse)(nil),    // 36: safefile.v1.VerifyStoreResponse
-	(*ApplyRetentionRequest)(nil),  // 37: safefile.v1.ApplyRetentionRequest
-	(*RevisionRange)(nil),          // 38: safefile.v1.RevisionRange
-	(*ApplyRetentionResponse)(nil), // 39: safefile.v1.ApplyRetentionResponse
-	(*RetentionPolicy)(nil),        // 40: safefile.v1.RetentionPolicy
-	(*GetRetentionRequest)(nil),    // 41: safefile.v1.GetRetentionRequest
-	(*GetRetentionResponse)(nil),   // 42: safefile.v1.GetRetentionResponse
-	(*SetRetentionRequest)(nil),    // 43: safefile.v1.SetRetentionRequest
-	(*SetRetentionResponse)(nil),   // 44: safefile.v1.SetRetentionResponse
-	(*ExportTreeRequest)(nil),      // 45: safefile.v1.ExportTreeRequest
-	(*ExportTreeResponse)(nil),     // 46: safefile.v1.ExportTreeResponse
-	(*ImportHeader)(nil),           // 47: safefile.v1.ImportHeader
-	(*ImportTreeRequest)(nil),      // 48: safefile.v1.ImportTreeRequest
-	(*ImportTreeResponse)(nil),     // 49: safefile.v1.ImportTreeResponse
-	(*RebuildIndexRequest)(nil),    // 50: safefile.v1.RebuildIndexRequest
-	(*RebuildIndexResponse)(nil),   // 51: safefile.v1.RebuildIndexResponse
-	(*ListIncidentsRequest)(nil),   // 52: safefile.v1.ListIncidentsRequest
-	(*ListIncidentsResponse)(nil),  // 53: safefile.v1.ListIncidentsResponse
-	nil,                            // 54: safefile.v1.UndoSelector.LabelsEntry
-	nil,                            // 55: safefile.v1.StartRestoreRequest.LabelsEntry
-	nil,                            // 56: safefile.v1.ImportHeader.LabelsEntry
-	(*Revision)(nil),               // 57: safefile.v1.Revision
-	(*ContentHeader)(nil),          // 58: safefile.v1.ContentHeader
-	(*ContentChunk)(nil),           // 59: safefile.v1.ContentChunk
-	(*ContentTrailer)(nil),         // 60: safefile.v1.ContentTrailer
-	(*MutationOptions)(nil),        // 61: safefile.v1.MutationOptions
-	(*MutationResult)(nil),         // 62: safefile.v1.MutationResult
-	(*timestamppb.Timestamp)(nil),  // 63: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),    // 64: google.protobuf.Duration
-	(*status.Status)(nil),          // 65: google.rpc.Status
-	(FileType)(0),                  // 66: safefile.v1.FileType
-	(*Incident)(nil),               // 67: safefile.v1.Incident
+	(RemainingReason)(0),           // 4: safefile.v1.RemainingReason
+	(*ListRevisionsRequest)(nil),   // 5: safefile.v1.ListRevisionsRequest
+	(*ListRevisionsResponse)(nil),  // 6: safefile.v1.ListRevisionsResponse
+	(*GetRevisionRequest)(nil),     // 7: safefile.v1.GetRevisionRequest
+	(*GetRevisionResponse)(nil),    // 8: safefile.v1.GetRevisionResponse
+	(*ReadRevisionRequest)(nil),    // 9: safefile.v1.ReadRevisionRequest
+	(*ReadRevisionResponse)(nil),   // 10: safefile.v1.ReadRevisionResponse
+	(*DiffRevisionsRequest)(nil),   // 11: safefile.v1.DiffRevisionsRequest
+	(*DiffRevisionsResponse)(nil),  // 12: safefile.v1.DiffRevisionsResponse
+	(*RollbackFileRequest)(nil),    // 13: safefile.v1.RollbackFileRequest
+	(*RollbackFileResponse)(nil),   // 14: safefile.v1.RollbackFileResponse
+	(*UndeleteFileRequest)(nil),    // 15: safefile.v1.UndeleteFileRequest
+	(*UndeleteFileResponse)(nil),   // 16: safefile.v1.UndeleteFileResponse
+	(*PinRevisionRequest)(nil),     // 17: safefile.v1.PinRevisionRequest
+	(*PinRevisionResponse)(nil),    // 18: safefile.v1.PinRevisionResponse
+	(*UndoSelector)(nil),           // 19: safefile.v1.UndoSelector
+	(*StartRestoreRequest)(nil),    // 20: safefile.v1.StartRestoreRequest
+	(*StartRestoreResponse)(nil),   // 21: safefile.v1.StartRestoreResponse
+	(*RestoreProgress)(nil),        // 22: safefile.v1.RestoreProgress
+	(*RestoreItem)(nil),            // 23: safefile.v1.RestoreItem
+	(*Restore)(nil),                // 24: safefile.v1.Restore
+	(*GetRestoreRequest)(nil),      // 25: safefile.v1.GetRestoreRequest
+	(*GetRestoreResponse)(nil),     // 26: safefile.v1.GetRestoreResponse
+	(*ListRestoresRequest)(nil),    // 27: safefile.v1.ListRestoresRequest
+	(*ListRestoresResponse)(nil),   // 28: safefile.v1.ListRestoresResponse
+	(*WatchRestoreRequest)(nil),    // 29: safefile.v1.WatchRestoreRequest
+	(*WatchRestoreResponse)(nil),   // 30: safefile.v1.WatchRestoreResponse
+	(*CancelRestoreRequest)(nil),   // 31: safefile.v1.CancelRestoreRequest
+	(*CancelRestoreResponse)(nil),  // 32: safefile.v1.CancelRestoreResponse
+	(*VerifyStoreRequest)(nil),     // 33: safefile.v1.VerifyStoreRequest
+	(*VerifyProgress)(nil),         // 34: safefile.v1.VerifyProgress
+	(*VerifyFinding)(nil),          // 35: safefile.v1.VerifyFinding
+	(*VerifySummary)(nil),          // 36: safefile.v1.VerifySummary
+	(*VerifyStoreResponse)(nil),    // 37: safefile.v1.VerifyStoreResponse
+	(*ApplyRetentionRequest)(nil),  // 38: safefile.v1.ApplyRetentionRequest
+	(*RevisionRange)(nil),          // 39: safefile.v1.RevisionRange
+	(*ApplyRetentionResponse)(nil), // 40: safefile.v1.ApplyRetentionResponse
+	(*PurgeRevisionsRequest)(nil),  // 41: safefile.v1.PurgeRevisionsRequest
+	(*RemainingRevision)(nil),      // 42: safefile.v1.RemainingRevision
+	(*PurgeRevisionsResponse)(nil), // 43: safefile.v1.PurgeRevisionsResponse
+	(*RetentionPolicy)(nil),        // 44: safefile.v1.RetentionPolicy
+	(*GetRetentionRequest)(nil),    // 45: safefile.v1.GetRetentionRequest
+	(*GetRetentionResponse)(nil),   // 46: safefile.v1.GetRetentionResponse
+	(*SetRetentionRequest)(nil),    // 47: safefile.v1.SetRetentionRequest
+	(*SetRetentionResponse)(nil),   // 48: safefile.v1.SetRetentionResponse
+	(*ExportTreeRequest)(nil),      // 49: safefile.v1.ExportTreeRequest
+	(*ExportTreeResponse)(nil),     // 50: safefile.v1.ExportTreeResponse
+	(*ImportHeader)(nil),           // 51: safefile.v1.ImportHeader
+	(*ImportTreeRequest)(nil),      // 52: safefile.v1.ImportTreeRequest
+	(*ImportTreeResponse)(nil),     // 53: safefile.v1.ImportTreeResponse
+	(*RebuildIndexRequest)(nil),    // 54: safefile.v1.RebuildIndexRequest
+	(*RebuildIndexResponse)(nil),   // 55: safefile.v1.RebuildIndexResponse
+	(*ListIncidentsRequest)(nil),   // 56: safefile.v1.ListIncidentsRequest
+	(*ListIncidentsResponse)(nil),  // 57: safefile.v1.ListIncidentsResponse
+	nil,                            // 58: safefile.v1.UndoSelector.LabelsEntry
+	nil,                            // 59: safefile.v1.StartRestoreRequest.LabelsEntry
+	nil,                            // 60: safefile.v1.ImportHeader.LabelsEntry
+	(*Revision)(nil),               // 61: safefile.v1.Revision
+	(*ContentHeader)(nil),          // 62: safefile.v1.ContentHeader
+	(*ContentChunk)(nil),           // 63: safefile.v1.ContentChunk
+	(*ContentTrailer)(nil),         // 64: safefile.v1.ContentTrailer
+	(*MutationOptions)(nil),        // 65: safefile.v1.MutationOptions
+	(*MutationResult)(nil),         // 66: safefile.v1.MutationResult
+	(*timestamppb.Timestamp)(nil),  // 67: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),    // 68: google.protobuf.Duration
+	(*status.Status)(nil),          // 69: google.rpc.Status
+	(FileType)(0),                  // 70: safefile.v1.FileType
+	(*Incident)(nil),               // 71: safefile.v1.Incident
 }
 var file_safefile_v1_recovery_service_proto_depIdxs = []int32{
-	57, // 0: safefile.v1.ListRevisionsResponse.revisions:type_name -> safefile.v1.Revision
-	57, // 1: safefile.v1.GetRevisionResponse.revision:type_name -> safefile.v1.Revision
-	58, // 2: safefile.v1.ReadRevisionResponse.header:type_name -> safefile.v1.ContentHeader
-	59, // 3: safefile.v1.ReadRevisionResponse.chunk:type_name -> safefile.v1.ContentChunk
-	60, // 4: safefile.v1.ReadRevisionResponse.trailer:type_name -> safefile.v1.ContentTrailer
-	57, // 5: safefile.v1.DiffRevisionsResponse.base:type_name -> safefile.v1.Revision
-	57, // 6: safefile.v1.DiffRevisionsResponse.target:type_name -> safefile.v1.Revision
-	61, // 7: safefile.v1.RollbackFileRequest.options:type_name -> safefile.v1.MutationOptions
-	62, // 8: safefile.v1.RollbackFileResponse.result:type_name -> safefile.v1.MutationResult
-	61, // 9: safefile.v1.UndeleteFileRequest.options:type_name -> safefile.v1.MutationOptions
-	62, // 10: safefile.v1.UndeleteFileResponse.result:type_name -> safefile.v1.MutationResult
-	61, // 11: safefile.v1.PinRevisionRequest.options:type_name -> safefile.v1.MutationOptions
-	57, // 12: safefile.v1.PinRevisionResponse.revision:type_name -> safefile.v1.Revision
-	54, // 13: safefile.v1.UndoSelector.labels:type_name -> safefile.v1.UndoSelector.LabelsEntry
-	63, // 14: safefile.v1.UndoSelector.since_time:type_name -> google.protobuf.Timestamp
-	63, // 15: safefile.v1.StartRestoreRequest.as_of_time:type_name -> google.protobuf.Timestamp
-	18, // 16: safefile.v1.StartRestoreRequest.undo:type_name -> safefile.v1.UndoSelector
+	61, // 0: safefile.v1.ListRevisionsResponse.revisions:type_name -> safefile.v1.Revision
+	61, // 1: safefile.v1.GetRevisionResponse.revision:type_name -> safefile.v1.Revision
+	62, // 2: safefile.v1.ReadRevisionResponse.header:type_name -> safefile.v1.ContentHeader
+	63, // 3: safefile.v1.ReadRevisionResponse.chunk:type_name -> safefile.v1.ContentChunk
+	64, // 4: safefile.v1.ReadRevisionResponse.trailer:type_name -> safefile.v1.ContentTrailer
+	61, // 5: safefile.v1.DiffRevisionsResponse.base:type_name -> safefile.v1.Revision
+	61, // 6: safefile.v1.DiffRevisionsResponse.target:type_name -> safefile.v1.Revision
+	65, // 7: safefile.v1.RollbackFileRequest.options:type_name -> safefile.v1.MutationOptions
+	66, // 8: safefile.v1.RollbackFileResponse.result:type_name -> safefile.v1.MutationResult
+	65, // 9: safefile.v1.UndeleteFileRequest.options:type_name -> safefile.v1.MutationOptions
+	66, // 10: safefile.v1.UndeleteFileResponse.result:type_name -> safefile.v1.MutationResult
+	65, // 11: safefile.v1.PinRevisionRequest.options:type_name -> safefile.v1.MutationOptions
+	61, // 12: safefile.v1.PinRevisionResponse.revision:type_name -> safefile.v1.Revision
+	58, // 13: safefile.v1.UndoSelector.labels:type_name -> safefile.v1.UndoSelector.LabelsEntry
+	67, // 14: safefile.v1.UndoSelector.since_time:type_name -> google.protobuf.Timestamp
+	67, // 15: safefile.v1.StartRestoreRequest.as_of_time:type_name -> google.protobuf.Timestamp
+	19, // 16: safefile.v1.StartRestoreRequest.undo:type_name -> safefile.v1.UndoSelector
 	0,  // 17: safefile.v1.StartRestoreRequest.overwrite_policy:type_name -> safefile.v1.OverwritePolicy
-	55, // 18: safefile.v1.StartRestoreRequest.labels:type_name -> safefile.v1.StartRestoreRequest.LabelsEntry
-	23, // 19: safefile.v1.StartRestoreResponse.restore:type_name -> safefile.v1.Restore
+	59, // 18: safefile.v1.StartRestoreRequest.labels:type_name -> safefile.v1.StartRestoreRequest.LabelsEntry
+	24, // 19: safefile.v1.StartRestoreResponse.restore:type_name -> safefile.v1.Restore
 	1,  // 20: safefile.v1.RestoreProgress.state:type_name -> safefile.v1.RestoreState
-	64, // 21: safefile.v1.RestoreProgress.remaining_duration:type_name -> google.protobuf.Duration
+	68, // 21: safefile.v1.RestoreProgress.remaining_duration:type_name -> google.protobuf.Duration
 	2,  // 22: safefile.v1.RestoreItem.action:type_name -> safefile.v1.RestoreAction
-	65, // 23: safefile.v1.RestoreItem.error:type_name -> google.rpc.Status
-	66, // 24: safefile.v1.RestoreItem.type:type_name -> safefile.v1.FileType
-	19, // 25: safefile.v1.Restore.request:type_name -> safefile.v1.StartRestoreRequest
-	21, // 26: safefile.v1.Restore.progress:type_name -> safefile.v1.RestoreProgress
-	22, // 27: safefile.v1.Restore.failures:type_name -> safefile.v1.RestoreItem
-	65, // 28: safefile.v1.Restore.error:type_name -> google.rpc.Status
-	63, // 29: safefile.v1.Restore.create_time:type_name -> google.protobuf.Timestamp
-	63, // 30: safefile.v1.Restore.end_time:type_name -> google.protobuf.Timestamp
-	23, // 31: safefile.v1.GetRestoreResponse.restore:type_name -> safefile.v1.Restore
-	23, // 32: safefile.v1.ListRestoresResponse.restores:type_name -> safefile.v1.Restore
-	21, // 33: safefile.v1.WatchRestoreResponse.progress:type_name -> safefile.v1.RestoreProgress
-	22, // 34: safefile.v1.WatchRestoreResponse.item:type_name -> safefile.v1.RestoreItem
-	23, // 35: safefile.v1.CancelRestoreResponse.restore:type_name -> safefile.v1.Restore
+	69, // 23: safefile.v1.RestoreItem.error:type_name -> google.rpc.Status
+	70, // 24: safefile.v1.RestoreItem.type:type_name -> safefile.v1.FileType
+	20, // 25: safefile.v1.Restore.request:type_name -> safefile.v1.StartRestoreRequest
+	22, // 26: safefile.v1.Restore.progress:type_name -> safefile.v1.RestoreProgress
+	23, // 27: safefile.v1.Restore.failures:type_name -> safefile.v1.RestoreItem
+	69, // 28: safefile.v1.Restore.error:type_name -> google.rpc.Status
+	67, // 29: safefile.v1.Restore.create_time:type_name -> google.protobuf.Timestamp
+	67, // 30: safefile.v1.Restore.end_time:type_name -> google.protobuf.Timestamp
+	24, // 31: safefile.v1.GetRestoreResponse.restore:type_name -> safefile.v1.Restore
+	24, // 32: safefile.v1.ListRestoresResponse.restores:type_name -> safefile.v1.Restore
+	22, // 33: safefile.v1.WatchRestoreResponse.progress:type_name -> safefile.v1.RestoreProgress
+	23, // 34: safefile.v1.WatchRestoreResponse.item:type_name -> safefile.v1.RestoreItem
+	24, // 35: safefile.v1.CancelRestoreResponse.restore:type_name -> safefile.v1.Restore
 	3,  // 36: safefile.v1.VerifyFinding.problem:type_name -> safefile.v1.VerifyProblem
-	64, // 37: safefile.v1.VerifySummary.duration:type_name -> google.protobuf.Duration
-	33, // 38: safefile.v1.VerifyStoreResponse.progress:type_name -> safefile.v1.VerifyProgress
-	34, // 39: safefile.v1.VerifyStoreResponse.finding:type_name -> safefile.v1.VerifyFinding
-	35, // 40: safefile.v1.VerifyStoreResponse.summary:type_name -> safefile.v1.VerifySummary
-	40, // 41: safefile.v1.ApplyRetentionRequest.policies:type_name -> safefile.v1.RetentionPolicy
-	64, // 42: safefile.v1.ApplyRetentionResponse.duration:type_name -> google.protobuf.Duration
-	38, // 43: safefile.v1.ApplyRetentionResponse.removed:type_name -> safefile.v1.RevisionRange
-	64, // 44: safefile.v1.ApplyRetentionResponse.held_back:type_name -> google.protobuf.Duration
-	64, // 45: safefile.v1.RetentionPolicy.keep_within:type_name -> google.protobuf.Duration
-	40, // 46: safefile.v1.GetRetentionResponse.policies:type_name -> safefile.v1.RetentionPolicy
-	40, // 47: safefile.v1.SetRetentionRequest.policies:type_name -> safefile.v1.RetentionPolicy
-	40, // 48: safefile.v1.SetRetentionResponse.policies:type_name -> safefile.v1.RetentionPolicy
-	63, // 49: safefile.v1.ExportTreeRequest.as_of_time:type_name -> google.protobuf.Timestamp
-	58, // 50: safefile.v1.ExportTreeResponse.header:type_name -> safefile.v1.ContentHeader
-	59, // 51: safefile.v1.ExportTreeResponse.chunk:type_name -> safefile.v1.ContentChunk
-	60, // 52: safefile.v1.ExportTreeResponse.trailer:type_name -> safefile.v1.ContentTrailer
-	0,  // 53: safefile.v1.ImportHeader.overwrite_policy:type_name -> safefile.v1.OverwritePolicy
-	56, // 54: safefile.v1.ImportHeader.labels:type_name -> safefile.v1.ImportHeader.LabelsEntry
-	47, // 55: safefile.v1.ImportTreeRequest.header:type_name -> safefile.v1.ImportHeader
-	59, // 56: safefile.v1.ImportTreeRequest.chunk:type_name -> safefile.v1.ContentChunk
-	60, // 57: safefile.v1.ImportTreeRequest.trailer:type_name -> safefile.v1.ContentTrailer
-	23, // 58: safefile.v1.ImportTreeResponse.restore:type_name -> safefile.v1.Restore
-	64, // 59: safefile.v1.RebuildIndexResponse.duration:type_name -> google.protobuf.Duration
-	67, // 60: safefile.v1.ListIncidentsResponse.incidents:type_name -> safefile.v1.Incident
-	4,  // 61: safefile.v1.RecoveryService.ListRevisions:input_type -> safefile.v1.ListRevisionsRequest
-	6,  // 62: safefile.v1.RecoveryService.GetRevision:input_type -> safefile.v1.GetRevisionRequest
-	8,  // 63: safefile.v1.RecoveryService.ReadRevision:input_type -> safefile.v1.ReadRevisionRequest
-	10, // 64: safefile.v1.RecoveryService.DiffRevisions:input_type -> safefile.v1.DiffRevisionsRequest
-	12, // 65: safefile.v1.RecoveryService.RollbackFile:input_type -> safefile.v1.RollbackFileRequest
-	14, // 66: safefile.v1.RecoveryService.UndeleteFile:input_type -> safefile.v1.UndeleteFileRequest
-	16, // 67: safefile.v1.RecoveryService.PinRevision:input_type -> safefile.v1.PinRevisionRequest
-	19, // 68: safefile.v1.RecoveryService.StartRestore:input_type -> safefile.v1.StartRestoreRequest
-	24, // 69: safefile.v1.RecoveryService.GetRestore:input_type -> safefile.v1.GetRestoreRequest
-	26, // 70: safefile.v1.RecoveryService.ListRestores:input_type -> safefile.v1.ListRestoresRequest
-	28, // 71: safefile.v1.RecoveryService.WatchRestore:input_type -> safefile.v1.WatchRestoreRequest
-	30, // 72: safefile.v1.RecoveryService.CancelRestore:input_type -> safefile.v1.CancelRestoreRequest
-	32, // 73: safefile.v1.RecoveryService.VerifyStore:input_type -> safefile.v1.VerifyStoreRequest
-	37, // 74: safefile.v1.RecoveryService.ApplyRetention:input_type -> safefile.v1.ApplyRetentionRequest
-	41, // 75: safefile.v1.RecoveryService.GetRetention:input_type -> safefile.v1.GetRetentionRequest
-	43, // 76: safefile.v1.RecoveryService.SetRetention:input_type -> safefile.v1.SetRetentionRequest
-	45, // 77: safefile.v1.RecoveryService.ExportTree:input_type -> safefile.v1.ExportTreeRequest
-	48, // 78: safefile.v1.RecoveryService.ImportTree:input_type -> safefile.v1.ImportTreeRequest
-	50, // 79: safefile.v1.RecoveryService.RebuildIndex:input_type -> safefile.v1.RebuildIndexRequest
-	52, // 80: safefile.v1.RecoveryService.ListIncidents:input_type -> safefile.v1.ListIncidentsRequest
-	5,  // 81: safefile.v1.RecoveryService.ListRevisions:output_type -> safefile.v1.ListRevisionsResponse
-	7,  // 82: safefile.v1.RecoveryService.GetRevision:output_type -> safefile.v1.GetRevisionResponse
-	9,  // 83: safefile.v1.RecoveryService.ReadRevision:output_type -> safefile.v1.ReadRevisionResponse
-	11, // 84: safefile.v1.RecoveryService.DiffRevisions:output_type -> safefile.v1.DiffRevisionsResponse
-	13, // 85: safefile.v1.RecoveryService.RollbackFile:output_type -> safefile.v1.RollbackFileResponse
-	15, // 86: safefile.v1.RecoveryService.UndeleteFile:output_type -> safefile.v1.UndeleteFileResponse
-	17, // 87: safefile.v1.RecoveryService.PinRevision:output_type -> safefile.v1.PinRevisionResponse
-	20, // 88: safefile.v1.RecoveryService.StartRestore:output_type -> safefile.v1.StartRestoreResponse
-	25, // 89: safefile.v1.RecoveryService.GetRestore:output_type -> safefile.v1.GetRestoreResponse
-	27, // 90: safefile.v1.RecoveryService.ListRestores:output_type -> safefile.v1.ListRestoresResponse
-	29, // 91: safefile.v1.RecoveryService.WatchRestore:output_type -> safefile.v1.WatchRestoreResponse
-	31, // 92: safefile.v1.RecoveryService.CancelRestore:output_type -> safefile.v1.CancelRestoreResponse
-	36, // 93: safefile.v1.RecoveryService.VerifyStore:output_type -> safefile.v1.VerifyStoreResponse
-	39, // 94: safefile.v1.RecoveryService.ApplyRetention:output_type -> safefile.v1.ApplyRetentionResponse
-	42, // 95: safefile.v1.RecoveryService.GetRetention:output_type -> safefile.v1.GetRetentionResponse
-	44, // 96: safefile.v1.RecoveryService.SetRetention:output_type -> safefile.v1.SetRetentionResponse
-	46, // 97: safefile.v1.RecoveryService.ExportTree:output_type -> safefile.v1.ExportTreeResponse
-	49, // 98: safefile.v1.RecoveryService.ImportTree:output_type -> safefile.v1.ImportTreeResponse
-	51, // 99: safefile.v1.RecoveryService.RebuildIndex:output_type -> safefile.v1.RebuildIndexResponse
-	53, // 100: safefile.v1.RecoveryService.ListIncidents:output_type -> safefile.v1.ListIncidentsResponse
-	81, // [81:101] is the sub-list for method output_type
-	61, // [61:81] is the sub-list for method input_type
-	61, // [61:61] is the sub-list for extension type_name
-	61, // [61:61] is the sub-list for extension extendee
-	0,  // [0:61] is the sub-list for field type_name
+	68, // 37: safefile.v1.VerifySummary.duration:type_name -> google.protobuf.Duration
+	34, // 38: safefile.v1.VerifyStoreResponse.progress:type_name -> safefile.v1.VerifyProgress
+	35, // 39: safefile.v1.VerifyStoreResponse.finding:type_name -> safefile.v1.VerifyFinding
+	36, // 40: safefile.v1.VerifyStoreResponse.summary:type_name -> safefile.v1.VerifySummary
+	44, // 41: safefile.v1.ApplyRetentionRequest.policies:type_name -> safefile.v1.RetentionPolicy
+	68, // 42: safefile.v1.ApplyRetentionResponse.duration:type_name -> google.protobuf.Duration
+	39, // 43: safefile.v1.ApplyRetentionResponse.removed:type_name -> safefile.v1.RevisionRange
+	68, // 44: safefile.v1.ApplyRetentionResponse.held_back:type_name -> google.protobuf.Duration
+	4,  // 45: safefile.v1.RemainingRevision.reason:type_name -> safefile.v1.RemainingReason
+	39, // 46: safefile.v1.PurgeRevisionsResponse.removed:type_name -> safefile.v1.RevisionRange
+	42, // 47: safefile.v1.PurgeRevisionsResponse.remaining:type_name -> safefile.v1.RemainingRevision
+	68, // 48: safefile.v1.RetentionPolicy.keep_within:type_name -> google.protobuf.Duration
+	68, // 49: safefile.v1.RetentionPolicy.keep_deleted:type_name -> google.protobuf.Duration
+	44, // 50: safefile.v1.GetRetentionResponse.policies:type_name -> safefile.v1.RetentionPolicy
+	44, // 51: safefile.v1.SetRetentionRequest.policies:type_name -> safefile.v1.RetentionPolicy
+	44, // 52: safefile.v1.SetRetentionResponse.policies:type_name -> safefile.v1.RetentionPolicy
+	67, // 53: safefile.v1.ExportTreeRequest.as_of_time:type_name -> google.protobuf.Timestamp
+	62, // 54: safefile.v1.ExportTreeResponse.header:type_name -> safefile.v1.ContentHeader
+	63, // 55: safefile.v1.ExportTreeResponse.chunk:type_name -> safefile.v1.ContentChunk
+	64, // 56: safefile.v1.ExportTreeResponse.trailer:type_name -> safefile.v1.ContentTrailer
+	0,  // 57: safefile.v1.ImportHeader.overwrite_policy:type_name -> safefile.v1.OverwritePolicy
+	60, // 58: safefile.v1.ImportHeader.labels:type_name -> safefile.v1.ImportHeader.LabelsEntry
+	51, // 59: safefile.v1.ImportTreeRequest.header:type_name -> safefile.v1.ImportHeader
+	63, // 60: safefile.v1.ImportTreeRequest.chunk:type_name -> safefile.v1.ContentChunk
+	64, // 61: safefile.v1.ImportTreeRequest.trailer:type_name -> safefile.v1.ContentTrailer
+	24, // 62: safefile.v1.ImportTreeResponse.restore:type_name -> safefile.v1.Restore
+	68, // 63: safefile.v1.RebuildIndexResponse.duration:type_name -> google.protobuf.Duration
+	71, // 64: safefile.v1.ListIncidentsResponse.incidents:type_name -> safefile.v1.Incident
+	5,  // 65: safefile.v1.RecoveryService.ListRevisions:input_type -> safefile.v1.ListRevisionsRequest
+	7,  // 66: safefile.v1.RecoveryService.GetRevision:input_type -> safefile.v1.GetRevisionRequest
+	9,  // 67: safefile.v1.RecoveryService.ReadRevision:input_type -> safefile.v1.ReadRevisionRequest
+	11, // 68: safefile.v1.RecoveryService.DiffRevisions:input_type -> safefile.v1.DiffRevisionsRequest
+	13, // 69: safefile.v1.RecoveryService.RollbackFile:input_type -> safefile.v1.RollbackFileRequest
+	15, // 70: safefile.v1.RecoveryService.UndeleteFile:input_type -> safefile.v1.UndeleteFileRequest
+	17, // 71: safefile.v1.RecoveryService.PinRevision:input_type -> safefile.v1.PinRevisionRequest
+	20, // 72: safefile.v1.RecoveryService.StartRestore:input_type -> safefile.v1.StartRestoreRequest
+	25, // 73: safefile.v1.RecoveryService.GetRestore:input_type -> safefile.v1.GetRestoreRequest
+	27, // 74: safefile.v1.RecoveryService.ListRestores:input_type -> safefile.v1.ListRestoresRequest
+	29, // 75: safefile.v1.RecoveryService.WatchRestore:input_type -> safefile.v1.WatchRestoreRequest
+	31, // 76: safefile.v1.RecoveryService.CancelRestore:input_type -> safefile.v1.CancelRestoreRequest
+	33, // 77: safefile.v1.RecoveryService.VerifyStore:input_type -> safefile.v1.VerifyStoreRequest
+	38, // 78: safefile.v1.RecoveryService.ApplyRetention:input_type -> safefile.v1.ApplyRetentionRequest
+	41, // 79: safefile.v1.RecoveryService.PurgeRevisions:input_type -> safefile.v1.PurgeRevisionsRequest
+	45, // 80: safefile.v1.RecoveryService.GetRetention:input_type -> safefile.v1.GetRetentionRequest
+	47, // 81: safefile.v1.RecoveryService.SetRetention:input_type -> safefile.v1.SetRetentionRequest
+	49, // 82: safefile.v1.RecoveryService.ExportTree:input_type -> safefile.v1.ExportTreeRequest
+	52, // 83: safefile.v1.RecoveryService.ImportTree:input_type -> safefile.v1.ImportTreeRequest
+	54, // 84: safefile.v1.RecoveryService.RebuildIndex:input_type -> safefile.v1.RebuildIndexRequest
+	56, // 85: safefile.v1.RecoveryService.ListIncidents:input_type -> safefile.v1.ListIncidentsRequest
+	6,  // 86: safefile.v1.RecoveryService.ListRevisions:output_type -> safefile.v1.ListRevisionsResponse
+	8,  // 87: safefile.v1.RecoveryService.GetRevision:output_type -> safefile.v1.GetRevisionResponse
+	10, // 88: safefile.v1.RecoveryService.ReadRevision:output_type -> safefile.v1.ReadRevisionResponse
+	12, // 89: safefile.v1.RecoveryService.DiffRevisions:output_type -> safefile.v1.DiffRevisionsResponse
+	14, // 90: safefile.v1.RecoveryService.RollbackFile:output_type -> safefile.v1.RollbackFileResponse
+	16, // 91: safefile.v1.RecoveryService.UndeleteFile:output_type -> safefile.v1.UndeleteFileResponse
+	18, // 92: safefile.v1.RecoveryService.PinRevision:output_type -> safefile.v1.PinRevisionResponse
+	21, // 93: safefile.v1.RecoveryService.StartRestore:output_type -> safefile.v1.StartRestoreResponse
+	26, // 94: safefile.v1.RecoveryService.GetRestore:output_type -> safefile.v1.GetRestoreResponse
+	28, // 95: safefile.v1.RecoveryService.ListRestores:output_type -> safefile.v1.ListRestoresResponse
+	30, // 96: safefile.v1.RecoveryService.WatchRestore:output_type -> safefile.v1.WatchRestoreResponse
+	32, // 97: safefile.v1.RecoveryService.CancelRestore:output_type -> safefile.v1.CancelRestoreResponse
+	37, // 98: safefile.v1.RecoveryService.VerifyStore:output_type -> safefile.v1.VerifyStoreResponse
+	40, // 99: safefile.v1.RecoveryService.ApplyRetention:output_type -> safefile.v1.ApplyRetentionResponse
+	43, // 100: safefile.v1.RecoveryService.PurgeRevisions:output_type -> safefile.v1.PurgeRevisionsResponse
+	46, // 101: safefile.v1.RecoveryService.GetRetention:output_type -> safefile.v1.GetRetentionResponse
+	48, // 102: safefile.v1.RecoveryService.SetRetention:output_type -> safefile.v1.SetRetentionResponse
+	50, // 103: safefile.v1.RecoveryService.ExportTree:output_type -> safefile.v1.ExportTreeResponse
+	53, // 104: safefile.v1.RecoveryService.ImportTree:output_type -> safefile.v1.ImportTreeResponse
+	55, // 105: safefile.v1.RecoveryService.RebuildIndex:output_type -> safefile.v1.RebuildIndexResponse
+	57, // 106: safefile.v1.RecoveryService.ListIncidents:output_type -> safefile.v1.ListIncidentsResponse
+	86, // [86:107] is the sub-list for method output_type
+	65, // [65:86] is the sub-list for method input_type
+	65, // [65:65] is the sub-list for extension type_name
+	65, // [65:65] is the sub-list for extension extendee
+	0,  // [0:65] is the sub-list for field type_name
 }
 
 func init() { file_safefile_v1_recovery_service_proto_init() }
@@ -5110,16 +5515,16 @@ func file_safefile_v1_recovery_service_proto_init() {
 		(*VerifyStoreResponse_Finding)(nil),
 		(*VerifyStoreResponse_Summary)(nil),
 	}
-	file_safefile_v1_recovery_service_proto_msgTypes[41].OneofWrappers = []any{
+	file_safefile_v1_recovery_service_proto_msgTypes[44].OneofWrappers = []any{
 		(*ExportTreeRequest_AsOfTime)(nil),
 		(*ExportTreeRequest_AsOfOperation)(nil),
 	}
-	file_safefile_v1_recovery_service_proto_msgTypes[42].OneofWrappers = []any{
+	file_safefile_v1_recovery_service_proto_msgTypes[45].OneofWrappers = []any{
 		(*ExportTreeResponse_Header)(nil),
 		(*ExportTreeResponse_Chunk)(nil),
 		(*ExportTreeResponse_Trailer)(nil),
 	}
-	file_safefile_v1_recovery_service_proto_msgTypes[44].OneofWrappers = []any{
+	file_safefile_v1_recovery_service_proto_msgTypes[47].OneofWrappers = []any{
 		(*ImportTreeRequest_Header)(nil),
 		(*ImportTreeRequest_Chunk)(nil),
 		(*ImportTreeRequest_Trailer)(nil),
@@ -5129,8 +5534,8 @@ func file_safefile_v1_recovery_service_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_safefile_v1_recovery_service_proto_rawDesc), len(file_safefile_v1_recovery_service_proto_rawDesc)),
-			NumEnums:      4,
-			NumMessages:   53,
+			NumEnums:      5,
+			NumMessages:   56,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -35,6 +35,7 @@ const (
 	RecoveryService_CancelRestore_FullMethodName  = "/safefile.v1.RecoveryService/CancelRestore"
 	RecoveryService_VerifyStore_FullMethodName    = "/safefile.v1.RecoveryService/VerifyStore"
 	RecoveryService_ApplyRetention_FullMethodName = "/safefile.v1.RecoveryService/ApplyRetention"
+	RecoveryService_PurgeRevisions_FullMethodName = "/safefile.v1.RecoveryService/PurgeRevisions"
 	RecoveryService_GetRetention_FullMethodName   = "/safefile.v1.RecoveryService/GetRetention"
 	RecoveryService_SetRetention_FullMethodName   = "/safefile.v1.RecoveryService/SetRetention"
 	RecoveryService_ExportTree_FullMethodName     = "/safefile.v1.RecoveryService/ExportTree"
@@ -94,8 +95,13 @@ type RecoveryServiceClient interface {
 	// when the path has no revisions; LIMIT_EXCEEDED while another verification runs.
 	VerifyStore(ctx context.Context, in *VerifyStoreRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[VerifyStoreResponse], error)
 	// Removes the revisions that the retention policies do not keep. The newest revision, the one before it and
-	// pinned ones always stay.
+	// pinned ones stay. Only `keep_deleted` removes a path altogether.
 	ApplyRetention(ctx context.Context, in *ApplyRetentionRequest, opts ...grpc.CallOption) (*ApplyRetentionResponse, error)
+	// Removes revisions from every file of the store before it answers, whatever the policies say. A deleted path is
+	// forgotten. It never changes a live file, and keeps the newest revision of one. Read `complete` in the answer: pins and
+	// copies may still hold the content. Gives the volume format 3, except in a dry run. After a failure, call it again.
+	// PATH_NOT_FOUND when nothing is known of the path, also when an earlier call has forgotten it.
+	PurgeRevisions(ctx context.Context, in *PurgeRevisionsRequest, opts ...grpc.CallOption) (*PurgeRevisionsResponse, error)
 	// Lists the retention policies of a volume. They are kept on the volume, so all replicas apply the same.
 	GetRetention(ctx context.Context, in *GetRetentionRequest, opts ...grpc.CallOption) (*GetRetentionResponse, error)
 	// Sets and removes retention policies, all at once. The next compaction applies them, or ApplyRetention.
@@ -294,6 +300,16 @@ func (c *recoveryServiceClient) ApplyRetention(ctx context.Context, in *ApplyRet
 	return out, nil
 }
 
+func (c *recoveryServiceClient) PurgeRevisions(ctx context.Context, in *PurgeRevisionsRequest, opts ...grpc.CallOption) (*PurgeRevisionsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(PurgeRevisionsResponse)
+	err := c.cc.Invoke(ctx, RecoveryService_PurgeRevisions_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
 func (c *recoveryServiceClient) GetRetention(ctx context.Context, in *GetRetentionRequest, opts ...grpc.CallOption) (*GetRetentionResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(GetRetentionResponse)
@@ -417,8 +433,13 @@ type RecoveryServiceServer interface {
 	// when the path has no revisions; LIMIT_EXCEEDED while another verification runs.
 	VerifyStore(*VerifyStoreRequest, grpc.ServerStreamingServer[VerifyStoreResponse]) error
 	// Removes the revisions that the retention policies do not keep. The newest revision, the one before it and
-	// pinned ones always stay.
+	// pinned ones stay. Only `keep_deleted` removes a path altogether.
 	ApplyRetention(context.Context, *ApplyRetentionRequest) (*ApplyRetentionResponse, error)
+	// Removes revisions from every file of the store before it answers, whatever the policies say. A deleted path is
+	// forgotten. It never changes a live file, and keeps the newest revision of one. Read `complete` in the answer: pins and
+	// copies may still hold the content. Gives the volume format 3, except in a dry run. After a failure, call it again.
+	// PATH_NOT_FOUND when nothing is known of the path, also when an earlier call has forgotten it.
+	PurgeRevisions(context.Context, *PurgeRevisionsRequest) (*PurgeRevisionsResponse, error)
 	// Lists the retention policies of a volume. They are kept on the volume, so all replicas apply the same.
 	GetRetention(context.Context, *GetRetentionRequest) (*GetRetentionResponse, error)
 	// Sets and removes retention policies, all at once. The next compaction applies them, or ApplyRetention.
@@ -491,6 +512,9 @@ func (UnimplementedRecoveryServiceServer) VerifyStore(*VerifyStoreRequest, grpc.
 }
 func (UnimplementedRecoveryServiceServer) ApplyRetention(context.Context, *ApplyRetentionRequest) (*ApplyRetentionResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ApplyRetention not implemented")
+}
+func (UnimplementedRecoveryServiceServer) PurgeRevisions(context.Context, *PurgeRevisionsRequest) (*PurgeRevisionsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method PurgeRevisions not implemented")
 }
 func (UnimplementedRecoveryServiceServer) GetRetention(context.Context, *GetRetentionRequest) (*GetRetentionResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method GetRetention not implemented")
@@ -762,6 +786,24 @@ func _RecoveryService_ApplyRetention_Handler(srv interface{}, ctx context.Contex
 	return interceptor(ctx, in, info, handler)
 }
 
+func _RecoveryService_PurgeRevisions_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(PurgeRevisionsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(RecoveryServiceServer).PurgeRevisions(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: RecoveryService_PurgeRevisions_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(RecoveryServiceServer).PurgeRevisions(ctx, req.(*PurgeRevisionsRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
 func _RecoveryService_GetRetention_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
 	in := new(GetRetentionRequest)
 	if err := dec(in); err != nil {
@@ -902,6 +944,10 @@ var RecoveryService_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ApplyRetention",
 			Handler:    _RecoveryService_ApplyRetention_Handler,
+		},
+		{
+			MethodName: "PurgeRevisions",
+			Handler:    _RecoveryService_PurgeRevisions_Handler,
 		},
 		{
 			MethodName: "GetRetention",

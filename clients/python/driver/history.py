@@ -49,6 +49,7 @@ CALLS: dict[str, Verb] = {
     "getRetention": _verb(v1.GetRetentionRequest, lambda c, _: c.get_retention(), "policies"),
     "setRetention": _verb(v1.SetRetentionRequest, lambda c, r: c.set_retention(**_keywords(r)), "policies"),
     "applyRetention": _verb(v1.ApplyRetentionRequest, lambda c, r: c.apply_retention(**_keywords(r))),
+    "purge": _verb(v1.PurgeRevisionsRequest, lambda c, r: c.purge(**_keywords(r))),
     "undo": _verb(v1.StartRestoreRequest, lambda c, r: c.undo(r.path, r.undo)),
     "startPlan": _verb(v1.StartRestoreRequest, lambda c, r: c.start_plan(r.plan_id)),
     "getRestore": _verb(v1.GetRestoreRequest, lambda c, r: c.get_restore(r.restore_id)),

@@ -164,6 +164,19 @@ impl Client {
         self.call(request, &options, stub).await
     }
 
+    /// Removes the revisions of a path from every file of the store, for good. Check `complete` in the answer: pins,
+    /// copies and the newest revision of a live file remain. The default deadline is an hour.
+    pub async fn purge(
+        &self,
+        mut request: v1::PurgeRevisionsRequest,
+        options: &CallOptions,
+    ) -> Result<v1::PurgeRevisionsResponse> {
+        self.fill_volume(&mut request.volume, options);
+        let options = CallOptions { deadline: options.deadline.or(Some(RETENTION_DEADLINE)), ..options.clone() };
+        let stub = |channel, request| async move { recovery(channel).purge_revisions(request).await };
+        self.call(request, &options, stub).await
+    }
+
     /// Compares the store with its digests, and yields progress, findings and at last the summary. It has no deadline.
     /// After a broken connection it fails; call again with `resume`.
     pub fn verify_store(

@@ -14,6 +14,7 @@ import type {
   ExportOptions,
   PinOptions,
   PolicyFields,
+  PurgeOptions,
   RestoresOptions,
   SetRetentionOptions,
   UndeleteOptions,
@@ -110,6 +111,16 @@ export abstract class HistoryCalls {
     const { volume } = this.calling(options);
     const request = { volume, path, dryRun, trustClock, policies: [...policies], requestId: randomUUID() };
     return this.call(methods().applyRetention, request, { ...options, deadlineMs });
+  }
+
+  /**
+   * Removes the revisions of a path from every file of the store, for good. Check `complete` in the answer: pins, copies
+   * and the newest revision of a live file remain. The default deadline is an hour.
+   */
+  purge(path: string, options: PurgeOptions = {}): Promise<v1.PurgeRevisionsResponse> {
+    const { revision = 0, recursive, dryRun, deadlineMs = MAINTENANCE_DEADLINE_MS } = options;
+    const request = { volume: this.calling(options).volume, path, revision: BigInt(revision), recursive, dryRun };
+    return this.call(methods().purgeRevisions, request, { ...options, deadlineMs });
   }
 
   /**

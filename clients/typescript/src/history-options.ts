@@ -37,6 +37,15 @@ export interface ApplyRetentionOptions extends CallOptions {
   readonly trustClock?: boolean;
 }
 
+export interface PurgeOptions extends CallOptions {
+  /** Only this revision, which must not be the newest. Default: all. */
+  readonly revision?: number | bigint;
+  /** Also all paths below it. */
+  readonly recursive?: boolean;
+  /** Remove nothing, and list what would go and what would remain. */
+  readonly dryRun?: boolean;
+}
+
 export interface VerifyOptions extends Pick<CallOptions, "volume" | "signal"> {
   /** Only this file or tree. Default: the whole store. */
   readonly path?: string;

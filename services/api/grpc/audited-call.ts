@@ -23,7 +23,7 @@ export interface Auditing {
 /** RPCs that change nothing. All others are always recorded, so a new RPC cannot be forgotten. */
 const READ = /^(Stat|List|Read|Get|Diff|Export|Watch|Verify|RenewLock$)/;
 /** Acts that can empty a full volume. Their entries may use its reserve (I20). */
-const FREEING = /^(SetRetention|ApplyRetention)$/;
+const FREEING = /^(SetRetention|ApplyRetention|PurgeRevisions)$/;
 /** Of a call that changed no file, the trail keeps only so much. Otherwise a caller without rights could fill it. */
 const PATHS_MAX = 100;
 const PATH_LENGTHS_MAX = 4_096;
@@ -40,6 +40,9 @@ interface Said {
   readonly requestId?: string;
   readonly lockId?: string;
   readonly reason?: string;
+  readonly revision?: unknown;
+  readonly recursive?: boolean;
+  readonly dryRun?: boolean;
   readonly options?: Said;
   readonly write?: Said;
   readonly part?: { readonly value?: Said };
@@ -59,6 +62,13 @@ function isRefusal(failure: SafeOperationError): boolean {
 /** The paths of a request that needs no right for them, or only `administer`. */
 const pathsIn = ({ path, targetPath, policies = [] }: Said): string[] =>
   [path, targetPath, ...policies.map((policy) => policy.path)].flatMap((each) => each || []);
+
+/** A purge leaves no revision that would tell what it was asked for. */
+function purgeNoteOf({ name }: DescMethod, { revision, recursive, dryRun }: Said): string | undefined {
+  if (name !== "PurgeRevisions") return undefined;
+  const what = revision ? `revision ${revision}` : recursive ? "all revisions, recursive" : "all revisions";
+  return dryRun ? `${what}, dry run` : what;
+}
 
 /** Collects what the audit trail says of one call, and decides whether it gets an entry. */
 export class AuditedCall {
@@ -95,7 +105,11 @@ export class AuditedCall {
     const { write, part, reason } = request as Said;
     const inner: Said = write ?? part?.value ?? request;
     const { requestId, lockId } = inner.options ?? inner;
-    this.said = { requestId: cut(requestId), lockId: cut(lockId), note: cut(reason) };
+    this.said = {
+      requestId: cut(requestId),
+      lockId: cut(lockId),
+      note: cut(reason) ?? purgeNoteOf(this.method, request),
+    };
   }
 
   /** Notes the paths of a lock or job that the request names by its id. */

@@ -6,7 +6,7 @@ import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkRequestId, checkVolume, refuse } from "../grpc/fields.js";
 import { toDuration } from "../grpc/messages.js";
 import type { RecoveryDependencies, RecoveryHandler } from "./dependencies.js";
-import { changedPolicies, fromPolicies, refuseGlob } from "./retention-policies.js";
+import { changedPolicies, fromPolicies, refuseGlob, toRanges } from "./retention-policies.js";
 
 export const applyRetention =
   ({ mutations, history, restores }: RecoveryDependencies): RecoveryHandler<"applyRetention"> =>
@@ -24,20 +24,14 @@ export const applyRetention =
     if (path !== "" && !(await restores.isKnown(path))) throw new PathNotFoundError({ path });
     const policies = tried.length > 0 ? changedPolicies(await history.policies(), tried) : undefined;
     const retained = await history.applyRetention({ path, dryRun, policies, trustsClock: trustClock, signal });
-    const ranges = retained.removed
-      .filter((range) => rights.mayRead(range.path))
-      .map(({ first, last, sizeBytes, ...range }) => ({
-        ...range,
-        firstRevision: BigInt(first),
-        lastRevision: BigInt(last),
-        sizeBytes: BigInt(sizeBytes),
-      }));
+    const ranges = toRanges(retained.removed.filter((range) => rights.mayRead(range.path)));
     const removed = fitting(RevisionRangeSchema, ranges);
     return {
       revisionsSeen: BigInt(retained.revisionsSeen),
       revisionsRemoved: BigInt(retained.revisionsRemoved),
       bytesRemoved: BigInt(retained.bytesRemoved),
       bytesFreed: BigInt(retained.bytesFreed),
+      pathsForgotten: BigInt(retained.pathsForgotten),
       removed,
       truncated: retained.isCut || removed.length < ranges.length,
       duration: toDuration(performance.now() - startMs),

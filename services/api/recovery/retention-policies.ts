@@ -1,8 +1,9 @@
-/** Retention policies in requests and answers. */
+/** Retention policies, and what they remove, in requests and answers. */
 import { create } from "@bufbuild/protobuf";
 import { durationMs } from "@bufbuild/protobuf/wkt";
 import { type RetentionPolicy, RetentionPolicySchema } from "#gen/recovery_service_pb.js";
 import type { Policy } from "../../history/retention/policy.js";
+import type { RemovedRun } from "../../history/retention/removals.js";
 import type { FilePath } from "../../model/path.js";
 import type { Restores } from "../../restore/restores.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
@@ -35,9 +36,12 @@ function fromPolicy(policy: RetentionPolicy, field: string): Policy {
   };
   const hasRule = Object.values(rules).some((value) => value > 0);
   if (policy.keepAll && hasRule) refuse(`${field}.keep_all`, "is not allowed beside another rule");
+  const deletedMs = Math.min(count(policy.keepDeleted ? durationMs(policy.keepDeleted) : 0, "deleted"), WITHIN_MS_MAX);
+  if (!policy.keepAll && !hasRule && deletedMs > 0)
+    refuse(`${field}.keep_deleted`, "needs a rule for the files that are not deleted, such as keep_all");
   // An empty message must not remove a history.
   if (!policy.keepAll && !hasRule) refuse(field, "needs a rule that is not zero; keep_last 2 keeps the least");
-  return { path, keepAll: policy.keepAll, ...rules };
+  return { path, keepAll: policy.keepAll, ...rules, ...(deletedMs > 0 && { deletedMs }) };
 }
 
 const WILDCARD = /[*?[{]/;
@@ -73,5 +77,14 @@ export const toPolicies = (policies: readonly Policy[]): RetentionPolicy[] =>
         keepYearly: policy.yearly,
         keepWithin: policy.withinMs > 0 ? toDuration(policy.withinMs) : undefined,
         keepBytes: BigInt(policy.bytesMax),
+        keepDeleted: policy.deletedMs ? toDuration(policy.deletedMs) : undefined,
       }),
     );
+
+export const toRanges = (runs: readonly RemovedRun[]) =>
+  runs.map(({ first, last, sizeBytes, ...range }) => ({
+    ...range,
+    firstRevision: BigInt(first),
+    lastRevision: BigInt(last),
+    sizeBytes: BigInt(sizeBytes),
+  }));

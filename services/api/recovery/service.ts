@@ -10,6 +10,7 @@ import { importTree } from "./import-tree.js";
 import { listIncidents } from "./list-incidents.js";
 import { listRevisions } from "./list-revisions.js";
 import { pinRevision } from "./pin-revision.js";
+import { purgeRevisions } from "./purge-revisions.js";
 import { readRevision } from "./read-revision.js";
 import { rebuildIndex } from "./rebuild-index.js";
 import { restoreHandlers } from "./restore-handlers.js";
@@ -29,6 +30,7 @@ export const recoveryService = (on: RecoveryDependencies): Handlers<typeof Recov
   undeleteFile: undeleteFile(on),
   pinRevision: pinRevision(on),
   applyRetention: applyRetention(on),
+  purgeRevisions: purgeRevisions(on),
   getRetention: getRetention(on),
   setRetention: setRetention(on),
   exportTree: exportTree(on),

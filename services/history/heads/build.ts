@@ -59,6 +59,7 @@ class Build implements AsyncDisposable {
   private runs: ListedTable[] = [];
   private packDamage: Error | undefined;
   private areTablesWhole = true;
+  private erasures: number | undefined;
 
   constructor(
     private readonly dependencies: TableDependencies,
@@ -69,10 +70,16 @@ class Build implements AsyncDisposable {
   /** Adds what the packs and tables of `manifest` have that is new. */
   async catchUp(manifest: Manifest): Promise<void> {
     const { tables } = this.dependencies.archive;
+    // What was read before may have paths that are forgotten now, and a merge may have dropped the marks of that.
+    if (manifest.erasures !== this.erasures) {
+      await discard(this.dependencies, [...this.built.splice(0), ...this.runs.splice(0)]);
+      this.seen.clear();
+      this.erasures = manifest.erasures;
+    }
     const isNew = ({ name }: { name: string }): boolean => !this.seen.has(name);
     const old = manifest.heads?.filter(isNew) ?? [];
     // First, so that an entry of a table, which knows `dueMs` and stat data, wins over the same head from a pack.
-    if (old.length > 0) await this.addRun(tables.whatReads(old, { throttle: this.throttle }));
+    if (old.length > 0) await this.addRun(tables.whatReads(manifest, old, { throttle: this.throttle }));
     this.areTablesWhole &&= manifest.heads !== undefined && tables.damageIn(manifest).length === 0;
     for (const { name } of old) this.seen.add(name);
     await this.addPacks(manifest.packs.filter(isNew));

@@ -28,6 +28,8 @@ export const byKey = (left: Pick<Row, "key">, right: Pick<Row, "key">): number =
   left.key < right.key ? -1 : Number(left.key > right.key);
 
 export const isForgotten = ({ value }: Row): boolean => value[0] === 0;
+/** Whether the path is deleted or forgotten. */
+export const isGone = ({ value }: Row): boolean => value[0]! <= 1;
 export const dueMsOf = ({ value }: Row): number => value.readDoubleLE(1);
 
 export function toRow(entry: HeadEntry): Row {

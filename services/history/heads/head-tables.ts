@@ -4,7 +4,7 @@ import type { ListedTable, Manifest } from "../manifest.js";
 import type { Manifests } from "../manifests.js";
 import { PackDamagedError, PackMissingError } from "../packs/pack.js";
 import type { Packs } from "../packs/packs.js";
-import { fromRow, isForgotten, keyOf, laterOf, type Row } from "./entry.js";
+import { fromRow, isForgotten, isGone, keyOf, laterOf, type Row } from "./entry.js";
 import { headInPacks, laterRow, rowsInPacks } from "./from-packs.js";
 import { merged } from "./merged.js";
 import { END_KEY, TableReader, type TableScan } from "./table-reader.js";
@@ -47,6 +47,8 @@ export class HeadTables {
       }
     }
     const packed = asksPacks && (await headInPacks(this.packs, manifest.packs, path));
+    // The damaged table may be the one that says that this deletion was forgotten, or that a new file has come since.
+    if (asksPacks && manifest.erasures && (entry?.type === "nothing" || entry?.type === "forgotten")) entry = undefined;
     if (packed) entry = laterOf(entry, packed);
     return entry?.type === "forgotten" ? undefined : entry;
   }
@@ -64,7 +66,10 @@ export class HeadTables {
       const range = { ...scan, fromKey, toKey };
       const tables = manifest.heads ?? [];
       const rows = asksPacks
-        ? merged([this.whatReads(tables, range), rowsInPacks(this.packs, manifest.packs, tree, fromKey)], laterRow)
+        ? merged(
+            [this.whatReads(manifest, tables, range), rowsInPacks(this.packs, manifest.packs, tree, fromKey)],
+            laterRow,
+          )
         : merged(tables.map((table) => this.reader.scan(table, range)));
       try {
         for await (const some of rows) {
@@ -79,9 +84,11 @@ export class HeadTables {
     }
   }
 
-  /** The rows of `tables` without those of damaged blocks. */
-  whatReads(tables: readonly ListedTable[], scan: TableScan): AsyncGenerator<Row[]> {
-    return merged(tables.map((table) => this.salvaged(table, scan)));
+  /** The rows of `tables` without those of damaged blocks. As in `find`, only the packs tell of deletions then. */
+  async *whatReads(manifest: Manifest, tables: readonly ListedTable[], scan: TableScan): AsyncGenerator<Row[]> {
+    const isInDoubt = manifest.erasures !== undefined && this.damageIn(manifest).length > 0;
+    for await (const rows of merged(tables.map((table) => this.salvaged(table, scan))))
+      yield isInDoubt ? rows.filter((row) => !isGone(row)) : rows;
   }
 
   /** The damage that this replica has met in the tables of `manifest`. */

@@ -1,12 +1,11 @@
 /** Who borrows from a packed revision. Records in journals lean only on the newest packed revision of a path. */
-import { isLent, keyOf, type RevisionId } from "../../model/loan.js";
+import { keyOf, type RevisionId, type Run } from "../../model/loan.js";
 import type { FilePath } from "../../model/path.js";
 import { contentAt } from "../../model/record.js";
 import { isPackDamage } from "../archive.js";
 import type { ListedPack, Manifest } from "../manifest.js";
 import type { Packs } from "../packs/packs.js";
-import { differenceOf } from "./difference.js";
-import { Layouts } from "./layouts.js";
+import { Layouts, type Place } from "./layouts.js";
 
 /** The one or two revisions of a change. */
 interface Revisions {
@@ -69,14 +68,23 @@ export async function loansFrom(
 }
 
 /**
- * The other packed revisions that share stored bytes with `id`, and so still hold them when it is removed: its borrowers,
- * their borrowers, its own lenders, and equal chunks in the same pack. Equal bytes that were stored twice do not count.
+ * The other packed revisions that share stored bytes with `ids`, and so still hold them when those are removed: borrowers,
+ * their borrowers, lenders, and equal chunks in the same pack. Equal bytes that were stored twice do not count.
  * It reads the records of the packs in which these bytes lie. Throws the errors of packs.
  */
-export async function holdersOf(packs: Packs, manifest: Manifest, id: RevisionId): Promise<RevisionId[]> {
+export async function holdersOf(packs: Packs, manifest: Manifest, ids: readonly RevisionId[]): Promise<RevisionId[]> {
   const layouts = new Layouts(packs, manifest);
-  const { runs, damage } = await layouts.at(id);
-  if (damage) throw damage;
+  const runs: Run<Place>[] = [];
+  for (const id of ids) {
+    const layout = await layouts.at(id);
+    if (layout.damage) throw layout.damage;
+    for (const run of layout.runs) runs.push(run);
+  }
+  const own = new Set(ids.map(keyOf));
+  const byPlace = Map.groupBy(runs, ({ source }) => source?.key);
+  const isShared = ({ source, offset, length }: Run<Place>): boolean =>
+    byPlace.get(source?.key)?.some((each) => each.offset < offset + length && offset < each.offset + each.length) ??
+    false;
   const names = new Set(runs.map(({ source }) => source?.pack?.name));
   const holders: RevisionId[] = [];
   const seen = new Set<string>();
@@ -84,13 +92,13 @@ export async function holdersOf(packs: Packs, manifest: Manifest, id: RevisionId
   const look = async (other: RevisionId): Promise<void> => {
     if (seen.has(keyOf(other))) return;
     seen.add(keyOf(other));
-    if (differenceOf((await layouts.at(other)).runs, runs).some(isLent)) found.push(other);
+    if (own.has(keyOf(other)) || (await layouts.at(other)).runs.some(isShared)) found.push(other);
   };
   for (const pack of manifest.packs.filter(({ name }) => names.has(name)))
     for await (const { id: other } of revisionsIn(packs, pack, true)) await look(other);
   while (found.length > 0) {
     const lenders = found.map(({ path, revision }) => ({ path, first: revision, last: revision }));
-    for (const each of found) if (keyOf(each) !== keyOf(id)) holders.push(each);
+    for (const each of found) if (!own.has(keyOf(each))) holders.push(each);
     found = [];
     for (const { borrower } of await loansFrom(packs, manifest, lenders)) await look(borrower);
   }

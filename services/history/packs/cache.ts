@@ -10,6 +10,10 @@ export class Cache<Value extends object> {
     this.values = new LRUCache({ maxSize: bytesMax, sizeCalculation: (value) => Math.max(1, bytesOf(value)) });
   }
 
+  clear(): void {
+    this.values.clear();
+  }
+
   async get(key: string, load: () => Promise<Value>): Promise<Value> {
     const known = this.values.get(key) ?? this.loading.get(key);
     if (known) return known;

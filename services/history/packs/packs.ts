@@ -81,6 +81,11 @@ export class Packs implements PackDependencies {
     return new Packs(this.volume, this);
   }
 
+  /** Drops the blocks of contents. Those of replaced packs may have purged bytes. */
+  emptyCaches(): void {
+    this.contents.clear();
+  }
+
   async file(ref: PackRef): Promise<PackFile> {
     try {
       return await this.files.get(ref.name + asKey(ref.sha256), () => PackFile.open(this, ref));

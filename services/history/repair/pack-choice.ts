@@ -79,8 +79,10 @@ export async function choosePacks(
     if (reading) take(reading);
     else choice.missing.push(pack);
   }
+  // Their successors have all that is not forgotten. The next sweep removes them.
+  const spent = new Set(choice.missing.length === 0 ? current?.manifest.forgottenPacks : []);
   for (const [name, copies] of byName) {
-    const reading = listed.has(name) ? undefined : await bestOf(copies, read);
+    const reading = listed.has(name) || spent.has(name) ? undefined : await bestOf(copies, read);
     if (!reading) continue;
     const fresh = reading.changes.filter((each) => without(each, survey.rangesOf(each.path)).length > 0);
     // A writer that died may have left a pack, whole or torn, whose records are all still in journals.

@@ -3,6 +3,7 @@ import { isWithin } from "../../model/path.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { NEVER_MS } from "../heads/entry.js";
 import type { Manifest } from "../manifest.js";
+import { forgetMsOf } from "./deleted.js";
 import { NEWEST_KEPT, type Policy } from "./policy.js";
 
 /** More marked trees than this become one mark of the whole volume. Each swap writes them all. */
@@ -18,11 +19,12 @@ export const mayExpire = (policy: Policy | undefined, { revision }: HeadEntry): 
  * A time before which nothing of a path can expire, from its entries alone. `step` has the entry before a compaction and
  * those of the changes that it adds; it is false unless they follow each other.
  */
-export function dueMsAfter(
-  policy: Policy | undefined,
-  head: HeadEntry,
-  step: false | { readonly before: HeadEntry | undefined; readonly added: readonly HeadEntry[] },
-): number {
+export const dueMsAfter = (policy: Policy | undefined, head: HeadEntry, step: Step): number =>
+  Math.min(forgetMsOf(policy, head), expiryMsAfter(policy, head, step));
+
+type Step = false | { readonly before: HeadEntry | undefined; readonly added: readonly HeadEntry[] };
+
+function expiryMsAfter(policy: Policy | undefined, head: HeadEntry, step: Step): number {
   if (!mayExpire(policy, head)) return NEVER_MS;
   // These rules let a new change push out one of any age.
   if (!step || policy.bytesMax > 0 || policy.last > NEWEST_KEPT) return 0;

@@ -4,6 +4,7 @@ import type { HistoryDependencies } from "../dependencies.js";
 import { NEVER_MS } from "../heads/entry.js";
 import type { ListedPack, Manifest, Tally } from "../manifest.js";
 import type { Throttle } from "../packs/throttle.js";
+import { forgetMsOf, lapseOf } from "./deleted.js";
 import { mayExpire, treesFreed } from "./due.js";
 import { expiredOf, nextExpiryMsOf, policyOf } from "./policy.js";
 import {
@@ -52,6 +53,9 @@ export class RetentionPlan {
   readonly tallies: Tallies = new Map();
   revisionsSeen = 0;
   isSurveyed = false;
+  /** Whether a visit has met a deleted path whose time is over. */
+  hasMetLapsed = false;
+  readonly hasLapsed: (head: HeadEntry) => boolean;
   private readonly isProtected: (change: Expired) => boolean;
   private readonly remembered = new Map<FilePath, readonly Expired[]>();
   private rememberedCount = 0;
@@ -64,6 +68,7 @@ export class RetentionPlan {
     readonly throttle: Throttle,
   ) {
     this.isProtected = protectionOf(manifest);
+    this.hasLapsed = lapseOf(manifest, nowMs);
   }
 
   /** Judges every path of the tree. With head tables it reads no other; the whole volume is read in the order of packs. */
@@ -93,6 +98,28 @@ export class RetentionPlan {
     const { stretches, isWhole } = await packedPath(this.dependencies, packs, head.path, head, this.throttle);
     const verdict = this.verdictOf(head.path, stretches);
     return isWhole ? verdict : { ...verdict, dueMs: Math.min(verdict.dueMs, this.nowMs + RETRY_MS) };
+  }
+
+  /** As `judge`, for a visit: all changes of a path that may be forgotten count, and the time for that is due, too. */
+  async schedule(head: HeadEntry): Promise<Omit<Verdict, "revisions">> {
+    const { nowMs } = this;
+    const forgetMs = forgetMsOf(this.policyOf(head.path), head);
+    if (!this.hasLapsed(head)) {
+      const { expired, dueMs } = await this.judge(head);
+      // A path that a pin or a hold needs is marked as due when that goes.
+      return { expired, dueMs: forgetMs > nowMs ? Math.min(dueMs, forgetMs) : dueMs };
+    }
+    this.hasMetLapsed = true;
+    // The path stays for now if it is hot, or its pack is not worth the copying. The pauses between the looks double.
+    const pauseMs = Math.min(RETRY_MS, Math.max(this.dependencies.limits.compactMs, nowMs - forgetMs));
+    return { expired: await this.changesOf(head), dueMs: nowMs + pauseMs };
+  }
+
+  /** All packed changes of a path. */
+  async changesOf(head: HeadEntry): Promise<Expired[]> {
+    const { dependencies, manifest, throttle } = this;
+    const { stretches } = await packedPath(dependencies, manifest, head.path, head, throttle);
+    return tenuresOf(manifest, head.path, stretches);
   }
 
   /** The expired changes of some packs of `now`, which is the plan's manifest or a later one. */

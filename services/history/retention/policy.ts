@@ -19,6 +19,8 @@ export const Policy = z.object({
   withinMs: count,
   /** Limits what the other rules keep of one file: the oldest revisions go first. Alone, it keeps all that fit. */
   bytesMax: count,
+  /** A deleted path is forgotten after this time, whatever the other rules keep. Only in format 3. */
+  deletedMs: count.optional(),
 });
 export type Policy = Readonly<z.infer<typeof Policy>>;
 

@@ -1,36 +1,44 @@
-import type { FilePath } from "../../model/path.js";
 import type { Expired } from "./retention.js";
 
 /** More runs than any answer has room for. */
 const RUNS_MAX = 100_000;
 
 /** Consecutive revisions of a path. */
-export type RemovedRun = Pick<Expired, "path" | "first" | "last" | "sizeBytes">;
+export type RemovedRun = Pick<Expired, "path" | "first" | "last" | "sizeBytes"> & { readonly forgotten?: true };
 
 /** Counts all that retention removes, and lists the first of it by path and revision. */
 export class Removals {
   revisions = 0;
   sizeBytes = 0;
+  /** How many paths were forgotten. */
+  paths = 0;
   private runs: RemovedRun[] = [];
   private hasDropped = false;
 
-  add({ path, first, last, sizeBytes }: RemovedRun): void {
+  /** `isLast` is for the deletion with which a path is forgotten. */
+  add({ path, first, last, sizeBytes }: RemovedRun, isLast = false): void {
+    this.paths += Number(isLast);
     this.revisions += last - first + 1;
     this.sizeBytes += sizeBytes;
-    this.runs.push({ path, first, last, sizeBytes });
+    this.runs.push({ path, first, last, sizeBytes, ...(isLast && { forgotten: true }) });
     if (this.runs.length >= 2 * RUNS_MAX) this.list();
   }
 
+  /** Adds all changes of paths that are forgotten, each path's newest first. */
+  addPaths(changes: readonly RemovedRun[]): void {
+    for (const [at, change] of changes.entries()) this.add(change, change.path !== changes[at - 1]?.path);
+  }
+
   list(): { runs: readonly RemovedRun[]; isCut: boolean } {
-    const joined: { path: FilePath; first: number; last: number; sizeBytes: number }[] = [];
+    const joined: RemovedRun[] = [];
     this.runs.sort(
       (left, right) => Number(left.path > right.path) - Number(left.path < right.path) || left.first - right.first,
     );
-    for (const { path, first, last, sizeBytes } of this.runs) {
+    for (const next of this.runs) {
       const run = joined.at(-1);
-      if (run?.path === path && run.last + 1 === first)
-        Object.assign(run, { last, sizeBytes: run.sizeBytes + sizeBytes });
-      else joined.push({ path, first, last, sizeBytes });
+      if (run?.path === next.path && run.last + 1 === next.first)
+        joined[joined.length - 1] = { ...next, first: run.first, sizeBytes: run.sizeBytes + next.sizeBytes };
+      else joined.push(next);
     }
     this.hasDropped ||= joined.length > RUNS_MAX;
     this.runs = joined.slice(0, RUNS_MAX);

@@ -140,10 +140,11 @@ export async function packedPath(
   path: FilePath,
   head: PackedHead | undefined,
   throttle: Throttle,
-): Promise<{ stretches: Stretch[]; isWhole: boolean }> {
+): Promise<{ stretches: Stretch[]; holders: ListedPack[]; isWhole: boolean }> {
   const found: Stretch[][] = [];
   const ranges: CoveredRange[] = [];
   const asked = new Set<ListedPack>();
+  const holders: ListedPack[] = [];
   let isWhole = true;
   for (let operation = head?.operation; asked.size < manifest.packs.length; ) {
     const likely = operation && isOperationId(operation) ? packsOf(manifest, operation) : [];
@@ -157,13 +158,14 @@ export async function packedPath(
       await throttle.spend(CHANGE_BYTES * (held?.changes.length ?? 0));
       if (!held) continue;
       found.push(stretchesOf(held, pack));
+      holders.push(pack);
       for (const range of held.ranges) ranges.push(range);
     }
     const newest = joined(ranges, () => true).at(-1);
     if (newest?.first === 1 && newest.last === head?.revision) break;
     operation = newest?.baseOperation;
   }
-  return { stretches: found.flat(), isWhole };
+  return { stretches: found.flat(), holders, isWhole };
 }
 
 /** About what a packed change takes, for the throttle. */

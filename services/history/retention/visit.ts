@@ -77,7 +77,7 @@ export class Visit {
   }
 
   private async judge(head: HeadEntry): Promise<void> {
-    const { expired, dueMs } = await this.plan.judge(head);
+    const { expired, dueMs } = await this.plan.schedule(head);
     for (const change of expired) addTo(this.tallies, change, this.plan.nowMs);
     if (dueMs !== head.dueMs) this.entries.push({ ...head, dueMs });
     if (this.entries.length >= ENTRIES_MAX) await this.swap((same) => same);

@@ -3,7 +3,7 @@ import { LRUCache } from "lru-cache";
 import type { OperationId } from "../../model/operation.js";
 import { type FilePath, pathHash } from "../../model/path.js";
 import { gapAt } from "../../storage/journal/packed.js";
-import { type Head, type Heads, MissingRecordError } from "../../storage/protocol/heads.js";
+import { type Head, type Heads, ignoreDamage, MissingRecordError } from "../../storage/protocol/heads.js";
 import type { Revisions } from "../query/revisions.js";
 
 /** How many operations are remembered as part of their path's history. They stay part of it, so entries stay valid. */
@@ -19,6 +19,7 @@ export class Chains {
   constructor(
     private readonly revisions: Pick<Revisions, "head">,
     private readonly heads: Pick<Heads, "headAt" | "gapsOf">,
+    private readonly wasPacked: (operation: OperationId) => boolean = () => false,
   ) {}
 
   /** The change that made `revision` of `path`; undefined when `operation` is not in the path's history. */
@@ -26,6 +27,8 @@ export class Chains {
     const found = await this.heads.headAt(path, operation, revision).catch(async (error: unknown) => {
       // A revision that retention has removed did happen, so the watch must report that it misses one.
       if (!(error instanceof MissingRecordError) || gapAt(await this.heads.gapsOf(path), revision)) throw error;
+      // So did one of a path that is forgotten.
+      if (this.wasPacked(operation)) throw error;
       return undefined;
     });
     if (found?.change.revision !== revision) return undefined;
@@ -37,6 +40,11 @@ export class Chains {
       if (look === LOOKS_MAX) return undefined;
       await sleep(LOOK_MS);
     }
+  }
+
+  /** When `operation` changed `path`; 0 if its record cannot be found. */
+  async timeOf(path: FilePath, operation: OperationId, revision: number): Promise<number> {
+    return (await this.heads.headAt(path, operation, revision).catch(ignoreDamage))?.record.timeMs ?? 0;
   }
 
   private async leadsTo(head: Head, operation: OperationId, revision: number): Promise<boolean> {

@@ -32,7 +32,9 @@ const PAGE_MAX = 500;
  */
 export class Watcher {
   private readonly inbox: Inbox;
-  private readonly sent = new LRUCache<FilePath, number>({ max: SENT_MAX });
+  private readonly sent = new LRUCache<FilePath, { readonly revision: number; readonly timeMs: number }>({
+    max: SENT_MAX,
+  });
 
   constructor(
     private readonly feed: Feed,
@@ -127,8 +129,11 @@ export class Watcher {
   /** Reads the announced change from the volume and sends it, after revisions of its path that were not sent yet. */
   private async *tell(hint: ChangeHint, position: FeedPosition): AsyncGenerator<WatchEvent> {
     const { path } = hint;
-    const last = this.sent.get(path);
-    if (last !== undefined && hint.revision <= last) return;
+    const sent = this.sent.get(path);
+    const isBehind = sent !== undefined && hint.revision <= sent.revision;
+    // A forgotten path begins again with revision 1, so only the time tells a new file from a repeated hint.
+    if (isBehind && (await this.chains.timeOf(path, hint.operation, hint.revision)) <= sent.timeMs) return;
+    const last = isBehind ? 0 : sent?.revision;
     let revisions: RevisionInfo[] | undefined;
     try {
       const head = await this.chains.find(path, hint.operation, hint.revision);
@@ -155,7 +160,8 @@ export class Watcher {
       // All these revisions belong to one position of the log. The tokens of all but the last point before it, so that
       // a watch that resumes in the middle gets all of them again and misses none.
       const sequence = position.sequence - (at < due.length - 1 ? 1 : 0);
-      this.sent.set(path, revision.revision);
+      const timeMs = Math.max(revision.record.timeMs, this.sent.get(path)?.timeMs ?? 0);
+      this.sent.set(path, { revision: revision.revision, timeMs });
       yield { kind: "change", position: { ...position, sequence }, revision };
     }
   }

@@ -54,6 +54,7 @@ export class Journals {
   private readonly reading = new Map<OperationId, Promise<OperationRecord>>();
   /** The sequence of the record that `seal` wrote last. */
   private sealed = 0;
+  private emptyings = 0;
   readonly holes: Holes;
   readonly unpacked: Unpacked = new Unpacked(this);
   /** Hears of damage that was passed over (I18), maybe many times. */
@@ -136,11 +137,12 @@ export class Journals {
     const { incarnation } = partsOf(operation);
     for (;;) {
       const mark = this.packed.markOf(incarnation);
+      const { emptyings } = this;
       // A damaged pack matters only if the journal does not have the record either.
       const packed =
         this.packed.mayHave(operation) && (await this.packed.find(operation, path, revision).catch(asDamage));
       if (packed && !(packed instanceof Error)) {
-        if (path) this.cache.set(`${operation} ${path}`, packed);
+        if (path && emptyings === this.emptyings) this.cache.set(`${operation} ${path}`, packed);
         return packed;
       }
       try {
@@ -184,6 +186,13 @@ export class Journals {
     }
   }
 
+  /** A purged record must not be read again, and a record of a forgotten path must not pass for one of a new file. */
+  emptyCaches(): void {
+    this.emptyings += 1;
+    this.cache.clear();
+    this.passing.clear();
+  }
+
   /** As `find`, but only in memory. */
   cached(operation: OperationId, path?: FilePath): OperationRecord | undefined {
     return this.cache.get(operation) ?? this.passing.get(operation) ?? (path && this.cache.get(`${operation} ${path}`));
@@ -217,10 +226,11 @@ export class Journals {
   }
 
   private async readRecord(operation: OperationId, at: Position): Promise<OperationRecord> {
+    const { emptyings } = this;
     const record = decodeOperation((await this.frames.at(at)).payload);
     if (record.operation !== operation)
       throw new JournalCorruptError(at, `${record.operation} instead of ${operation}`);
-    this.cache.set(operation, record);
+    if (emptyings === this.emptyings) this.cache.set(operation, record);
     return record;
   }
 

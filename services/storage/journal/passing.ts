@@ -27,6 +27,11 @@ export class Passing {
     this.sizeBytes += RECORD_BYTES + payloadBytes;
   }
 
+  clear(): void {
+    this.records.clear();
+    this.sizeBytes = 0;
+  }
+
   /** Drops the oldest records that exceed the room. */
   trim(): void {
     for (const [operation, { sizeBytes }] of this.records) {

@@ -38,6 +38,10 @@ export class Chains {
 
   constructor(private readonly contents: RevisionContents) {}
 
+  clear(): void {
+    this.known.clear();
+  }
+
   /** `generation` is that of the packs at a look right before. Throws ContentCorruptError. */
   async follow(first: RevisionId, sha256: Uint8Array, generation: number): Promise<Chain> {
     const nameOf = (id: RevisionId): string => `${generation} ${id.operation} ${keyOf(id)}`;

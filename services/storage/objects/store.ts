@@ -40,6 +40,10 @@ export class Store {
     this.chains = new Chains(contents);
   }
 
+  emptyCaches(): void {
+    this.chains.clear();
+  }
+
   /** Older versions know no loans. */
   get mayBorrow(): boolean {
     return this.packed.isFormat3;

@@ -37,6 +37,21 @@
   plants:
     - { on: PinRevision, set: { revision.pinned: false } }
 
+- name: purge
+  shows: a purge sends its revision and its flags, and a refusal names the field
+  steps:
+    - { do: write, with: { path: a, content: { text: one } } }
+    # A purge would pack the contents of all other cases, so these are refused.
+    - do: purge
+      with: { path: a, revision: 1, dryRun: true }
+      error: { reason: ARGUMENT_INVALID, fieldViolations: [{ field: revision }] }
+    - { do: purge, with: { path: a, revision: 2 }, error: { reason: BACKUP_VERSION } }
+    - { do: purge, with: { path: a, revision: 2, recursive: true }, error: { reason: ARGUMENT_INVALID } }
+    - { do: purge, with: { path: never }, error: { reason: PATH_NOT_FOUND } }
+    - { file: { path: a, text: one } }
+  plants:
+    - { on: PurgeRevisions, refuse: { code: INTERNAL } }
+
 - name: verify-store
   shows: a verification reports its findings and ends with a summary
   steps:

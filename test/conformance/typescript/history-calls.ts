@@ -3,6 +3,7 @@ import {
   DiffRevisionsResponseSchema,
   ImportTreeResponseSchema,
   MutationResultSchema,
+  PurgeRevisionsResponseSchema,
   RestoreSchema,
   type RetentionPolicy,
   RetentionPolicySchema,
@@ -32,6 +33,7 @@ export const HISTORY_CALLS: Readonly<Record<string, Call>> = {
   getRetention: async ({ client }) => policies(await client.getRetention()),
   setRetention: async ({ client }, args) => policies(await client.setRetention(args.policies ?? [], args)),
   applyRetention: async ({ client }, args) => value(ApplyRetentionResponseSchema, await client.applyRetention(args)),
+  purge: async ({ client }, args) => value(PurgeRevisionsResponseSchema, await client.purge(args.path, args)),
   verifyStore: async ({ client }, args) => ({
     events: (await allOf(client.verifyStore(args))).map((event) => json(VerifyStoreResponseSchema, event)),
   }),

@@ -75,11 +75,9 @@ test("an append or patch adds its own bytes, and a move, chmod, copy or rollback
   await core.history.compact();
   const { record } = await core.revisions.find(at("log"), 3);
   const { manifest } = await core.history.manifests.current();
-  const holders = await holdersOf(core.history.packs, manifest, {
-    operation: record.operation,
-    path: at("log"),
-    revision: 3,
-  });
+  const holders = await holdersOf(core.history.packs, manifest, [
+    { operation: record.operation, path: at("log"), revision: 3 },
+  ]);
   assert.deepEqual(
     holders.map(({ path, revision }) => `${path} ${revision}`),
     ["log 1", "log 2", "log 4", "log 6", "log 7", "log.1 1"],

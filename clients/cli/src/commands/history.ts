@@ -1,5 +1,6 @@
 import type { Command } from "commander";
 import type { Invocation } from "../invocation.js";
+import { purge } from "../purge.js";
 import { parseKeepSize, parseKeepWithin, prune, retention } from "../retention.js";
 import { diff, pin, undelete, unpin } from "../revisions.js";
 import { identified, positive, whole } from "./options.js";
@@ -39,6 +40,14 @@ export function addHistory(program: Command, { connected }: Invocation): void {
       "agree that the clock is right after it has jumped ahead, so that what was held back expires",
     )
     .action(connected(prune));
+  program
+    .command("purge <path>")
+    .description("remove the revisions of a path from every file of the store, for good; a live file stays")
+    .option("--revision <number>", "only this revision, which must not be the newest", revision)
+    .option("-r, --recursive", "also all paths below it")
+    .option("--dry-run", "only list what would go, and what would still hold the content")
+    .option("--yes", "do not ask")
+    .action(connected(purge));
 }
 
 /** Also takes `r3`, as `safefile log` prints it. */
@@ -54,4 +63,9 @@ const withRules = (command: Command): Command =>
     .option("--keep-monthly <number>", "the same for months", whole)
     .option("--keep-yearly <number>", "the same for years", whole)
     .option("--keep-size <size>", "keep at most 500MiB, 2GB of each file; the oldest revisions go first", parseKeepSize)
-    .option("--keep-all", "keep everything");
+    .option("--keep-all", "keep everything")
+    .option(
+      "--keep-deleted <duration>",
+      "beside another rule: forget a deleted path with all its revisions after 36h, 30d",
+      parseKeepWithin,
+    );

@@ -58,6 +58,9 @@ func init() {
 		"applyRetention": withRequest(func(c *safefile.Client, r *v1.ApplyRetentionRequest) (any, error) {
 			return messageValue(c.ApplyRetention(ctx, r))
 		}),
+		"purge": withRequest(func(c *safefile.Client, r *v1.PurgeRevisionsRequest) (any, error) {
+			return messageValue(c.Purge(ctx, r))
+		}),
 		"verifyStore": withRequest(func(c *safefile.Client, r *v1.VerifyStoreRequest) (any, error) {
 			found, err := all(c.VerifyStore(ctx, r))
 			return object{"events": found}, err

@@ -1,3 +1,4 @@
+from safefile.storage.v1 import storage_pb2 as _storage_pb2
 from google.protobuf.internal import containers as _containers
 from google.protobuf import descriptor as _descriptor
 from google.protobuf import message as _message
@@ -13,7 +14,7 @@ class PackDirectory(_message.Message):
     def __init__(self, blocks: _Optional[_Iterable[_Union[PackBlock, _Mapping]]] = ...) -> None: ...
 
 class PackBlock(_message.Message):
-    __slots__ = ("offset", "length", "kind", "sha256", "first_key", "last_key", "due_ms")
+    __slots__ = ("offset", "length", "kind", "sha256", "first_key", "last_key", "due_ms", "parity")
     OFFSET_FIELD_NUMBER: _ClassVar[int]
     LENGTH_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
@@ -21,6 +22,7 @@ class PackBlock(_message.Message):
     FIRST_KEY_FIELD_NUMBER: _ClassVar[int]
     LAST_KEY_FIELD_NUMBER: _ClassVar[int]
     DUE_MS_FIELD_NUMBER: _ClassVar[int]
+    PARITY_FIELD_NUMBER: _ClassVar[int]
     offset: int
     length: int
     kind: int
@@ -28,15 +30,18 @@ class PackBlock(_message.Message):
     first_key: bytes
     last_key: bytes
     due_ms: float
-    def __init__(self, offset: _Optional[int] = ..., length: _Optional[int] = ..., kind: _Optional[int] = ..., sha256: _Optional[bytes] = ..., first_key: _Optional[bytes] = ..., last_key: _Optional[bytes] = ..., due_ms: _Optional[float] = ...) -> None: ...
+    parity: int
+    def __init__(self, offset: _Optional[int] = ..., length: _Optional[int] = ..., kind: _Optional[int] = ..., sha256: _Optional[bytes] = ..., first_key: _Optional[bytes] = ..., last_key: _Optional[bytes] = ..., due_ms: _Optional[float] = ..., parity: _Optional[int] = ...) -> None: ...
 
 class PackedPath(_message.Message):
-    __slots__ = ("path", "ranges")
+    __slots__ = ("path", "ranges", "periods")
     PATH_FIELD_NUMBER: _ClassVar[int]
     RANGES_FIELD_NUMBER: _ClassVar[int]
+    PERIODS_FIELD_NUMBER: _ClassVar[int]
     path: str
     ranges: _containers.RepeatedCompositeFieldContainer[PackedRange]
-    def __init__(self, path: _Optional[str] = ..., ranges: _Optional[_Iterable[_Union[PackedRange, _Mapping]]] = ...) -> None: ...
+    periods: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, path: _Optional[str] = ..., ranges: _Optional[_Iterable[_Union[PackedRange, _Mapping]]] = ..., periods: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class PackedRange(_message.Message):
     __slots__ = ("first", "last", "first_time_ms", "base_operation_id", "is_removed")
@@ -65,9 +70,17 @@ class PackedChange(_message.Message):
     def __init__(self, record: _Optional[bytes] = ..., body: _Optional[_Union[PackedBody, _Mapping]] = ..., external_body: _Optional[_Union[PackedBody, _Mapping]] = ..., generation: _Optional[int] = ...) -> None: ...
 
 class PackedBody(_message.Message):
-    __slots__ = ("pieces", "is_lost")
+    __slots__ = ("pieces", "is_lost", "object", "object_bytes", "lender", "runs")
     PIECES_FIELD_NUMBER: _ClassVar[int]
     IS_LOST_FIELD_NUMBER: _ClassVar[int]
+    OBJECT_FIELD_NUMBER: _ClassVar[int]
+    OBJECT_BYTES_FIELD_NUMBER: _ClassVar[int]
+    LENDER_FIELD_NUMBER: _ClassVar[int]
+    RUNS_FIELD_NUMBER: _ClassVar[int]
     pieces: _containers.RepeatedScalarFieldContainer[int]
     is_lost: bool
-    def __init__(self, pieces: _Optional[_Iterable[int]] = ..., is_lost: _Optional[bool] = ...) -> None: ...
+    object: str
+    object_bytes: int
+    lender: _storage_pb2.RevisionId
+    runs: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, pieces: _Optional[_Iterable[int]] = ..., is_lost: _Optional[bool] = ..., object: _Optional[str] = ..., object_bytes: _Optional[int] = ..., lender: _Optional[_Union[_storage_pb2.RevisionId, _Mapping]] = ..., runs: _Optional[_Iterable[int]] = ...) -> None: ...

@@ -112,7 +112,7 @@ class DirectoryRights(_message.Message):
     def __init__(self, uid: _Optional[int] = ..., gid: _Optional[int] = ..., setgid: _Optional[bool] = ..., acl: _Optional[bytes] = ..., default_acl: _Optional[bytes] = ...) -> None: ...
 
 class Content(_message.Message):
-    __slots__ = ("sha256", "size_bytes", "mode", "inline", "object", "xattrs", "uid", "gid", "acl")
+    __slots__ = ("sha256", "size_bytes", "mode", "inline", "object", "own", "xattrs", "uid", "gid", "acl", "block_bytes", "block_crc32c", "loan")
     class XattrsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -125,20 +125,48 @@ class Content(_message.Message):
     MODE_FIELD_NUMBER: _ClassVar[int]
     INLINE_FIELD_NUMBER: _ClassVar[int]
     OBJECT_FIELD_NUMBER: _ClassVar[int]
+    OWN_FIELD_NUMBER: _ClassVar[int]
     XATTRS_FIELD_NUMBER: _ClassVar[int]
     UID_FIELD_NUMBER: _ClassVar[int]
     GID_FIELD_NUMBER: _ClassVar[int]
     ACL_FIELD_NUMBER: _ClassVar[int]
+    BLOCK_BYTES_FIELD_NUMBER: _ClassVar[int]
+    BLOCK_CRC32C_FIELD_NUMBER: _ClassVar[int]
+    LOAN_FIELD_NUMBER: _ClassVar[int]
     sha256: bytes
     size_bytes: int
     mode: int
     inline: bytes
     object: str
+    own: bytes
     xattrs: _containers.ScalarMap[str, bytes]
     uid: int
     gid: int
     acl: bytes
-    def __init__(self, sha256: _Optional[bytes] = ..., size_bytes: _Optional[int] = ..., mode: _Optional[int] = ..., inline: _Optional[bytes] = ..., object: _Optional[str] = ..., xattrs: _Optional[_Mapping[str, bytes]] = ..., uid: _Optional[int] = ..., gid: _Optional[int] = ..., acl: _Optional[bytes] = ...) -> None: ...
+    block_bytes: int
+    block_crc32c: bytes
+    loan: Loan
+    def __init__(self, sha256: _Optional[bytes] = ..., size_bytes: _Optional[int] = ..., mode: _Optional[int] = ..., inline: _Optional[bytes] = ..., object: _Optional[str] = ..., own: _Optional[bytes] = ..., xattrs: _Optional[_Mapping[str, bytes]] = ..., uid: _Optional[int] = ..., gid: _Optional[int] = ..., acl: _Optional[bytes] = ..., block_bytes: _Optional[int] = ..., block_crc32c: _Optional[bytes] = ..., loan: _Optional[_Union[Loan, _Mapping]] = ...) -> None: ...
+
+class RevisionId(_message.Message):
+    __slots__ = ("operation_id", "path", "revision")
+    OPERATION_ID_FIELD_NUMBER: _ClassVar[int]
+    PATH_FIELD_NUMBER: _ClassVar[int]
+    REVISION_FIELD_NUMBER: _ClassVar[int]
+    operation_id: str
+    path: str
+    revision: int
+    def __init__(self, operation_id: _Optional[str] = ..., path: _Optional[str] = ..., revision: _Optional[int] = ...) -> None: ...
+
+class Loan(_message.Message):
+    __slots__ = ("lender", "lender_sha256", "runs")
+    LENDER_FIELD_NUMBER: _ClassVar[int]
+    LENDER_SHA256_FIELD_NUMBER: _ClassVar[int]
+    RUNS_FIELD_NUMBER: _ClassVar[int]
+    lender: RevisionId
+    lender_sha256: bytes
+    runs: _containers.RepeatedScalarFieldContainer[int]
+    def __init__(self, lender: _Optional[_Union[RevisionId, _Mapping]] = ..., lender_sha256: _Optional[bytes] = ..., runs: _Optional[_Iterable[int]] = ...) -> None: ...
 
 class ExternalChange(_message.Message):
     __slots__ = ("deleted", "content", "time_ms", "mtime_ns", "mtime_era")

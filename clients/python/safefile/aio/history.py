@@ -145,6 +145,26 @@ class History:
         )
         return await self._ask(self._recovery.ApplyRetention, request, options)
 
+    async def purge(
+        self,
+        path: str,
+        *,
+        revision: int = 0,
+        recursive: bool = False,
+        dry_run: bool = False,
+        **options: Unpack[CallOptions],
+    ) -> v1.PurgeRevisionsResponse:
+        """Removes the revisions of a path, or only `revision`, from every file of the store, for good.
+
+        Check `complete` in the answer: pins, copies and the newest revision of a live file remain. The default timeout
+        is an hour.
+        """
+        options.setdefault("timeout", _RETENTION_SECONDS)
+        request = v1.PurgeRevisionsRequest(
+            volume=self._volume(options), path=path, revision=revision, recursive=recursive, dry_run=dry_run
+        )
+        return await self._ask(self._recovery.PurgeRevisions, request, options)
+
     def verify_store(
         self,
         path: str = "",

@@ -47,6 +47,16 @@ class VerifyProblem(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     VERIFY_PROBLEM_CORRUPT: _ClassVar[VerifyProblem]
     VERIFY_PROBLEM_MISSING: _ClassVar[VerifyProblem]
     VERIFY_PROBLEM_LIVE_DIFFERS: _ClassVar[VerifyProblem]
+
+class RemainingReason(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    REMAINING_REASON_UNSPECIFIED: _ClassVar[RemainingReason]
+    REMAINING_REASON_NEWEST: _ClassVar[RemainingReason]
+    REMAINING_REASON_PINNED: _ClassVar[RemainingReason]
+    REMAINING_REASON_HELD: _ClassVar[RemainingReason]
+    REMAINING_REASON_IN_USE: _ClassVar[RemainingReason]
+    REMAINING_REASON_SAME_CONTENT: _ClassVar[RemainingReason]
+    REMAINING_REASON_SHARED_BYTES: _ClassVar[RemainingReason]
 OVERWRITE_POLICY_UNSPECIFIED: OverwritePolicy
 OVERWRITE_POLICY_ALWAYS: OverwritePolicy
 OVERWRITE_POLICY_NEVER: OverwritePolicy
@@ -70,6 +80,13 @@ VERIFY_PROBLEM_UNSPECIFIED: VerifyProblem
 VERIFY_PROBLEM_CORRUPT: VerifyProblem
 VERIFY_PROBLEM_MISSING: VerifyProblem
 VERIFY_PROBLEM_LIVE_DIFFERS: VerifyProblem
+REMAINING_REASON_UNSPECIFIED: RemainingReason
+REMAINING_REASON_NEWEST: RemainingReason
+REMAINING_REASON_PINNED: RemainingReason
+REMAINING_REASON_HELD: RemainingReason
+REMAINING_REASON_IN_USE: RemainingReason
+REMAINING_REASON_SAME_CONTENT: RemainingReason
+REMAINING_REASON_SHARED_BYTES: RemainingReason
 
 class ListRevisionsRequest(_message.Message):
     __slots__ = ("volume", "path", "page_size", "page_token", "tree")
@@ -540,19 +557,21 @@ class ApplyRetentionRequest(_message.Message):
     def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., dry_run: _Optional[bool] = ..., request_id: _Optional[str] = ..., policies: _Optional[_Iterable[_Union[RetentionPolicy, _Mapping]]] = ..., trust_clock: _Optional[bool] = ...) -> None: ...
 
 class RevisionRange(_message.Message):
-    __slots__ = ("path", "first_revision", "last_revision", "size_bytes")
+    __slots__ = ("path", "first_revision", "last_revision", "size_bytes", "forgotten")
     PATH_FIELD_NUMBER: _ClassVar[int]
     FIRST_REVISION_FIELD_NUMBER: _ClassVar[int]
     LAST_REVISION_FIELD_NUMBER: _ClassVar[int]
     SIZE_BYTES_FIELD_NUMBER: _ClassVar[int]
+    FORGOTTEN_FIELD_NUMBER: _ClassVar[int]
     path: str
     first_revision: int
     last_revision: int
     size_bytes: int
-    def __init__(self, path: _Optional[str] = ..., first_revision: _Optional[int] = ..., last_revision: _Optional[int] = ..., size_bytes: _Optional[int] = ...) -> None: ...
+    forgotten: bool
+    def __init__(self, path: _Optional[str] = ..., first_revision: _Optional[int] = ..., last_revision: _Optional[int] = ..., size_bytes: _Optional[int] = ..., forgotten: _Optional[bool] = ...) -> None: ...
 
 class ApplyRetentionResponse(_message.Message):
-    __slots__ = ("revisions_seen", "revisions_removed", "bytes_freed", "duration", "request_id", "bytes_removed", "removed", "truncated", "held_back")
+    __slots__ = ("revisions_seen", "revisions_removed", "bytes_freed", "duration", "request_id", "bytes_removed", "removed", "truncated", "held_back", "paths_forgotten")
     REVISIONS_SEEN_FIELD_NUMBER: _ClassVar[int]
     REVISIONS_REMOVED_FIELD_NUMBER: _ClassVar[int]
     BYTES_FREED_FIELD_NUMBER: _ClassVar[int]
@@ -562,6 +581,7 @@ class ApplyRetentionResponse(_message.Message):
     REMOVED_FIELD_NUMBER: _ClassVar[int]
     TRUNCATED_FIELD_NUMBER: _ClassVar[int]
     HELD_BACK_FIELD_NUMBER: _ClassVar[int]
+    PATHS_FORGOTTEN_FIELD_NUMBER: _ClassVar[int]
     revisions_seen: int
     revisions_removed: int
     bytes_freed: int
@@ -571,10 +591,57 @@ class ApplyRetentionResponse(_message.Message):
     removed: _containers.RepeatedCompositeFieldContainer[RevisionRange]
     truncated: bool
     held_back: _duration_pb2.Duration
-    def __init__(self, revisions_seen: _Optional[int] = ..., revisions_removed: _Optional[int] = ..., bytes_freed: _Optional[int] = ..., duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., request_id: _Optional[str] = ..., bytes_removed: _Optional[int] = ..., removed: _Optional[_Iterable[_Union[RevisionRange, _Mapping]]] = ..., truncated: _Optional[bool] = ..., held_back: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
+    paths_forgotten: int
+    def __init__(self, revisions_seen: _Optional[int] = ..., revisions_removed: _Optional[int] = ..., bytes_freed: _Optional[int] = ..., duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., request_id: _Optional[str] = ..., bytes_removed: _Optional[int] = ..., removed: _Optional[_Iterable[_Union[RevisionRange, _Mapping]]] = ..., truncated: _Optional[bool] = ..., held_back: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., paths_forgotten: _Optional[int] = ...) -> None: ...
+
+class PurgeRevisionsRequest(_message.Message):
+    __slots__ = ("volume", "path", "revision", "recursive", "dry_run")
+    VOLUME_FIELD_NUMBER: _ClassVar[int]
+    PATH_FIELD_NUMBER: _ClassVar[int]
+    REVISION_FIELD_NUMBER: _ClassVar[int]
+    RECURSIVE_FIELD_NUMBER: _ClassVar[int]
+    DRY_RUN_FIELD_NUMBER: _ClassVar[int]
+    volume: str
+    path: str
+    revision: int
+    recursive: bool
+    dry_run: bool
+    def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., revision: _Optional[int] = ..., recursive: _Optional[bool] = ..., dry_run: _Optional[bool] = ...) -> None: ...
+
+class RemainingRevision(_message.Message):
+    __slots__ = ("path", "revision", "reason")
+    PATH_FIELD_NUMBER: _ClassVar[int]
+    REVISION_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    path: str
+    revision: int
+    reason: RemainingReason
+    def __init__(self, path: _Optional[str] = ..., revision: _Optional[int] = ..., reason: _Optional[_Union[RemainingReason, str]] = ...) -> None: ...
+
+class PurgeRevisionsResponse(_message.Message):
+    __slots__ = ("complete", "revisions_removed", "bytes_removed", "paths_forgotten", "removed", "remaining", "unreached", "warnings", "truncated")
+    COMPLETE_FIELD_NUMBER: _ClassVar[int]
+    REVISIONS_REMOVED_FIELD_NUMBER: _ClassVar[int]
+    BYTES_REMOVED_FIELD_NUMBER: _ClassVar[int]
+    PATHS_FORGOTTEN_FIELD_NUMBER: _ClassVar[int]
+    REMOVED_FIELD_NUMBER: _ClassVar[int]
+    REMAINING_FIELD_NUMBER: _ClassVar[int]
+    UNREACHED_FIELD_NUMBER: _ClassVar[int]
+    WARNINGS_FIELD_NUMBER: _ClassVar[int]
+    TRUNCATED_FIELD_NUMBER: _ClassVar[int]
+    complete: bool
+    revisions_removed: int
+    bytes_removed: int
+    paths_forgotten: int
+    removed: _containers.RepeatedCompositeFieldContainer[RevisionRange]
+    remaining: _containers.RepeatedCompositeFieldContainer[RemainingRevision]
+    unreached: _containers.RepeatedScalarFieldContainer[str]
+    warnings: _containers.RepeatedScalarFieldContainer[str]
+    truncated: bool
+    def __init__(self, complete: _Optional[bool] = ..., revisions_removed: _Optional[int] = ..., bytes_removed: _Optional[int] = ..., paths_forgotten: _Optional[int] = ..., removed: _Optional[_Iterable[_Union[RevisionRange, _Mapping]]] = ..., remaining: _Optional[_Iterable[_Union[RemainingRevision, _Mapping]]] = ..., unreached: _Optional[_Iterable[str]] = ..., warnings: _Optional[_Iterable[str]] = ..., truncated: _Optional[bool] = ...) -> None: ...
 
 class RetentionPolicy(_message.Message):
-    __slots__ = ("path", "keep_all", "keep_last", "keep_hourly", "keep_daily", "keep_weekly", "keep_monthly", "keep_yearly", "keep_within", "keep_bytes")
+    __slots__ = ("path", "keep_all", "keep_last", "keep_hourly", "keep_daily", "keep_weekly", "keep_monthly", "keep_yearly", "keep_within", "keep_bytes", "keep_deleted")
     PATH_FIELD_NUMBER: _ClassVar[int]
     KEEP_ALL_FIELD_NUMBER: _ClassVar[int]
     KEEP_LAST_FIELD_NUMBER: _ClassVar[int]
@@ -585,6 +652,7 @@ class RetentionPolicy(_message.Message):
     KEEP_YEARLY_FIELD_NUMBER: _ClassVar[int]
     KEEP_WITHIN_FIELD_NUMBER: _ClassVar[int]
     KEEP_BYTES_FIELD_NUMBER: _ClassVar[int]
+    KEEP_DELETED_FIELD_NUMBER: _ClassVar[int]
     path: str
     keep_all: bool
     keep_last: int
@@ -595,7 +663,8 @@ class RetentionPolicy(_message.Message):
     keep_yearly: int
     keep_within: _duration_pb2.Duration
     keep_bytes: int
-    def __init__(self, path: _Optional[str] = ..., keep_all: _Optional[bool] = ..., keep_last: _Optional[int] = ..., keep_hourly: _Optional[int] = ..., keep_daily: _Optional[int] = ..., keep_weekly: _Optional[int] = ..., keep_monthly: _Optional[int] = ..., keep_yearly: _Optional[int] = ..., keep_within: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., keep_bytes: _Optional[int] = ...) -> None: ...
+    keep_deleted: _duration_pb2.Duration
+    def __init__(self, path: _Optional[str] = ..., keep_all: _Optional[bool] = ..., keep_last: _Optional[int] = ..., keep_hourly: _Optional[int] = ..., keep_daily: _Optional[int] = ..., keep_weekly: _Optional[int] = ..., keep_monthly: _Optional[int] = ..., keep_yearly: _Optional[int] = ..., keep_within: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., keep_bytes: _Optional[int] = ..., keep_deleted: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
 
 class GetRetentionRequest(_message.Message):
     __slots__ = ("volume",)

@@ -110,6 +110,11 @@ class RecoveryServiceStub:
                 request_serializer=safefile_dot_v1_dot_recovery__service__pb2.ApplyRetentionRequest.SerializeToString,
                 response_deserializer=safefile_dot_v1_dot_recovery__service__pb2.ApplyRetentionResponse.FromString,
                 _registered_method=True)
+        self.PurgeRevisions = channel.unary_unary(
+                '/safefile.v1.RecoveryService/PurgeRevisions',
+                request_serializer=safefile_dot_v1_dot_recovery__service__pb2.PurgeRevisionsRequest.SerializeToString,
+                response_deserializer=safefile_dot_v1_dot_recovery__service__pb2.PurgeRevisionsResponse.FromString,
+                _registered_method=True)
         self.GetRetention = channel.unary_unary(
                 '/safefile.v1.RecoveryService/GetRetention',
                 request_serializer=safefile_dot_v1_dot_recovery__service__pb2.GetRetentionRequest.SerializeToString,
@@ -257,7 +262,17 @@ class RecoveryServiceServicer:
 
     def ApplyRetention(self, request, context):
         """Removes the revisions that the retention policies do not keep. The newest revision, the one before it and
-        pinned ones always stay.
+        pinned ones stay. Only `keep_deleted` removes a path altogether.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def PurgeRevisions(self, request, context):
+        """Removes revisions from every file of the store before it answers, whatever the policies say. A deleted path is
+        forgotten. It never changes a live file, and keeps the newest revision of one. Read `complete` in the answer: pins and
+        copies may still hold the content. Gives the volume format 3, except in a dry run. After a failure, call it again.
+        PATH_NOT_FOUND when nothing is known of the path, also when an earlier call has forgotten it.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -386,6 +401,11 @@ def add_RecoveryServiceServicer_to_server(servicer, server):
                     servicer.ApplyRetention,
                     request_deserializer=safefile_dot_v1_dot_recovery__service__pb2.ApplyRetentionRequest.FromString,
                     response_serializer=safefile_dot_v1_dot_recovery__service__pb2.ApplyRetentionResponse.SerializeToString,
+            ),
+            'PurgeRevisions': grpc.unary_unary_rpc_method_handler(
+                    servicer.PurgeRevisions,
+                    request_deserializer=safefile_dot_v1_dot_recovery__service__pb2.PurgeRevisionsRequest.FromString,
+                    response_serializer=safefile_dot_v1_dot_recovery__service__pb2.PurgeRevisionsResponse.SerializeToString,
             ),
             'GetRetention': grpc.unary_unary_rpc_method_handler(
                     servicer.GetRetention,
@@ -802,6 +822,33 @@ class RecoveryService:
             '/safefile.v1.RecoveryService/ApplyRetention',
             safefile_dot_v1_dot_recovery__service__pb2.ApplyRetentionRequest.SerializeToString,
             safefile_dot_v1_dot_recovery__service__pb2.ApplyRetentionResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def PurgeRevisions(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/safefile.v1.RecoveryService/PurgeRevisions',
+            safefile_dot_v1_dot_recovery__service__pb2.PurgeRevisionsRequest.SerializeToString,
+            safefile_dot_v1_dot_recovery__service__pb2.PurgeRevisionsResponse.FromString,
             options,
             channel_credentials,
             insecure,

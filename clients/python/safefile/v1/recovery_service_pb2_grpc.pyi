@@ -89,7 +89,13 @@ class RecoveryServiceStub:
     """
     ApplyRetention: _grpc.UnaryUnaryMultiCallable[_recovery_service_pb2.ApplyRetentionRequest, _recovery_service_pb2.ApplyRetentionResponse]
     """Removes the revisions that the retention policies do not keep. The newest revision, the one before it and
-    pinned ones always stay.
+    pinned ones stay. Only `keep_deleted` removes a path altogether.
+    """
+    PurgeRevisions: _grpc.UnaryUnaryMultiCallable[_recovery_service_pb2.PurgeRevisionsRequest, _recovery_service_pb2.PurgeRevisionsResponse]
+    """Removes revisions from every file of the store before it answers, whatever the policies say. A deleted path is
+    forgotten. It never changes a live file, and keeps the newest revision of one. Read `complete` in the answer: pins and
+    copies may still hold the content. Gives the volume format 3, except in a dry run. After a failure, call it again.
+    PATH_NOT_FOUND when nothing is known of the path, also when an earlier call has forgotten it.
     """
     GetRetention: _grpc.UnaryUnaryMultiCallable[_recovery_service_pb2.GetRetentionRequest, _recovery_service_pb2.GetRetentionResponse]
     """Lists the retention policies of a volume. They are kept on the volume, so all replicas apply the same."""
@@ -177,7 +183,13 @@ class RecoveryServiceAsyncStub(RecoveryServiceStub):
     """
     ApplyRetention: _aio.UnaryUnaryMultiCallable[_recovery_service_pb2.ApplyRetentionRequest, _recovery_service_pb2.ApplyRetentionResponse]  # type: ignore[assignment]
     """Removes the revisions that the retention policies do not keep. The newest revision, the one before it and
-    pinned ones always stay.
+    pinned ones stay. Only `keep_deleted` removes a path altogether.
+    """
+    PurgeRevisions: _aio.UnaryUnaryMultiCallable[_recovery_service_pb2.PurgeRevisionsRequest, _recovery_service_pb2.PurgeRevisionsResponse]  # type: ignore[assignment]
+    """Removes revisions from every file of the store before it answers, whatever the policies say. A deleted path is
+    forgotten. It never changes a live file, and keeps the newest revision of one. Read `complete` in the answer: pins and
+    copies may still hold the content. Gives the volume format 3, except in a dry run. After a failure, call it again.
+    PATH_NOT_FOUND when nothing is known of the path, also when an earlier call has forgotten it.
     """
     GetRetention: _aio.UnaryUnaryMultiCallable[_recovery_service_pb2.GetRetentionRequest, _recovery_service_pb2.GetRetentionResponse]  # type: ignore[assignment]
     """Lists the retention policies of a volume. They are kept on the volume, so all replicas apply the same."""
@@ -346,7 +358,19 @@ class RecoveryServiceServicer(metaclass=_abc_1.ABCMeta):
         context: _ServicerContext,
     ) -> _typing.Union[_recovery_service_pb2.ApplyRetentionResponse, _abc.Awaitable[_recovery_service_pb2.ApplyRetentionResponse]]:
         """Removes the revisions that the retention policies do not keep. The newest revision, the one before it and
-        pinned ones always stay.
+        pinned ones stay. Only `keep_deleted` removes a path altogether.
+        """
+
+    @_abc_1.abstractmethod
+    def PurgeRevisions(
+        self,
+        request: _recovery_service_pb2.PurgeRevisionsRequest,
+        context: _ServicerContext,
+    ) -> _typing.Union[_recovery_service_pb2.PurgeRevisionsResponse, _abc.Awaitable[_recovery_service_pb2.PurgeRevisionsResponse]]:
+        """Removes revisions from every file of the store before it answers, whatever the policies say. A deleted path is
+        forgotten. It never changes a live file, and keeps the newest revision of one. Read `complete` in the answer: pins and
+        copies may still hold the content. Gives the volume format 3, except in a dry run. After a failure, call it again.
+        PATH_NOT_FOUND when nothing is known of the path, also when an earlier call has forgotten it.
         """
 
     @_abc_1.abstractmethod

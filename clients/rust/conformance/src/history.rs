@@ -41,6 +41,10 @@ pub async fn run(client: &Client, verb: &str, mut args: Args) -> Done {
             let request = parsed("ApplyRetentionRequest", args.rest())?;
             value("ApplyRetentionResponse", client.apply_retention(request, call).await?)
         }
+        "purge" => {
+            let request = parsed("PurgeRevisionsRequest", args.rest())?;
+            value("PurgeRevisionsResponse", client.purge(request, call).await?)
+        }
         "verifyStore" => {
             let request = parsed("VerifyStoreRequest", args.rest())?;
             let events: Vec<_> = client.verify_store(request, call).try_collect().await?;

@@ -3376,6 +3376,9 @@ pub struct RevisionRange {
     /// The size of their contents together, in bytes.
     #[prost(int64, tag="4")]
     pub size_bytes: i64,
+    /// True when the path went with all its revisions. A new file there begins with revision 1.
+    #[prost(bool, tag="5")]
+    pub forgotten: bool,
 }
 /// What retention removed.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -3407,6 +3410,72 @@ pub struct ApplyRetentionResponse {
     /// How far the clock has jumped ahead of the time by which the policies were applied. Unset when it has not.
     #[prost(message, optional, tag="9")]
     pub held_back: ::core::option::Option<::prost_types::Duration>,
+    /// How many deleted paths went with all their revisions.
+    #[prost(int64, tag="10")]
+    pub paths_forgotten: i64,
+}
+/// The revisions to purge.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PurgeRevisionsRequest {
+    /// The volume. Empty means the replica's only volume.
+    #[prost(string, tag="1")]
+    pub volume: ::prost::alloc::string::String,
+    /// The file, or with `recursive` the directory. It must not be empty.
+    #[prost(string, tag="2")]
+    pub path: ::prost::alloc::string::String,
+    /// Only this revision, which must not be the newest. Zero means all. It is no error if it is removed already.
+    #[prost(int64, tag="3")]
+    pub revision: i64,
+    /// Also all paths below `path`. Not with `revision`.
+    #[prost(bool, tag="4")]
+    pub recursive: bool,
+    /// Removes nothing, and lists what would go and what would remain.
+    #[prost(bool, tag="5")]
+    pub dry_run: bool,
+}
+/// A revision that a purge has left, and that was named or holds purged content.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RemainingRevision {
+    /// The path.
+    #[prost(string, tag="1")]
+    pub path: ::prost::alloc::string::String,
+    /// The number of the revision.
+    #[prost(int64, tag="2")]
+    pub revision: i64,
+    /// Why it remains.
+    #[prost(enumeration="RemainingReason", tag="3")]
+    pub reason: i32,
+}
+/// What a purge removed, and what remains.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct PurgeRevisionsResponse {
+    /// True when all named revisions are gone, no other revision holds their content, and `unreached` is empty.
+    #[prost(bool, tag="1")]
+    pub complete: bool,
+    /// How many revisions were removed.
+    #[prost(int64, tag="2")]
+    pub revisions_removed: i64,
+    /// The size of their contents, in bytes.
+    #[prost(int64, tag="3")]
+    pub bytes_removed: i64,
+    /// How many deleted paths went with all their revisions.
+    #[prost(int64, tag="4")]
+    pub paths_forgotten: i64,
+    /// The removed revisions, sorted by path.
+    #[prost(message, repeated, tag="5")]
+    pub removed: ::prost::alloc::vec::Vec<RevisionRange>,
+    /// The revisions that remain, sorted by path.
+    #[prost(message, repeated, tag="6")]
+    pub remaining: ::prost::alloc::vec::Vec<RemainingRevision>,
+    /// Names below `.safefile/` that may hold the content and that a purge cannot change, such as `found`. At most 100.
+    #[prost(string, repeated, tag="7")]
+    pub unreached: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// What else the caller should know, for people: for example, that uploads are under way.
+    #[prost(string, repeated, tag="8")]
+    pub warnings: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// True when `removed` or `remaining` has been cut. The counts are complete.
+    #[prost(bool, tag="9")]
+    pub truncated: bool,
 }
 /// Which revisions of each file stay. One rule is enough to keep a revision, and zero turns a rule off. A policy needs at
 /// least one rule. Negative values are INVALID_ARGUMENT.
@@ -3415,7 +3484,7 @@ pub struct RetentionPolicy {
     /// The file or tree. Empty means the whole volume. The policy with the longest path applies; without any, all stays.
     #[prost(string, tag="1")]
     pub path: ::prost::alloc::string::String,
-    /// Keeps everything. Not with another rule.
+    /// Keeps everything. Not with another rule, except `keep_deleted`.
     #[prost(bool, tag="2")]
     pub keep_all: bool,
     /// Keeps this many of the newest revisions.
@@ -3442,6 +3511,11 @@ pub struct RetentionPolicy {
     /// Limits what the other rules keep of one file, in bytes: the oldest revisions go first. Alone, it keeps all that fit.
     #[prost(int64, tag="10")]
     pub keep_bytes: i64,
+    /// Forgets a path with all its revisions this long after its deletion, whatever the other rules keep, unless a pin or a
+    /// running restore needs it. A new file there begins with revision 1. Unset or zero means never. It needs another rule
+    /// beside it, and gives the volume format 3. An older replica ignores it.
+    #[prost(message, optional, tag="11")]
+    pub keep_deleted: ::core::option::Option<::prost_types::Duration>,
 }
 /// The volume whose policies to list.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -3841,6 +3915,55 @@ impl VerifyProblem {
             "VERIFY_PROBLEM_CORRUPT" => Some(Self::Corrupt),
             "VERIFY_PROBLEM_MISSING" => Some(Self::Missing),
             "VERIFY_PROBLEM_LIVE_DIFFERS" => Some(Self::LiveDiffers),
+            _ => None,
+        }
+    }
+}
+/// Why a revision remains after a purge.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum RemainingReason {
+    /// Never sent.
+    Unspecified = 0,
+    /// It is the newest revision of a file. Overwrite or delete the file, and purge again.
+    Newest = 1,
+    /// It is pinned.
+    Pinned = 2,
+    /// A running restore or export needs it.
+    Held = 3,
+    /// Its path was changed or locked during the purge. Purge again.
+    InUse = 4,
+    /// It was not named, and has the same content as a purged revision.
+    SameContent = 5,
+    /// It was not named, and shares stored bytes with a purged revision, as an append does with the revision before it.
+    SharedBytes = 6,
+}
+impl RemainingReason {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "REMAINING_REASON_UNSPECIFIED",
+            Self::Newest => "REMAINING_REASON_NEWEST",
+            Self::Pinned => "REMAINING_REASON_PINNED",
+            Self::Held => "REMAINING_REASON_HELD",
+            Self::InUse => "REMAINING_REASON_IN_USE",
+            Self::SameContent => "REMAINING_REASON_SAME_CONTENT",
+            Self::SharedBytes => "REMAINING_REASON_SHARED_BYTES",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "REMAINING_REASON_UNSPECIFIED" => Some(Self::Unspecified),
+            "REMAINING_REASON_NEWEST" => Some(Self::Newest),
+            "REMAINING_REASON_PINNED" => Some(Self::Pinned),
+            "REMAINING_REASON_HELD" => Some(Self::Held),
+            "REMAINING_REASON_IN_USE" => Some(Self::InUse),
+            "REMAINING_REASON_SAME_CONTENT" => Some(Self::SameContent),
+            "REMAINING_REASON_SHARED_BYTES" => Some(Self::SharedBytes),
             _ => None,
         }
     }

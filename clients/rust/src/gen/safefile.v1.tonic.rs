@@ -1361,6 +1361,32 @@ pub mod recovery_service_client {
                 );
             self.inner.unary(req, path, codec).await
         }
+        pub async fn purge_revisions(
+            &mut self,
+            request: impl tonic::IntoRequest<super::PurgeRevisionsRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::PurgeRevisionsResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/safefile.v1.RecoveryService/PurgeRevisions",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(
+                    GrpcMethod::new("safefile.v1.RecoveryService", "PurgeRevisions"),
+                );
+            self.inner.unary(req, path, codec).await
+        }
         pub async fn get_retention(
             &mut self,
             request: impl tonic::IntoRequest<super::GetRetentionRequest>,

@@ -76,7 +76,7 @@ type PackBlock struct {
 	Offset uint64 `protobuf:"varint,1,opt,name=offset,proto3" json:"offset,omitempty"`
 	// Its length in the file, with its header.
 	Length uint32 `protobuf:"varint,2,opt,name=length,proto3" json:"length,omitempty"`
-	// 1 for contents, 2 for revisions, 3 for receipts, 6 for a section of a head table.
+	// 1 for contents, 2 for revisions, 3 for receipts, 6 for a section of a head table, 9 for loans.
 	Kind uint32 `protobuf:"varint,3,opt,name=kind,proto3" json:"kind,omitempty"`
 	// SHA-256 of those bytes of the file.
 	Sha256 []byte `protobuf:"bytes,4,opt,name=sha256,proto3" json:"sha256,omitempty"`
@@ -85,7 +85,9 @@ type PackBlock struct {
 	// The key of its last entry. Empty for contents.
 	LastKey []byte `protobuf:"bytes,6,opt,name=last_key,json=lastKey,proto3" json:"last_key,omitempty"`
 	// In a head table: the earliest time at which one of its entries is due, in milliseconds since the Unix epoch.
-	DueMs         float64 `protobuf:"fixed64,7,opt,name=due_ms,json=dueMs,proto3" json:"due_ms,omitempty"`
+	DueMs float64 `protobuf:"fixed64,7,opt,name=due_ms,json=dueMs,proto3" json:"due_ms,omitempty"`
+	// The number of the block of parity that can make this one again. Zero for none.
+	Parity        uint32 `protobuf:"varint,15,opt,name=parity,proto3" json:"parity,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -169,13 +171,23 @@ func (x *PackBlock) GetDueMs() float64 {
 	return 0
 }
 
+func (x *PackBlock) GetParity() uint32 {
+	if x != nil {
+		return x.Parity
+	}
+	return 0
+}
+
 // The first entry of a path in the table of revisions.
 type PackedPath struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The path, as in PathChange.
 	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
 	// The revisions that this pack answers for.
-	Ranges        []*PackedRange `protobuf:"bytes,2,rep,name=ranges,proto3" json:"ranges,omitempty"`
+	Ranges []*PackedRange `protobuf:"bytes,2,rep,name=ranges,proto3" json:"ranges,omitempty"`
+	// For a search by time, four numbers for each run of kept revisions: the first, the last, their earliest date and their
+	// latest, in milliseconds since the Unix epoch. Only in format 3, for a path with many changes in this pack.
+	Periods       []int64 `protobuf:"varint,8,rep,packed,name=periods,proto3" json:"periods,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -220,6 +232,13 @@ func (x *PackedPath) GetPath() string {
 func (x *PackedPath) GetRanges() []*PackedRange {
 	if x != nil {
 		return x.Ranges
+	}
+	return nil
+}
+
+func (x *PackedPath) GetPeriods() []int64 {
+	if x != nil {
+		return x.Periods
 	}
 	return nil
 }
@@ -386,7 +405,15 @@ type PackedBody struct {
 	// after the other.
 	Pieces []uint32 `protobuf:"varint,1,rep,packed,name=pieces,proto3" json:"pieces,omitempty"`
 	// True when its bytes were damaged before they came here.
-	IsLost        bool `protobuf:"varint,2,opt,name=is_lost,json=isLost,proto3" json:"is_lost,omitempty"`
+	IsLost bool `protobuf:"varint,2,opt,name=is_lost,json=isLost,proto3" json:"is_lost,omitempty"`
+	// Set instead of pieces when the volume was too full for a copy: the file in `objects/` that has the bytes.
+	Object string `protobuf:"bytes,3,opt,name=object,proto3" json:"object,omitempty"`
+	// The size of that file.
+	ObjectBytes uint64 `protobuf:"varint,4,opt,name=object_bytes,json=objectBytes,proto3" json:"object_bytes,omitempty"`
+	// The revision, in any pack, from which it borrows. Then it has `runs` in the place of `pieces`. Only in format 3.
+	Lender *RevisionId `protobuf:"bytes,8,opt,name=lender,proto3" json:"lender,omitempty"`
+	// Three numbers for each run: its block plus 1, or 0 for the lender; the offset in that; and the length.
+	Runs          []uint64 `protobuf:"varint,9,rep,packed,name=runs,proto3" json:"runs,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -435,13 +462,41 @@ func (x *PackedBody) GetIsLost() bool {
 	return false
 }
 
+func (x *PackedBody) GetObject() string {
+	if x != nil {
+		return x.Object
+	}
+	return ""
+}
+
+func (x *PackedBody) GetObjectBytes() uint64 {
+	if x != nil {
+		return x.ObjectBytes
+	}
+	return 0
+}
+
+func (x *PackedBody) GetLender() *RevisionId {
+	if x != nil {
+		return x.Lender
+	}
+	return nil
+}
+
+func (x *PackedBody) GetRuns() []uint64 {
+	if x != nil {
+		return x.Runs
+	}
+	return nil
+}
+
 var File_safefile_storage_v1_pack_proto protoreflect.FileDescriptor
 
 const file_safefile_storage_v1_pack_proto_rawDesc = "" +
 	"\n" +
-	"\x1esafefile/storage/v1/pack.proto\x12\x13safefile.storage.v1\"G\n" +
+	"\x1esafefile/storage/v1/pack.proto\x12\x13safefile.storage.v1\x1a!safefile/storage/v1/storage.proto\"G\n" +
 	"\rPackDirectory\x126\n" +
-	"\x06blocks\x18\x01 \x03(\v2\x1e.safefile.storage.v1.PackBlockR\x06blocks\"\xb6\x01\n" +
+	"\x06blocks\x18\x01 \x03(\v2\x1e.safefile.storage.v1.PackBlockR\x06blocks\"\xce\x01\n" +
 	"\tPackBlock\x12\x16\n" +
 	"\x06offset\x18\x01 \x01(\x04R\x06offset\x12\x16\n" +
 	"\x06length\x18\x02 \x01(\rR\x06length\x12\x12\n" +
@@ -449,11 +504,13 @@ const file_safefile_storage_v1_pack_proto_rawDesc = "" +
 	"\x06sha256\x18\x04 \x01(\fR\x06sha256\x12\x1b\n" +
 	"\tfirst_key\x18\x05 \x01(\fR\bfirstKey\x12\x19\n" +
 	"\blast_key\x18\x06 \x01(\fR\alastKey\x12\x15\n" +
-	"\x06due_ms\x18\a \x01(\x01R\x05dueMs\"Z\n" +
+	"\x06due_ms\x18\a \x01(\x01R\x05dueMs\x12\x16\n" +
+	"\x06parity\x18\x0f \x01(\rR\x06parity\"t\n" +
 	"\n" +
 	"PackedPath\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x128\n" +
-	"\x06ranges\x18\x02 \x03(\v2 .safefile.storage.v1.PackedRangeR\x06ranges\"\xa6\x01\n" +
+	"\x06ranges\x18\x02 \x03(\v2 .safefile.storage.v1.PackedRangeR\x06ranges\x12\x18\n" +
+	"\aperiods\x18\b \x03(\x03R\aperiods\"\xa6\x01\n" +
 	"\vPackedRange\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\x03R\x05first\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\x03R\x04last\x12\"\n" +
@@ -467,11 +524,15 @@ const file_safefile_storage_v1_pack_proto_rawDesc = "" +
 	"\rexternal_body\x18\x03 \x01(\v2\x1f.safefile.storage.v1.PackedBodyR\fexternalBody\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x04 \x01(\x04R\n" +
-	"generation\"=\n" +
+	"generation\"\xc5\x01\n" +
 	"\n" +
 	"PackedBody\x12\x16\n" +
 	"\x06pieces\x18\x01 \x03(\rR\x06pieces\x12\x17\n" +
-	"\ais_lost\x18\x02 \x01(\bR\x06isLostB\xe4\x01\n" +
+	"\ais_lost\x18\x02 \x01(\bR\x06isLost\x12\x16\n" +
+	"\x06object\x18\x03 \x01(\tR\x06object\x12!\n" +
+	"\fobject_bytes\x18\x04 \x01(\x04R\vobjectBytes\x127\n" +
+	"\x06lender\x18\b \x01(\v2\x1f.safefile.storage.v1.RevisionIdR\x06lender\x12\x12\n" +
+	"\x04runs\x18\t \x03(\x04R\x04runsB\xe4\x01\n" +
 	"\x17com.safefile.storage.v1B\tPackProtoP\x01ZPgithub.com/safefile/safefile/clients/go/internal/conformance/storagev1;storagev1\xa2\x02\x03SSX\xaa\x02\x13Safefile.Storage.V1\xca\x02\x13Safefile\\Storage\\V1\xe2\x02\x1fSafefile\\Storage\\V1\\GPBMetadata\xea\x02\x15Safefile::Storage::V1b\x06proto3"
 
 var (
@@ -494,17 +555,19 @@ var file_safefile_storage_v1_pack_proto_goTypes = []any{
 	(*PackedRange)(nil),   // 3: safefile.storage.v1.PackedRange
 	(*PackedChange)(nil),  // 4: safefile.storage.v1.PackedChange
 	(*PackedBody)(nil),    // 5: safefile.storage.v1.PackedBody
+	(*RevisionId)(nil),    // 6: safefile.storage.v1.RevisionId
 }
 var file_safefile_storage_v1_pack_proto_depIdxs = []int32{
 	1, // 0: safefile.storage.v1.PackDirectory.blocks:type_name -> safefile.storage.v1.PackBlock
 	3, // 1: safefile.storage.v1.PackedPath.ranges:type_name -> safefile.storage.v1.PackedRange
 	5, // 2: safefile.storage.v1.PackedChange.body:type_name -> safefile.storage.v1.PackedBody
 	5, // 3: safefile.storage.v1.PackedChange.external_body:type_name -> safefile.storage.v1.PackedBody
-	4, // [4:4] is the sub-list for method output_type
-	4, // [4:4] is the sub-list for method input_type
-	4, // [4:4] is the sub-list for extension type_name
-	4, // [4:4] is the sub-list for extension extendee
-	0, // [0:4] is the sub-list for field type_name
+	6, // 4: safefile.storage.v1.PackedBody.lender:type_name -> safefile.storage.v1.RevisionId
+	5, // [5:5] is the sub-list for method output_type
+	5, // [5:5] is the sub-list for method input_type
+	5, // [5:5] is the sub-list for extension type_name
+	5, // [5:5] is the sub-list for extension extendee
+	0, // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_safefile_storage_v1_pack_proto_init() }
@@ -512,6 +575,7 @@ func file_safefile_storage_v1_pack_proto_init() {
 	if File_safefile_storage_v1_pack_proto != nil {
 		return
 	}
+	file_safefile_storage_v1_storage_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -506,6 +506,7 @@ type Content struct {
 	//
 	//	*Content_Inline
 	//	*Content_Object
+	//	*Content_Own
 	Body isContent_Body `protobuf_oneof:"body"`
 	// Extended attributes by name, without the prefix "user." that all of them have.
 	Xattrs map[string][]byte `protobuf:"bytes,6,rep,name=xattrs,proto3" json:"xattrs,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
@@ -515,7 +516,13 @@ type Content struct {
 	Gid uint32 `protobuf:"varint,8,opt,name=gid,proto3" json:"gid,omitempty"`
 	// The access ACL, in the format of `system.posix_acl_access`. It has no entries if the permission bits say
 	// everything. Older records do not have this field; then the ACL is not known.
-	Acl           []byte `protobuf:"bytes,9,opt,name=acl,proto3" json:"acl,omitempty"`
+	Acl []byte `protobuf:"bytes,9,opt,name=acl,proto3" json:"acl,omitempty"`
+	// The size of the blocks of `block_crc32c`; 0 when there are none. Only in format 3, and only with `object`.
+	BlockBytes uint32 `protobuf:"varint,14,opt,name=block_bytes,json=blockBytes,proto3" json:"block_bytes,omitempty"`
+	// The CRC-32C of each block of the object, 4 bytes each, little endian.
+	BlockCrc32C []byte `protobuf:"bytes,15,opt,name=block_crc32c,json=blockCrc32c,proto3" json:"block_crc32c,omitempty"`
+	// The bytes that an earlier revision has, too. With `object` it only tells compaction what it need not store again.
+	Loan          *Loan `protobuf:"bytes,16,opt,name=loan,proto3" json:"loan,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -596,6 +603,15 @@ func (x *Content) GetObject() string {
 	return ""
 }
 
+func (x *Content) GetOwn() []byte {
+	if x != nil {
+		if x, ok := x.Body.(*Content_Own); ok {
+			return x.Own
+		}
+	}
+	return nil
+}
+
 func (x *Content) GetXattrs() map[string][]byte {
 	if x != nil {
 		return x.Xattrs
@@ -624,6 +640,27 @@ func (x *Content) GetAcl() []byte {
 	return nil
 }
 
+func (x *Content) GetBlockBytes() uint32 {
+	if x != nil {
+		return x.BlockBytes
+	}
+	return 0
+}
+
+func (x *Content) GetBlockCrc32C() []byte {
+	if x != nil {
+		return x.BlockCrc32C
+	}
+	return nil
+}
+
+func (x *Content) GetLoan() *Loan {
+	if x != nil {
+		return x.Loan
+	}
+	return nil
+}
+
 type isContent_Body interface {
 	isContent_Body()
 }
@@ -638,9 +675,145 @@ type Content_Object struct {
 	Object string `protobuf:"bytes,5,opt,name=object,proto3,oneof"`
 }
 
+type Content_Own struct {
+	// The bytes that `loan` does not take from its lender, one run after the other. Only in format 3.
+	Own []byte `protobuf:"bytes,17,opt,name=own,proto3,oneof"`
+}
+
 func (*Content_Inline) isContent_Body() {}
 
 func (*Content_Object) isContent_Body() {}
+
+func (*Content_Own) isContent_Body() {}
+
+// Names a revision.
+type RevisionId struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The operation that made it, or that found it as an external change.
+	OperationId string `protobuf:"bytes,1,opt,name=operation_id,json=operationId,proto3" json:"operation_id,omitempty"`
+	// The path, as in PathChange.
+	Path string `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`
+	// Its number.
+	Revision      int64 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RevisionId) Reset() {
+	*x = RevisionId{}
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RevisionId) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RevisionId) ProtoMessage() {}
+
+func (x *RevisionId) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RevisionId.ProtoReflect.Descriptor instead.
+func (*RevisionId) Descriptor() ([]byte, []int) {
+	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *RevisionId) GetOperationId() string {
+	if x != nil {
+		return x.OperationId
+	}
+	return ""
+}
+
+func (x *RevisionId) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *RevisionId) GetRevision() int64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+// What a content takes from an earlier revision.
+type Loan struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// That revision.
+	Lender *RevisionId `protobuf:"bytes,1,opt,name=lender,proto3" json:"lender,omitempty"`
+	// SHA-256 of all bytes of the lender.
+	LenderSha256 []byte `protobuf:"bytes,2,opt,name=lender_sha256,json=lenderSha256,proto3" json:"lender_sha256,omitempty"`
+	// Two numbers for each run of the content: its offset in the lender plus 1, or 0 for the next own bytes; and its
+	// length.
+	Runs          []uint64 `protobuf:"varint,3,rep,packed,name=runs,proto3" json:"runs,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Loan) Reset() {
+	*x = Loan{}
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Loan) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Loan) ProtoMessage() {}
+
+func (x *Loan) ProtoReflect() protoreflect.Message {
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Loan.ProtoReflect.Descriptor instead.
+func (*Loan) Descriptor() ([]byte, []int) {
+	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Loan) GetLender() *RevisionId {
+	if x != nil {
+		return x.Lender
+	}
+	return nil
+}
+
+func (x *Loan) GetLenderSha256() []byte {
+	if x != nil {
+		return x.LenderSha256
+	}
+	return nil
+}
+
+func (x *Loan) GetRuns() []uint64 {
+	if x != nil {
+		return x.Runs
+	}
+	return nil
+}
 
 // What another program had done to a path without the service. It is kept as the revision base_revision + 1.
 type ExternalChange struct {
@@ -662,7 +835,7 @@ type ExternalChange struct {
 
 func (x *ExternalChange) Reset() {
 	*x = ExternalChange{}
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[4]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -674,7 +847,7 @@ func (x *ExternalChange) String() string {
 func (*ExternalChange) ProtoMessage() {}
 
 func (x *ExternalChange) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[4]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -687,7 +860,7 @@ func (x *ExternalChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExternalChange.ProtoReflect.Descriptor instead.
 func (*ExternalChange) Descriptor() ([]byte, []int) {
-	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{4}
+	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ExternalChange) GetDeleted() bool {
@@ -738,7 +911,7 @@ type AbortRecord struct {
 
 func (x *AbortRecord) Reset() {
 	*x = AbortRecord{}
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[5]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -750,7 +923,7 @@ func (x *AbortRecord) String() string {
 func (*AbortRecord) ProtoMessage() {}
 
 func (x *AbortRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[5]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -763,7 +936,7 @@ func (x *AbortRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortRecord.ProtoReflect.Descriptor instead.
 func (*AbortRecord) Descriptor() ([]byte, []int) {
-	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{5}
+	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *AbortRecord) GetOperationId() string {
@@ -802,7 +975,7 @@ type Checkpoint struct {
 
 func (x *Checkpoint) Reset() {
 	*x = Checkpoint{}
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[6]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -814,7 +987,7 @@ func (x *Checkpoint) String() string {
 func (*Checkpoint) ProtoMessage() {}
 
 func (x *Checkpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_safefile_storage_v1_storage_proto_msgTypes[6]
+	mi := &file_safefile_storage_v1_storage_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -827,7 +1000,7 @@ func (x *Checkpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Checkpoint.ProtoReflect.Descriptor instead.
 func (*Checkpoint) Descriptor() ([]byte, []int) {
-	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{6}
+	return file_safefile_storage_v1_storage_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Checkpoint) GetSegment() uint32 {
@@ -909,22 +1082,36 @@ const file_safefile_storage_v1_storage_proto_rawDesc = "" +
 	"\x06setgid\x18\x03 \x01(\bR\x06setgid\x12\x10\n" +
 	"\x03acl\x18\x04 \x01(\fR\x03acl\x12\x1f\n" +
 	"\vdefault_acl\x18\x05 \x01(\fR\n" +
-	"defaultAcl\"\xc3\x02\n" +
+	"defaultAcl\"\xca\x03\n" +
 	"\aContent\x12\x16\n" +
 	"\x06sha256\x18\x01 \x01(\fR\x06sha256\x12\x1d\n" +
 	"\n" +
 	"size_bytes\x18\x02 \x01(\x03R\tsizeBytes\x12\x12\n" +
 	"\x04mode\x18\x03 \x01(\rR\x04mode\x12\x18\n" +
 	"\x06inline\x18\x04 \x01(\fH\x00R\x06inline\x12\x18\n" +
-	"\x06object\x18\x05 \x01(\tH\x00R\x06object\x12@\n" +
+	"\x06object\x18\x05 \x01(\tH\x00R\x06object\x12\x12\n" +
+	"\x03own\x18\x11 \x01(\fH\x00R\x03own\x12@\n" +
 	"\x06xattrs\x18\x06 \x03(\v2(.safefile.storage.v1.Content.XattrsEntryR\x06xattrs\x12\x10\n" +
 	"\x03uid\x18\a \x01(\rR\x03uid\x12\x10\n" +
 	"\x03gid\x18\b \x01(\rR\x03gid\x12\x10\n" +
-	"\x03acl\x18\t \x01(\fR\x03acl\x1a9\n" +
+	"\x03acl\x18\t \x01(\fR\x03acl\x12\x1f\n" +
+	"\vblock_bytes\x18\x0e \x01(\rR\n" +
+	"blockBytes\x12!\n" +
+	"\fblock_crc32c\x18\x0f \x01(\fR\vblockCrc32c\x12-\n" +
+	"\x04loan\x18\x10 \x01(\v2\x19.safefile.storage.v1.LoanR\x04loan\x1a9\n" +
 	"\vXattrsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value:\x028\x01B\x06\n" +
-	"\x04body\"\xc5\x01\n" +
+	"\x04body\"_\n" +
+	"\n" +
+	"RevisionId\x12!\n" +
+	"\foperation_id\x18\x01 \x01(\tR\voperationId\x12\x12\n" +
+	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1a\n" +
+	"\brevision\x18\x03 \x01(\x03R\brevision\"x\n" +
+	"\x04Loan\x127\n" +
+	"\x06lender\x18\x01 \x01(\v2\x1f.safefile.storage.v1.RevisionIdR\x06lender\x12#\n" +
+	"\rlender_sha256\x18\x02 \x01(\fR\flenderSha256\x12\x12\n" +
+	"\x04runs\x18\x03 \x03(\x04R\x04runs\"\xc5\x01\n" +
 	"\x0eExternalChange\x12\x18\n" +
 	"\adeleted\x18\x01 \x01(\bR\adeleted\x126\n" +
 	"\acontent\x18\x02 \x01(\v2\x1c.safefile.storage.v1.ContentR\acontent\x12\x17\n" +
@@ -972,33 +1159,37 @@ func file_safefile_storage_v1_storage_proto_rawDescGZIP() []byte {
 }
 
 var file_safefile_storage_v1_storage_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_safefile_storage_v1_storage_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_safefile_storage_v1_storage_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_safefile_storage_v1_storage_proto_goTypes = []any{
 	(ChangeKind)(0),         // 0: safefile.storage.v1.ChangeKind
 	(*OperationRecord)(nil), // 1: safefile.storage.v1.OperationRecord
 	(*PathChange)(nil),      // 2: safefile.storage.v1.PathChange
 	(*DirectoryRights)(nil), // 3: safefile.storage.v1.DirectoryRights
 	(*Content)(nil),         // 4: safefile.storage.v1.Content
-	(*ExternalChange)(nil),  // 5: safefile.storage.v1.ExternalChange
-	(*AbortRecord)(nil),     // 6: safefile.storage.v1.AbortRecord
-	(*Checkpoint)(nil),      // 7: safefile.storage.v1.Checkpoint
-	nil,                     // 8: safefile.storage.v1.OperationRecord.LabelsEntry
-	nil,                     // 9: safefile.storage.v1.Content.XattrsEntry
+	(*RevisionId)(nil),      // 5: safefile.storage.v1.RevisionId
+	(*Loan)(nil),            // 6: safefile.storage.v1.Loan
+	(*ExternalChange)(nil),  // 7: safefile.storage.v1.ExternalChange
+	(*AbortRecord)(nil),     // 8: safefile.storage.v1.AbortRecord
+	(*Checkpoint)(nil),      // 9: safefile.storage.v1.Checkpoint
+	nil,                     // 10: safefile.storage.v1.OperationRecord.LabelsEntry
+	nil,                     // 11: safefile.storage.v1.Content.XattrsEntry
 }
 var file_safefile_storage_v1_storage_proto_depIdxs = []int32{
-	2, // 0: safefile.storage.v1.OperationRecord.changes:type_name -> safefile.storage.v1.PathChange
-	8, // 1: safefile.storage.v1.OperationRecord.labels:type_name -> safefile.storage.v1.OperationRecord.LabelsEntry
-	0, // 2: safefile.storage.v1.PathChange.kind:type_name -> safefile.storage.v1.ChangeKind
-	4, // 3: safefile.storage.v1.PathChange.content:type_name -> safefile.storage.v1.Content
-	5, // 4: safefile.storage.v1.PathChange.external:type_name -> safefile.storage.v1.ExternalChange
-	3, // 5: safefile.storage.v1.PathChange.directory_rights:type_name -> safefile.storage.v1.DirectoryRights
-	9, // 6: safefile.storage.v1.Content.xattrs:type_name -> safefile.storage.v1.Content.XattrsEntry
-	4, // 7: safefile.storage.v1.ExternalChange.content:type_name -> safefile.storage.v1.Content
-	8, // [8:8] is the sub-list for method output_type
-	8, // [8:8] is the sub-list for method input_type
-	8, // [8:8] is the sub-list for extension type_name
-	8, // [8:8] is the sub-list for extension extendee
-	0, // [0:8] is the sub-list for field type_name
+	2,  // 0: safefile.storage.v1.OperationRecord.changes:type_name -> safefile.storage.v1.PathChange
+	10, // 1: safefile.storage.v1.OperationRecord.labels:type_name -> safefile.storage.v1.OperationRecord.LabelsEntry
+	0,  // 2: safefile.storage.v1.PathChange.kind:type_name -> safefile.storage.v1.ChangeKind
+	4,  // 3: safefile.storage.v1.PathChange.content:type_name -> safefile.storage.v1.Content
+	7,  // 4: safefile.storage.v1.PathChange.external:type_name -> safefile.storage.v1.ExternalChange
+	3,  // 5: safefile.storage.v1.PathChange.directory_rights:type_name -> safefile.storage.v1.DirectoryRights
+	11, // 6: safefile.storage.v1.Content.xattrs:type_name -> safefile.storage.v1.Content.XattrsEntry
+	6,  // 7: safefile.storage.v1.Content.loan:type_name -> safefile.storage.v1.Loan
+	5,  // 8: safefile.storage.v1.Loan.lender:type_name -> safefile.storage.v1.RevisionId
+	4,  // 9: safefile.storage.v1.ExternalChange.content:type_name -> safefile.storage.v1.Content
+	10, // [10:10] is the sub-list for method output_type
+	10, // [10:10] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_safefile_storage_v1_storage_proto_init() }
@@ -1009,15 +1200,16 @@ func file_safefile_storage_v1_storage_proto_init() {
 	file_safefile_storage_v1_storage_proto_msgTypes[3].OneofWrappers = []any{
 		(*Content_Inline)(nil),
 		(*Content_Object)(nil),
+		(*Content_Own)(nil),
 	}
-	file_safefile_storage_v1_storage_proto_msgTypes[4].OneofWrappers = []any{}
+	file_safefile_storage_v1_storage_proto_msgTypes[6].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_safefile_storage_v1_storage_proto_rawDesc), len(file_safefile_storage_v1_storage_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   9,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -256,13 +256,15 @@ export type PackedBody = Message<"safefile.storage.v1.PackedBody"> & {
   isLost: boolean;
 
   /**
-   * Set instead of pieces when the volume was too full for a copy: the file in `objects/` that has the bytes, and its size.
+   * Set instead of pieces when the volume was too full for a copy: the file in `objects/` that has the bytes.
    *
    * @generated from field: string object = 3;
    */
   object: string;
 
   /**
+   * The size of that file.
+   *
    * @generated from field: uint64 object_bytes = 4;
    */
   objectBytes: bigint;

@@ -15,6 +15,8 @@ import dev.safefile.v1.ListRestoresRequest;
 import dev.safefile.v1.ListRestoresResponse;
 import dev.safefile.v1.MutationResult;
 import dev.safefile.v1.PinRevisionRequest;
+import dev.safefile.v1.PurgeRevisionsRequest;
+import dev.safefile.v1.PurgeRevisionsResponse;
 import dev.safefile.v1.RecoveryServiceGrpc;
 import dev.safefile.v1.Restore;
 import dev.safefile.v1.RetentionPolicy;
@@ -151,6 +153,21 @@ abstract class History extends Changes {
         if (given.deadline == null) given.deadline(RETENTION_DEADLINE);
         var sent = ApplyRetentionRequest.newBuilder().setVolume(volume(given)).mergeFrom(request);
         return ask(RecoveryServiceGrpc.getApplyRetentionMethod(), sent.build(), given);
+    }
+
+    /**
+     * Removes the revisions of a path from every file of the store, for good. Check `complete` in the answer: pins,
+     * copies and the newest revision of a live file remain. The default deadline is an hour.
+     */
+    public PurgeRevisionsResponse purge(PurgeRevisionsRequest request) {
+        return purge(request, given -> {});
+    }
+
+    public PurgeRevisionsResponse purge(PurgeRevisionsRequest request, Consumer<CallOptions> fill) {
+        CallOptions given = filled(new CallOptions(), fill);
+        if (given.deadline == null) given.deadline(RETENTION_DEADLINE);
+        var sent = PurgeRevisionsRequest.newBuilder().setVolume(volume(given)).mergeFrom(request);
+        return ask(RecoveryServiceGrpc.getPurgeRevisionsMethod(), sent.build(), given);
     }
 
     /**

@@ -16,6 +16,7 @@ import dev.safefile.v1.GetRevisionRequest;
 import dev.safefile.v1.ImportHeader;
 import dev.safefile.v1.ListRestoresRequest;
 import dev.safefile.v1.PinRevisionRequest;
+import dev.safefile.v1.PurgeRevisionsRequest;
 import dev.safefile.v1.SetRetentionRequest;
 import dev.safefile.v1.StartRestoreRequest;
 import dev.safefile.v1.UndeleteFileRequest;
@@ -42,6 +43,7 @@ record HistoryVerbs(Verbs verbs) {
                 SetRetentionRequest::newBuilder,
                 (c, r) -> Values.with("policies", c.setRetention(r.build())));
         add("applyRetention", ApplyRetentionRequest::newBuilder, (c, r) -> value(c.applyRetention(r.build())));
+        add("purge", PurgeRevisionsRequest::newBuilder, (c, r) -> value(c.purge(r.build())));
         add("verifyStore", VerifyStoreRequest::newBuilder, (c, r) -> Values.with("events", c.verifyStore(r.build())));
         add("undo", StartRestoreRequest::newBuilder, (c, r) -> value(c.undo(r.getPath(), r.getUndo())));
         add("startPlan", StartRestoreRequest::newBuilder, (c, r) -> value(c.startPlan(r.getPlanId())));

@@ -1,0 +1,80 @@
+import { createInterface } from "node:readline/promises";
+import { type PurgeRevisionsResponse, RemainingReason } from "@safefile/client";
+import { type CommandContext, count, filePath } from "./command-context.js";
+import { CliError, EXIT } from "./failure.js";
+import { showRemoved } from "./retention.js";
+import { sizeText } from "./shown.js";
+
+interface PurgeFlags {
+  readonly revision?: number;
+  readonly recursive?: boolean;
+  readonly dryRun?: boolean;
+  readonly yes?: boolean;
+}
+
+const REASONS: Readonly<Record<number, string>> = {
+  [RemainingReason.NEWEST]: "it is the newest revision; overwrite or delete the file, then purge again",
+  [RemainingReason.PINNED]: "it is pinned; unpin it, then purge again",
+  [RemainingReason.HELD]: "a running restore or export needs it; purge again after that",
+  [RemainingReason.IN_USE]: "the path was in use; purge again",
+  [RemainingReason.SAME_CONTENT]: "it has the same content; purge it, too",
+  [RemainingReason.SHARED_BYTES]: "it shares a part of the content; look at it, and purge it if need be",
+};
+
+/** `purge PATH` */
+export async function purge(context: CommandContext, typed: string, flags: PurgeFlags): Promise<void> {
+  const { client, output, timeoutMs, signal } = context;
+  const { revision, recursive = false, dryRun = false } = flags;
+  const path = filePath(typed);
+  if (revision && recursive) throw new CliError("give --revision or -r, not both", EXIT.usage);
+  const call = (dry: boolean) =>
+    client.purge(path, { revision, recursive, dryRun: dry, deadlineMs: timeoutMs, signal });
+  if (!dryRun && !flags.yes) {
+    if (!output.isAttended)
+      throw new CliError("A purge cannot be undone. Nothing was removed; try --dry-run, then give --yes.", EXIT.usage);
+    await show(context, await call(true), true);
+    if (!(await agrees(context))) throw new CliError("Nothing was removed.");
+  }
+  const answer = await call(dryRun);
+  await show(context, answer, dryRun);
+  if (!answer.complete)
+    throw new CliError(`The content ${dryRun ? "would not be" : "is not"} gone from all of the store.`, EXIT.partial);
+}
+
+async function agrees({ output, signal }: CommandContext): Promise<boolean> {
+  // Without `terminal`, Ctrl-C stays a signal.
+  const lines = createInterface({ input: process.stdin, terminal: false });
+  output.ask("This cannot be undone. Type yes to go on:");
+  signal.addEventListener("abort", () => lines.close(), { once: true });
+  try {
+    for await (const line of lines) return line.trim().toLowerCase() === "yes";
+    return false;
+  } finally {
+    lines.close();
+  }
+}
+
+async function show(context: CommandContext, answer: PurgeRevisionsResponse, dryRun: boolean): Promise<void> {
+  const { output } = context;
+  const [done, stays] = dryRun ? ["would remove", "would remain"] : ["removed", "remains"];
+  await showRemoved(context, done, answer.removed);
+  for (const { path, revision, reason } of answer.remaining)
+    await output.item(
+      { event: "remaining", path, revision: Number(revision), reason: RemainingReason[reason] },
+      `r${revision} of ${path} ${stays}: ${REASONS[reason] ?? "for a reason that this version does not know"}`,
+    );
+  for (const name of answer.unreached)
+    await output.item(
+      { event: "unreached", name },
+      `.safefile/${name} may hold the content, and a purge does not reach it`,
+    );
+  const { complete, truncated, warnings } = answer;
+  const [revisionsRemoved, bytesRemoved] = [Number(answer.revisionsRemoved), Number(answer.bytesRemoved)];
+  const counts = { revisionsRemoved, bytesRemoved, pathsForgotten: Number(answer.pathsForgotten) };
+  await output.item(
+    { event: "summary", dryRun, complete, ...counts, truncated, warnings },
+    `${done} ${count(revisionsRemoved, "revision")}, with ${sizeText(bytesRemoved)} of content`,
+  );
+  for (const warning of warnings) output.note(warning);
+  if (truncated) output.note("The list was cut, and the counts are complete. A narrower path gives a shorter list.");
+}

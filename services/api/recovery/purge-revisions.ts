@@ -1,0 +1,52 @@
+import { RemainingReason, RemainingRevisionSchema, RevisionRangeSchema } from "#gen/recovery_service_pb.js";
+import { BackupVersionError, PathNotFoundError } from "../../errors/index.js";
+import { fitting, Room } from "../grpc/answer-size.js";
+import { canonicalPath } from "../grpc/canonical-path.js";
+import { checkPosition, checkVolume, refuse } from "../grpc/fields.js";
+import type { RecoveryDependencies, RecoveryHandler } from "./dependencies.js";
+import { toRanges } from "./retention-policies.js";
+
+const UNREACHED_MAX = 100;
+
+export const purgeRevisions =
+  ({ mutations, history, restores, revisions }: RecoveryDependencies): RecoveryHandler<"purgeRevisions"> =>
+  async (request, { signal, rights }) => {
+    const { recursive: isRecursive, dryRun } = request;
+    checkVolume(request.volume, mutations.volumeName);
+    const path = canonicalPath(request.path);
+    const revision = checkPosition(request.revision, "revision");
+    if (revision > 0 && isRecursive) refuse("revision", "is not allowed with recursive");
+    // These come first, because a purge upgrades the volume.
+    if (!(await restores.isKnown(path))) throw new PathNotFoundError({ path });
+    const head = revision > 0 ? (await revisions.head(path))?.change : undefined;
+    if (revision > (head?.revision ?? 0)) throw new BackupVersionError({ path, revision });
+    if (revision === head?.revision)
+      refuse(
+        "revision",
+        head.content
+          ? "is the newest one, which stays; overwrite or delete the file first, or adopt what another program has changed"
+          : "is the newest one, and has no content; without a revision, a purge removes a deleted path altogether",
+      );
+    const purged = await history.purge({ path, revision, isRecursive, dryRun, signal });
+    const { runs, isCut } = purged.removed.list();
+    const ranges = toRanges(runs.filter((run) => rights.mayRead(run.path)));
+    const left = purged.remaining
+      .filter((each) => rights.mayRead(each.path))
+      .map((each) => ({ path: each.path, revision: BigInt(each.revision), reason: RemainingReason[each.reason] }));
+    // What remains matters more than what is gone.
+    const room = new Room();
+    const remaining = fitting(RemainingRevisionSchema, left, room);
+    const removed = fitting(RevisionRangeSchema, ranges, room);
+    const hidden = purged.remaining.length - left.length;
+    return {
+      complete: purged.remaining.length + purged.unreached.length === 0,
+      revisionsRemoved: BigInt(purged.removed.revisions),
+      bytesRemoved: BigInt(purged.removed.sizeBytes),
+      pathsForgotten: BigInt(purged.removed.paths),
+      removed,
+      remaining,
+      unreached: purged.unreached.slice(0, UNREACHED_MAX),
+      warnings: [...purged.warnings, ...(hidden > 0 ? ["Revisions remain at paths that you may not read."] : [])],
+      truncated: isCut || removed.length < ranges.length || remaining.length < left.length,
+    };
+  };

@@ -1,0 +1,168 @@
+import { ArgumentInvalidError } from "../../errors/index.js";
+import { keyOf, type RevisionId } from "../../model/loan.js";
+import type { FilePath } from "../../model/path.js";
+import type { HeadEntry } from "../../storage/journal/packed.js";
+import type { HistoryDependencies } from "../dependencies.js";
+import type { Lapse } from "../forgetting.js";
+import { holdersOf } from "../loans/borrowers.js";
+import type { Maintenance } from "../maintenance.js";
+import type { Manifest } from "../manifest.js";
+import { WHOLE_BYTES_MAX } from "../packs/chunker.js";
+import { needOf } from "../retention/deleted.js";
+import { Removals } from "../retention/removals.js";
+import { headsOf, type Named, type PurgeTarget, type Selection, select } from "./selection.js";
+import { copiesOf, keptForPeople, leftoversOf, transfersOf } from "./traces.js";
+
+export interface Remaining {
+  readonly path: FilePath;
+  readonly revision: number;
+  readonly reason: NonNullable<Named["reason"]> | "IN_USE" | "SAME_CONTENT" | "SHARED_BYTES";
+}
+
+export interface Purged {
+  readonly removed: Removals;
+  /** By path and revision. */
+  readonly remaining: readonly Remaining[];
+  /** Names below `.safefile/` that may still hold the content. */
+  readonly unreached: readonly string[];
+  readonly warnings: readonly string[];
+}
+
+export interface PurgeSteps {
+  /** Passes a new barrier: all that any replica has begun is packed, and its segments and objects are gone. */
+  settle(): Promise<void>;
+  /** Begins or ends a round of retirement. */
+  retire(): Promise<void>;
+}
+
+/** Removes revisions from every file of the store (docs/internals/forgetting.md). It may break off anywhere. */
+export class Purge {
+  constructor(
+    private readonly dependencies: HistoryDependencies,
+    private readonly run: Maintenance,
+    private readonly steps: PurgeSteps,
+    private readonly target: PurgeTarget,
+  ) {}
+
+  async plan(): Promise<Purged> {
+    await this.steps.settle();
+    const { selection, sharers } = await this.survey(await this.heads());
+    const removed = new Removals();
+    for (const each of goingOf(selection)) removed.add(each, each.isLast);
+    const going = new Set(goingOf(selection).map(keyOf));
+    return await this.report(selection, removed, sharers, (id) => going.has(keyOf(id)), []);
+  }
+
+  async carryOut(): Promise<Purged> {
+    const { dependencies, run, steps } = this;
+    await steps.settle();
+    const heads = await this.heads();
+    const hasDeleted = this.target.revision === 0 && heads.some(({ type }) => type === "nothing");
+    if (hasDeleted) await steps.retire();
+    // This barrier begins after those heads have committed, so that no journal builds on a revision before them (H11).
+    await steps.settle();
+    if (hasDeleted) await steps.retire();
+    const { selection, sharers } = await this.survey(heads);
+    await run.erasing.remove(async (manifest) =>
+      goingOf(await this.select(manifest, heads)).filter(({ isLast }) => !isLast),
+    );
+    await run.erasing.forget(selection.deleted, lapseAt(selection.deleted));
+    await run.withRetries(() => run.tendTables(true));
+    const { generation } = await this.manifest();
+    // Each replica empties its caches when it reads the manifest. A copy that was made meanwhile gets into a pack.
+    await steps.settle();
+    const { named, isDoubtful } = await run.withRetries(async () => {
+      const now = await this.manifest();
+      return await run.under(now, this.select(now, heads));
+    });
+    const left = new Set(named.map(keyOf));
+    const gone = selection.named.filter((each) => !left.has(keyOf(each)));
+    const leftovers = await leftoversOf(dependencies, await this.manifest(), generation, gone);
+    const goneKeys = new Set(gone.map(keyOf));
+    const after = { ...selection, isDoubtful, named: [...gone, ...named.map(asLeft)] };
+    const sharing = sharers.filter((id) => !goneKeys.has(keyOf(id)));
+    return await this.report(after, run.removed, sharing, () => false, leftovers);
+  }
+
+  private async heads(): Promise<HeadEntry[]> {
+    const heads = await headsOf(this.dependencies, this.target);
+    if (heads.length === 0 && this.dependencies.batons.cold.isOn)
+      throw new ArgumentInvalidError({ field: "path", problem: "has no revisions, and a purge changes no live file" });
+    return heads;
+  }
+
+  /** The sharers have to be found before the rewrite, which hands the bytes over to them. */
+  private survey(heads: readonly HeadEntry[]): Promise<{ selection: Selection; sharers: RevisionId[] }> {
+    const { packs } = this.dependencies.archive;
+    const look = async (manifest: Manifest) => {
+      const selection = await this.select(manifest, heads);
+      let hasLoans = false;
+      for (const pack of manifest.packs) hasLoans ||= pack.hasLoans ?? (await packs.hasLoans(pack).catch(() => true));
+      // Without a loan, a small content is shared only as a whole, and its digest finds that.
+      const shared = goingOf(selection).filter(
+        ({ digest, sizeBytes }) => digest && (hasLoans || sizeBytes > WHOLE_BYTES_MAX),
+      );
+      return { selection, sharers: await holdersOf(packs, manifest, shared) };
+    };
+    return this.run.withRetries(async () => {
+      const manifest = await this.manifest();
+      return await this.run.under(manifest, look(manifest));
+    });
+  }
+
+  private async report(
+    { named, isDoubtful }: { readonly named: readonly Judged[]; readonly isDoubtful: boolean },
+    removed: Removals,
+    sharers: readonly RevisionId[],
+    isGoing: (id: RevisionId) => boolean,
+    leftovers: readonly string[],
+  ): Promise<Purged> {
+    const { dependencies } = this;
+    const remaining = new Map<string, Remaining>();
+    const note = (id: RevisionId, reason: Remaining["reason"]): void => {
+      if (!remaining.has(keyOf(id)) && !isGoing(id))
+        remaining.set(keyOf(id), { path: id.path, revision: id.revision, reason });
+    };
+    for (const each of named) if (each.reason) note(each, each.reason);
+    for (const id of await copiesOf(dependencies, named)) note(id, "SAME_CONTENT");
+    for (const id of sharers) note(id, "SHARED_BYTES");
+    const kept = await keptForPeople(dependencies, await this.manifest());
+    const warnings = await transfersOf(dependencies);
+    if (isDoubtful) warnings.push("A damaged pack may have more revisions. Run `safefile verify`, then purge again.");
+    if (!dependencies.batons.cold.isOn)
+      warnings.push("A purge gives this volume format 3. This list lacks the latest changes of other replicas.");
+    return {
+      removed,
+      remaining: [...remaining.values()].sort(
+        (left, right) =>
+          Number(left.path > right.path) - Number(left.path < right.path) || left.revision - right.revision,
+      ),
+      unreached: [...new Set([...kept, ...leftovers, ...(isDoubtful ? ["history/packs"] : [])])],
+      warnings,
+    };
+  }
+
+  private select(manifest: Manifest, heads: readonly HeadEntry[]): Promise<Selection> {
+    return select(this.dependencies, manifest, this.target, heads, this.run.throttle);
+  }
+
+  private async manifest(): Promise<Manifest> {
+    return (await this.dependencies.archive.manifests.current()).manifest;
+  }
+}
+
+type Judged = Omit<Named, "reason"> & { readonly reason: Remaining["reason"] | undefined };
+
+const goingOf = ({ named }: Selection): Named[] => named.filter(({ reason }) => !reason);
+
+/** A revision that should have gone is still there: its path was not cold, or a pin has come and gone. */
+const asLeft = (each: Named): Judged => ({ ...each, reason: each.reason ?? "IN_USE" });
+
+/** Lets exactly these deletions go. A path that has changed since has revisions which the purge has not named. */
+function lapseAt(heads: readonly HeadEntry[]): Lapse {
+  const operations = new Map(heads.map(({ path, operation }) => [path, operation]));
+  return (manifest) => {
+    const isNeeded = needOf(manifest);
+    return (head) => operations.get(head.path) === head.operation && !isNeeded(head);
+  };
+}

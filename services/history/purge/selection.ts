@@ -1,0 +1,108 @@
+import { ArgumentInvalidError, LimitExceededError } from "../../errors/index.js";
+import type { RevisionId } from "../../model/loan.js";
+import type { FilePath } from "../../model/path.js";
+import { contentAt } from "../../model/record.js";
+import type { HeadEntry } from "../../storage/journal/packed.js";
+import { changeIn } from "../archive.js";
+import type { HistoryDependencies } from "../dependencies.js";
+import type { Manifest } from "../manifest.js";
+import { asKey } from "../packs/table.js";
+import type { Throttle } from "../packs/throttle.js";
+import { needOf } from "../retention/deleted.js";
+import { type Expired, packedPath, protectionOf, tenuresOf } from "../retention/retention.js";
+
+/** A purge has all that it names in memory. */
+const REVISIONS_MAX = 1_000_000;
+
+export interface PurgeTarget {
+  readonly path: FilePath;
+  /** 0 for all. */
+  readonly revision: number;
+  readonly isRecursive: boolean;
+}
+
+/** A packed revision that a purge names. `first` and `last` are its number. */
+export interface Named extends Expired, RevisionId {
+  /** Undefined without content, and for an empty file, which holds nothing. */
+  readonly digest: string | undefined;
+  /** Why it stays; undefined if it goes. */
+  readonly reason: "NEWEST" | "PINNED" | "HELD" | undefined;
+  /** It is the deletion of a path, and goes by forgetting that. */
+  readonly isLast: boolean;
+}
+
+export interface Selection {
+  readonly named: readonly Named[];
+  /** The deleted paths that go altogether. */
+  readonly deleted: readonly HeadEntry[];
+  /** Whether a pack that may have more is damaged. */
+  readonly isDoubtful: boolean;
+}
+
+/** The packed heads of the paths that `target` names. */
+export async function headsOf({ archive }: HistoryDependencies, target: PurgeTarget): Promise<HeadEntry[]> {
+  const heads: HeadEntry[] = [];
+  for await (const head of archive.headsIn(target.path)) {
+    if (head.path !== target.path && !target.isRecursive) {
+      if (target.revision > 0 || heads[0]?.type === "file") break;
+      const problem = "must be set, because paths below this one have revisions; the command has -r";
+      throw new ArgumentInvalidError({ field: "recursive", problem });
+    }
+    assertFew(heads.push(head));
+  }
+  return heads;
+}
+
+/** What `manifest` has of the revisions up to `heads`. Later ones came after the purge began. */
+export async function select(
+  dependencies: HistoryDependencies,
+  manifest: Manifest,
+  { revision: only }: PurgeTarget,
+  heads: readonly HeadEntry[],
+  throttle: Throttle,
+): Promise<Selection> {
+  const { packs, tables } = dependencies.archive;
+  const [isProtected, isPinned] = [protectionOf(manifest), protectionOf({ ...manifest, holds: [] })];
+  const isNeeded = needOf(manifest);
+  const named: Named[] = [];
+  const deleted: HeadEntry[] = [];
+  let isDoubtful = false;
+  for (const head of heads) {
+    const { path } = head;
+    const newest = await tables.find(manifest, path);
+    const { stretches, holders, isWhole } = await packedPath(dependencies, manifest, path, newest, throttle);
+    isDoubtful ||= !isWhole;
+    const tenures = new Map(tenuresOf(manifest, path, stretches).map((each) => [each.last, each]));
+    // Another purge has forgotten the path meanwhile, and these are the revisions of a new file.
+    if (!newest || newest.revision < head.revision) continue;
+    const same = newest.revision === head.revision ? newest : await dependencies.archive.at(path, head.revision);
+    if (same && same.operation !== head.operation) continue;
+    const isDeleted = only === 0 && head.type === "nothing";
+    if (isDeleted && !isNeeded(head)) deleted.push(head);
+    for (const pack of holders)
+      for (const { record } of (await packs.path(pack, path))?.changes ?? []) {
+        const change = changeIn({ record });
+        const tenure = tenures.get(change.revision);
+        if (!tenure) continue;
+        for (let revision = tenure.first; revision <= Math.min(tenure.last, head.revision); revision++) {
+          const content = contentAt(change, revision);
+          const isHead = revision === head.revision;
+          // A directory, or a deletion that a pin needs, holds nothing.
+          if ((only > 0 && revision !== only) || (isHead && !content && !(isDeleted && !isNeeded(head)))) continue;
+          const one = { ...tenure, first: revision, last: revision, sizeBytes: content?.sizeBytes ?? 0 };
+          // The change that found one from outside has ended that.
+          const held = revision < tenure.last ? { ...one, untilMs: record.timeMs } : one;
+          const protection = isPinned(held) ? "PINNED" : isProtected(held) ? "HELD" : undefined;
+          const reason = isHead ? content && "NEWEST" : protection;
+          const digest = content?.sizeBytes ? asKey(content.sha256) : undefined;
+          assertFew(named.push({ ...held, operation: record.operation, revision, digest, reason, isLast: isHead }));
+        }
+      }
+  }
+  return { named, deleted, isDoubtful };
+}
+
+function assertFew(count: number): void {
+  if (count > REVISIONS_MAX)
+    throw new LimitExceededError({ field: "path", limit: `${REVISIONS_MAX} revisions in one purge` });
+}

@@ -1,0 +1,25 @@
+/** The rule `deletedMs` of policies: when a deleted path is forgotten. */
+import { isWithin } from "../../model/path.js";
+import type { HeadEntry } from "../../storage/journal/packed.js";
+import { NEVER_MS } from "../heads/entry.js";
+import type { Manifest } from "../manifest.js";
+import { type Policy, policyOf } from "./policy.js";
+
+export const forgetsAny = (policies: readonly Policy[]): boolean => policies.some(({ deletedMs }) => deletedMs);
+
+export const forgetMsOf = (policy: Policy | undefined, { type, timeMs }: HeadEntry): number =>
+  policy?.deletedMs && type === "nothing" ? timeMs + policy.deletedMs : NEVER_MS;
+
+/** Tells whether a pin or a hold of `manifest` needs any revision of a deleted path. */
+export function needOf({ pins, holds }: Manifest): (head: HeadEntry) => boolean {
+  const pinned = new Set(pins.map(({ path }) => path));
+  return ({ path, timeMs }) =>
+    pinned.has(path) || holds.some((hold) => isWithin(path, hold.path) && timeMs >= hold.timeMs);
+}
+
+/** Tells whether `manifest` lets the path of a head be forgotten at `nowMs`. */
+export function lapseOf(manifest: Manifest, nowMs: number): (head: HeadEntry) => boolean {
+  const isNeeded = needOf(manifest);
+  return (head) =>
+    head.type === "nothing" && forgetMsOf(policyOf(manifest.policies, head.path), head) <= nowMs && !isNeeded(head);
+}

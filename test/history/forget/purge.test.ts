@@ -1,0 +1,157 @@
+/** A purge, judged by every byte below `.safefile/`. */
+import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
+import { existsSync } from "node:fs";
+import { mkdir, readFile, writeFile } from "node:fs/promises";
+import { test } from "node:test";
+import type { Purged } from "../../../services/history/purge/purge.js";
+import { type Core, World } from "../../support/core.js";
+import { put } from "../cold/scene.js";
+import { assertHeads, keptOf, read, upTo } from "../kept.js";
+import { at, contentOf, Edits, readOf } from "../loans/edits.js";
+import { Quota } from "../quota.js";
+import { beside, FAST, filesWith, numbersOf, purge } from "./scene.js";
+
+const SECRET = "password=correct-horse-battery";
+const noise = (seed: string, sizeBytes: number): Buffer =>
+  createHash("shake128", { outputLength: sizeBytes }).update(seed).digest();
+const large = (seed: string): Buffer => Buffer.concat([noise(seed, 50_000), Buffer.from(SECRET)]);
+
+const leftOf = ({ remaining, unreached }: Purged): string[] => [
+  ...remaining.map(({ path, revision, reason }) => `${path} ${revision} ${reason}`),
+  ...unreached,
+];
+const textAt = async (core: Core, file: string, revision: number) => read(core, await contentOf(core, file, revision));
+
+test("a purge leaves no byte in the journals of live and dead replicas, in objects or in packs", async (t) => {
+  const world = await World.start(t);
+  const [core, other] = [await world.core(FAST), await world.core(FAST)];
+  await put(core, "stays", 1);
+  await core.write("secrets/a", `${SECRET} 1`);
+  await core.write("secrets/a", large("packed"));
+  await core.history.compact();
+  const dead = await world.core(FAST);
+  await dead.write("secrets/b", `${SECRET} 2`);
+  await dead.write("secrets/b", large("dead"));
+  await dead.batons.kept.passAllOn();
+  await core.survivor.end(dead.incarnation.id);
+  await other.write("secrets/a", `${SECRET} 3`);
+  await other.write("secrets/a", large("object"));
+  await writeFile(`${world.root}/secrets/c`, `${SECRET} from outside`);
+  for (const name of ["a", "b", "c"]) await other.remove(`secrets/${name}`);
+  await put(other, "stays", 2);
+  assert.equal(await textAt(other, "secrets/a", 3), `${SECRET} 3`);
+  const places = new Set((await filesWith(core, world.root, SECRET)).map((name) => name.split("/")[0]));
+  assert.deepEqual([...places].sort(), ["history", "journal", "objects"]);
+
+  await assert.rejects(beside([other], purge(core, "secrets")), /recursive/);
+  const planned = await beside([other], purge(core, "secrets", { isRecursive: true, dryRun: true }));
+  assert.equal(await textAt(other, "secrets/a", 3), `${SECRET} 3`);
+  const done = await beside([other], purge(core, "secrets", { isRecursive: true }));
+  assert.deepEqual([leftOf(done), done.removed.revisions, done.removed.paths], [[], 10, 3]);
+  assert.deepEqual(done.removed.list(), planned.removed.list());
+  assert.deepEqual(await filesWith(core, world.root, SECRET), []);
+  for (const each of [core, other]) {
+    assert.deepEqual(await numbersOf(each, "secrets/a"), []);
+    assert.deepEqual(await keptOf(each, "stays"), [1, 2]);
+  }
+  assert.deepEqual([core.logged, other.logged, existsSync(`${world.root}/.safefile/found`)], [[], [], false]);
+});
+
+test("the revision right before the newest goes, also where it shares its change with one from outside", async (t) => {
+  const world = await World.start(t);
+  const [core, other] = [await world.core(FAST), await world.core(FAST)];
+  for (const text of ["first", SECRET, "last"]) await other.write("plain", text);
+  await writeFile(`${world.root}/found`, `${SECRET} from outside`);
+  await other.write("found", "last");
+  await writeFile(`${world.root}/finder`, "first");
+  for (const text of [`${SECRET} over a file from outside`, "last"]) await other.write("finder", text);
+  for (const [file, revision, kept] of [
+    ["plain", 2, [1, 3]],
+    ["found", 1, [2]],
+    ["finder", 2, [1, 3]],
+  ] as const) {
+    const done = await beside([other], purge(core, file, { revision }));
+    assert.deepEqual([leftOf(done), done.removed.revisions], [[], 1]);
+    for (const each of [core, other]) {
+      assert.deepEqual(await numbersOf(each, file), kept);
+      await assert.rejects(each.revisions.find(at(file), revision), { reason: "BACKUP_VERSION" });
+      assert.equal(await textAt(each, file, kept.at(-1) ?? 0), "last");
+      if (kept[0] === 1) assert.equal(await textAt(each, file, 1), "first");
+    }
+    assert.equal(await readFile(`${world.root}/${file}`, "utf8"), "last");
+    await other.write(file, "later");
+  }
+  assert.deepEqual(await filesWith(core, world.root, SECRET), []);
+  assert.equal((await beside([other], purge(core, "plain", { revision: 2 }))).removed.revisions, 0);
+  await core.rebuild.run();
+  assert.deepEqual(await numbersOf(core, "finder"), [1, 3, 4]);
+  await assertHeads(core.history);
+  assert.deepEqual([core.logged, other.logged], [[], []]);
+});
+
+test("a purge names the pins, holds, copies, borrowers and files that still hold the content", async (t) => {
+  const world = await World.start(t);
+  const core = await world.core(FAST);
+  const edits = new Edits(core);
+  await edits.write("tree/log", large("log"));
+  await edits.move("tree/log", "moved");
+  await edits.append("moved", "more");
+  for (const file of ["tree/pinned", "tree/held", "tree/live"])
+    for (const text of [`${file} 1`, `${file} 2`]) await core.write(file, text);
+  await core.write("copy", "tree/live 1");
+  await core.remove("tree/pinned");
+  await core.history.pin(at("tree/pinned"), 1, true);
+  await core.history.hold("restore", at("tree/held"), 0);
+  await mkdir(`${world.root}/.safefile/found`);
+  await writeFile(`${world.root}/.safefile/found/segment`, "");
+  const left = [
+    ...["copy 1 SAME_CONTENT", "moved 1 SAME_CONTENT", "moved 2 SHARED_BYTES", "tree/held 1 HELD"],
+    ...["tree/held 2 NEWEST", "tree/live 2 NEWEST", "tree/pinned 1 PINNED", "found"],
+  ];
+  assert.deepEqual(leftOf(await purge(core, "tree", { isRecursive: true, dryRun: true })), left);
+  assert.deepEqual(leftOf(await purge(core, "tree", { isRecursive: true })), left);
+  assert.deepEqual(await numbersOf(core, "tree/pinned"), [1, 3]);
+  assert.deepEqual(await numbersOf(core, "tree/log"), []);
+  assert.deepEqual(await readOf(core, await contentOf(core, "moved", 2)), edits.live.get("moved"));
+});
+
+test("a purge upgrades a volume of format 2, and its dry run does not", async (t) => {
+  const world = await World.start(t);
+  const core = await world.core({ ...FAST, format: 2 });
+  await core.write("a", SECRET);
+  await core.remove("a");
+  assert.equal((await purge(core, "a", { dryRun: true })).removed.revisions, 2);
+  assert.deepEqual(
+    ["format", "barrier", "erasures"].filter((field) => Reflect.get(core.history.manifests.known.manifest, field)),
+    [],
+  );
+  assert.deepEqual(leftOf(await purge(core, "a")), []);
+  assert.deepEqual(await filesWith(core, world.root, SECRET), []);
+});
+
+test("a purge does not succeed while a replica has not noted its barrier", async (t) => {
+  const world = await World.start(t);
+  const core = await world.core({ config: { incarnationDeadMs: 50, heartbeatMs: 50 } });
+  const frozen = await world.core(FAST);
+  for (const text of [SECRET, "last"]) await frozen.write("a", text);
+  await assert.rejects(purge(core, "a", { revision: 1 }), new RegExp(frozen.incarnation.id));
+});
+
+test("I20: a purge works without a free byte or inode, and removes contents that were left in objects", async (t) => {
+  const world = await World.start(t);
+  const quota = new Quota(world.root, 12 * 1024 * 1024);
+  const core = await world.core({ ...FAST, tamper: quota.tamper });
+  await core.reserve.fill();
+  for (const revision of upTo(3)) await put(core, "stays", revision);
+  await core.write("gone", Buffer.concat([noise("large", 3 * 1024 * 1024), Buffer.from(SECRET)]));
+  await core.remove("gone");
+  for (const text of [SECRET, "last"]) await core.write("live", text);
+  quota.fill("bytes", "inodes");
+  assert.deepEqual(leftOf(await purge(core, "live", { revision: 1 })), []);
+  quota.fill("bytes", "inodes");
+  const done = await purge(core, "gone");
+  assert.deepEqual([leftOf(done), done.removed.paths], [[], 1]);
+  assert.deepEqual(await filesWith(core, world.root, SECRET), []);
+  assert.deepEqual(await keptOf(core, "stays"), [1, 2, 3]);
+});

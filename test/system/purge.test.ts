@@ -1,0 +1,64 @@
+/** `purge` and `--keep-deleted` as an operator uses them. test/history/forget has the bytes and the races. */
+import assert from "node:assert/strict";
+import { writeFile } from "node:fs/promises";
+import { after, test } from "node:test";
+import { Cleanup } from "../support/cleanup.js";
+import { jsonLines, safefile } from "../support/cli.js";
+import { startWorld } from "../support/world.js";
+
+const cleanup = new Cleanup();
+after(() => cleanup.end());
+const { client, replica, volume } = await startWorld(cleanup, { SAFEFILE_AUDIT: "on" });
+const run = (...args: string[]) => safefile(args, { address: replica.address });
+
+async function write(path: string, ...contents: string[]): Promise<void> {
+  for (const content of contents) await client.write(path, Buffer.from(content));
+}
+
+test("purge needs --yes away from a terminal, fails while content remains, and is audited", async () => {
+  await write("env", "password", "harmless");
+  const unasked = await run("purge", "env", "--revision", "1");
+  assert.deepEqual([unasked.code, /--yes/.test(unasked.stderr)], [2, true]);
+  await assert.rejects(client.purge("env", { revision: 2 }), /overwrite or delete the file first/);
+  const planned = await run("purge", "env", "--dry-run");
+  assert.equal(planned.code, 7);
+  assert.match(planned.stdout, /^would remove r1 of env\nr2 of env would remain: it is the newest/);
+  const done = await run("--json", "purge", "env", "--revision", "1", "--yes");
+  assert.deepEqual([done.code, jsonLines(done.stdout).at(-1)?.complete], [0, true]);
+  await assert.rejects(client.getRevision("env", 1), { reason: "BACKUP_VERSION" });
+  assert.match((await run("--json", "audit")).stdout, /PurgeRevisions.*"revision 1"/);
+  await writeFile(`${volume}/found`, "from outside");
+  await write("found", "password", "harmless");
+  assert((await client.purge("found", { revision: 2 })).complete);
+  assert.equal((await run("verify")).code, 0);
+});
+
+test("a watch sees the new file at a path that was forgotten", async () => {
+  await write("again", "one");
+  const seen: number[] = [];
+  const stop = new AbortController();
+  after(() => stop.abort());
+  const change = async (): Promise<void> => {
+    await client.remove("again");
+    assert.equal((await client.purge("again")).pathsForgotten, 1n);
+    await write("again", "two");
+  };
+  let changing: Promise<void> | undefined;
+  for await (const { event } of client.watch("again", { signal: stop.signal })) {
+    changing ??= change();
+    if (event.case === "change" && seen.push(Number(event.value.revision?.revision)) === 2) break;
+  }
+  await changing;
+  assert.deepEqual(seen, [2, 1]);
+});
+
+test("--keep-deleted needs another rule, and a client that does not know it only drops it", async () => {
+  await assert.rejects(client.setRetention([{ path: "tmp", keepDeleted: { seconds: 60n } }]), /such as keep_all/);
+  const { stdout } = await run("retention", "tmp", "--keep-all", "--keep-deleted", "30d");
+  assert.equal(stdout, "tmp  --keep-all --keep-deleted 30d\n");
+  const older = (await client.getRetention()).map((policy) => ({ ...policy, keepDeleted: undefined }));
+  assert.deepEqual(
+    await client.setRetention(older),
+    older.map(({ keepDeleted: _, ...policy }) => policy),
+  );
+});
