@@ -78,7 +78,7 @@ function encodeBody(body: StoredBody): stored.PackedBody | undefined {
       pieces: [],
       isLost: false,
       object: "",
-      objectBytes: 0n,
+      objectSizeBytes: 0n,
       lender: encodeRevisionId(body.lender),
       runs,
     };
@@ -86,13 +86,13 @@ function encodeBody(body: StoredBody): stored.PackedBody | undefined {
   if (body.length === 0) return undefined;
   const [loose] = body === "lost" || body[0]?.object === undefined ? [] : body;
   const pieces = body === "lost" || loose ? [] : body.flatMap(({ block, offset, length }) => [block, offset, length]);
-  const [object, objectBytes] = [loose?.object ?? "", BigInt(loose?.length ?? 0)];
-  return { $typeName, pieces, isLost: body === "lost", object, objectBytes, runs: [] };
+  const [object, objectSizeBytes] = [loose?.object ?? "", BigInt(loose?.length ?? 0)];
+  return { $typeName, pieces, isLost: body === "lost", object, objectSizeBytes, runs: [] };
 }
 
 function decodeBody(body: stored.PackedBody | undefined, pack: PackRef): PackedBody {
   if (body?.isLost) return "lost";
-  if (body?.object) return [{ pack, object: body.object, block: 0, offset: 0, length: Number(body.objectBytes) }];
+  if (body?.object) return [{ pack, object: body.object, block: 0, offset: 0, length: Number(body.objectSizeBytes) }];
   if (body?.lender) {
     const runs: Run<number>[] = [];
     for (let at = 0; at < body.runs.length; at += 3) {

@@ -70,17 +70,17 @@ class PackedChange(_message.Message):
     def __init__(self, record: _Optional[bytes] = ..., body: _Optional[_Union[PackedBody, _Mapping]] = ..., external_body: _Optional[_Union[PackedBody, _Mapping]] = ..., generation: _Optional[int] = ...) -> None: ...
 
 class PackedBody(_message.Message):
-    __slots__ = ("pieces", "is_lost", "object", "object_bytes", "lender", "runs")
+    __slots__ = ("pieces", "is_lost", "object", "object_size_bytes", "lender", "runs")
     PIECES_FIELD_NUMBER: _ClassVar[int]
     IS_LOST_FIELD_NUMBER: _ClassVar[int]
     OBJECT_FIELD_NUMBER: _ClassVar[int]
-    OBJECT_BYTES_FIELD_NUMBER: _ClassVar[int]
+    OBJECT_SIZE_BYTES_FIELD_NUMBER: _ClassVar[int]
     LENDER_FIELD_NUMBER: _ClassVar[int]
     RUNS_FIELD_NUMBER: _ClassVar[int]
     pieces: _containers.RepeatedScalarFieldContainer[int]
     is_lost: bool
     object: str
-    object_bytes: int
+    object_size_bytes: int
     lender: _storage_pb2.RevisionId
     runs: _containers.RepeatedScalarFieldContainer[int]
-    def __init__(self, pieces: _Optional[_Iterable[int]] = ..., is_lost: _Optional[bool] = ..., object: _Optional[str] = ..., object_bytes: _Optional[int] = ..., lender: _Optional[_Union[_storage_pb2.RevisionId, _Mapping]] = ..., runs: _Optional[_Iterable[int]] = ...) -> None: ...
+    def __init__(self, pieces: _Optional[_Iterable[int]] = ..., is_lost: _Optional[bool] = ..., object: _Optional[str] = ..., object_size_bytes: _Optional[int] = ..., lender: _Optional[_Union[_storage_pb2.RevisionId, _Mapping]] = ..., runs: _Optional[_Iterable[int]] = ...) -> None: ...

@@ -409,7 +409,7 @@ type PackedBody struct {
 	// Set instead of pieces when the volume was too full for a copy: the file in `objects/` that has the bytes.
 	Object string `protobuf:"bytes,3,opt,name=object,proto3" json:"object,omitempty"`
 	// The size of that file.
-	ObjectBytes uint64 `protobuf:"varint,4,opt,name=object_bytes,json=objectBytes,proto3" json:"object_bytes,omitempty"`
+	ObjectSizeBytes uint64 `protobuf:"varint,4,opt,name=object_size_bytes,json=objectSizeBytes,proto3" json:"object_size_bytes,omitempty"`
 	// The revision, in any pack, from which it borrows. Then it has `runs` in the place of `pieces`. Only in format 3.
 	Lender *RevisionId `protobuf:"bytes,8,opt,name=lender,proto3" json:"lender,omitempty"`
 	// Three numbers for each run: its block plus 1, or 0 for the lender; the offset in that; and the length.
@@ -469,9 +469,9 @@ func (x *PackedBody) GetObject() string {
 	return ""
 }
 
-func (x *PackedBody) GetObjectBytes() uint64 {
+func (x *PackedBody) GetObjectSizeBytes() uint64 {
 	if x != nil {
-		return x.ObjectBytes
+		return x.ObjectSizeBytes
 	}
 	return 0
 }
@@ -524,13 +524,13 @@ const file_safefile_storage_v1_pack_proto_rawDesc = "" +
 	"\rexternal_body\x18\x03 \x01(\v2\x1f.safefile.storage.v1.PackedBodyR\fexternalBody\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x04 \x01(\x04R\n" +
-	"generation\"\xc5\x01\n" +
+	"generation\"\xce\x01\n" +
 	"\n" +
 	"PackedBody\x12\x16\n" +
 	"\x06pieces\x18\x01 \x03(\rR\x06pieces\x12\x17\n" +
 	"\ais_lost\x18\x02 \x01(\bR\x06isLost\x12\x16\n" +
-	"\x06object\x18\x03 \x01(\tR\x06object\x12!\n" +
-	"\fobject_bytes\x18\x04 \x01(\x04R\vobjectBytes\x127\n" +
+	"\x06object\x18\x03 \x01(\tR\x06object\x12*\n" +
+	"\x11object_size_bytes\x18\x04 \x01(\x04R\x0fobjectSizeBytes\x127\n" +
 	"\x06lender\x18\b \x01(\v2\x1f.safefile.storage.v1.RevisionIdR\x06lender\x12\x12\n" +
 	"\x04runs\x18\t \x03(\x04R\x04runsB\xe4\x01\n" +
 	"\x17com.safefile.storage.v1B\tPackProtoP\x01ZPgithub.com/safefile/safefile/clients/go/internal/conformance/storagev1;storagev1\xa2\x02\x03SSX\xaa\x02\x13Safefile.Storage.V1\xca\x02\x13Safefile\\Storage\\V1\xe2\x02\x1fSafefile\\Storage\\V1\\GPBMetadata\xea\x02\x15Safefile::Storage::V1b\x06proto3"

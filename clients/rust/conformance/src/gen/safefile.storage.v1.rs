@@ -406,7 +406,7 @@ pub struct PackedBody {
     pub object: ::prost::alloc::string::String,
     /// The size of that file.
     #[prost(uint64, tag="4")]
-    pub object_bytes: u64,
+    pub object_size_bytes: u64,
     /// The revision, in any pack, from which it borrows. Then it has `runs` in the place of `pieces`. Only in format 3.
     #[prost(message, optional, tag="8")]
     pub lender: ::core::option::Option<RevisionId>,
