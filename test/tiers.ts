@@ -57,8 +57,6 @@ export const SLOW: readonly Slow[] = [
     path: "test/history/cold/retirement",
     only: /lost baton hides no history from (?!a writer)|network volume a path|unknown/,
   },
-  { path: "test/history/damage/journals", only: /^I18: (?!a replay after a power cut|the object of a lost record)/ },
-  { path: "test/history/damage/packs" },
   { path: "test/history/doubt/sweep", only: /^I19: (?!without any trace|a wrong or missing pack key)/ },
   { path: "test/history/heads/upkeep" },
   { path: "test/history/due" },
