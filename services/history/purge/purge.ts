@@ -1,7 +1,13 @@
-import { ArgumentInvalidError } from "../../errors/index.js";
+import {
+  ArgumentInvalidError,
+  SafeOperationError,
+  VolumeFullError,
+  VolumeUnavailableError,
+} from "../../errors/index.js";
 import { keyOf, type RevisionId } from "../../model/loan.js";
 import type { FilePath } from "../../model/path.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
+import { toClientError } from "../../storage/protocol/client-error.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import type { Lapse } from "../forgetting.js";
 import { holdersOf } from "../loans/borrowers.js";
@@ -54,6 +60,14 @@ export class Purge {
   }
 
   async carryOut(): Promise<Purged> {
+    try {
+      return await this.remove();
+    } catch (error) {
+      throw this.run.removed.revisions > 0 ? unfinished(error) : error;
+    }
+  }
+
+  private async remove(): Promise<Purged> {
     const { dependencies, run, steps } = this;
     await steps.settle();
     const heads = await this.heads();
@@ -149,6 +163,14 @@ export class Purge {
   private async manifest(): Promise<Manifest> {
     return (await this.dependencies.archive.manifests.current()).manifest;
   }
+}
+
+/** The errors of the volume say that nothing was changed, which is no longer true. */
+function unfinished(cause: unknown): unknown {
+  const error = toClientError(cause);
+  if (!(error instanceof SafeOperationError)) return cause;
+  const why = error.message.replace("Nothing was changed;", "To go on,");
+  return Object.assign(error, { message: `The purge has removed some revisions, and is not finished. ${why}` });
 }
 
 type Judged = Omit<Named, "reason"> & { readonly reason: Remaining["reason"] | undefined };

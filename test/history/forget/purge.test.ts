@@ -5,7 +5,7 @@ import { existsSync } from "node:fs";
 import { mkdir, readFile, writeFile } from "node:fs/promises";
 import { test } from "node:test";
 import type { Purged } from "../../../services/history/purge/purge.js";
-import { type Core, World } from "../../support/core.js";
+import { type Core, ioError, type Tamper, World } from "../../support/core.js";
 import { put } from "../cold/scene.js";
 import { assertHeads, keptOf, read, upTo } from "../kept.js";
 import { at, contentOf, Edits, readOf } from "../loans/edits.js";
@@ -136,6 +136,22 @@ test("a purge does not succeed while a replica has not noted its barrier", async
   const frozen = await world.core(FAST);
   for (const text of [SECRET, "last"]) await frozen.write("a", text);
   await assert.rejects(purge(core, "a", { revision: 1 }), new RegExp(frozen.incarnation.id));
+});
+
+test("a purge that fails after a removal says so, and the next one ends it", async (t) => {
+  const world = await World.start(t);
+  let isFailing = false;
+  const tamper: Tamper = {
+    syncAll: (real) =>
+      isFailing && core.history.manifests.known.manifest.offer ? Promise.reject(ioError("EIO")) : real.syncAll(),
+  };
+  const core: Core = await world.core({ ...FAST, tamper });
+  await core.write("a", SECRET);
+  await core.remove("a");
+  isFailing = true;
+  await assert.rejects(purge(core, "a"), /has removed some revisions, and is not finished.*To go on/);
+  isFailing = false;
+  assert.equal((await purge(core, "a")).removed.paths, 1);
 });
 
 test("I20: a purge works without a free byte or inode, and removes contents that were left in objects", async (t) => {
