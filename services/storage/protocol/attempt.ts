@@ -14,10 +14,10 @@ import {
   type Volume,
 } from "../../volume/volume.js";
 import type { Journals } from "../journal/journals.js";
-import { type Baton, type Batons, batonName, type Hint } from "./batons.js";
+import { type Baton, type Batons, batonName, type Hints } from "./batons.js";
 import { passCommitPoint } from "./commit-point.js";
 import { laneCounts } from "./lane/counts.js";
-import { type CommitTarget, type Draft, LANE_PATHS_MAX, type Unseen } from "./lane/jobs.js";
+import { type CommitTarget, type Draft, LANE_PATHS_MAX } from "./lane/jobs.js";
 import { laneOf } from "./lane/lane.js";
 import { committedName, fencedName, removeTree, stagedName } from "./names.js";
 import { leafOf, type Part } from "./part.js";
@@ -42,9 +42,6 @@ export interface AttemptDependencies {
 
 /** Throws when the operation must not go on: its lease is lost, or its caller has gone. */
 type Abortable = Pick<AbortSignal, "throwIfAborted">;
-
-/** The newest operation on a path of which the index has heard. */
-type Indexed = (path: FilePath) => ReturnType<Hint>;
 
 /** The baton as it was before its owner took it, with the higher epoch. */
 const passedBack = (baton: Baton): Baton => ({ ...baton, owner: baton.last });
@@ -117,14 +114,11 @@ export class Attempt implements AsyncDisposable {
    * Creates the staged name and takes the batons. The lane does as much of that as it can; if it gets all batons, it also
    * looks at the live paths and writes `drafts` into the staged files. The caller disposes of the looks' live names.
    */
-  async enter(signal: Abortable, drafts: readonly (Draft | undefined)[] = [], indexed: Indexed = () => undefined) {
+  async enter(signal: Abortable, drafts: readonly (Draft | undefined)[] = [], indexed: Hints = () => undefined) {
     const { paths } = this;
-    const { batons } = this.shared;
-    const pass = batons.gate.enter(signal);
+    const pass = this.shared.batons.gate.enter(signal);
     this.pass = pass instanceof Promise ? await pass : pass;
-    // The index may not have heard yet of what this replica has seen.
-    const guessed = new Map(paths.map((path) => [path, batons.guess(pathHash(path))?.owner]));
-    const hintOf: Indexed = (path) => guessed.get(path) ?? indexed(path);
+    const hintOf = this.shared.batons.hintsFor(paths, indexed);
     const isPlain = this.parts.every(({ makes, uploadId }) => makes !== "directory" && !uploadId);
     // The lane makes one call after the other, and a network volume answers several at once in the time of one.
     const pathsMax = this.volume.kind === "local" ? LANE_PATHS_MAX : 1;
@@ -137,12 +131,8 @@ export class Attempt implements AsyncDisposable {
     return { files, looks: entered?.looks ?? [], isStillStaged: entered?.isStillStaged === true };
   }
 
-  private async enterLane(paths: readonly FilePath[], drafts: readonly (Draft | undefined)[], hintOf: Indexed) {
-    const known: (Baton | Unseen)[] = [];
-    for (const path of paths)
-      known.push(
-        this.shared.batons.takeGuess(pathHash(path)) ?? (await this.shared.batons.unseen(path, () => hintOf(path))),
-      );
+  private async enterLane(paths: readonly FilePath[], drafts: readonly (Draft | undefined)[], hintOf: Hints) {
+    const known = await this.shared.batons.forLane(paths, hintOf);
     this.reached = "staged";
     const entered = await laneOf(this.volume).enter({
       operation: this.operation,
@@ -179,7 +169,7 @@ export class Attempt implements AsyncDisposable {
     return [...this.parts.map(({ path }) => path), ...this.checks].sort();
   }
 
-  private async take(path: FilePath, signal: Abortable, hintOf: Indexed): Promise<Baton> {
+  private async take(path: FilePath, signal: Abortable, hintOf: Hints): Promise<Baton> {
     const { operation: owner, shared } = this;
     signal.throwIfAborted();
     const guess = shared.batons.guess(pathHash(path));

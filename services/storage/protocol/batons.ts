@@ -14,6 +14,7 @@ export { type Baton, batonName, isFinished } from "./baton.js";
 
 /** An operation that has changed the path, as far as the index or a record tells. It is asked for only if that is cold. */
 export type Hint = () => OperationId | undefined | Promise<OperationId | undefined>;
+export type Hints = (path: FilePath) => ReturnType<Hint>;
 
 /** The batons of a volume, with what this replica remembers of them. Its callers decide when one may be taken. */
 export class Batons {
@@ -62,8 +63,21 @@ export class Batons {
     this.left.clear();
   }
 
-  /** What the lane needs to take a baton for which there is no guess. */
-  async unseen(path: FilePath, hint: Hint): Promise<Unseen> {
+  /** `indexed`, but for paths that this replica has seen last: the index may not have heard of that yet. */
+  hintsFor(paths: readonly FilePath[], indexed: Hints): Hints {
+    const guessed = new Map(paths.map((path) => [path, this.guess(pathHash(path))?.owner]));
+    return (path) => guessed.get(path) ?? indexed(path);
+  }
+
+  /** What the lane needs to take the batons of `paths`. */
+  async forLane(paths: readonly FilePath[], hintOf: Hints): Promise<(Baton | Unseen)[]> {
+    const known: (Baton | Unseen)[] = [];
+    for (const path of paths)
+      known.push(this.takeGuess(pathHash(path)) ?? (await this.unseen(path, () => hintOf(path))));
+    return known;
+  }
+
+  private async unseen(path: FilePath, hint: Hint): Promise<Unseen> {
     const place = this.placeOf(path);
     // On a network volume the lane takes only guessed batons.
     if (place.isFormat2 || this.volume.kind === "network") return place;
