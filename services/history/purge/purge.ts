@@ -1,9 +1,4 @@
-import {
-  ArgumentInvalidError,
-  SafeOperationError,
-  VolumeFullError,
-  VolumeUnavailableError,
-} from "../../errors/index.js";
+import { ArgumentInvalidError, SafeOperationError } from "../../errors/index.js";
 import { keyOf, type RevisionId } from "../../model/loan.js";
 import type { FilePath } from "../../model/path.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";

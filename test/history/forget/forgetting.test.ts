@@ -11,7 +11,7 @@ import { pathHash } from "../../../services/model/path.js";
 import { repairVolume } from "../../../services/replica/repair-volume.js";
 import { type Core, ioError, type Tamper, World } from "../../support/core.js";
 import { put, retire, Stop } from "../cold/scene.js";
-import { assertHeads, assertTidy, keptOf, policy, prune, upTo } from "../kept.js";
+import { assertHeads, assertTidy, keptOf, policy, prune, read, textOf, upTo } from "../kept.js";
 import { at, contentOf, Edits, readOf } from "../loans/edits.js";
 import { Site } from "../repair/site.js";
 import { FAST, forgetAtOnce, numbersOf } from "./scene.js";
@@ -119,7 +119,8 @@ for (const isUnwrapped of [undefined, true] as const)
     await put(writer, "gone", 4);
     stop.release();
     await forgetting;
-    assert.deepEqual(await numbersOf(core, "gone"), [1, 2, 3, 4]);
+    // A lost revision is listed, too, so one is read.
+    assert.equal(await read(core, await contentOf(core, "gone", 2)), textOf("gone", 2));
     await retire(core, writer);
     assert.deepEqual(await numbersOf(writer, "gone"), [1, 2, 3, 4]);
     assert.equal((await core.history.manifests.current()).manifest.offer, undefined);
