@@ -56,7 +56,7 @@ function stalling(real: Volume): Volume {
     get(target, key) {
       const value: unknown = Reflect.get(target, key, target);
       if (typeof value !== "function") return value;
-      if (key === "control") return value.bind(target);
+      if (key === "control" || key === "space") return value.bind(target);
       return async (...given: unknown[]) => {
         await stall();
         const answer: unknown = await Reflect.apply(value, target, given);

@@ -80,7 +80,7 @@ const IN_PLACE = `return this.volume.openWrite(live).then(async (into) => {
           await this.volume.unlink(this.name);
         }, () => this.publishOnLane({ by, live }, keepsBaton));`;
 const LOST =
-  /acknowledged \S+ is not there|is not its newest revision|a revision of \S+ is missing|There is no file at|no journal holds the record/;
+  /acknowledged \S+ is not there|is not its newest revision|a revision of \S+ is missing|There is no file at|no journal holds the record|is lost: its record is damaged or missing/;
 
 /**
  * Allocates the space of new contents and leaves it to the kernel when to write the bytes, which takes up to half a

@@ -15,8 +15,8 @@ import {
 
 /** A listing that runs beside a rename may miss both names, so a look lists a few times. */
 export const LOOKS_MAX = 4;
-/** Another host may have removed a directory that this one remembers. */
-export const GONE = ["ENOENT", "ESTALE"];
+/** Not ESTALE, which does not say that a name is gone: a baton would stay unfinished, or a hot path seem cold. */
+export const GONE = ["ENOENT"];
 const TAKEN = ["ENOTEMPTY", "EEXIST"];
 
 /** What a taker writes into a baton, and the epoch that the new one must exceed beside the baton's own. */
@@ -101,12 +101,7 @@ export class BatonFiles {
   }
 
   private async list(hash: PathHash): Promise<string[] | undefined> {
-    try {
-      return await this.disk.list(this.disk.control(batonDirectory({ hash })));
-    } catch (error) {
-      if (codeOf(error) === "ESTALE") return undefined;
-      throw error;
-    }
+    return await this.disk.list(this.disk.control(batonDirectory({ hash })));
   }
 
   /**

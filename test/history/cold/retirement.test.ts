@@ -4,6 +4,7 @@ import path from "node:path";
 import { after, test } from "node:test";
 import { pathTarget } from "../../../services/locks/leases/target.js";
 import type { FilePath } from "../../../services/model/path.js";
+import { batonAt } from "../../support/batons.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { type Core, ioError, refusal, World } from "../../support/core.js";
 import { tempVolume } from "../../support/volume.js";
@@ -194,4 +195,32 @@ test("a replica that holds a barrier for long is named, and retirement goes on w
   assert.match(String(core.logged), new RegExp(`The replica ${silent.incarnation.id} has not confirmed`));
   await retire(core, silent);
   assert.equal(await isCold(core, "a"), true);
+});
+
+test("I1: ESTALE does not pass for a baton that has moved, or for a cold path", async () => {
+  const world = await newWorld();
+  let failing: "rename" | "list" | undefined;
+  const failOnce = (call: typeof failing, at: string): void => {
+    if (failing !== call || !at.includes("/batons/")) return;
+    failing = undefined;
+    throw ioError("ESTALE");
+  };
+  const core = await world.core({
+    tamper: {
+      list: async (real, name) => {
+        failOnce("list", name.at);
+        return await real.list(name);
+      },
+      rename: async (real, source, target) => {
+        const baton = batonAt(target.at);
+        if (baton && baton.owner === baton.last) failOnce("rename", target.at);
+        await real.rename(source, target);
+      },
+    },
+  });
+  failing = "rename";
+  const { operation } = await put(core, "a", 1);
+  assert.deepEqual([failing, (await batonOf(core, "a"))?.last], [undefined, operation]);
+  failing = "list";
+  await assert.rejects(batonOf(core, "a"), { code: "ESTALE" });
 });
