@@ -39,7 +39,9 @@ export class Reserve {
 
   /** Makes nothing on the volume: `fill` does. */
   static async open(real: Volume, { reserveBytes }: { readonly reserveBytes?: number | undefined }): Promise<Reserve> {
-    const reserve = new Reserve(real, reserveBytes);
+    // There a reserve would let a change begin that can then be neither committed nor stopped.
+    const isUseless = reserveBytes === undefined && (await real.space?.().room())?.renamesNeedRoom === true;
+    const reserve = new Reserve(real, isUseless ? 0 : reserveBytes);
     if (reserve.parts) reserve.stepBytes = reserveBytes ?? stepBytesOf(await reserve.parts.space.room());
     return reserve;
   }

@@ -11,6 +11,8 @@ const fallocate = libc.func("int fallocate(int fd, int mode, int64_t offset, int
 const renameat2 = libc.func("int renameat2(int from, const char *source, int to, const char *target, uint32_t flags)");
 const quotactl = libc.func("long syscall(long number, int fd, uint32_t command, uint32_t id, _Out_ uint8_t *found)");
 
+/** Its type in statfs(2). */
+const BTRFS = 0x9123683e;
 const FALLOC_FL_KEEP_SIZE = 1;
 const AT_FDCWD = -100;
 const RENAME_NOREPLACE = 1;
@@ -28,14 +30,16 @@ export class PosixSpace implements Space {
   constructor(private readonly directory: number) {}
 
   async room(): Promise<Room> {
-    const { bsize, blocks, bavail, files, ffree } = await statfs(`/proc/self/fd/${this.directory}`);
+    const { type, bsize, blocks, bavail, files, ffree } = await statfs(`/proc/self/fd/${this.directory}`);
     // A file system that makes inodes as it needs them reports none.
     const [inodes, inodesFree] = files > 0 ? [files, ffree] : [Infinity, Infinity];
     const whole = { sizeBytes: blocks * bsize, freeBytes: bavail * bsize, inodes, inodesFree };
     // statfs shows the quota of a project, but not that of a user or group.
     const all = [whole, ...(await this.quota(0, process.geteuid?.())), ...(await this.quota(1, process.getegid?.()))];
-    const least = (key: keyof Room): number => Math.max(0, Math.min(...all.map((each) => each[key])));
+    const least = (key: Exclude<keyof Room, "renamesNeedRoom">): number =>
+      Math.max(0, Math.min(...all.map((each) => each[key])));
     return {
+      renamesNeedRoom: type === BTRFS,
       sizeBytes: least("sizeBytes"),
       freeBytes: least("freeBytes"),
       inodes: least("inodes"),

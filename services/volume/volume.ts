@@ -127,6 +127,8 @@ export interface Handle extends AsyncDisposable {
 
 /** What the file system, or a quota of this process, allows. Without a limit, inodes are infinite. */
 export interface Room {
+  /** A rename needs room that no file can hold for it, as on btrfs. */
+  readonly renamesNeedRoom?: boolean;
   readonly sizeBytes: number;
   readonly freeBytes: number;
   readonly inodes: number;
