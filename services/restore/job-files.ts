@@ -16,6 +16,10 @@ export class JobDamagedError extends SafeOperationError {
   }
 }
 
+/** A field that the file of this name has: a page of a plan, an entry of the log, or a job. */
+const fieldOf = (name: string): string =>
+  name.includes("/plan.") ? "steps" : /^jobs\/.*\/\d+$/.test(name) ? "status" : "request";
+
 /** The files below `.safefile/restores/`. Each holds JSON behind its SHA-256, is whole before it has its name, and never changes. */
 export class JobFiles {
   private hasDirectories = false;
@@ -64,7 +68,10 @@ export class JobFiles {
     await handle.read(bytes, 0);
     const json = bytes.subarray(DIGEST_LETTERS + 1);
     if (bytes.toString("latin1", 0, DIGEST_LETTERS) !== hash("sha256", json)) throw new JobDamagedError(name);
-    return JSON.parse(json.toString()) as Value;
+    const value = JSON.parse(json.toString());
+    // A sound file of another kind may have been put in its place.
+    if (!(fieldOf(name) in value)) throw new JobDamagedError(name);
+    return value as Value;
   }
 
   /** Reads a file that must be there. `has` looks behind the cache of a network volume. */
