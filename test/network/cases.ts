@@ -77,6 +77,17 @@ async function fencedWhileOpen(
 export const CASES: Readonly<Record<string, (pair: Pair) => Promise<void>>> = {
   ...BATON_CASES,
 
+  async "I3: a create that was fenced before its link publishes nothing"({ one, rival, roots }) {
+    const other = await rival();
+    const append = one.journals.append.bind(one.journals);
+    one.journals.append = async (record) => {
+      await other.resolver.resolve(record.operation, FILE);
+      return await append(record);
+    };
+    assert.equal((await refusal(one.write(FILE, "fenced"))).reason, "LOCK_FENCED");
+    await assert.rejects(readFile(`${roots[0]}/${FILE}`), { code: "ENOENT" });
+  },
+
   "I2: a move into a directory with a quota is refused or done, never half of it": async ({ one, roots }) => {
     await one.write("free/a", "only");
     await one.write("team/deep/other", "other");

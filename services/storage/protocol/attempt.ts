@@ -30,6 +30,7 @@ import type { Takeover } from "./takeover.js";
 /** Batons of one operation that are taken at once. */
 const PARALLEL = 16;
 const DIRECTORY_ATTEMPTS_MAX = 16;
+const gone = (message: string): Error => Object.assign(new Error(message), { code: "ENOENT" });
 
 /** What all attempts of a replica share. */
 export interface AttemptDependencies {
@@ -246,7 +247,7 @@ export class Attempt implements AsyncDisposable {
       await using target = again.live;
       if (await this.commitBy(() => change(target))) return;
     }
-    throw Object.assign(new Error("the directory of the live file vanishes again and again"), { code: "ENOENT" });
+    throw gone("the directory of the live file vanishes again and again");
   }
 
   private commitDirectory(): Promise<void> {
@@ -288,6 +289,8 @@ export class Attempt implements AsyncDisposable {
   }
 
   private async create(live: LiveName, keepsBaton: boolean): Promise<void> {
+    // GlusterFS links the inode that it remembers for a name, also when a rival has taken that name away.
+    if (this.volume.kind === "network" && !(await this.stillStaged())) throw gone("the staged name is gone");
     try {
       await this.publish("link", live, keepsBaton);
     } catch (error) {
@@ -387,10 +390,8 @@ export class Attempt implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     this.pass?.[Symbol.dispose]();
     this.pass = undefined;
-    const { openFiles } = this;
-    // `stop` and `finish` may be repeated later.
-    this.files.length = 0;
-    await Promise.all(openFiles.map((file) => file[Symbol.asyncDispose]()));
+    // Emptied, because `stop` and `finish` may be repeated later.
+    await Promise.all(this.files.splice(0).map((file) => file?.[Symbol.asyncDispose]()));
   }
 }
 
