@@ -51,7 +51,10 @@ export const SLOW: readonly Slow[] = [
   { path: "test/install/" },
   { path: "test/history/kills" },
   { path: "test/history/full", only: /another program takes|expired revisions in journals/ },
-  { path: "test/history/repair/repair", only: /^(?!I21: a pack that has lost its end)/ },
+  {
+    path: "test/history/repair/repair",
+    only: /^(I21: (?!a pack that has lost its end)|a repair refuses|packs are given up|the server's own Redis)/,
+  },
   { path: "test/history/repair/" },
   {
     path: "test/history/cold/retirement",
@@ -62,7 +65,6 @@ export const SLOW: readonly Slow[] = [
   { path: "test/history/due" },
   { path: "test/history/steps" },
   { path: "test/history/forget/", except: /no byte in the journals|the gaps of a forgotten/ },
-  { path: "test/system/purge" },
   { path: "test/history/simulated" },
   { path: "test/history/loans/random" },
   { path: "test/system/loans" },
