@@ -14,6 +14,8 @@ import type { Volume } from "../volume/volume.js";
 /** For how many heartbeats another replica is watched, and how often within each. */
 const BEATS = 3;
 const LOOKS_PER_BEAT = 20;
+/** GlusterFS shows the times of a file as they were up to a second ago, so a heartbeat may not show for that long. */
+const CACHED_MS = 3_000;
 
 /**
  * Decides whether the keys of a volume id in Redis belong to this directory or to another copy of it (I19).
@@ -58,7 +60,10 @@ export class KeyOwner {
       const beat = await index.lastBeat(id);
       if (beat !== undefined) watched.push({ id, touchedMs, beats: new Set([beat]) });
     }
-    for (let look = 0; look < BEATS * LOOKS_PER_BEAT && watched.length > 0; look++) {
+    const shownMs = performance.now() + (this.volume.kind === "network" ? CACHED_MS : 0);
+    for (let look = 0; look < BEATS * LOOKS_PER_BEAT && watched.length > 0; ) {
+      const mayBeCached = performance.now() < shownMs;
+      if (!mayBeCached) look += 1;
       await sleep(this.limits.heartbeatMs / LOOKS_PER_BEAT);
       for (const { id, touchedMs, beats } of watched) {
         const beat = await index.lastBeat(id);
@@ -66,7 +71,7 @@ export class KeyOwner {
         if ((await beatMs(this.volume, id)) !== touchedMs) return true;
       }
       // Between two of its beats in Redis, a replica touches its volume.
-      if (watched.some(({ beats }) => beats.size > 2)) return false;
+      if (!mayBeCached && watched.some(({ beats }) => beats.size > 2)) return false;
     }
     return undefined;
   }
