@@ -20,8 +20,11 @@ const DESCRIPTOR = /^\/proc\/self\/fd\/\d+$/;
 export class Caches {
   /** Whether names are cached as long as their directory seems unchanged, as NFS does. */
   private readonly followDirectories: boolean;
+  /** Whether an opened file may still have the size of an earlier look, as on GlusterFS. */
+  readonly holdsSizes: boolean;
 
-  constructor(type: number) {
+  constructor(type: number, isCephFs: boolean) {
+    this.holdsSizes = type === FUSE && !isCephFs;
     this.followDirectories = type !== FUSE && type !== CEPH;
   }
 

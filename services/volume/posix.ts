@@ -8,6 +8,7 @@ import type { FileCalls } from "./calls.js";
 import { cephCalls, isOnCephFs } from "./cephfs.js";
 import { DirectHandle } from "./direct.js";
 import { dryRun } from "./dry-run.js";
+import { askForSize, withCurrentSize } from "./glusterfs.js";
 import { failed, type OnDurabilityError, PosixHandle, release } from "./handle.js";
 import { HeldName } from "./held-name.js";
 import { judge, type VolumeKind } from "./kind.js";
@@ -78,7 +79,7 @@ export class PosixVolume implements Volume {
     // This id changes with every start of the kernel.
     const bootId = readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim();
     const calls = judged.kind === "local" ? thread : isOnCephFs(root) ? cephCalls : steady;
-    const caches = judged.kind === "local" ? undefined : new Caches(type);
+    const caches = judged.kind === "local" ? undefined : new Caches(type, calls === cephCalls);
     const volume = new PosixVolume(
       calls,
       root,
@@ -199,7 +200,8 @@ export class PosixVolume implements Volume {
   }
 
   openRead(name: Name): Promise<Handle> {
-    return this.openPlain(name, constants.O_RDONLY);
+    const isCached = this.caches?.holdsSizes && name.at.startsWith(this.control("").at);
+    return this.openPlain(name, constants.O_RDONLY, isCached ? withCurrentSize(this.calls, name.at) : this.calls);
   }
 
   async openFollowed(name: Name): Promise<Handle> {
@@ -207,12 +209,19 @@ export class PosixVolume implements Volume {
     await this.caches.beforeStat(name.at);
     // EINVAL: the file system has no direct reads.
     const fd = await unless(["EINVAL"], openPlainFd(this.calls, name, constants.O_RDONLY | constants.O_DIRECT));
-    return fd === undefined ? this.openRead(name) : new DirectHandle(this.calls, fd, this.onDurabilityError);
+    if (fd === undefined) return this.openRead(name);
+    try {
+      if (this.caches.holdsSizes) await askForSize(fd, name.at);
+    } catch (error) {
+      await release(this.calls, fd);
+      throw error;
+    }
+    return new DirectHandle(this.calls, fd, this.onDurabilityError);
   }
 
-  private async openPlain(name: Name, access: number): Promise<Handle> {
+  private async openPlain(name: Name, access: number, calls = this.calls): Promise<Handle> {
     const fd = await openPlainFd(this.calls, name, access);
-    return new PosixHandle(this.calls, fd, this.onDurabilityError, access === constants.O_RDONLY);
+    return new PosixHandle(calls, fd, this.onDurabilityError, access === constants.O_RDONLY);
   }
 
   async createWith(name: Name, content: string, sync: boolean): Promise<void> {

@@ -1,11 +1,13 @@
 /** What the caches and habits of a network file system's client could break, each brought about on purpose. */
 
 import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
 import { open, readdir, readFile } from "node:fs/promises";
 import type { Intent } from "../../services/model/operation-request.js";
 import type { FilePath } from "../../services/model/path.js";
 import { setXattr } from "../../services/volume/native.js";
 import { isStale } from "../../services/volume/steady.js";
+import type { Handle, Name } from "../../services/volume/volume.js";
 import { Cleanup } from "../support/cleanup.js";
 import { type Core, refusal, type Tamper, toRemove, toWrite, World } from "../support/core.js";
 import { startRedis } from "../support/redis.js";
@@ -121,6 +123,43 @@ export const CASES: Readonly<Record<string, (pair: Pair) => Promise<void>>> = {
     await assert.rejects(late(), { reason: "PATH_NOT_FOUND" });
     await one.write("late/file", "new");
     assert.equal((await late()).files.length, 1);
+  },
+
+  async "a file of the service is read whole, although this host has looked at it while it was written"({
+    one,
+    other,
+  }) {
+    const bytes = randomBytes(200_000);
+    const whole = async (opening: Promise<Handle>): Promise<Uint8Array> => {
+      await using handle = await opening;
+      const into = Buffer.alloc(bytes.length + 1);
+      return into.subarray(0, await handle.read(into, 0));
+    };
+    const { volume } = other;
+    const checks: Record<string, (name: Name) => Promise<boolean>> = {
+      read: async (name) => bytes.equals(await whole(volume.openRead(name))),
+      followed: async (name) => bytes.equals(await whole(volume.openFollowed(name))),
+      piece: async (name) => bytes.subarray(150_000).equals(await volume.readPiece(name, 50_000, 150_000)),
+      async size(name) {
+        await using handle = await volume.openRead(name);
+        return (await handle.stat()).sizeBytes === bytes.length;
+      },
+    };
+    const cut: string[] = [];
+    for (const [how, isWhole] of Object.entries(checks))
+      for (const seenBytes of [0, 100_000]) {
+        const name = `fenced/${how}-${seenBytes}`;
+        {
+          await using handle = await one.volume.create(one.volume.control(name));
+          await handle.write(bytes.subarray(0, seenBytes), 0);
+          await handle.sync();
+          assert.equal((await volume.stat(volume.control(name)))?.sizeBytes, seenBytes);
+          await handle.write(bytes.subarray(seenBytes), seenBytes);
+          await handle.sync();
+        }
+        if (!(await isWhole(volume.control(name)))) cut.push(name);
+      }
+    assert.deepEqual(cut, []);
   },
 
   async "a file has the time of its change on both hosts, or the one that was asked for"({ one, other }) {
