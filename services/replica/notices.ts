@@ -65,7 +65,9 @@ export class Notices {
     if (!failure) return;
     const { path = "", revision = "0", where = "" } = failure.metadata;
     const volume = VOLUME_REASONS[failure.reason];
-    if (volume) this.incidents.open(failure.reason, { kind: "VOLUME", message: volume, traceId });
+    // Without a cause, no call to the volume has failed: the service waits for another replica, as before an upgrade.
+    const isWaiting = failure.reason === "VOLUME_UNAVAILABLE" && failure.cause === undefined;
+    if (volume && !isWaiting) this.incidents.open(failure.reason, { kind: "VOLUME", message: volume, traceId });
     if (failure.reason === "LOCK_UNAVAILABLE") {
       const message = `No majority of the lock servers answers.${causeIn(failure)}`;
       this.incidents.open("lock", { kind: "INDEX", message, traceId });

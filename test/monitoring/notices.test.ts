@@ -1,0 +1,25 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { errnoError } from "../../services/errors/index.js";
+import { refuseOlder } from "../../services/history/upgrade.js";
+import type { IncarnationId } from "../../services/model/operation.js";
+import { Ledger } from "../../services/monitoring/incidents/ledger.js";
+import { Notices } from "../../services/replica/notices.js";
+import { PosixVolume } from "../../services/volume/posix.js";
+import { Cleanup } from "../support/cleanup.js";
+import { tempVolume } from "../support/volume.js";
+
+const OLDER = "01ARZ3NDEKTSV4RRFFQ69G5FAV" as IncarnationId;
+
+test("a call that waits for an older replica opens no incident about the volume", async (t) => {
+  const volume = await PosixVolume.open(await tempVolume(Cleanup.of(t)), "local", assert.ifError);
+  const notices = new Notices(new Ledger(volume, 10), { incidentsPerMinuteMax: 10 }, assert.fail);
+  const opened: string[] = [];
+  notices.incidents.onCondition = ({ message }) => void opened.push(message);
+  const refusal = await refuseOlder(volume, 3, [OLDER]).catch((error: unknown) => error);
+  assert.match(String(refusal), /needs format 3/);
+  notices.failed(refusal);
+  assert.equal(opened.length, 0);
+  notices.failed(errnoError("EIO", new Error("EIO")));
+  assert.deepEqual(opened, ["The volume answers with errors."]);
+});
