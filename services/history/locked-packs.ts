@@ -10,7 +10,7 @@ import type { Packs } from "./packs/packs.js";
 export class PackKeyError extends Error {}
 
 /** Reads only headers. A pack that is missing, or whose header is damaged, says nothing about keys. */
-export async function lockedPacks<Pack extends Pick<ListedPack, "name">>(
+async function lockedPacks<Pack extends Pick<ListedPack, "name">>(
   { volume, keys }: Pick<Packs, "volume" | "keys">,
   { packs }: { readonly packs: readonly Pack[] },
 ): Promise<Pack[]> {

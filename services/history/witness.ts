@@ -1,5 +1,6 @@
-import { meaningOf, VolumeUnavailableError } from "../errors/index.js";
-import { codeOf, succeeded, type Volume } from "../volume/volume.js";
+import { VolumeUnavailableError } from "../errors/index.js";
+import { isFull } from "../volume/spending.js";
+import { succeeded, type Volume } from "../volume/volume.js";
 
 const WITNESS = /^witness\.(\d{1,15})$/;
 
@@ -31,7 +32,7 @@ export class Witness {
     try {
       await this.raise(epoch);
     } catch (error) {
-      if (!["full", "quota"].includes(meaningOf(codeOf(error) ?? "") ?? "")) throw error;
+      if (!isFull(error)) throw error;
     }
   }
 

@@ -3,7 +3,7 @@ import { MEDIUM_BYTES, type Slot } from "./reserve-size.js";
 import { isFull } from "./spending.js";
 import { codeOf, type Name, type Space, succeeded, type Volume } from "./volume.js";
 
-export const RESERVE = "reserve";
+const RESERVE = "reserve";
 /** Ends the name of a file that holds its room by written bytes. It can be released, but never taken. */
 const WRITTEN = ".written";
 const UNSUPPORTED = ["ENOTSUP", "EOPNOTSUPP", "ENOSYS", "EINVAL"];
