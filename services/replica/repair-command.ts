@@ -10,11 +10,15 @@ export const REPAIR_FLAGS: readonly string[] = ["--dry-run", "--skip-contents", 
 
 function sentenceOf({ dryRun, steps, losses }: Report, readsContents: boolean): string {
   const unread = readsContents ? "" : " Contents were not read: `safefile verify` does that.";
+  const copies = losses.some(({ revisions }) => revisions)
+    ? " Where only a content is lost, `safefile verify` stores it again if a file or another revision has its bytes."
+    : "";
+  const next = unread + copies;
   const lost =
     losses.length > 0 ? 'The lines "lost" above say what is gone; live files are as they were.' : "Nothing is lost.";
-  if (steps.length === 0) return `has nothing to repair. ${lost}${unread}`;
-  if (dryRun) return `needs ${counted(steps.length, "step")} of repair, and was not changed. ${lost}${unread}`;
-  return `is repaired: start the replicas. ${lost}${unread}`;
+  if (steps.length === 0) return `has nothing to repair. ${lost}${next}`;
+  if (dryRun) return `needs ${counted(steps.length, "step")} of repair, and was not changed. ${lost}${next}`;
+  return `is repaired: start the replicas. ${lost}${next}`;
 }
 
 /** Runs `main.js repair`: prints its report, and returns the exit code. */

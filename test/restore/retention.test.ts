@@ -24,13 +24,13 @@ test("retention keeps what a running job needs, and a job neither guesses nor go
 
   const other = await run(client, { path: "other", tree: true, point });
   assert.deepEqual(other.lines, ["FAILED other/lost", "RESTORED other/kept"]);
-  assert.match(other.items[0]?.error?.message ?? "", /Retention has removed/);
+  assert.match(other.items[0]?.error?.message ?? "", /Retention or a purge has removed/);
   assert.deepEqual((await run(client, { tree: true, point: { case: "undo", value: { labels } } })).lines, [
     "LEFT mixed",
   ]);
 
   // The hold has ended with its job, whose changes are found in packs, too.
   await client.applyRetention();
-  await assert.rejects(client.readRevision("held/a", 1), /Retention has removed/);
+  await assert.rejects(client.readRevision("held/a", 1), /Retention or a purge has removed/);
   assert.deepEqual([(await run(client, undoOf(id))).lines, await text("held/a")], [["RESTORED held/a"], "z"]);
 });

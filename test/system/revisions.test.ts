@@ -63,7 +63,7 @@ test("undelete brings back the last content once, whoever deleted it, and replac
   await rm(`${volume}/u/file`);
   await client.undelete("u/file");
   assert.equal(await readFile(`${volume}/u/file`, "utf8"), "new");
-  await assert.rejects(client.undelete("never"), { reason: "BACKUP_VERSION" });
+  await assert.rejects(client.undelete("never"), { reason: "BACKUP_VERSION", message: /no revision with content/ });
 });
 
 test("prune removes what its dry run listed, and keeps pins and other trees", async () => {

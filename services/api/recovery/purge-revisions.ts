@@ -24,7 +24,7 @@ export const purgeRevisions =
       refuse(
         "revision",
         head.content
-          ? "is the newest one, which stays; overwrite or delete the file first, or adopt what another program has changed"
+          ? "is the newest one, which stays; overwrite or delete the file first, through the service"
           : "is the newest one, and has no content; without a revision, a purge removes a deleted path altogether",
       );
     const purged = await history.purge({ path, revision, isRecursive, dryRun, signal });

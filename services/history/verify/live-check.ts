@@ -86,7 +86,8 @@ export async function* checkLive(scope: VerifyContext, path: FilePath): AsyncGen
       yield { ...difference, path, revision };
   } catch (error) {
     if (!isDamage(error)) throw error;
-    const message = "The record of the newest revision is damaged or missing, so the live file was not compared.";
+    const message =
+      "The record of the newest revision is damaged or missing, so the live file was not compared. If no backup has the record, write the file again: that keeps its present bytes, too.";
     yield { problem: "MISSING", path, message };
   }
 }

@@ -119,7 +119,7 @@ export class Verifier {
     // One for a stored file, however many revisions it has, and one a minute for all that other programs changed.
     const key = problem === "LIVE_DIFFERS" ? problem : (storeName ?? path);
     this.incidents.report(
-      { kind, path, revision, message: `${message} \`safefile verify\` lists all findings.` },
+      { kind, path, revision, message: `${path && `${path}: `}${message} \`safefile verify\` lists all findings.` },
       `verify ${key}`,
     );
   }

@@ -1,7 +1,7 @@
 import { BackupError } from "../../errors/index.js";
 import type { Gap } from "../../storage/journal/packed.js";
 
-/** Retention has removed the revision that was asked for, by its number or by a time. */
+/** Retention or a purge has removed the revision that was asked for, by its number or by a time. */
 export class RevisionRemovedError extends BackupError {
   /** The nearest kept revision before it; 0 for none. */
   readonly before: number;
@@ -15,7 +15,7 @@ export class RevisionRemovedError extends BackupError {
     super(
       "BACKUP_VERSION",
       "NOT_FOUND",
-      `Retention has removed ${what}. The ${nearest} ${after}. Nothing was changed; choose a revision that is kept.`,
+      `Retention or a purge has removed ${what}. The ${nearest} ${after}. Nothing was changed; choose a revision that is kept.`,
       {
         metadata: { path, ...(revision && { revision }), kept_before: before, kept_after: after },
         resource: { type: "safefile/revision", name: revision ? `${path}@${revision}` : path },

@@ -28,6 +28,7 @@ test("safefile verify reports, repairs, and its advice for a damaged live file w
   assert.match(stdout, /^repaired {2}'a b' {2}revision 1 .*\nverified 1 revision, .*1 repaired, 0 damaged/);
   assert.match(stderr, /100%/);
   await until(() => hasIncident(client), WAIT_MS);
+  assert((await listOf(client.incidents())).some(({ message }) => message.startsWith("a b: ")));
 
   execFileSync("touch", ["-r", "a b", "times"], { cwd: volume });
   flip(`${volume}/a b`, 9);
