@@ -44,6 +44,8 @@ export const endPause = (manifests: Manifests, barrier: number): Promise<boolean
 export class Barrier {
   private noting: Promise<void> = Promise.resolve();
   private sealedFor = 0;
+  /** The newest barrier that `settle` has passed, and with it all earlier ones. */
+  private settled = 0;
 
   constructor(private readonly dependencies: HistoryDependencies) {}
 
@@ -97,6 +99,7 @@ export class Barrier {
   async goalOf(barrier: number): Promise<Goal | BarrierHeldError> {
     const { volume, checkpoints } = this.dependencies;
     const goal = new Map<IncarnationId, number>();
+    if (barrier <= this.settled) return goal;
     // A replica that becomes a member after this listing reads the manifest before its first change.
     for (const member of await membersOf(volume)) {
       const checkpoint = await checkpoints.read(member);
@@ -137,15 +140,17 @@ export class Barrier {
    * checkpoint, so further barriers ask for later checkpoints.
    */
   async settle(compact: () => Promise<void>, waitMs: number, signal?: AbortSignal): Promise<void> {
-    const goal = await this.untilNoted(await this.begin(), performance.now() + waitMs, signal);
+    const barrier = await this.begin();
+    const goal = await this.untilNoted(barrier, performance.now() + waitMs, signal);
     for (const untilMs = performance.now() + waitMs; ; ) {
       await compact();
       const missing = await this.missing(goal);
-      if (!missing) return;
+      if (!missing) break;
       if (performance.now() >= untilMs) throw missing;
       await this.untilNoted(await this.begin(), untilMs + waitMs, signal);
       await sleep(LOOK_MS, undefined, { signal });
     }
+    this.settled = barrier;
   }
 
   private async untilNoted(barrier: number, untilMs: number, signal: AbortSignal | undefined): Promise<Goal> {

@@ -7,7 +7,7 @@ import { GONE } from "../storage/protocol/baton-files.js";
 import { ignoreDamage } from "../storage/protocol/heads.js";
 import { namesIn } from "../storage/protocol/names.js";
 import { succeeded, unless } from "../volume/volume.js";
-import { type Barrier, BarrierHeldError } from "./barrier.js";
+import { type Barrier, BarrierHeldError, type Goal } from "./barrier.js";
 import type { HistoryDependencies } from "./dependencies.js";
 import { isClosed } from "./members.js";
 import { removeOldBatons } from "./old-batons.js";
@@ -18,7 +18,7 @@ const PATHS_MAX = 100_000;
 const BEATS_MAX = 3;
 const LOOK_MS = 50;
 const PARALLEL = 16;
-/** After so many times `incarnationDeadMs` without a passed barrier, an operator hears of it, and a new round begins. */
+/** After so many times `incarnationDeadMs` behind the same replica, an operator hears of it, and a new round begins. */
 const HELD_FACTOR = 6;
 
 /** A directory of a hot path as it was listed before the barrier. */
@@ -33,8 +33,13 @@ interface Round {
   readonly barrier: number;
   readonly noted: readonly Noted[];
   readonly shards: readonly string[];
-  /** By the monotonic clock. */
-  readonly sinceMs: number;
+  /**
+   * The first goal stays. While replicas change one path in turn, their newest checkpoints are never wholly packed: the
+   * last one has a record whose base lies behind another (H12).
+   */
+  goal?: Goal;
+  /** What the last run had to wait for, and since when by the monotonic clock. */
+  wait?: { readonly message: string; readonly sinceMs: number };
 }
 
 /**
@@ -66,8 +71,9 @@ export class Retirement {
       if (prepared.status === "rejected") throw prepared.reason;
       const { round } = this;
       if (!goal || !round) return;
+      if (isNoted) round.goal = goal;
       const held = isNoted ? await this.barrier.missing(goal) : goal;
-      if (held) return isNew ? undefined : this.giveUpIfLate(round, held);
+      if (held) return this.giveUpIfLate(round, held);
       this.dependencies.barrierHeld(undefined);
       this.round = undefined;
       const retired = await this.retire(round, signal);
@@ -86,7 +92,8 @@ export class Retirement {
     if (!this.round) return undefined;
     await this.barrier.note();
     const { reserve, limits } = this.dependencies;
-    const { barrier } = this.round;
+    const { barrier, goal: first } = this.round;
+    if (first) return first;
     for (
       const untilMs = performance.now() + BEATS_MAX * limits.heartbeatMs;
       ;
@@ -100,7 +107,12 @@ export class Retirement {
   }
 
   private giveUpIfLate(round: Round, held: BarrierHeldError): void {
-    if (performance.now() - round.sinceMs < HELD_FACTOR * this.dependencies.limits.incarnationDeadMs) return;
+    // Runs lie minutes apart, so a first look says nothing: that replica may just have started.
+    if (round.wait?.message !== held.message) {
+      round.wait = { message: held.message, sinceMs: performance.now() };
+      return;
+    }
+    if (performance.now() - round.wait.sinceMs < HELD_FACTOR * this.dependencies.limits.incarnationDeadMs) return;
     this.dependencies.barrierHeld(held);
     this.abandon();
   }
@@ -130,7 +142,7 @@ export class Retirement {
     if (noted.length === 0) return void (await this.removeShards(shards));
     // The next baton of such a path begins above the floor, so that no fencing token and no name comes twice.
     const barrier = await this.barrier.begin((now) => ({ ...now, epochFloor: Math.max(now.epochFloor ?? 0, highest) }));
-    return { barrier, noted, shards, sinceMs: performance.now() };
+    return { barrier, noted, shards };
   }
 
   /** The names in the directory of a path; undefined while an operation is at work there. */

@@ -197,6 +197,23 @@ test("a replica that holds a barrier for long is named, and retirement goes on w
   assert.equal(await isCold(core, "a"), true);
 });
 
+test("a barrier passes, and no replica is named, while two replicas change one path in turn", async () => {
+  const world = await newWorld();
+  const core = await world.core({ config: NO_KEPT_LEASES, deadMs: 0 });
+  const other = await world.core({ config: NO_KEPT_LEASES });
+  await put(core, "idle", 1);
+  for (let run = 0; run < 3; run++) {
+    await other.history.barrier.note();
+    await other.history.barrier.seal();
+    // The second change lies before the next checkpoint of its replica, and its base behind the last one of the other.
+    await put(other, "busy", 2 * run + 1);
+    await put(core, "busy", 2 * run + 2);
+    await core.history.compact();
+  }
+  assert.deepEqual([await isCold(core, "idle"), core.logged], [true, []]);
+  assert.deepEqual(await keptOf(core, "busy"), [1, 2, 3, 4, 5, 6]);
+});
+
 test("I1: ESTALE does not pass for a baton that has moved, or for a cold path", async () => {
   const world = await newWorld();
   let failing: "rename" | "list" | undefined;

@@ -23,6 +23,25 @@ const leftOf = ({ remaining, unreached }: Purged): string[] => [
 ];
 const textAt = async (core: Core, file: string, revision: number) => read(core, await contentOf(core, file, revision));
 
+test("a purge forgets a deleted path while two replicas change another one in turn", async (t) => {
+  const world = await World.start(t);
+  const [core, other] = [await world.core(FAST), await world.core(FAST)];
+  await core.write("secret", SECRET);
+  await core.remove("secret");
+  const { retirement } = core.history;
+  const around = retirement.around.bind(retirement);
+  let revision = 0;
+  t.mock.method(retirement, "around", async (...given: Parameters<typeof around>) => {
+    await put(other, "busy", ++revision);
+    await put(core, "busy", ++revision);
+    await core.history.barrier.seal();
+    await around(...given);
+  });
+  const done = await beside([other], purge(core, "secret"));
+  assert.deepEqual([leftOf(done), done.removed.paths], [[], 1]);
+  assert.deepEqual(await keptOf(core, "busy"), upTo(revision));
+});
+
 test("a purge leaves no byte in the journals of live and dead replicas, in objects or in packs", async (t) => {
   const world = await World.start(t);
   const [core, other] = [await world.core(FAST), await world.core(FAST)];
