@@ -10,6 +10,9 @@ import { refuseOlder } from "./upgrade.js";
 
 /** No path changes its owner this often: each time takes a rename and a trip through a replica's event loop. */
 const EPOCHS_PER_MS = 50;
+/** The pause has to pack what came during the compaction before it. So that is repeated until it is this short. */
+const CATCH_UP_MS = PAUSE_MS_MAX / 5;
+const CATCH_UPS_MAX = 5;
 
 /**
  * Takes a volume from format 2 to format 3, unless it has that. Any replica may repeat this after any step
@@ -27,10 +30,14 @@ export async function upgradeTo3(
   await manifests.update((now) => (now.format === 3 ? undefined : { ...now, format: 3 }));
   // All that takes long comes before the pause. Meanwhile epochs grow, by no more than a margin.
   if (!(await manifests.current()).manifest.heads) await buildHeads(dependencies);
-  await barrier.seal();
-  await compact();
   const startMs = performance.now();
   const highest = await highestOldEpoch(dependencies, signal);
+  for (let round = 0; round < CATCH_UPS_MAX; round++) {
+    const roundMs = performance.now();
+    await barrier.seal();
+    await compact();
+    if (performance.now() - roundMs < CATCH_UP_MS) break;
+  }
   const paused = await barrier.begin((now, paused) => (now.epochFloor === undefined ? { ...now, paused } : now));
   try {
     await barrier.pass(paused, compact, PAUSE_MS_MAX, signal);

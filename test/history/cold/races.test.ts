@@ -205,3 +205,27 @@ test("I3: a replica that was declared dead, and wakes after the upgrade, gives n
   const [second = Number.NaN] = (await frozen.fence.raise([A])).tokens;
   assert(second > first, `the token ${second} after ${first}`);
 });
+
+test("what comes while the upgrade lists the old batons is packed before the pause", async (t) => {
+  const world = await newWorld();
+  const volume = await PosixVolume.open(world.root, "local", assert.fail as () => never);
+  await openFormat(volume, 2);
+  await volume.close();
+  const core = await world.core({ config });
+  await put(core, "a", 1);
+  const { format2 } = core.batons;
+  const { barrier } = core.history;
+  const [allIn, begin] = [format2.allIn.bind(format2), barrier.begin.bind(barrier)];
+  const listing = async (directory: string) => {
+    await put(core, "a", 2);
+    return await allIn(directory);
+  };
+  t.mock.method(format2, "allIn", listing, { times: 1 });
+  const packed: (number | undefined)[] = [];
+  t.mock.method(barrier, "begin", async (...given: Parameters<typeof begin>) => {
+    packed.push((await core.journals.packed.headOf(A))?.revision);
+    return await begin(...given);
+  });
+  await core.history.upgrade();
+  assert.deepEqual([packed, await isCold(core, "a"), await keptOf(core, "a")], [[2], true, [1, 2]]);
+});
