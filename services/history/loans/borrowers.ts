@@ -4,7 +4,7 @@ import type { FilePath } from "../../model/path.js";
 import { contentAt } from "../../model/record.js";
 import { isPackDamage } from "../archive.js";
 import type { ListedPack, Manifest } from "../manifest.js";
-import type { Packs } from "../packs/packs.js";
+import { type LenderKeys, lenderKeysOf, type Packs } from "../packs/packs.js";
 import { Layouts, type Place } from "./layouts.js";
 
 /** The one or two revisions of a change. */
@@ -39,20 +39,21 @@ export async function loansFrom(
   changes: readonly Revisions[],
 ): Promise<PackedLoan[]> {
   const isLender = memberOf(changes);
-  const paths = Map.groupBy(changes, ({ path }) => path);
+  const paths = [...Map.groupBy(changes, ({ path }) => path)].map(([path, own]) => ({
+    path,
+    first: own.reduce((least, each) => Math.min(least, each.first), Number.MAX_SAFE_INTEGER),
+    last: own.reduce((most, each) => Math.max(most, each.last), 0),
+  }));
+  let keys: LenderKeys[] | undefined;
   const loans: PackedLoan[] = [];
-  for (const pack of paths.size > 0 ? manifest.packs : []) {
+  for (const pack of paths.length > 0 ? manifest.packs : []) {
     const add = (lender: PackedLoan["lender"], borrower: RevisionId): void => {
       if (isLender(lender)) loans.push({ lender, borrower, pack });
     };
     try {
       if (!(pack.hasLoans ?? (await packs.hasLoans(pack)))) continue;
-      for (const [path, own] of paths) {
-        const first = own.reduce((least, each) => Math.min(least, each.first), Number.MAX_SAFE_INTEGER);
-        const last = own.reduce((most, each) => Math.max(most, each.last), 0);
-        for (const { revision, borrower } of await packs.loans(pack, path, first, last))
-          add({ path, revision }, borrower);
-      }
+      keys ??= lenderKeysOf(paths);
+      for (const { borrower, ...lender } of await packs.loans(pack, keys)) add(lender, borrower);
     } catch (error) {
       if (!isPackDamage(error)) throw error;
       // The table of loans only repeats what the revisions say.

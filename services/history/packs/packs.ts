@@ -50,6 +50,11 @@ const YIELD_BYTES = 256 * 1024;
 
 export type PathOrHash = FilePath | { readonly hash: PathHash };
 
+/** Where the loans from one path lie in a table of loans. */
+export interface LenderKeys extends KeyRange {
+  readonly path: FilePath;
+}
+
 export interface ScanOptions {
   /** With it, damaged blocks are skipped. A damaged directory is thrown all the same. */
   readonly onDamage?: ((error: PackDamagedError) => void) | undefined;
@@ -185,18 +190,25 @@ export class Packs implements PackDependencies {
     return (await this.file(ref)).blocksOf(BlockKind.loans).length > 0;
   }
 
-  /** The revisions of this pack that borrow from the revisions `first` to `last` of `path`, each with its lender's. */
+  /** The revisions of this pack that borrow from `lenders`. It reads each block once at most, however many those are. */
   async loans(
     ref: PackRef,
-    path: FilePath,
-    first: number,
-    last: number,
-  ): Promise<{ revision: number; borrower: RevisionId }[]> {
-    // These keys are longer, so those of `last` come before the bare key of the next revision.
-    return (await this.entries(ref, BlockKind.loans, keysOf(path, first, last + 1))).map(({ key, value }) => ({
-      revision: revisionPartOf(key),
-      borrower: decodeRevisionId(fromBinary(RevisionIdSchema, value)),
-    }));
+    lenders: readonly LenderKeys[],
+  ): Promise<{ path: FilePath; revision: number; borrower: RevisionId }[]> {
+    const file = await this.file(ref);
+    const found = [];
+    for (const block of file.blocksOf(BlockKind.loans)) {
+      const wanted = blocksWith(lenders, block);
+      if (wanted.length === 0) continue;
+      for (const { key, value } of entriesIn(await this.cached(file, block), wanted[0]!.firstKey)) {
+        if (key > wanted.at(-1)!.lastKey) break;
+        for (const { path } of blocksWith(wanted, { firstKey: key, lastKey: key })) {
+          const borrower = decodeRevisionId(fromBinary(RevisionIdSchema, value));
+          found.push({ path, revision: revisionPartOf(key), borrower });
+        }
+      }
+    }
+    return found;
   }
 
   async receipt(ref: PackRef, operation: OperationId): Promise<OperationRecord | undefined> {
@@ -278,6 +290,13 @@ export class Packs implements PackDependencies {
     // By its place: a salvaged pack has a block that never reads under the number of a sound one.
     return cache.get(`${file.ref.name}/${block.offset}/${block.length}`, () => file.read(block));
   }
+}
+
+/** For `Packs.loans`: the keys of the revisions `first` to `last` of each path, sorted. No path may come twice. */
+export function lenderKeysOf(lenders: readonly { path: FilePath; first: number; last: number }[]): LenderKeys[] {
+  // The keys of loans are longer, so those of `last` come before the bare key of the next revision.
+  const keys = lenders.map(({ path, first, last }) => ({ path, ...keysOf(path, first, last + 1) }));
+  return keys.sort((left, right) => (left.firstKey < right.firstKey ? -1 : 1));
 }
 
 function keysOf(path: PathOrHash, first: number, last = Number.MAX_SAFE_INTEGER): KeyRange {

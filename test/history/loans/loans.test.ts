@@ -4,7 +4,7 @@ import { readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import type { HistoryDependencies } from "../../../services/history/dependencies.js";
-import { holdersOf } from "../../../services/history/loans/borrowers.js";
+import { holdersOf, loansFrom } from "../../../services/history/loans/borrowers.js";
 import { Layouts } from "../../../services/history/loans/layouts.js";
 import { Throttle } from "../../../services/history/packs/throttle.js";
 import { RetentionPlan } from "../../../services/history/retention/plan.js";
@@ -82,6 +82,26 @@ test("an append or patch adds its own bytes, and a move, chmod, copy or rollback
     holders.map(({ path, revision }) => `${path} ${revision}`),
     ["log 1", "log 2", "log 4", "log 6", "log 7", "log.1 1"],
   );
+});
+
+test("the search for borrowers asks a pack once, however many paths have expired", async (t) => {
+  const world = await World.start(t);
+  const edits = new Edits(await world.core());
+  for (const name of ["a", "b", "c"]) await edits.write(name, noise(name, 100_000));
+  for (const name of ["a", "b", "c"]) await edits.append(name, "line");
+  const { history } = edits.core;
+  await history.compact();
+  const names = ["c", ...Array.from({ length: 1000 }, (_, number) => `small/${number}`), "a"];
+  const expired = names.map((name) => ({ path: at(name), first: 1, last: 1 }));
+  const { mock } = t.mock.method(history.packs, "file");
+  const loans = await loansFrom(history.packs, history.manifests.known.manifest, expired);
+  assert.deepEqual(
+    loans
+      .map(({ lender, borrower }) => `${lender.path} ${lender.revision} ${borrower.path} ${borrower.revision}`)
+      .sort(),
+    ["a 1 a 2", "c 1 c 2"],
+  );
+  assert.equal(mock.callCount(), 1);
 });
 
 test("a volume of format 2 gets no loan and no checksums of blocks", async (t) => {
