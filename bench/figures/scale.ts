@@ -93,11 +93,10 @@ class Site {
   async settle(): Promise<void> {
     await this.serving({}, async (replica, client) => {
       await client.applyRetention();
-      for (let before = 0; ; await sleep(3_000)) {
-        const now = await usedBytes(this.redis);
-        if (Math.abs(now - before) < MiB / 16) break;
-        before = now;
-      }
+      const [counts] = await this.redis.keys("*:counts");
+      assert(counts, "the index has no counts");
+      // The next replica would begin the refill again, and not be idle.
+      while (await this.redis.hexists(counts, "refill")) await sleep(250);
       assert.doesNotMatch(replica.logs(), /"level":[45]0/);
     });
     const control = path.join(this.volume, ".safefile");
