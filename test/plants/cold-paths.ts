@@ -14,6 +14,7 @@ export const COLD_PATH_PLANTS: readonly Plant[] = [
     planted: "false",
     suite: "cold races",
     says: /a second baton/,
+    by: { only: "no second baton" },
   },
   {
     name: "a birth goes on in a directory that it has not made",
@@ -22,6 +23,7 @@ export const COLD_PATH_PLANTS: readonly Plant[] = [
     planted: "(await this.makeDirectory(hash), true) &&",
     suite: "cold races",
     says: /a second baton/,
+    by: { only: "no second baton" },
   },
   {
     name: "two blank batons have the same name",
@@ -30,6 +32,7 @@ export const COLD_PATH_PLANTS: readonly Plant[] = [
     planted: 'blankId: () => "same" ||',
     suite: "cold races",
     says: /the head is lost/,
+    by: { only: "a later blank baton" },
   },
   {
     name: "the lane takes a cold path by a manifest that has been replaced",
@@ -38,6 +41,7 @@ export const COLD_PATH_PLANTS: readonly Plant[] = [
     planted: "true",
     suite: "cold races",
     says: /the head is lost/,
+    by: { only: "manifest and index are behind" },
   },
   {
     name: "a reader takes empty listings for a cold path",
@@ -46,6 +50,7 @@ export const COLD_PATH_PLANTS: readonly Plant[] = [
     planted: "look >= LOOKS_MAX",
     suite: "cold races",
     says: /an old head/,
+    by: { only: "listings miss the baton" },
   },
   {
     name: "a reader answers for a cold path from the manifest that it knows",
@@ -54,6 +59,7 @@ export const COLD_PATH_PLANTS: readonly Plant[] = [
     planted: "return Promise.resolve();",
     suite: "cold races",
     says: /an old head/,
+    by: { only: "a reader whose manifest is behind" },
   },
   {
     name: "a writer builds on a manifest that is not durable",
@@ -62,6 +68,7 @@ export const COLD_PATH_PLANTS: readonly Plant[] = [
     planted: "manifests.current()",
     suite: "cold races",
     says: /the manifest is not durable/,
+    by: { only: "durable before it builds on it" },
   },
   {
     name: "a baton is removed before the manifest with its head is durable",
@@ -70,6 +77,7 @@ export const COLD_PATH_PLANTS: readonly Plant[] = [
     planted: "archive.manifests.current()",
     suite: "cold races",
     says: /the manifest is not durable/,
+    by: { only: "durable before it removes a baton" },
   },
   {
     name: "a barrier waits for checkpoints, but not for compaction",
@@ -78,6 +86,7 @@ export const COLD_PATH_PLANTS: readonly Plant[] = [
     planted: "if (false)",
     suite: "cold races",
     says: /retired too early/,
+    by: { only: "until the abort of a later operation" },
   },
   {
     name: "a replay takes the head of a cold path for a witness",
@@ -86,6 +95,7 @@ export const COLD_PATH_PLANTS: readonly Plant[] = [
     planted: "if (false)",
     suite: "cold races",
     says: /an acknowledged revision is lost/,
+    by: { only: "survives a power cut" },
   },
   {
     name: "a writer reads the manifest before it has a blank baton",
@@ -128,5 +138,6 @@ export const COLD_PATH_PLANTS: readonly Plant[] = [
     planted: "",
     suite: "cold races",
     says: /noted too early/,
+    by: { only: "the gate lets a barrier wait" },
   },
 ];

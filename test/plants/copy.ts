@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
-import { cp, mkdtemp, readFile, rm, symlink, writeFile } from "node:fs/promises";
+import { cp, mkdtemp, readFile, rename, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
@@ -45,8 +45,8 @@ export class Copy {
     return path.join(this.root, "dist", file);
   }
 
-  /** Plants a bug, and returns the function that removes it. */
-  async plant({ file, text, planted }: Edit): Promise<() => Promise<void>> {
+  /** Plants a bug, and returns the function that removes it. Replicas run the bundle, so for them that is made again. */
+  async plant({ file, text, planted }: Edit, isForReplicas = true): Promise<() => Promise<void>> {
     const source = await readFile(this.of(file), "utf8");
     const parts = source.split(text);
     assert.equal(
@@ -54,13 +54,16 @@ export class Copy {
       2,
       `${file} holds ${JSON.stringify(text)} ${parts.length - 1} times: adapt the planted bug to the code`,
     );
-    await this.replace(file, parts.join(planted));
-    return () => this.replace(file, source);
-  }
-
-  /** Replicas run the bundle, so that is made again. */
-  private async replace(file: string, code: string): Promise<void> {
-    await writeFile(this.of(file), code);
+    await writeFile(this.of(file), parts.join(planted));
+    const undo = () => writeFile(this.of(file), source);
+    if (!isForReplicas) return undo;
+    const [bundle, sound] = [this.of("bundle"), this.of("sound-bundle")];
+    await rename(bundle, sound);
     await promisify(execFile)(process.execPath, [this.of("scripts/bundle/main.js"), "replica"]);
+    return async () => {
+      await undo();
+      await rm(bundle, { recursive: true });
+      await rename(sound, bundle);
+    };
   }
 }

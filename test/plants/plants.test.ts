@@ -52,9 +52,9 @@ for (const [name, suite] of Object.entries(SUITES) as [keyof typeof SUITES, Suit
     });
     for (const each of PLANTS.filter((plant) => plant.suite === name)) {
       test(each.name, { timeout: SUITE_MS_MAX + 10_000 }, async () => {
-        const undo = await copy.plant(each);
+        const undo = await copy.plant(each, !suite.isInProcess);
         try {
-          const { code, output } = await run(suite);
+          const { code, output } = await run({ ...suite, ...each.by });
           assert.notEqual(code, 0, "the suite passes in spite of the planted bug: a test is missing");
           assert.match(output, each.says, `the suite fails for another reason:\n${excerpt(output)}`);
         } finally {

@@ -9,6 +9,8 @@ export interface Suite {
   /** Runs only the tests whose names match this pattern. */
   readonly only?: string;
   readonly needsDisk?: true;
+  /** It starts no replica, so a bug need not be in the bundle. */
+  readonly isInProcess?: true;
 }
 
 export const SUITES = {
@@ -23,17 +25,26 @@ export const SUITES = {
     env: { SAFEFILE_TEST_CUTS_UNRECOVERED: "5", SAFEFILE_TEST_FILE_SYSTEMS: "ext4,xfs" },
     needsDisk: true,
   },
-  "kept batons": { file: "test/storage/protocol/kept-batons.test.js", env: {}, only: "survivor|cache" },
-  drafts: { file: "test/write/pipeline/lane.test.js", env: {}, only: "wrong draft" },
-  "request ids": { file: "test/write/pipeline/recent-requests.test.js", env: {} },
-  groups: { file: "test/restore/restoring.test.js", env: {} },
-  "job logs": { file: "test/restore/recorder.test.js", env: {} },
-  "recent past": { file: "test/read/query/recent-past.test.js", env: {} },
-  checkpoints: { file: "test/storage/recovery/checkpoint-order.test.js", env: {} },
-  "cold races": { file: "test/history/cold/races.test.js", env: {} },
-  retirement: { file: "test/history/cold/retirement.test.js", env: {}, only: "^I[13]:" },
-  "stale guess": { file: "test/storage/protocol/stale-guess.test.js", env: {} },
-  interleavings: { file: "test/storage/protocol/interleaving.test.js", env: { SAFEFILE_TEST_INTERLEAVINGS: "40" } },
+  "kept batons": {
+    file: "test/storage/protocol/kept-batons.test.js",
+    env: {},
+    only: "survivor|cache",
+    isInProcess: true,
+  },
+  drafts: { file: "test/write/pipeline/lane.test.js", env: {}, only: "wrong draft", isInProcess: true },
+  "request ids": { file: "test/write/pipeline/recent-requests.test.js", env: {}, isInProcess: true },
+  groups: { file: "test/restore/restoring.test.js", env: {}, isInProcess: true },
+  "job logs": { file: "test/restore/recorder.test.js", env: {}, isInProcess: true },
+  "recent past": { file: "test/read/query/recent-past.test.js", env: {}, isInProcess: true },
+  checkpoints: { file: "test/storage/recovery/checkpoint-order.test.js", env: {}, isInProcess: true },
+  "cold races": { file: "test/history/cold/races.test.js", env: {}, isInProcess: true },
+  retirement: { file: "test/history/cold/retirement.test.js", env: {}, only: "^I[13]:", isInProcess: true },
+  "stale guess": { file: "test/storage/protocol/stale-guess.test.js", env: {}, isInProcess: true },
+  interleavings: {
+    file: "test/storage/protocol/interleaving.test.js",
+    env: { SAFEFILE_TEST_INTERLEAVINGS: "40" },
+    isInProcess: true,
+  },
   contended: {
     file: "test/crash/contended.test.js",
     env: { SAFEFILE_TEST_COMMITS: "100" },
@@ -49,11 +60,16 @@ export const SUITES = {
     env: { SAFEFILE_TEST_OPERATIONS: "overwrite", SAFEFILE_TEST_POINTS: "fdatasync" },
   },
   histories: { file: "test/linear/linear.test.js", env: {} },
-  verify: { file: "test/write/pipeline/corrupted.test.js", env: {} },
-  loans: { file: "test/history/loans/loans.test.js", env: {}, only: "H15" },
-  index: { file: "test/index/redis/tampered.test.js", env: {} },
-  simulation: { file: "test/sim/sim.test.js", env: { SAFEFILE_TEST_SEEDS: "400" }, only: "simulated runs" },
-  tokens: { file: "test/locks/client-locks/fence.test.js", env: {}, only: "durabl" },
+  verify: { file: "test/write/pipeline/corrupted.test.js", env: {}, isInProcess: true },
+  loans: { file: "test/history/loans/loans.test.js", env: {}, only: "H15", isInProcess: true },
+  index: { file: "test/index/redis/tampered.test.js", env: {}, isInProcess: true },
+  simulation: {
+    file: "test/sim/sim.test.js",
+    env: { SAFEFILE_TEST_SEEDS: "20" },
+    only: "simulated runs",
+    isInProcess: true,
+  },
+  tokens: { file: "test/locks/client-locks/fence.test.js", env: {}, only: "durabl", isInProcess: true },
   locks: { file: "test/system/locks.test.js", env: {}, only: "changes under the lock|a request_id|takes the place" },
   survival: {
     file: "test/system/locks-survive.test.js",
@@ -67,6 +83,8 @@ export interface Plant extends Edit {
   readonly suite: keyof typeof SUITES;
   /** What the failure must say. A suite that fails for another reason has not found the bug. */
   readonly says: RegExp;
+  /** Replaces settings of the suite in the run with this bug, such as to run only the test that finds it. */
+  readonly by?: Partial<Pick<Suite, "only" | "env">>;
 }
 
 /** Writes new contents over the live file in place, instead of renaming the staged file onto it. */
@@ -113,6 +131,8 @@ export const PLANTS: readonly Plant[] = [
     planted: "undefined",
     suite: "simulation",
     says: /I2: after a power cut \S+ holds a part of a file/,
+    // The run ends at the first violation. Without the bug, the tiers run all of these seeds.
+    by: { env: { SAFEFILE_TEST_SEEDS: "400" } },
   },
   {
     name: "the journal is not flushed",
@@ -359,6 +379,7 @@ export const PLANTS: readonly Plant[] = [
     planted: "void (",
     suite: "survival",
     says: /LOCK_FENCED/,
+    by: { only: "file is gone" },
   },
   {
     name: "a lender is removed without handing its bytes to other packs",
@@ -375,6 +396,7 @@ export const PLANTS: readonly Plant[] = [
     planted: 'await server.ask("look"',
     suite: "survival",
     says: /LOCK_LOST|has ended/,
+    by: { only: "I8: a lock survives that 1" },
   },
   {
     name: "an expired lock is installed on the lock server again",
@@ -383,5 +405,6 @@ export const PLANTS: readonly Plant[] = [
     planted: "kept.ttlMs",
     suite: "survival",
     says: /LOCK_\(LOST\|FENCED\)/,
+    by: { only: "not brought back" },
   },
 ];
