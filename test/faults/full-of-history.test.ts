@@ -105,7 +105,8 @@ for (const [fileSystem, largeBytes] of [
     for (const caller of callers) await caller.stop();
     // The callers have used the room meanwhile.
     for (const each of [other, one]) await each.command("prune");
-    assert(freeBytesOf(disk.live) > 20 * largeBytes, `${freeBytesOf(disk.live)} bytes are free`);
+    // XFS frees the blocks of a removed file in the background.
+    await until("prune has freed too little", () => freeBytesOf(disk.live) > 20 * largeBytes);
     for (const caller of callers) await caller.check();
     await other.command("verify");
     await other.command("audit", "verify");

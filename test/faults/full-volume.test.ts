@@ -35,7 +35,8 @@ async function checkChanges(client: SafefileClient, live: string, round: number)
     } catch (error) {
       const { reason, outcome, message } = error as Refusal;
       assert.deepEqual([reason, outcome], ["VOLUME_FULL", "NOT_COMMITTED"], `${name}: ${message}`);
-      assert.match(message, /make room/, name);
+      // The second is for the moments in which a checkpoint, or the recovery of a dead replica, uses the reserve.
+      assert.match(message, /make room|room is being made/, name);
       assert.equal(holds(), before, `${name} was refused`);
     }
   };

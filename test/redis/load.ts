@@ -104,9 +104,15 @@ export class Load {
 
   /** Fails unless the lock on `name` keeps the callers of both replicas out. */
   async assertLocked(name: string): Promise<void> {
+    // Changes go on through one replica while the other still looks for the new primary.
     for (const client of this.clients)
-      await assert.rejects(client.write(name, Buffer.from("x"), { lockWaitMs: 0 }), (error) =>
-        isReason(error, "LOCK_TIMEOUT"),
+      await this.repeated(0, () =>
+        client.write(name, Buffer.from("x"), { lockWaitMs: 0 }).then(
+          () => assert.fail(`${name} is not locked`),
+          (error: unknown) => {
+            if (!isReason(error, "LOCK_TIMEOUT")) throw error;
+          },
+        ),
       );
   }
 

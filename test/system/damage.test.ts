@@ -4,6 +4,7 @@ import { lstat, open, readdir, readFile, rm, truncate, utimes } from "node:fs/pr
 import path from "node:path";
 import { after, before, type TestContext, test } from "node:test";
 import { FileOpsService, RecoveryService, RestoreState, RevisionKind, SafefileError } from "@safefile/client";
+import { until } from "../locks/leases/servers.js";
 import { Cleanup } from "../support/cleanup.js";
 import { type Answer, ask } from "../support/raw.js";
 import { startReplica } from "../support/replica.js";
@@ -205,7 +206,8 @@ test("I18: RebuildIndex goes on behind a damaged record, and reports it", async 
   await damagedRecord("rebuilt.bin", own);
   await own.client.write("after.bin", Buffer.from("a valid record behind the bad one"));
   await own.client.rebuildIndex();
-  assert.match(own.replica.logs(), /segment 1, offset [0-9]+: bad record/);
+  // The log takes another way than the answer.
+  await until(() => /segment 1, offset [0-9]+: bad record/.test(own.replica.logs()));
   assertDataLoss(await failure(own.client.readRevision("rebuilt.bin", 1)));
   await own.client.write("after.bin", Buffer.from("goes on"));
 });

@@ -14,6 +14,7 @@ import {
 import { Redis } from "ioredis";
 import { type FilePath, pathHash } from "../../services/model/path.js";
 import { Freezable, whyNoFreezing } from "../faults/frozen.js";
+import { until } from "../locks/leases/servers.js";
 import { Cleanup } from "../support/cleanup.js";
 import { ask } from "../support/raw.js";
 import { startRedis } from "../support/redis.js";
@@ -194,7 +195,9 @@ test("I11: a full volume refuses changes at once, and is an incident that is rec
   assert.deepEqual([refused.code, refused.info?.reason], ["RESOURCE_EXHAUSTED", "VOLUME_FULL"]);
   assert.equal(Buffer.from((await client.read("a.txt")).bytes).toString(), "a");
   await rm(filler);
-  await client.write("b.txt", large);
+  // Changes are refused until a checkpoint that has begun on the reserve has ended.
+  const isRefused = (error: Error) => assert.match(error.message, /room is being made/);
+  await until(async () => (await client.write("b.txt", large).catch(isRefused)) !== undefined);
   assert.match((await eventually(client, IncidentKind.VOLUME, isOver)).message, /full/);
 });
 

@@ -33,22 +33,19 @@ test("purge needs --yes away from a terminal, fails while content remains, and i
   assert.equal((await run("verify")).code, 0);
 });
 
-test("a watch sees the new file at a path that was forgotten", async () => {
+test("a watch sees the new file at a path that was forgotten", async (t) => {
   await write("again", "one");
   const seen: number[] = [];
-  const stop = new AbortController();
-  after(() => stop.abort());
-  const change = async (): Promise<void> => {
-    await client.remove("again");
+  let removing: Promise<unknown> | undefined;
+  for await (const { event } of client.watch("again", { signal: t.signal })) {
+    removing ??= client.remove("again");
+    await removing;
+    if (event.case !== "change") continue;
+    if (seen.push(Number(event.value.revision?.revision)) === 2) break;
+    // An earlier purge could erase the deletion before the watch has read it.
     assert.equal((await client.purge("again")).pathsForgotten, 1n);
     await write("again", "two");
-  };
-  let changing: Promise<void> | undefined;
-  for await (const { event } of client.watch("again", { signal: stop.signal })) {
-    changing ??= change();
-    if (event.case === "change" && seen.push(Number(event.value.revision?.revision)) === 2) break;
   }
-  await changing;
   assert.deepEqual(seen, [2, 1]);
 });
 

@@ -11,7 +11,8 @@ import { PosixVolume } from "../../../services/volume/posix.js";
 import { type Core, type Tamper, tampered, World } from "../../support/core.js";
 import { tempVolume } from "../../support/volume.js";
 
-const CONFIG = { ...schema.parse({}), heartbeatMs: 300, commandTimeoutMs: 5000 };
+/** A start watches a live replica until it knows, but for three heartbeats at most. A busy disk may hold a beat up. */
+const CONFIG = { ...schema.parse({}), heartbeatMs: 5000, commandTimeoutMs: 5000 };
 
 /** `.safefile` as another mount shows it. */
 const mountedAs = (device: bigint, inode: bigint): Tamper => ({

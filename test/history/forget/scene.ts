@@ -11,9 +11,10 @@ import { policy } from "../kept.js";
 export const FAST = { config: { compactBytesPerSecond: 0, inlineBytesMax: 400 } };
 
 /** Sets a policy under which a deleted path may go at once, and waits until that holds for all deletions so far. */
-export async function forgetAtOnce({ history }: Engine): Promise<void> {
+export async function forgetAtOnce({ history, time }: Engine): Promise<void> {
   await history.setPolicies(() => [policy({ keepAll: true, deletedMs: 1 })]);
-  for (const untilMs = Date.now() + 20; Date.now() < untilMs; ) await sleep(5);
+  // Retention goes by the times of files, which lag behind this process's clock.
+  for (const untilMs = Date.now() + 20; time.nowMs < untilMs; await time.look()) await sleep(5);
 }
 
 export const purge = (

@@ -70,7 +70,12 @@ test("I21: each refused start names the repair, which may be killed and repeated
   remove(root, "{format,history/manifests,history/packs/*.heads,batons,staging}");
   const replica = () => startReplica({ cleanup, volume: root, redis: [url] }).then(() => "it serves", String);
   const advice = new RegExp(`safefile-server repair ${root}`);
-  for (const output of [await replica(), (await server(["recover", root])).output, (await server([root])).output]) {
+  const outputOf = async (...args: string[]) => (await server(args)).output;
+  for (const output of [
+    await replica(),
+    await outputOf("recover", root),
+    await outputOf(root, "--listen", "127.0.0.1:0"),
+  ]) {
     assert.match(output, /\.safefile\/format is missing/);
     assert.match(output, advice);
     assert.doesNotMatch(output, STACK);

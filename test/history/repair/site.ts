@@ -1,7 +1,7 @@
 /** A volume with its Redis, whose replicas and repairs run in the test's process. */
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
-import { readdirSync, readFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { SafefileClient } from "@safefile/client";
 import { pino } from "pino";
@@ -9,6 +9,7 @@ import { type Config, schema } from "../../../services/config/config.js";
 import type { Report } from "../../../services/history/repair/report.js";
 import { repairVolume } from "../../../services/replica/repair-volume.js";
 import { Replica } from "../../../services/replica/replica.js";
+import { codeOf } from "../../../services/volume/volume.js";
 
 /** Few kilobytes make an object, and no test waits long for a dead replica. */
 export const SETTINGS = {
@@ -22,6 +23,10 @@ export const SETTINGS = {
   audit: "on",
   compactBytesPerSecond: 0,
 } as const;
+
+/** It repeats calls, because such short leases run out on a busy machine. */
+export const clientOf = (address: string): SafefileClient =>
+  new SafefileClient({ address, retry: { attemptsMax: 30, backoffMsMin: 20, backoffMsMax: 200 } });
 
 export interface Served extends AsyncDisposable {
   readonly client: SafefileClient;
@@ -52,7 +57,7 @@ export class Site {
       await replica.stop();
       throw error;
     });
-    const client = new SafefileClient({ address, retry: { attemptsMax: 30, backoffMsMin: 20, backoffMsMax: 200 } });
+    const client = clientOf(address);
     const stop = async (): Promise<void> => {
       client.close();
       await replica.stop();
@@ -69,6 +74,16 @@ export class Site {
 /** The SHA-256 of each file below `.safefile/` of `root`, by its name there. */
 export function storeOf(root: string): Map<string, string> {
   const control = path.join(root, ".safefile");
+  for (;;)
+    try {
+      return digestsIn(control);
+    } catch (error) {
+      // A replica has renamed or removed what was listed.
+      if (codeOf(error) !== "ENOENT" || !existsSync(control)) throw error;
+    }
+}
+
+function digestsIn(control: string): Map<string, string> {
   const files = readdirSync(control, { recursive: true, withFileTypes: true }).filter((entry) => entry.isFile());
   const names = files.map((entry) => path.relative(control, path.join(entry.parentPath, entry.name))).sort();
   const digestOf = (name: string) =>

@@ -13,10 +13,9 @@ import type { Cleanup } from "../../support/cleanup.js";
 import { startRedis } from "../../support/redis.js";
 import { startReplica } from "../../support/replica.js";
 import { tempVolume } from "../../support/volume.js";
-import { connect } from "../../support/world.js";
 import { listOf, noise } from "../packs/shelf.js";
 import { stored } from "../verify/store.js";
-import { SETTINGS, Site, storeOf } from "./site.js";
+import { clientOf, SETTINGS, Site, storeOf } from "./site.js";
 
 const WAIT_MS = 60_000;
 export const PINNED = { path: "thin/pinned", revision: 1 };
@@ -78,7 +77,9 @@ export class Template {
     const start = async () => {
       const config = { ...SETTINGS, checkpointMs: 50, reportMs: 100 };
       const replica = await startReplica({ cleanup, volume: root, redis: [url], config });
-      return { replica, client: connect(cleanup, replica).client };
+      const client = clientOf(replica.address);
+      cleanup.defer(() => client.close());
+      return { replica, client };
     };
     const first = await start();
     await this.fillOld(first.client);
@@ -122,11 +123,13 @@ export class Template {
 
   private async fillPacked(client: SafefileClient): Promise<void> {
     await client.setRetention([{ path: "thin", keepLast: 1 }], { removePaths: ["cold"] });
-    for (let round = 0; round < 4; round++)
+    for (let round = 0; round < 4; round++) {
       for (const name of ["cold/a", "cold/large", "cold/warmed", "cold/deleted", "thin/pinned"])
         await this.write(client, name);
+      // Before the revision has expired, since retention runs in the background, too.
+      if (round === 0) await client.pin(PINNED.path, PINNED.revision);
+    }
     this.note("cold/deleted", await client.remove("cold/deleted"), undefined);
-    await client.pin(PINNED.path, PINNED.revision);
     await this.lock(client, LOCKED[0]);
     await client.applyRetention();
     // Retention has removed the second revision.
