@@ -112,7 +112,7 @@ conformance: build ## run one table of cases with the clients of all languages
 # KILLS, ZOMBIES, COMMITS, CUTS (for each of FILE_SYSTEMS, as ext4,xfs,btrfs) say how much; POINTS=all, every error at every call.
 crash_counts = $(foreach name,KILLS ZOMBIES COMMITS CUTS FILE_SYSTEMS POINTS,$(if $($(name)),SAFEFILE_TEST_$(name)="$($(name))"))
 crash: build ## kill it, stop it, cut its power, fail each of its calls: make crash KILLS=200 CUTS=50 POINTS=all
-	@$(redis) && $(crash_counts) node scripts/test.mjs test/crash test/faults
+	@$(redis) && $(crash_counts) SAFEFILE_TEST_MINUTES=$${SAFEFILE_TEST_MINUTES:-240} node scripts/test.mjs test/crash test/faults
 
 plants: build ## plant bugs, one at a time, that the tests must find
 	@$(redis) && node scripts/test.mjs test/plants

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { Cleanup } from "../support/cleanup.js";
-import { errorsAt, type Fault, isEverything, isWanted, sampleOf } from "./fault.js";
+import { errorsAt, type Fault, isEverything, isWanted, OPERATION_MS_MAX, sampleOf } from "./fault.js";
 import { chosen } from "./operations.js";
 import { runPoint } from "./point.js";
 import { Site, type Victim } from "./site.js";
@@ -11,10 +11,10 @@ const COUNTED = { at: Number.POSITIVE_INFINITY, do: "count" } as const;
 const SAMPLE = 29;
 const LANES = 2;
 
-describe("an error at every call", { concurrency: LANES, timeout: 3_600_000 }, () => {
+describe("an error at every call", { concurrency: LANES, timeout: 4 * OPERATION_MS_MAX }, () => {
   for (const [at, operation] of chosen().entries()) {
     test(`I5/I6/I10/I11: ${operation.name}, with each error at ${isEverything ? "every one" : "a sample"} of its file-system calls`, {
-      timeout: 900_000,
+      timeout: OPERATION_MS_MAX,
     }, async (t) => {
       const cleanup = Cleanup.of(t);
       const site = await Site.start(cleanup);

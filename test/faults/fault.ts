@@ -148,6 +148,9 @@ const POINTS = process.env.SAFEFILE_TEST_POINTS;
 /** Whether all errors are run, and not only a sample. */
 export const isEverything = POINTS !== undefined;
 
+/** How long the points of one operation may take. */
+export const OPERATION_MS_MAX = isEverything ? 3_600_000 : 900_000;
+
 /** The runner draws this seed for each run and prints it with a failure. CI sets it to 0. */
 const SAMPLE_SEED = Number(process.env.SAFEFILE_TEST_SAMPLE ?? 0);
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { Cleanup } from "../support/cleanup.js";
-import { isWanted, killsAt, sampleOf } from "./fault.js";
+import { isWanted, killsAt, OPERATION_MS_MAX, sampleOf } from "./fault.js";
 import { chosen } from "./operations.js";
 import { runPoint } from "./point.js";
 import { Site, type Victim } from "./site.js";
@@ -15,10 +15,10 @@ const SAMPLE = 13;
 const ON_LANE = ["overwrite", "create", "create only", "delete", "rollback", "append"];
 const isSample = process.env.SAFEFILE_TEST_POINTS === undefined;
 
-describe("killed at every call", { concurrency: LANES, timeout: 3_600_000 }, () => {
+describe("killed at every call", { concurrency: LANES, timeout: 4 * OPERATION_MS_MAX }, () => {
   for (const [at, operation] of chosen().entries()) {
     test(`I1/I2/I4/I5/I7: ${operation.name}, killed before and after ${isSample ? "a sample of its calls" : "every call"} to the file system`, {
-      timeout: 600_000,
+      timeout: OPERATION_MS_MAX,
     }, async (t) => {
       const cleanup = Cleanup.of(t);
       const site = await Site.start(cleanup);
