@@ -134,8 +134,8 @@ test("I1/I11: a file for which there is no room after a power cut is never serve
   assert.deepEqual(await names("d"), ["d/created"]);
   assert.deepEqual(holds("large"), OLD);
   await assert.rejects(client.read("large"), { ...isFull, message: /"large" back, .*\(ENOSPC\).*make room/ });
-  for (const call of [client.stat("large"), client.readRevision("large", 1), names(""), client.remove("a")])
-    await assert.rejects(call, isFull);
+  const calls = [client.stat("large"), client.readRevision("large", 1), names(""), client.remove("a")];
+  await Promise.all(calls.map((call) => assert.rejects(call, isFull)));
   disk.empty();
   await untilTaken(client, "VOLUME_FULL");
   await client.write("a", NEW);

@@ -11,8 +11,7 @@ import { PosixVolume } from "../../../services/volume/posix.js";
 import { type Core, type Tamper, tampered, World } from "../../support/core.js";
 import { tempVolume } from "../../support/volume.js";
 
-/** A start watches a live replica until it knows, but for three heartbeats at most. A busy disk may hold a beat up. */
-const CONFIG = { ...schema.parse({}), heartbeatMs: 5000, commandTimeoutMs: 5000 };
+const CONFIG = { ...schema.parse({}), heartbeatMs: 300, commandTimeoutMs: 5000 };
 
 /** `.safefile` as another mount shows it. */
 const mountedAs = (device: bigint, inode: bigint): Tamper => ({
@@ -22,13 +21,13 @@ const mountedAs = (device: bigint, inode: bigint): Tamper => ({
   },
 });
 
-async function start(t: TestContext) {
+async function start(t: TestContext, config = CONFIG) {
   const world = await World.start(t);
   const openIndex = (id: string, onError: (error: Error) => void) => new Index(world.redis.url, id, CONFIG, onError);
   const open = async (root: string, tamper: Tamper = {}) => {
     const volume = await PosixVolume.open(root, "local", assert.ifError);
     world.cleanup.defer(() => volume.close());
-    return await KeySpace.open(tampered(volume, tamper), CONFIG, openIndex);
+    return await KeySpace.open(tampered(volume, tamper), config, openIndex);
   };
   /** Begins a replica's work as `Replica` does. */
   const serve = async (root: string, tamper: Tamper = {}) => {
@@ -82,7 +81,8 @@ test("I19: a copy takes keys of its own, and a volume that is moved or mounted a
 });
 
 test("I19: the heartbeat tells a snapshot from another host's mount, whatever the inodes say", async (t) => {
-  const { world, open, serve, copy } = await start(t);
+  // A start watches until it knows, but for three heartbeats at most. A busy disk may hold a beat up.
+  const { world, open, serve, copy } = await start(t, { ...CONFIG, heartbeatMs: 5000 });
   const { core, id } = await serve(world.root, mountedAs(1n, 7n));
   const snapshot = await copy();
   await whileAlive(core, async () => {
