@@ -18,11 +18,12 @@ import { headAfter, headsOf } from "./heads/new-heads.js";
 import { Layouts } from "./loans/layouts.js";
 import { bytesToPack, NewLoans } from "./loans/new-loans.js";
 import { hasObjects, objectToLeave } from "./loose.js";
+import { withLostBases } from "./lost-ends.js";
 import type { Manifest, PackedJournal } from "./manifest.js";
 import { isClosed } from "./members.js";
 import { idOf, NewPack, OvertakenError, rangeOf, successorOf } from "./new-pack.js";
 import type { Throttle } from "./packs/throttle.js";
-import { keepRemains } from "./remains.js";
+import { keepRemains, keepUnrecorded } from "./remains.js";
 import { assertStillExpired } from "./retention/retention.js";
 import { expiredUnpacked } from "./retention/unpacked.js";
 import { Verdicts } from "./retention/verdicts.js";
@@ -139,6 +140,9 @@ export class Compaction {
     const paths = new Set(batch.committed.flatMap(({ record }) => record.changes.map(({ path }) => path)));
     const heads = await headsOf(this.dependencies.archive.tables, manifest, paths, this.throttle);
     if (manifest.format === 3) await this.close(batch, read, manifest, heads);
+    const records = batch.committed.map(({ record }) => record);
+    for (const incarnation of await withLostBases(this.dependencies, manifest, records, heads))
+      await keepUnrecorded(this.dependencies, incarnation);
     if (batch.committed.length > 0) await this.write(manifest, batch, heads);
     else if (Object.keys(batch.marks).length > 0)
       await this.dependencies.archive.manifests.update((now) =>

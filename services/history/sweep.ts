@@ -10,11 +10,13 @@ import type { HistoryDependencies } from "./dependencies.js";
 import { assertCurrent } from "./evidence.js";
 import { DRAFT } from "./heads/new-table.js";
 import { isLoose } from "./loose.js";
+import { hasLostEnd } from "./lost-ends.js";
 import { type Manifest, packsOf } from "./manifest.js";
 import { MANIFESTS, numberOf } from "./manifests.js";
 import { isClosed } from "./members.js";
 import { PACKS_DIRECTORY } from "./packs/pack.js";
 import { Redundancy } from "./redundancy.js";
+import { keepUnrecorded } from "./remains.js";
 
 type NameTest = (name: string) => Promise<boolean> | boolean;
 
@@ -97,6 +99,12 @@ export class Sweep {
       if (!packs || packs.some(({ name }) => this.before?.packs.every((pack) => pack.name !== name))) return true;
       return await redundancy.ofOperation(operation);
     };
+    const judged = new Map<IncarnationId, boolean>();
+    /** An object without a record is the garbage of a crash, unless the record is lost. Then it needs a name in `found/`. */
+    const mayGo = async (incarnation: IncarnationId): Promise<boolean> => {
+      if (!(await hasLostEnd(this.dependencies, incarnation))) return true;
+      return (await keepUnrecorded(this.dependencies, incarnation).then(() => true, unlessFull)) ?? false;
+    };
     for (const shard of (await namesIn(volume, "objects")).filter((name) => /^[0-9]{2}$/.test(name)))
       await this.remove(
         `objects/${shard}`,
@@ -104,8 +112,13 @@ export class Sweep {
           const operation = ownerOf(object)?.operation;
           if (!operation || kept.has(`objects/${shard}/${object}`)) return false;
           if (await isLoose(this.dependencies, manifest, object)) return false;
-          if (manifest.journals[partsOf(operation).incarnation]?.isOver) return true;
-          return (await archive.receipt(manifest, operation).catch(() => undefined)) !== undefined;
+          if (await archive.receipt(manifest, operation).catch(() => undefined)) return true;
+          const { incarnation } = partsOf(operation);
+          if (!manifest.journals[incarnation]?.isOver) return false;
+          // It is moved to `found/` in any case.
+          if (!(await isRedundant(object))) return true;
+          if (!judged.has(incarnation)) judged.set(incarnation, await mayGo(incarnation));
+          return judged.get(incarnation) === true;
         },
         isRedundant,
       );

@@ -20,15 +20,17 @@ export async function keepFound(volume: Volume, name: string): Promise<string | 
   return kept;
 }
 
-/** Gives files that are still in use a second name in `found/`, durably. It may be repeated. */
-export async function linkFound(volume: Volume, names: readonly string[]): Promise<void> {
-  if (names.length === 0) return;
+/** Gives files that are still in use a second name in `found/`, durably. Returns those that had none yet. */
+export async function linkFound(volume: Volume, names: readonly string[]): Promise<string[]> {
+  if (names.length === 0) return [];
   await makeFound(volume);
+  const added: string[] = [];
   for (const name of names) {
     const linked = volume.link(volume.control(name), volume.control(`${FOUND}/${name.replaceAll("/", ".")}`));
-    await succeeded(linked, ["EEXIST", "ENOENT"]);
+    if (await succeeded(linked, ["EEXIST", "ENOENT"])) added.push(name);
   }
   await volume.syncDirectory(volume.control(FOUND));
+  return added;
 }
 
 async function makeFound(volume: Volume): Promise<void> {

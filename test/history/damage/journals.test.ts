@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
-import { readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
-import { basename } from "node:path";
+import { mkdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
+import { basename, dirname } from "node:path";
 import { test } from "node:test";
 import type { FilePath } from "../../../services/model/path.js";
 import { Timeline } from "../../../services/read/query/timeline.js";
 import { ManagedPaths } from "../../../services/restore/managed-paths.js";
 import { ExportPlan } from "../../../services/restore/tar/export-plan.js";
+import { objectNameOf } from "../../../services/storage/objects/store.js";
 import { type Core, ioError, refusal, toWrite } from "../../support/core.js";
 import { prune, textOf, upTo } from "../kept.js";
 import { flip, stored } from "../verify/store.js";
@@ -71,6 +72,11 @@ for (const [what, damage] of Object.entries(CHECKPOINT_DAMAGES))
     assert.deepEqual([await logOf(core, "a"), stored(root, `journal/${writer.incarnation.id}`)], ["1 2 3 4", []]);
   });
 
+const foundTexts = (root: string): string[] =>
+  stored(root, "found/*objects*")
+    .map((file) => readFileSync(file, "utf8"))
+    .sort();
+
 test("I18: the object of a lost record is kept for a person", async (t) => {
   const { root, writer, start } = await scene(t);
   const [, segment] = await inSegments(root, writer, 3);
@@ -78,9 +84,46 @@ test("I18: the object of a lost record is kept for a person", async (t) => {
   const core = await start();
   await core.survivor.end(writer.incarnation.id);
   await core.history.compact();
-  const kept = stored(root, "found/*objects*").map((file) => readFileSync(file, "utf8"));
-  assert.deepEqual(kept, [textOf("a", 3)]);
+  assert.deepEqual(foundTexts(root), [textOf("a", 3)]);
 });
+
+test("I19: the object of a lost record is kept, although a cache still has that record", async (t) => {
+  const { root, writer } = await scene(t);
+  rmSync((await inSegments(root, writer, 3))[1]!);
+  await writer.history.compact();
+  assert.deepEqual(foundTexts(root), [textOf("a", 3)]);
+});
+
+for (const [teller, format] of [
+  ["a baton", 3],
+  ["a baton", 2],
+  ["a record", 3],
+  ["a record that is packed first", 3],
+  ["nothing", 3],
+] as const)
+  test(`I19: objects behind a crashed replica's checkpoint, if ${teller} tells of a loss (format ${format})`, async (t) => {
+    const { root, writer, start } = await scene(t, { format });
+    const [segment = ""] = await inSegments(root, writer, 1);
+    const { offset } = writer.writer.end;
+    const isLost = teller !== "nothing";
+    if (isLost) {
+      await write(writer, "a", [3, 4, 5]);
+      truncateSync(segment, offset);
+    } else {
+      // A crash between an object and its record leaves this.
+      const object = `${root}/.safefile/${objectNameOf(`${writer.incarnation.nextOperation()}.0`)}`;
+      mkdirSync(dirname(object), { recursive: true });
+      writeFileSync(object, "never acknowledged");
+    }
+    const core = await start();
+    if (teller.startsWith("a record")) await write(core, "a", [8]);
+    if (teller === "a record that is packed first") await core.history.compact();
+    await core.survivor.end(writer.incarnation.id);
+    // Another replica leaves the record of `core` in its journal.
+    await (teller === "a record" ? await start() : core).history.compact();
+    assert.deepEqual(foundTexts(root), isLost ? [textOf("a", 3), textOf("a", 5)] : []);
+    assert.deepEqual(stored(root, `objects/*/${writer.incarnation.id}*`), []);
+  });
 
 for (const [hasIndex, log] of [
   [true, "1 2 ?3 ?4 5=4 6 x7"],
