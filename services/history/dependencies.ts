@@ -18,6 +18,7 @@ export interface HistoryLimits {
   readonly requestIdKeepMs: number;
   readonly incarnationDeadMs: number;
   readonly heartbeatMs: number;
+  readonly inlineBytesMax: number;
 }
 
 /** What compaction and retention work with. */

@@ -6,6 +6,7 @@ import type { ListedPack, Manifest, Tally } from "../manifest.js";
 import type { Throttle } from "../packs/throttle.js";
 import { forgetMsOf, lapseOf } from "./deleted.js";
 import { mayExpire, treesFreed } from "./due.js";
+import { HiddenLoans } from "./hidden-loans.js";
 import { expiredOf, nextExpiryMsOf, policyOf } from "./policy.js";
 import {
   type Expired,
@@ -59,6 +60,7 @@ export class RetentionPlan {
   private readonly isProtected: (change: Expired) => boolean;
   private readonly remembered = new Map<FilePath, readonly Expired[]>();
   private rememberedCount = 0;
+  private readonly hiddenLoans: HiddenLoans;
 
   constructor(
     private readonly dependencies: HistoryDependencies,
@@ -68,6 +70,7 @@ export class RetentionPlan {
     readonly throttle: Throttle,
   ) {
     this.isProtected = protectionOf(manifest);
+    this.hiddenLoans = new HiddenLoans(dependencies);
     this.hasLapsed = lapseOf(manifest, nowMs);
   }
 
@@ -87,7 +90,7 @@ export class RetentionPlan {
         count(await this.judge(head, head.revision > 2));
     } else
       for await (const { path, stretches } of packedPaths(dependencies, manifest, throttle))
-        if (isWithin(path, tree)) count(this.verdictOf(path, stretches));
+        if (isWithin(path, tree)) count(await this.verdictOf(manifest, path, stretches));
     this.isSurveyed = true;
   }
 
@@ -96,7 +99,7 @@ export class RetentionPlan {
     if (!mustCount && !mayExpire(this.policyOf(head.path), head))
       return { expired: [], dueMs: NEVER_MS, revisions: head.revision };
     const { stretches, isWhole } = await packedPath(this.dependencies, packs, head.path, head, this.throttle);
-    const verdict = this.verdictOf(head.path, stretches);
+    const verdict = await this.verdictOf(packs, head.path, stretches);
     return isWhole ? verdict : { ...verdict, dueMs: Math.min(verdict.dueMs, this.nowMs + RETRY_MS) };
   }
 
@@ -167,7 +170,8 @@ export class RetentionPlan {
     const { dependencies, throttle } = this;
     const head = now.heads && (await dependencies.archive.tables.find(now, path));
     if (head) return (await this.judge(head, false, now)).expired;
-    return this.verdictOf(path, (await packedPath(dependencies, now, path, undefined, throttle)).stretches).expired;
+    const { stretches } = await packedPath(dependencies, now, path, undefined, throttle);
+    return (await this.verdictOf(now, path, stretches)).expired;
   }
 
   /** A journal of format 1 may need the content of any packed revision. */
@@ -175,16 +179,19 @@ export class RetentionPlan {
     return this.manifest.sharing.length > 0 ? undefined : policyOf(this.manifest.policies, path);
   }
 
-  private verdictOf(path: FilePath, stretches: readonly Stretch[]): Verdict {
+  private async verdictOf(packs: Manifest, path: FilePath, stretches: readonly Stretch[]): Promise<Verdict> {
     const revisions = revisionsIn(stretches.filter(({ pack }) => pack));
     const policy = this.policyOf(path);
     if (!policy) return { expired: [], dueMs: NEVER_MS, revisions };
     const tenures = tenuresOf(this.manifest, path, stretches);
-    const expired = expiredOf(policy, tenures, this.nowMs).filter((change) => !this.isProtected(change));
+    const unprotected = expiredOf(policy, tenures, this.nowMs).filter((change) => !this.isProtected(change));
+    const lenders = await this.hiddenLoans.lendersAmong(packs, unprotected, stretches);
+    const expired = unprotected.filter((change) => !lenders.has(change));
     if (expired.length > 0 && this.rememberedCount < REMEMBERED_MAX) {
       this.remembered.set(path, expired);
       this.rememberedCount += expired.length;
     }
-    return { expired, dueMs: Math.min(NEVER_MS, nextExpiryMsOf(policy, tenures, this.nowMs)), revisions };
+    const retryMs = lenders.size > 0 ? this.nowMs + RETRY_MS : NEVER_MS;
+    return { expired, dueMs: Math.min(retryMs, nextExpiryMsOf(policy, tenures, this.nowMs)), revisions };
   }
 }

@@ -175,6 +175,29 @@ test("the bytes of a lender are copied once, although its heirs in other packs h
   await edits.check();
 });
 
+test("I19: a lender outlasts the absence of the pack that borrows from it, and retention goes on", async (t) => {
+  const { world, root, core, edits } = await site(t);
+  await edits.write("log", noise("lender", 100_000));
+  await core.history.compact();
+  await edits.append("log", "line");
+  const borrower = edits.live.get("log")!;
+  await core.history.compact();
+  const { name } = (await core.history.manifests.current()).manifest.packs.find(({ hasLoans }) => hasLoans)!;
+  for (const text of ["four", "five"]) await edits.write("log", Buffer.from(text));
+  await core.history.pin(at("log"), 3, true);
+  await core.history.setPolicies(() => [policy({ last: 2 })]);
+  await core.history.compact();
+  const file = `${root}/.safefile/history/packs/${name}`;
+  const backup = readFileSync(file);
+  rmSync(file);
+  const other = await world.core();
+  assert.equal((await prune(other)).revisionsRemoved, 1);
+  writeFileSync(file, backup);
+  assert(borrower.equals(await readOf(other, await contentOf(other, "log", 3))));
+  assert.equal((await prune(other)).revisionsRemoved, 1);
+  assert(borrower.equals(await readOf(other, await contentOf(other, "log", 3))));
+});
+
 test("a long chain in a journal is cut by an object, and takes few hops in its pack", async (t) => {
   const { root, core, edits } = await site(t, { config: { inlineBytesMax: 100 } });
   await edits.write("short", noise("short", 20_000));
