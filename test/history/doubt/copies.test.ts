@@ -7,6 +7,7 @@ import { schema } from "../../../services/config/config.js";
 import { Index } from "../../../services/index/redis/index.js";
 import { KeySpace } from "../../../services/replica/key-space.js";
 import { openFormat } from "../../../services/storage/protocol/format.js";
+import type { VolumeKind } from "../../../services/volume/kind.js";
 import { PosixVolume } from "../../../services/volume/posix.js";
 import { type Core, type Tamper, tampered, World } from "../../support/core.js";
 import { tempVolume } from "../../support/volume.js";
@@ -24,8 +25,8 @@ const mountedAs = (device: bigint, inode: bigint): Tamper => ({
 async function start(t: TestContext, config = CONFIG) {
   const world = await World.start(t);
   const openIndex = (id: string, onError: (error: Error) => void) => new Index(world.redis.url, id, CONFIG, onError);
-  const open = async (root: string, tamper: Tamper = {}) => {
-    const volume = await PosixVolume.open(root, "local", assert.ifError);
+  const open = async (root: string, tamper: Tamper = {}, kind: VolumeKind = "local") => {
+    const volume = await PosixVolume.open(root, kind, assert.ifError);
     world.cleanup.defer(() => volume.close());
     return await KeySpace.open(tampered(volume, tamper), config, openIndex);
   };
@@ -89,6 +90,25 @@ test("I19: the heartbeat tells a snapshot from another host's mount, whatever th
     assert.notEqual((await open(snapshot, mountedAs(2n, 7n))).volumeId, id);
     assert.equal((await open(world.root, mountedAs(2n, 8n))).volumeId, id);
   });
+});
+
+test("I19: a heartbeat that the cache of a network volume hides at first does not make it a copy", async (t) => {
+  const { world, open, serve } = await start(t);
+  const { core, id } = await serve(world.root, mountedAs(1n, 7n));
+  const { incarnation, index } = core;
+  await index.beat(incarnation.id, 0, 60_000);
+  // At each look the replica has beaten once more in Redis. Only after several of them the volume shows that, too.
+  let looks = 0;
+  const cached: Tamper = {
+    stat: async (real, name) => {
+      const stats = await real.stat(name);
+      if (!stats || !name.at.endsWith(`/${incarnation.id}`)) return stats;
+      await index.beat(incarnation.id, ++looks, 60_000);
+      return { ...stats, ctimeNs: looks > 4 ? 2_000_000n : 1_000_000n };
+    },
+  };
+  assert.equal((await open(world.root, cached, "network")).volumeId, id);
+  assert(looks > 4);
 });
 
 test("I19: a volume that is set back in place leaves the keys of its future", async (t) => {
