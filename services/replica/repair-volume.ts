@@ -7,6 +7,7 @@ import { surveyManifests } from "../history/repair/manifest-survey.js";
 import type { PackOptions } from "../history/repair/pack-choice.js";
 import { repair } from "../history/repair/repair.js";
 import { RepairRefusedError, Report } from "../history/repair/report.js";
+import type { HeadEntry } from "../storage/journal/packed.js";
 import { type Format, wasServed } from "../storage/protocol/format.js";
 import { makeDirectories, missingDirectories } from "../storage/recovery/directories.js";
 import { livingReplica, membersLeft } from "../storage/recovery/living-replica.js";
@@ -98,12 +99,12 @@ function mend({ volume, config, format, options, report, packs }: Work, visit: V
     packs,
     manifests: new Manifests(volume, () => writing().incarnation.nextOperation()),
     recordBytesMax: config.recordBytesMax,
-    buildHeads: async () => {
+    buildHeads: async (lost: readonly HeadEntry[]) => {
       const { incarnation } = writing();
       const { archive } = await writing().storage();
       await buildHeads(
         { volume, incarnation, archive, limits: { ...config, compactBytesPerSecond: 0 } },
-        { acceptsLoss: true },
+        { acceptsLoss: true, lost },
       );
     },
     mendLostBatons: async () => {

@@ -23,6 +23,8 @@ export interface BuildOptions {
   readonly throttle?: Throttle;
   /** Goes on where neither a table nor a pack can be read. The paths that only those had then have an older head, or none. */
   readonly acceptsLoss?: boolean;
+  /** Heads that no pack has, from tables that the manifest no longer lists. */
+  readonly lost?: readonly HeadEntry[];
 }
 
 /**
@@ -33,7 +35,7 @@ export interface BuildOptions {
  */
 export async function buildHeads(dependencies: TableDependencies, options: BuildOptions = {}): Promise<void> {
   const throttle = options.throttle ?? new Throttle(dependencies.limits.compactBytesPerSecond);
-  await using build = new Build(dependencies, throttle, options.acceptsLoss ?? false);
+  await using build = new Build(dependencies, throttle, options.acceptsLoss ?? false, options.lost ?? []);
   for (let round = 0; round < ROUNDS_MAX; round++) {
     const { manifest } = await dependencies.archive.manifests.current();
     assert(manifest.format === 3, "older versions know no head tables");
@@ -65,6 +67,7 @@ class Build implements AsyncDisposable {
     private readonly dependencies: TableDependencies,
     private readonly throttle: Throttle,
     private readonly acceptsLoss: boolean,
+    private readonly lost: readonly HeadEntry[],
   ) {}
 
   /** Adds what the packs and tables of `manifest` have that is new. */
@@ -76,6 +79,7 @@ class Build implements AsyncDisposable {
       this.seen.clear();
       this.erasures = manifest.erasures;
     }
+    if (this.seen.size === 0 && this.lost.length > 0) await this.addRun(rowsOf(this.lost));
     const isNew = ({ name }: { name: string }): boolean => !this.seen.has(name);
     const old = manifest.heads?.filter(isNew) ?? [];
     // First, so that an entry of a table, which knows `dueMs` and stat data, wins over the same head from a pack.

@@ -6,9 +6,10 @@ import { keepFound } from "../../storage/protocol/found.js";
 import { formatKnownTo } from "../../storage/protocol/incarnation.js";
 import { makeDirectories } from "../../storage/recovery/directories.js";
 import type { Volume } from "../../volume/volume.js";
-import { EMPTY, type Manifest } from "../manifest.js";
+import { EMPTY, type Manifest, packsOf } from "../manifest.js";
 import { batonOfManifest, HISTORY, MANIFESTS, type Manifests, numberOf } from "../manifests.js";
 import { PACKS_DIRECTORY } from "../packs/pack.js";
+import { keepObjects } from "../remains.js";
 import { batonLayouts } from "./baton-survey.js";
 import { listed } from "./files.js";
 import type { JournalSurvey } from "./journal-survey.js";
@@ -65,9 +66,14 @@ export class ManifestRepair {
         await volume.syncDirectory(volume.control(PACKS_DIRECTORY));
       });
     if (!this.isRebuilt) return await this.mendCurrent(findings.manifests.current as SoundManifest, manifests, report);
-    const { spare, locked } = findings.packs;
+    const { spare, locked, forgotten } = findings.packs;
     // Before the manifest, under which a sweep would judge them.
-    for (const { file } of spare) await report.step(`move .safefile/${file} to found/`, () => keepFound(volume, file));
+    for (const { name, file } of spare) {
+      const isForgotten = forgotten.some((each) => each.name === name);
+      const why = isForgotten ? ": it has deleted paths that were being forgotten or purged. Delete it there" : "";
+      await report.step(`move .safefile/${file} to found/${why}`, () => keepFound(volume, file));
+    }
+    await this.keepLoose(manifest, report);
     await report.step(`write a new manifest, with ${counted(manifest.packs.length, "pack")}`, async () => {
       await makeDirectories(volume, [HISTORY, MANIFESTS, PACKS_DIRECTORY]);
       const older = (await listed(volume, MANIFESTS)).map((name) => `${MANIFESTS}/${name}`);
@@ -78,6 +84,19 @@ export class ManifestRepair {
       for (const file of [...findings.manifests.batons.map(batonOfManifest), ...older]) await keepFound(volume, file);
     });
     for (const { file } of locked) await report.step(`move .safefile/${file} to found/`, () => keepFound(volume, file));
+  }
+
+  /** A sweep takes the contents that a pack has left in their objects for garbage, once no manifest lists that pack. */
+  private async keepLoose({ packs }: Manifest, report: Report): Promise<void> {
+    const { current, sound } = this.findings.manifests;
+    const older = (current ?? sound[0])?.manifest ?? EMPTY;
+    const dropped = older.packs.filter(
+      ({ name, looseBytes }) => looseBytes && packs.every((each) => each.name !== name),
+    );
+    if (dropped.length === 0) return;
+    await report.step(`keep the objects of ${counted(dropped.length, "lost pack")} in found/`, () =>
+      keepObjects(this.volume, (operation) => packsOf({ ...older, packs: dropped }, operation).length > 0),
+    );
   }
 
   private async mendCurrent({ name, files }: SoundManifest, manifests: Manifests, report: Report): Promise<void> {
@@ -132,6 +151,7 @@ async function rebuilt(volume: Volume, { format, manifests, packs, journals, tab
   const sharing: string[] = [];
   for (const incarnation of journals.journals.keys())
     if (!marks[incarnation]?.isOver && (await formatKnownTo(volume, incarnation)) < 2) sharing.push(incarnation);
+  const forgotten = packs.forgotten.map(({ name }) => name);
   const manifest: Manifest = {
     ...older,
     ...(isCold && { format: 3, epochFloor: 0 }),
@@ -139,6 +159,8 @@ async function rebuilt(volume: Volume, { format, manifests, packs, journals, tab
     packs: packs.survey.listed,
     // Tables that lack a head would fork its path. Without any, the packs answer until new ones are built.
     ...(!isLost && packs.locked.length === 0 && tables.isComplete && heads && { heads }),
+    // Or the next repair would bring them back from `found/`.
+    ...(forgotten.length > 0 && { forgottenPacks: [...new Set([...(older.forgottenPacks ?? []), ...forgotten])] }),
     journals: marks,
     sharing,
     // An older policy may remove what a later one kept (I19). An older pin or hold only keeps more.

@@ -2,6 +2,7 @@
 import type { ListedPack } from "../manifest.js";
 import { PackRefusedError } from "../packs/pack.js";
 import type { Packs } from "../packs/packs.js";
+import { ForgottenPaths } from "./forgotten-paths.js";
 import type { JournalSurvey } from "./journal-survey.js";
 import type { ManifestSurvey } from "./manifest-survey.js";
 import { isInPlace, type PackPlace, packFiles } from "./pack-files.js";
@@ -29,6 +30,8 @@ export interface PackChoice {
   readonly conflicting: PackPlace[];
   /** Damaged ones that may have counted, and of which nothing new reads. */
   readonly unread: PackPlace[];
+  /** Those that do not count, because all that only they have is of forgotten paths. */
+  readonly forgotten: PackPlace[];
   /** Those in `history/packs/` that do not count. */
   readonly spare: PackPlace[];
 }
@@ -57,6 +60,7 @@ export async function choosePacks(
     missing: [],
     conflicting: [],
     unread: [],
+    forgotten: [],
     spare: [],
   };
   const entries = new Map(
@@ -81,10 +85,13 @@ export async function choosePacks(
   }
   // Their successors have all that is not forgotten. The next sweep removes them.
   const spent = new Set(choice.missing.length === 0 ? current?.manifest.forgottenPacks : []);
+  const forgotten = new ForgottenPaths();
+  if (!current) await forgotten.read(packs, journals);
   for (const [name, copies] of byName) {
     const reading = listed.has(name) || spent.has(name) ? undefined : await bestOf(copies, read);
     if (!reading) continue;
-    const fresh = reading.changes.filter((each) => without(each, survey.rangesOf(each.path)).length > 0);
+    const own = reading.changes.filter((each) => without(each, survey.rangesOf(each.path)).length > 0);
+    const fresh = own.filter((each) => !forgotten.has(name, each));
     // A writer that died may have left a pack, whole or torn, whose records are all still in journals.
     const isNeeded = fresh.some(({ operation }) => !journals.operations.has(operation));
     const collides = [...reading.paths].some(([path, { ranges }]) =>
@@ -97,6 +104,7 @@ export async function choosePacks(
     }
     if (isNeeded) choice.conflicting.push(reading.place);
     else if (!current && reading.isDamaged && isInPlace(reading.place)) choice.unread.push(reading.place);
+    else if (fresh.length < own.length) choice.forgotten.push(reading.place);
     choice.spare.push(...copies.filter(isInPlace));
   }
   return choice;

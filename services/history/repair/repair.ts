@@ -1,6 +1,7 @@
 /** The repair of a volume that no replica serves (I21, docs/internals/repair.md). */
 
 import { LockRecords } from "../../locks/client-locks/records.js";
+import type { HeadEntry } from "../../storage/journal/packed.js";
 import type { Format } from "../../storage/protocol/format.js";
 import { EPOCH_MARGIN } from "../../storage/recovery/lost-batons.js";
 import type { Volume } from "../../volume/volume.js";
@@ -17,7 +18,7 @@ import { mendMembers } from "./members.js";
 import { choosePacks, type PackOptions } from "./pack-choice.js";
 import type { Report } from "./report.js";
 import { Survey } from "./survey.js";
-import { surveyTables } from "./table-survey.js";
+import { surveyTables, tablesLeft } from "./table-survey.js";
 
 /** A lost manifest may have had a floor above all records: from earlier repairs, or from an upgrade that took an hour. */
 const LOST_FLOOR_MARGIN = 256 * EPOCH_MARGIN;
@@ -29,7 +30,7 @@ export interface RepairDependencies {
   readonly manifests: Manifests;
   readonly recordBytesMax: number;
   /** These two need a sound manifest. */
-  buildHeads(): Promise<void>;
+  buildHeads(lost: readonly HeadEntry[]): Promise<void>;
   mendLostBatons(): Promise<unknown>;
 }
 
@@ -39,8 +40,8 @@ export async function repair(dependencies: RepairDependencies, format: Format, o
   const left = await surveyManifests(volume);
   const journals = await JournalSurvey.read(volume, dependencies.recordBytesMax);
   const choice = await choosePacks(packs, left, journals, options);
-  const heads = choice.locked.length > 0 ? [] : (left.current?.manifest.heads ?? []);
-  const tables = await surveyTables(packs, heads, choice.survey);
+  const heads = left.current ? (left.current.manifest.heads ?? []) : await tablesLeft(packs);
+  const tables = await surveyTables(packs, choice.locked.length > 0 ? [] : heads, choice.survey);
   const manifestRepair = await ManifestRepair.plan(volume, {
     format,
     manifests: left,
@@ -65,7 +66,11 @@ export async function repair(dependencies: RepairDependencies, format: Format, o
   }
   if (manifest.format === 3 && (!manifest.heads || tables.damaged.length > 0 || !tables.isComplete)) {
     const why = tables.damaged.length > 0 ? `: ${tables.damaged.join(", ")} is damaged or missing` : "";
-    await report.step(`build the head tables from the packs${why}`, dependencies.buildHeads);
+    // Their numbers must not be given again. A head that a journal still leads up to is packed once more.
+    const lost = [...(manifest.heads ? [] : tables.lost.values())].filter(({ path, revision }) =>
+      survey.unpackedOf(path).every(({ baseRevision }) => baseRevision >= revision),
+    );
+    await report.step(`build the head tables from the packs${why}`, () => dependencies.buildHeads(lost));
   }
   await batonRepair.run(report, dependencies.mendLostBatons);
 }

@@ -6,10 +6,15 @@ import { type TestContext, test } from "node:test";
 import { PackKeyError } from "../../../services/history/locked-packs.js";
 import { parseKeys } from "../../../services/history/packs/keys.js";
 import { ManifestLostError } from "../../../services/history/witness.js";
+import { repairVolume } from "../../../services/replica/repair-volume.js";
 import { DoubtError } from "../../../services/storage/protocol/found.js";
 import { type Core, type CoreOptions, World } from "../../support/core.js";
 import { tempVolume } from "../../support/volume.js";
-import { INLINE, keptOf, policy, textOf, upTo } from "../kept.js";
+import { INLINE, keptOf, policy, prune, textOf, upTo } from "../kept.js";
+import { Edits } from "../loans/edits.js";
+import { Quota } from "../quota.js";
+import { Site } from "../repair/site.js";
+import { stored } from "../verify/store.js";
 
 async function start(t: TestContext, options: CoreOptions = {}) {
   const world = await World.start(t);
@@ -146,6 +151,28 @@ test("I19: a wrong or missing pack key is refused, and a key can be changed", as
   await pack(rotated, [2]);
   await assert.rejects(open(having(old)), PackKeyError);
   assert.deepEqual(await keptOf(await open(having(old, fresh)), "a"), [1, 2]);
+});
+
+test("I19: the contents that a pack has left in their objects are kept when its key is given up", async (t) => {
+  const world = await World.start(t);
+  const quota = new Quota(world.root, 12 * 1024 * 1024);
+  const packKeys = parseKeys(randomBytes(32).toString("hex"));
+  const core = await world.core({ tamper: quota.tamper, packKeys, config: { compactBytesPerSecond: 0 } });
+  await core.reserve.fill();
+  const bytes = randomBytes(3_000_000);
+  await new Edits(core).write("large", bytes);
+  quota.fill("bytes", "inodes");
+  await prune(core);
+  quota.lift();
+  assert(core.history.manifests.known.manifest.packs.some(({ looseBytes }) => looseBytes));
+  await core.checkpointer.stop("final");
+  await core.writer.close();
+  assert(await core.survivor.closeOwn());
+  const { config } = new Site(world.root, world.redis.url);
+  await repairVolume(config, { dryRun: false, readsContents: false, givesUpKeys: true }, () => undefined);
+  await (await world.core()).history.compact();
+  const [kept = assert.fail("the object is gone")] = stored(world.root, "found/*objects*");
+  assert(bytes.equals(await readFile(kept)));
 });
 
 test("I19: a segment that comes back after its records were given up is kept, with its objects", async (t) => {

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { rm } from "node:fs/promises";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
 import { Redis } from "ioredis";
 import { bytesIn } from "../../../bench/contenders/job.js";
 import { Maintenance } from "../../../services/history/maintenance.js";
@@ -126,7 +126,8 @@ for (const isUnwrapped of [undefined, true] as const)
     assert.equal((await core.history.manifests.current()).manifest.offer, undefined);
   });
 
-test("neither a repair nor a sweep brings back a path from the pack that a crash has left", async (t) => {
+/** The path "gone" is forgotten, and its old packs are still there. */
+async function crashedInForgetting(t: TestContext) {
   const world = await World.start(t);
   let isDying = false;
   const tamper: Tamper = {
@@ -134,12 +135,34 @@ test("neither a repair nor a sweep brings back a path from the pack that a crash
       isDying && name.at.includes("history/packs") ? Promise.reject(ioError("EIO")) : real.unlink(name),
   };
   const core = await world.core({ ...FAST, tamper });
+  await put(core, "stays", 1);
   await makeDeleted(core, "gone");
   await forgetAtOnce(core);
   isDying = true;
   await assert.rejects(prune(core));
   isDying = false;
   assert.deepEqual(await numbersOf(core, "gone"), []);
+  return { world, core };
+}
+
+test("a repair that has no manifest does not bring back a forgotten path, and neither does the next", async (t) => {
+  const { world, core } = await crashedInForgetting(t);
+  await core.checkpointer.stop("final");
+  await core.writer.close();
+  assert(await core.survivor.closeOwn());
+  await rm(`${world.root}/.safefile/history/manifests`, { recursive: true });
+  const site = new Site(world.root, world.redis.url);
+  const { steps, losses } = await site.repair();
+  assert.equal(steps.filter((step) => /to found\/: .* forgotten or purged/.test(step)).length, 2);
+  assert.equal(losses.length, 1, "only the policies are lost");
+  assert.deepEqual((await site.repair()).steps, []);
+  const next = await world.core(FAST);
+  assert.equal((await put(next, "gone", 1)).record?.changes[0]?.revision, 1);
+  assert.deepEqual(await keptOf(next, "stays"), [1]);
+});
+
+test("neither a repair nor a sweep brings back a path from the pack that a crash has left", async (t) => {
+  const { world, core } = await crashedInForgetting(t);
   const lines: string[] = [];
   const { config } = new Site(world.root, world.redis.url);
   await repairVolume(config, { dryRun: true, readsContents: true }, (line) => void lines.push(line));

@@ -186,6 +186,31 @@ test("I21: a pack that has lost its end is listed again, although the manifest i
   await assertWhole(site);
 });
 
+test("I21: the head tables tell of a pack that is lost with the manifest, and its numbers stay taken", async (t) => {
+  const { root, site } = await start(t);
+  {
+    await using served = await site.serve();
+    await served.client.write("b", Buffer.from("another pack"));
+    await served.client.applyRetention();
+    for (const text of ["v1", "v2"]) await served.client.write("a", Buffer.from(text));
+    await served.client.applyRetention({ path: "a" });
+  }
+  const packs = stored(root, "history/packs/*[0-9]");
+  const generationOf = (file: string): number => Number.parseInt(path.basename(file), 10);
+  assert.equal(packs.length, 2);
+  rmSync(packs.sort((left, right) => generationOf(right) - generationOf(left))[0]!);
+  remove(root, "history/manifests");
+  const { losses } = await site.repair();
+  assert.deepEqual(
+    losses.flatMap(({ revisions }) => revisions ?? []),
+    [{ path: "a", first: 1, last: 2 }],
+  );
+  await using served = await site.serve();
+  assert.equal((await served.client.write("a", Buffer.from("v4"))).file?.revision, 4n);
+  assert.equal(await textOf(served.client, "a", 3), "v2");
+  await assert.rejects(textOf(served.client, "a", 1), { reason: "REVISION_CORRUPT" });
+});
+
 test("packs are given up for a lost key only on demand, and come back with it", async (t) => {
   const packKeyFile = path.join(await tempVolume(Cleanup.of(t)), "key");
   writeFileSync(packKeyFile, `${"5a".repeat(32)}\n`);
