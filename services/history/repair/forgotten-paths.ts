@@ -17,8 +17,8 @@ export class ForgottenPaths {
   async read(packs: Packs, journals: JournalSurvey): Promise<void> {
     const reader = new TableReader(packs);
     for (const table of await tablesLeft(packs))
+      // A change that builds on the deletion shows that the table has never counted.
       for await (const rows of reader.scan(table, { onDamage: () => undefined }))
-        // A change that builds on the deletion shows that the table has never counted.
         for (const { path, operation, revision } of rows.filter(isForgotten).map(fromRow))
           if (!journals.changesOf(path).some(({ baseOperation }) => baseOperation === operation))
             this.marks.set(path, { generation: numberOf(table.name), revision });

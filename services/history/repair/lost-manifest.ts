@@ -115,8 +115,9 @@ export class ManifestRepair {
     const { manifests, packs } = this.findings;
     const locked = new Set(packs.locked.map(({ name }) => name));
     for (const name of locked) report.lose(`all revisions in the pack ${name}, whose key is given up`);
+    const rest = packs.adopted.length > 0 ? ", but for those that other packs bring back" : "";
     for (const { name, changes } of packs.missing)
-      if (!locked.has(name)) report.lose(`the pack ${name} with ${counted(changes, "change")}, which is missing`);
+      if (!locked.has(name)) report.lose(`the missing pack ${name} with ${counted(changes, "change")}${rest}`);
     for (const { file } of packs.conflicting)
       report.lose(
         `the revisions that only .safefile/${file} has: it overlaps a pack that counts, and stays for a person`,
