@@ -20,6 +20,7 @@ const REPLIES: Readonly<Record<string, string>> = {
   CROSSSLOT: "spreads keys with the same hash tag (CROSSSLOT): Safefile needs them on one server",
   TRYAGAIN:
     "belongs to a cluster that is moving these keys (TRYAGAIN): wait, or end a move that was cut off by redis-cli --cluster fix",
+  NEW_PRIMARY: "keeps these keys on another server now, to which Safefile connects (NEW_PRIMARY)",
   IS_SENTINEL: "is a sentinel, which keeps no data: name it as redis+sentinel://HOST:PORT/NAME_OF_THE_PRIMARY",
   NO_SENTINEL: "is no sentinel: give the sentinels' port, usually 26379, or begin the URL of a server with redis://",
   NO_SUCH_PRIMARY: "knows no primary of this name: SENTINEL MASTERS lists the names",
@@ -41,13 +42,18 @@ const REPLIES: Readonly<Record<string, string>> = {
 
 export type RedisServer = string & { readonly hostAndPort: true };
 
-/** Hosts and ports of a Redis URL, and the name of the primary. The rest may hold a password, and is not shown (I15). */
+/**
+ * Hosts and ports of a Redis URL and the name of the primary, or the path of a socket. The rest may hold a password, and
+ * is not shown (I15). Like ioredis, it also takes a port alone, and a URL without its scheme.
+ */
 export function redisServer(url: string): RedisServer {
   try {
     const group = groupOf(url);
     if (group) return `${group.seeds.map(addressText).join(",")}${group.name && `/${group.name}`}` as RedisServer;
-    const { host, hostname, pathname } = new URL(url);
-    return (hostname === "" ? pathname : /:\d+$/.test(host) ? host : `${host}:6379`) as RedisServer;
+    if (/^\d+$/.test(url)) return `localhost:${url}` as RedisServer;
+    if (/^\/(?!\/)/.test(url)) return url.split("?")[0] as RedisServer;
+    const { hostname, port, searchParams } = new URL(`redis://${url.replace(/^(rediss?:)?\/\//i, "")}`);
+    return (searchParams.get("path") ?? `${hostname || "localhost"}:${port || 6379}`) as RedisServer;
   } catch {
     return "an address that is no URL" as RedisServer;
   }
@@ -78,6 +84,11 @@ export class RedisFailure extends Error {
   /** Whether the server answered at all. It will then refuse the same for a while. */
   get isReply(): boolean {
     return this.code !== "TIMEOUT" && this.code !== "CLOSED" && !isNetworkCode(this.code);
+  }
+
+  /** Whether the keys are moving to another server, or have just moved. That passes by itself. */
+  get isMove(): boolean {
+    return /^(ASK|TRYAGAIN|MOVED|NEW_PRIMARY)$/.test(this.code);
   }
 }
 

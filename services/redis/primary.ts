@@ -5,7 +5,7 @@ import {
   addressText,
   type Credentials,
   type RedisAddress,
-  type RedisFailure,
+  RedisFailure,
   type RedisGroup,
   type RedisServer,
   redisFailure,
@@ -101,7 +101,9 @@ export class Primary {
       if (!newest) continue;
       const answering = asked.filter((_, index) => answers[index]?.status === "fulfilled");
       this.learn(answering, newest.peers);
-      for (const [socket, to] of this.sockets) if (to !== addressText(newest.primary)) socket.destroy();
+      // With this reason, calls wait for the next connection and are not refused.
+      for (const [socket, to] of this.sockets)
+        if (to !== addressText(newest.primary)) socket.destroy(new RedisFailure(this.server, "NEW_PRIMARY"));
       return newest.primary;
     }
     this.keepClients([]);

@@ -34,7 +34,7 @@ export class Trouble {
     const failure = redisFailure(this.server, error);
     if (failure.code === "CLOSED" && this.last) return this.last;
     // The client then reconnects, and commands that fail meanwhile fail for this reason.
-    if (failure.code === "READONLY") this.last = failure;
+    if (failure.code === "READONLY" || failure.code === "MOVED") this.last = failure;
     return failure;
   }
 

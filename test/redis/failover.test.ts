@@ -71,10 +71,26 @@ test("I3, I5: the slot of the volume moves, then its node dies, under load", asy
   await load.repeated(0, (client) => client.locks.acquire({ path: "moved" }, LONG));
   await load.goesOn();
 
-  await moveSlot(first, second, nodes, () =>
-    until("changes are refused", () => [...load.refusals].some((each) => each.endsWith(" ASK"))),
-  );
+  const write = (name: string, lockWaitMs: number) => load.clients[0].write(name, Buffer.from("x"), { lockWaitMs });
+  const { lockId } = await load.repeated(0, (client) => client.locks.acquire({ path: "given-back" }, LONG));
+  let paused: Promise<unknown> = Promise.resolve();
+  await moveSlot(first, second, nodes, async () => {
+    paused = Promise.all([
+      load.clients[1].locks.acquire({ path: "patient" }, { ...LONG, lockWaitMs: 60_000 }),
+      load.clients[1].locks.release(lockId),
+    ]).catch((error: unknown) => error);
+    await until("short waits end", () => [...load.refusals].some((each) => each.endsWith(" ASK")));
+    // A lease that the replica has kept lets changes go on for a while.
+    await until("a change that may not wait is refused", () =>
+      write("hasty", 0).then(
+        () => false,
+        (error: Error) => error.message.includes("(ASK)"),
+      ),
+    );
+  });
   await load.goesOn();
+  for (const refusal of [...load.appendRefusals, String(await paused)])
+    assert.doesNotMatch(refusal, /\b(ASK|TRYAGAIN|MOVED|NEW_PRIMARY)\b/, "a call that may wait sees only a pause");
   await load.assertLocked("moved");
   assert.equal(await first.admin.dbsize(), 0);
 

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import type { RedisLogin } from "../../services/access/redis-login.js";
 import { loadConfig } from "../../services/config/config.js";
-import { groupOf, redisServer } from "../../services/errors/index.js";
+import { groupOf, redisFailureIn, redisServer } from "../../services/errors/index.js";
 import { Index } from "../../services/index/redis/index.js";
 import { connectAs } from "../../services/redis/connecting.js";
 import { examine, RedisSettingError } from "../../services/redis/examination.js";
@@ -11,7 +11,17 @@ import { Servers } from "../../services/redis/servers.js";
 import { Authority } from "../support/authority.js";
 import { Cleanup } from "../support/cleanup.js";
 import { freePort, REDIS_RIGHTS } from "../support/redis.js";
-import { hostsOf, inSync, type Node, startCluster, startNode, startPair, startSentinel, until } from "./groups.js";
+import {
+  hostsOf,
+  idOf,
+  inSync,
+  type Node,
+  startCluster,
+  startNode,
+  startPair,
+  startSentinel,
+  until,
+} from "./groups.js";
 
 const examined = (url: string, login: RedisLogin = {}) =>
   examine(
@@ -47,6 +57,22 @@ test("the hosts of one URL stay together in a list, and a wrong URL is explained
         (error: Error) => message.test(error.message) && !error.message.includes("secret"),
         url,
       );
+});
+
+test("I15: a server is named by its socket or host in each form that ioredis takes, without a password", () => {
+  for (const [url, name] of [
+    ["/run/redis.sock", "/run/redis.sock"],
+    ["/run/redis.sock?db=2&password=secret", "/run/redis.sock"],
+    ["redis://:secret@localhost?path=/run/redis.sock", "/run/redis.sock"],
+    ["6380", "localhost:6380"],
+    ["a", "a:6379"],
+    ["10.0.0.1:6380", "10.0.0.1:6380"],
+    ["me:secret@a:6380", "a:6380"],
+    ["//me:secret@a/2", "a:6379"],
+    ["rediss://me:secret@[::1]:6380/2", "[::1]:6380"],
+    ["redis://me:se/secret@a", "an address that is no URL"],
+  ] as const)
+    assert.equal(redisServer(url), name, url);
 });
 
 test("sentinels: TLS, IPv6, their own user, the newest of two answers, and the usual mistakes", async (t) => {
@@ -124,6 +150,22 @@ test("a cluster: any node leads to the keys, with few rights, and its nodes have
   await servers.usable();
   await owner.admin.call("CONFIG", "SET", "maxmemory-policy", "allkeys-lru");
   await until("the settings of the node with the keys count", () => servers.look().then(() => servers.refusal));
+
+  // A client that sends nothing during a move learns why its connection ends, so that its next call waits.
+  const failures: Error[] = [];
+  const index = new Index(
+    url,
+    "volume",
+    { ...loadConfig({}), commandTimeoutMs: 10_000 },
+    (error) => failures.push(error),
+    connectAs(() => ({}), "volume"),
+  );
+  cleanup.defer(() => index.close());
+  await index.connected();
+  await owner.admin.flushall();
+  const slot = Number(await owner.admin.call("CLUSTER", "KEYSLOT", "{volume}"));
+  for (const { admin } of [other, owner]) await admin.call("CLUSTER", "SETSLOT", slot, "NODE", await idOf(other));
+  await until("the client is told", () => failures.some((error) => redisFailureIn(error)?.isMove));
 });
 
 test("a server that becomes the primary again is another run, and a rebuild does not end across a reconnect", async (t) => {

@@ -18,6 +18,8 @@ const PAUSE_MS = 20;
 export class Load {
   /** The reasons and words of Redis with which calls were refused. */
   readonly refusals = new Set<string>();
+  /** The same for appends, which allow a long wait. */
+  readonly appendRefusals = new Set<string>();
   /** The operation of each acknowledged append, by its request id, which is also its line. */
   private readonly appended = new Map<string, string>();
   private counted = 0;
@@ -62,15 +64,20 @@ export class Load {
     }
   }
 
-  private passes(error: unknown): boolean {
+  private passes(error: unknown, refusals = this.refusals): boolean {
     if (!(error instanceof SafefileError && PASSING.includes(error.reason ?? ""))) return false;
-    this.refusals.add(`${error.reason} ${/\(([A-Z]+)\)/.exec(error.message)?.[1] ?? ""}`.trim());
+    refusals.add(`${error.reason} ${/\(([A-Z_]+)\)/.exec(error.message)?.[1] ?? ""}`.trim());
     return true;
   }
 
   private async appendOnce(first: number, requestId: string): Promise<string> {
     const line = Buffer.from(`${requestId}\n`);
-    const { result } = await this.repeated(first, (client) => client.append("lines", line, { requestId }));
+    const { result } = await this.repeated(first, (client) =>
+      client.append("lines", line, { requestId, lockWaitMs: 60_000 }).catch((error: unknown) => {
+        this.passes(error, this.appendRefusals);
+        throw error;
+      }),
+    );
     return result?.operationId ?? "";
   }
 

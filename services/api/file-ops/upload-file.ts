@@ -20,6 +20,7 @@ import type { FilePath } from "../../model/path.js";
 import { changeOf } from "../../model/record.js";
 import type { Files } from "../../read/query/files.js";
 import type { Outcomes } from "../../read/query/outcomes.js";
+import { acrossMove } from "../../redis/moves.js";
 import { checkCondition } from "../../write/pipeline/preconditions.js";
 import { requestSha256 } from "../../write/pipeline/request-digest.js";
 import type { KeptUpload } from "../../write/uploads/kept-upload.js";
@@ -224,7 +225,8 @@ export class UploadFile {
    */
   private async earlier(wanted: UploadRequest, sha256?: Uint8Array): Promise<MutationResult | undefined> {
     const { header, path, options, context } = wanted;
-    const record = await this.outcomes.find({ ...options, identity: context.caller.identity }, path);
+    const request = { ...options, identity: context.caller.identity };
+    const record = await acrossMove(options.lockWaitMs, context.signal, () => this.outcomes.find(request, path));
     const content = record && changeOf(record, path)?.content;
     if (!record) return undefined;
     const known = sha256 ?? (header.sha256.length > 0 ? header.sha256 : content?.sha256);

@@ -3,6 +3,7 @@ import { create } from "@bufbuild/protobuf";
 import { AcquireLockResponseSchema } from "#gen/lock_service_pb.js";
 import { pathOf } from "../../locks/client-locks/client-locks.js";
 import { ownedId } from "../../model/owned-id.js";
+import { acrossMove } from "../../redis/moves.js";
 import { checkLabels, checkLockWait, checkPriority, checkRequestId, checkVolume } from "../grpc/fields.js";
 import { toDuration } from "../grpc/messages.js";
 import type { LocksDependencies, LocksHandler } from "./dependencies.js";
@@ -28,12 +29,14 @@ export const acquireLock =
     facts.set("volume", volumeName).set("path", pathOf(targets)).set("request_id", requestId);
     const asked = [targets.map(({ path, scope, mode }) => [path, scope, mode]).sort(), ttlMs, priority, name, session];
     const essence = JSON.stringify([...asked, Object.entries(labels).sort()]);
-    const { lock, waitedMs } = await locks.acquire({
-      ...{ targets, ttlMs, waitMs, priority, requestId, name, labels, traceId, signal },
-      requestSha256: createHash("sha256").update(essence).digest("hex"),
-      identity: caller.identity,
-      party: session === "" ? "" : ownedId(caller.identity, session),
-    });
+    const { lock, waitedMs } = await acrossMove(waitMs, signal, (leftMs) =>
+      locks.acquire({
+        ...{ targets, ttlMs, waitMs: leftMs, priority, requestId, name, labels, traceId, signal },
+        requestSha256: createHash("sha256").update(essence).digest("hex"),
+        identity: caller.identity,
+        party: session === "" ? "" : ownedId(caller.identity, session),
+      }),
+    );
     return create(AcquireLockResponseSchema, {
       lock: toHeldLock(volumeName, lock),
       waited: toDuration(waitedMs),

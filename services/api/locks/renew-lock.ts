@@ -2,6 +2,7 @@ import { create } from "@bufbuild/protobuf";
 import { RenewLockResponseSchema } from "#gen/lock_service_pb.js";
 import type { Need } from "../../access/rpc-table.js";
 import type { Target } from "../../locks/leases/target.js";
+import { acrossMove } from "../../redis/moves.js";
 import { checkLockId } from "../grpc/fields.js";
 import type { LocksDependencies, LocksHandler } from "./dependencies.js";
 import { fromTtl, toHeldLock } from "./messages.js";
@@ -22,6 +23,8 @@ export const renewLock =
     const own = await ownLock(records, lockId, context);
     // Otherwise a caller that has lost the right could keep others out for ever.
     if (own) context.rights.admitNeeds(own.entry.targets.map(needOf), own.labels);
-    const lock = await locks.renew(lockId, ttlMs, context.caller.identity);
+    const lock = await acrossMove(limits.lockWaitMs, context.signal, () =>
+      locks.renew(lockId, ttlMs, context.caller.identity),
+    );
     return create(RenewLockResponseSchema, { lock: toHeldLock(volumeName, lock) });
   };

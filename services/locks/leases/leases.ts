@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Redis, type RedisOptions } from "ioredis";
-import { ArgumentInvalidError, LockLostError, LockUnavailableError } from "../../errors/index.js";
+import { ArgumentInvalidError, LockLostError, LockUnavailableError, redisFailureIn } from "../../errors/index.js";
 import type { LeaseId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import { isKeptTreeLease, isPathLease, type LockEntry, type Owner, soloPath } from "./entry.js";
@@ -107,7 +107,8 @@ export class Leases {
   /**
    * Waits for all targets together. Throws
    * - LOCK_TIMEOUT after `waitMs`;
-   * - LOCK_UNAVAILABLE when no majority of the servers answers, or no majority may vote within `waitMs`;
+   * - LOCK_UNAVAILABLE when no majority of the servers answers, or none may vote within `waitMs`, as while
+   *   a cluster moves the keys;
    * - LOCK_LOST when the lock under which it acts has ended;
    * - the signal's reason when the caller is gone, and the error passed to `Waiting.fail`.
    */
@@ -255,9 +256,10 @@ export class Leases {
     if (isFirst) onAsking?.();
     const vote = await asked;
     if (vote.is === "granted") return this.hold(waiter, vote, path);
-    if (vote.is === "silent") throw new LockUnavailableError({ path }, vote.error);
+    if (vote.is === "silent" && !redisFailureIn(vote.error)?.isMove)
+      throw new LockUnavailableError({ path }, vote.error);
     if (vote.is === "lost") throw new LockLostError({ path });
-    waiter.unavailable = vote.is === "early" ? vote.error : undefined;
+    waiter.unavailable = vote.is === "early" || vote.is === "silent" ? vote.error : undefined;
     if (vote.is === "refused") {
       waiter.mayDeadlock = vote.parties;
       waiter.waitedFor = vote.blocker?.entry.owner ?? waiter.waitedFor;

@@ -7,6 +7,7 @@ import { pathTarget, subtreeTarget, type Target } from "../../locks/leases/targe
 import type { LeaseId } from "../../model/operation.js";
 import { isShortLived, type Lease, type Operation } from "../../model/operation-request.js";
 import { ownedId } from "../../model/owned-id.js";
+import { acrossMove } from "../../redis/moves.js";
 import type { Attempt } from "../../storage/protocol/attempt.js";
 import { LockedOperation, type OperationLease } from "./locked-operation.js";
 import type { Plan } from "./plan.js";
@@ -21,13 +22,18 @@ export class Lock {
     private readonly clientLocks: ClientLocks,
   ) {}
 
-  async run(plan: Plan): Promise<LockedOperation> {
+  run(plan: Plan): Promise<LockedOperation> {
+    // The wait for the index holds no lease, which could not be renewed meanwhile.
+    return acrossMove(plan.operation.lockWaitMs, plan.operation.signal, (waitMs) => this.attempt(plan, waitMs));
+  }
+
+  private async attempt(plan: Plan, waitMs: number): Promise<LockedOperation> {
     const { operation } = plan;
     let early: Promise<Known> | undefined;
     const onAsking = (): void => {
       early = this.ask(operation);
     };
-    const lease = operation.standing ? borrowed(operation.standing) : await this.acquire(operation, onAsking);
+    const lease = operation.standing ? borrowed(operation.standing) : await this.acquire(operation, waitMs, onAsking);
     try {
       // The early answer lacks operations that committed before the lease was granted. The stage `backup` finds those
       // by the batons, with their request ids. After a wait there may be too many of them, so the index is asked again.
@@ -42,7 +48,7 @@ export class Lock {
     }
   }
 
-  private async acquire(operation: Operation, onAsking: () => void): Promise<OperationLease> {
+  private async acquire(operation: Operation, waitMs: number, onAsking: () => void): Promise<OperationLease> {
     const path = operation.intents[0]?.path ?? "";
     const { underLock } = operation;
     const lock =
@@ -57,7 +63,7 @@ export class Lock {
       isClientLock: false,
       priority: operation.priority,
     };
-    const { lockWaitMs: waitMs, signal } = operation;
+    const { signal } = operation;
     const under: LeaseId | "" = underLock ?? operation.under ?? "";
     const asked = { targets: targetsOf(operation), path, waitMs, signal, under, owner };
     const request = { ...asked, isShortLived: isShortLived(operation), onAsking };

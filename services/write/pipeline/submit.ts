@@ -1,6 +1,8 @@
 import { randomUUID } from "node:crypto";
+import { IndexUnavailableError } from "../../errors/index.js";
 import type { LeaseId, OperationId } from "../../model/operation.js";
 import type { Check, Intent, Lease, Operation } from "../../model/operation-request.js";
+import { isRefusedByMove } from "../../redis/moves.js";
 import type { Incarnation } from "../../storage/protocol/incarnation.js";
 import type { Resolver } from "../../storage/protocol/resolver.js";
 import { HiddenFileError } from "./hidden-file.js";
@@ -34,7 +36,7 @@ export interface Submission {
 /** Runs a change through the pipeline. `onBegin` receives the operation, with its ids, before anything is changed. */
 export type Submit = (wanted: Submission, onBegin?: (operation: Operation) => void) => Promise<Finished>;
 
-/** How often a change begins that meets a file which a cache had hidden. */
+/** How often a change begins that meets a file which a cache had hidden, or an index that is moving. */
 const ATTEMPTS_MAX = 3;
 
 /** The only way into the pipeline: all handlers and restores submit their changes here. */
@@ -50,10 +52,14 @@ export const submitTo =
       } catch (error) {
         // The bytes of an upload were moved into the operation that has ended.
         const isOver = attempt === ATTEMPTS_MAX || wanted.intents.some(({ source }) => source?.from === "upload");
-        if (isOver || !(error instanceof HiddenFileError)) throw error;
+        if (isOver || !(error instanceof HiddenFileError || hasMetMove(error))) throw error;
       }
     }
   };
+
+/** With a kept lease, a change learns only in a later stage that the index is moving. The next one waits for it. */
+const hasMetMove = (error: unknown): boolean =>
+  error instanceof IndexUnavailableError && error.stage !== "lock" && isRefusedByMove(error);
 
 /** Looks whether the first run of a repeated request is published by now. */
 async function withPublication({ receipt, timings }: Finished, resolver: Resolver): Promise<Finished> {
