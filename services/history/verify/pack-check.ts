@@ -1,4 +1,5 @@
 import { isRefusal } from "../../errors/index.js";
+import type { FilePath } from "../../model/path.js";
 import { codeOf } from "../../volume/volume.js";
 import { isPackDamage } from "../archive.js";
 import { BlockKind } from "../packs/block.js";
@@ -7,9 +8,11 @@ import {
   PACKS_DIRECTORY,
   PackDamagedError,
   type PackedBody,
+  type PackedPath,
   PackMissingError,
   type PackRef,
 } from "../packs/pack.js";
+import type { Packs } from "../packs/packs.js";
 import { IntactCopies } from "./copies.js";
 import { type Finding, FROM_BACKUP } from "./finding.js";
 import { heldIn, isUnreadable, matches, type RevisionContent, type VerifyContext } from "./scope.js";
@@ -24,10 +27,17 @@ interface Damage {
   isMissing: boolean;
 }
 
-/** Checks a pack's blocks against their digests. Its writer has compared each content with its own digest. */
-export async function* checkPack(scope: VerifyContext, pack: PackRef): AsyncGenerator<Finding> {
+/**
+ * Checks a pack's blocks against their digests. Its writer has compared each content with its own digest. `paths` are
+ * all packed paths of the tree, if they are few.
+ */
+export async function* checkPack(
+  scope: VerifyContext,
+  pack: PackRef,
+  paths?: readonly FilePath[],
+): AsyncGenerator<Finding> {
   const damage: Damage = { places: new Map(), hit: [], lost: [], isMissing: false };
-  await inspect(scope, pack, damage).catch((error: unknown) => {
+  await inspect(scope, pack, paths, damage).catch((error: unknown) => {
     if (error instanceof PackMissingError) damage.isMissing = true;
     else note(damage, error, 0);
   });
@@ -63,7 +73,28 @@ function note({ places }: Damage, error: unknown, offset: number): void {
   else throw error;
 }
 
-async function inspect(scope: VerifyContext, pack: PackRef, damage: Damage): Promise<void> {
+/** What a pack has of `paths`. Undefined if a record is damaged: a scan then finds out what else is. */
+async function lookUp(scope: VerifyContext, packs: Packs, pack: PackRef, paths: readonly FilePath[]) {
+  const found: PackedPath[] = [];
+  try {
+    for (const path of paths) {
+      scope.signal.throwIfAborted();
+      const held = await packs.path(pack, path);
+      if (held) found.push(held);
+    }
+    return found;
+  } catch (error) {
+    if (!(error instanceof PackDamagedError) && !isUnreadable(error)) throw error;
+    return undefined;
+  }
+}
+
+async function inspect(
+  scope: VerifyContext,
+  pack: PackRef,
+  paths: readonly FilePath[] | undefined,
+  damage: Damage,
+): Promise<void> {
   const packs = scope.history.packs.fresh();
   const file = await packs.file(pack);
   const checked = new Set<number>();
@@ -76,9 +107,12 @@ async function inspect(scope: VerifyContext, pack: PackRef, damage: Damage): Pro
     }
     return !damage.places.has(block.offset);
   };
-  for (const { number } of scope.tree === "" ? file.blocks : file.blocksOf(BlockKind.revisions)) await isSound(number);
+  const records = file.blocksOf(BlockKind.revisions);
+  // A look-up reads a block or two, so a scan is cheaper for a small pack.
+  const found = paths && paths.length + 1 < records.length ? await lookUp(scope, packs, pack, paths) : undefined;
+  if (!found) for (const { number } of scope.tree === "" ? file.blocks : records) await isSound(number);
   const scan = { throttle: scope.throttle, onDamage: (error: unknown) => note(damage, error, 0) };
-  for await (const { changes } of packs.paths(pack, scan))
+  for await (const { changes } of found ?? packs.paths(pack, scan))
     for (const held of changes.filter(({ record }) => record.changes.some(scope.takes)).flatMap(heldIn)) {
       if (held.body === "lost") damage.lost.push(held);
       let isWhole = true;

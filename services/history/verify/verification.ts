@@ -27,6 +27,8 @@ export interface VerificationOptions extends Pick<VerifyContext, "tree" | "dryRu
   readonly bytesPerSecond: number;
 }
 
+/** The paths of a larger tree lie in most blocks of a pack, which sorts them by their hashes. */
+const LOOKED_UP_MAX = 10_000;
 const NO_COUNTS: Counts = { bytes: 0, revisions: 0, findings: 0, repaired: 0, damaged: 0 };
 
 /**
@@ -80,8 +82,9 @@ export class Verification {
       yield* this.step("history/manifests", this.checkManifest());
       if (scope.tree === "") this.expectedBytes = await this.storedBytes();
       for (const id of await journalsOf(scope.volume)) yield* this.step(journalDirectory(id), checkJournal(scope, id));
-      for (const pack of (await scope.manifest()).packs)
-        yield* this.step(`${PACKS_DIRECTORY}/${pack.name}`, checkPack(scope, pack));
+      const { packs, heads } = await scope.manifest();
+      const paths = heads && scope.tree !== "" ? await this.fewPackedPaths() : undefined;
+      for (const pack of packs) yield* this.step(`${PACKS_DIRECTORY}/${pack.name}`, checkPack(scope, pack, paths));
       for (const table of scope.tree === "" ? ((await scope.manifest()).heads ?? []) : [])
         yield* this.step(`${PACKS_DIRECTORY}/${table.name}`, checkTable(scope, table));
       yield* this.step("batons", checkLostBatons(scope));
@@ -96,6 +99,19 @@ export class Verification {
       if (!(error instanceof HistoryDamagedError)) throw error instanceof PackRefusedError ? fromPack(error) : error;
       const message = `The verification cannot go on: ${error.message}. Stop all replicas and run \`safefile-server repair DIR\`.`;
       yield this.counted({ problem: "CORRUPT", storeName: "history", message });
+    }
+  }
+
+  /** The packed paths of the tree. Undefined if they are many, or damage hides them. */
+  private async fewPackedPaths(): Promise<FilePath[] | undefined> {
+    const paths: FilePath[] = [];
+    try {
+      for await (const { path } of this.scope.journals.packed.headsIn(this.scope.tree))
+        if (paths.push(path) > LOOKED_UP_MAX) return undefined;
+      return paths;
+    } catch (error) {
+      if (!(error instanceof HistoryDamagedError)) throw error;
+      return undefined;
     }
   }
 

@@ -6,7 +6,7 @@ import { Packs } from "../../../services/history/packs/packs.js";
 import type { VerificationOptions } from "../../../services/history/verify/verification.js";
 import type { FilePath } from "../../../services/model/path.js";
 import { ContentCorruptError } from "../../../services/storage/objects/store.js";
-import { ioError, refusal, type Tamper, World } from "../../support/core.js";
+import { ioError, refusal, type Tamper, toWrite, World } from "../../support/core.js";
 import { noise, packOf } from "../packs/shelf.js";
 import { findingsOf, flip, revisionOf, SMALL, stored } from "./store.js";
 
@@ -139,4 +139,19 @@ test("changes and compactions beside a verification are no findings", async (t) 
   while (isBusy) found.push(...(await findingsOf(other)), ...(await findingsOf(core)));
   await changing;
   assert.deepEqual(found, []);
+});
+
+test("the verification of a small tree looks its paths up in a large pack, and finds their damage", async (t) => {
+  const { core, verify, root } = await start(t);
+  await core.changeAll(
+    Array.from({ length: 100 }, (_, at) => toWrite(`${"long".repeat(60)}/${"er".repeat(120)}${at}`, "")),
+  );
+  await core.history.compact({ mergeAll: true });
+  const scans = t.mock.method(Packs.prototype, "paths");
+  const wanted = { tree: "a" as FilePath, dryRun: true };
+  assert.deepEqual(await verify(wanted), []);
+  const [pack = ""] = stored(root, `history/packs/${core.history.manifests.known.manifest.packs[0]?.name}`);
+  flip(pack, readFileSync(pack).indexOf(OLD.subarray(100, 132)));
+  assert((await verify(wanted)).includes("CORRUPT a@1"));
+  assert.equal(scans.mock.callCount(), 0);
 });
