@@ -7,6 +7,7 @@ import { openFormat } from "../storage/protocol/format.js";
 import { Barrier } from "./barrier.js";
 import type { HistoryDependencies } from "./dependencies.js";
 import { Maintenance } from "./maintenance.js";
+import type { Counts } from "./manifest.js";
 import type { Manifests } from "./manifests.js";
 import { isOldest, olderMember } from "./members.js";
 import type { Packs } from "./packs/packs.js";
@@ -65,6 +66,7 @@ export class History {
   readonly retirement: Retirement;
   private working: Promise<unknown> = Promise.resolve();
   private readonly damaged = new Set<string>();
+  private readonly counted = new Map<string, Counts>();
   /** By the monotonic clock: when an older version was last seen, or this replica began; when a plan is due. */
   private readonly olderMs = { 2: performance.now(), 3: performance.now() };
   private planMs = 0;
@@ -139,12 +141,12 @@ export class History {
   }
 
   usage(): Promise<Usage> {
-    return usageOf(this.dependencies, true);
+    return usageOf(this.dependencies, this.counted);
   }
 
   /** The part of `usage` for which no pack is read. */
   async sizes(): Promise<Pick<Usage, "logicalBytes" | "storedBytes">> {
-    const { logicalBytes, storedBytes } = await usageOf(this.dependencies, false);
+    const { logicalBytes, storedBytes } = await usageOf(this.dependencies);
     return { logicalBytes, storedBytes };
   }
 

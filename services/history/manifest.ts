@@ -13,6 +13,10 @@ export type Span = z.infer<typeof Span>;
 const Tally = z.object({ changes: whole, sizeBytes: whole, atMs: z.number() });
 export type Tally = z.infer<typeof Tally>;
 
+/** The revisions that a pack has, and the paths of which it has revision 1 or its gap. So each path counts in one pack. */
+const Counts = z.object({ paths: whole, revisions: whole });
+export type Counts = z.infer<typeof Counts>;
+
 const ListedPack = z.object({
   name: z.string().regex(/^[0-9A-Z.]+$/),
   sizeBytes: whole,
@@ -29,6 +33,8 @@ const ListedPack = z.object({
   looseBytes: whole.optional(),
   /** False spares retention a look at its table of loans. Only in format 3. */
   hasLoans: z.boolean().optional(),
+  /** Spares reports a look into the pack. Only in format 3. */
+  counts: Counts.optional(),
   expired: Tally.optional(),
   /** By incarnation. */
   spans: z.record(z.string(), Span),

@@ -58,6 +58,7 @@ export class NewPack implements AsyncDisposable {
   /** What retention has found expired in the sources, and this pack still has. */
   expired: Tally | undefined;
   private readonly facts = { changes: 0, logicalBytes: 0, receipts: 0, requestMs: 0, hasGaps: false };
+  private readonly counts = { paths: 0, revisions: 0 };
   private readonly spans: Record<string, Span> = {};
   private readonly operations = new Set<string>();
   private looseBytes = 0;
@@ -160,6 +161,8 @@ export class NewPack implements AsyncDisposable {
     const ranges = joined(all, (left, right) => left.isRemoved === right.isRemoved);
     const periods = this.dependencies.archive.isFormat3 ? periodsOf(changes) : [];
     await this.writer.addPath({ path, ranges, periods, changes });
+    if (ranges[0]?.first === 1) this.counts.paths += 1;
+    for (const { first, last, isRemoved } of ranges) if (!isRemoved) this.counts.revisions += last - first + 1;
     this.facts.changes += kept.length;
     this.facts.hasGaps ||= removed.length > 0;
   }
@@ -190,7 +193,7 @@ export class NewPack implements AsyncDisposable {
       ...this.facts,
       ...(this.looseBytes > 0 && { looseBytes: this.looseBytes }),
       ...(this.expired && { expired: this.expired }),
-      ...(this.dependencies.archive.isFormat3 && { hasLoans: this.hasLoans }),
+      ...(this.dependencies.archive.isFormat3 && { hasLoans: this.hasLoans, counts: this.counts }),
       spans: this.spans,
       writtenMs: this.nowMs,
     };

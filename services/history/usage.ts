@@ -1,6 +1,7 @@
 import type { OperationId } from "../model/operation.js";
 import type { Volume } from "../volume/volume.js";
 import type { HistoryDependencies } from "./dependencies.js";
+import type { Counts, ListedPack, Manifest } from "./manifest.js";
 import { HISTORY } from "./manifests.js";
 import { sizeOf } from "./new-pack.js";
 import { Throttle } from "./packs/throttle.js";
@@ -17,12 +18,11 @@ export interface Usage {
 }
 
 /**
- * Changes and compaction go on meanwhile, so the figures are close and not exact. To count paths and revisions reads all
- * packed records. Without `countsPacked`, only the bytes are right.
+ * Changes and compaction go on meanwhile, so the figures are close and not exact. A pack whose counts the manifest lacks,
+ * as one of format 2, is read once: `counted` keeps the result by its name. Without `counted`, only the bytes are right.
  */
-export async function usageOf(dependencies: HistoryDependencies, countsPacked: boolean): Promise<Usage> {
-  const { volume, journals, archive, limits } = dependencies;
-  const throttle = new Throttle(limits.compactBytesPerSecond);
+export async function usageOf(dependencies: HistoryDependencies, counted?: Map<string, Counts>): Promise<Usage> {
+  const { volume, journals, archive } = dependencies;
   await archive.refresh();
   return await archive.steadily(async (manifest) => {
     const young = new Map<OperationId, { paths: string[]; revisions: number; sizeBytes: number }>();
@@ -35,7 +35,8 @@ export async function usageOf(dependencies: HistoryDependencies, countsPacked: b
         }
         const { operation, changes } = scanned.record;
         const revisions = changes.reduce((sum, { revision, baseRevision }) => sum + revision - baseRevision, 0);
-        young.set(operation, { paths: changes.map(({ path }) => path), revisions, sizeBytes: sizeOf(scanned.record) });
+        const paths = changes.filter(({ baseRevision }) => baseRevision === 0).map(({ path }) => path);
+        young.set(operation, { paths, revisions, sizeBytes: sizeOf(scanned.record) });
       }
     for (const operation of aborted) young.delete(operation);
     const paths = new Set([...young.values()].flatMap((each) => each.paths));
@@ -44,14 +45,35 @@ export async function usageOf(dependencies: HistoryDependencies, countsPacked: b
       usage.revisions += revisions;
       usage.logicalBytes += sizeBytes;
     }
-    for await (const { path, stretches } of countsPacked ? packedPaths(dependencies, manifest, throttle) : []) {
-      if (!paths.has(path)) usage.paths += 1;
-      usage.revisions += revisionsIn(stretches.filter(({ pack }) => pack));
+    for (const pack of manifest.packs) {
+      const counts = pack.counts ?? (counted && (await countsOf(dependencies, manifest, pack, counted)));
+      usage.paths += counts?.paths ?? 0;
+      usage.revisions += counts?.revisions ?? 0;
+      usage.logicalBytes += pack.logicalBytes;
     }
-    for (const { logicalBytes } of manifest.packs) usage.logicalBytes += logicalBytes;
+    const listed = new Set(manifest.packs.map(({ name }) => name));
+    for (const name of counted?.keys() ?? []) if (!listed.has(name)) counted?.delete(name);
     for (const directory of ["journal", "objects", HISTORY]) usage.storedBytes += await bytesIn(volume, directory);
     return { ...usage, storedBytes: Math.round(usage.storedBytes) };
   });
+}
+
+async function countsOf(
+  dependencies: HistoryDependencies,
+  manifest: Manifest,
+  pack: ListedPack,
+  counted: Map<string, Counts>,
+): Promise<Counts> {
+  const known = counted.get(pack.name);
+  if (known) return known;
+  const throttle = new Throttle(dependencies.limits.compactBytesPerSecond);
+  const counts = { paths: 0, revisions: 0 };
+  for await (const { stretches } of packedPaths(dependencies, { ...manifest, packs: [pack] }, throttle)) {
+    if (stretches.some(({ first }) => first === 1)) counts.paths += 1;
+    counts.revisions += revisionsIn(stretches.filter((each) => each.pack));
+  }
+  counted.set(pack.name, counts);
+  return counts;
 }
 
 async function bytesIn(volume: Volume, name: string): Promise<number> {

@@ -206,7 +206,15 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   );
 
   const durable = async (): Promise<number> => (await archive.manifests.durable()).manifest.generation;
-  const budget = new Budget(index, journals.packed, durable, config);
+  // The index may be all that shows a lost baton, so the look takes its hint. A failure proves nothing.
+  const isUnknown = (path: FilePath): Promise<boolean> =>
+    batons
+      .look(path, () => index.headOf(path))
+      .then(
+        (baton) => !baton,
+        () => false,
+      );
+  const budget = new Budget(index, journals.packed, durable, config, isUnknown);
   const rebuild = new Rebuild(
     index,
     journals,

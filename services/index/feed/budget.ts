@@ -1,6 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { batchesOf } from "../../model/each.js";
+import type { FilePath } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import type { Packed } from "../../storage/journal/packed.js";
 import type { IndexState, Range } from "../redis/bounds.js";
@@ -30,6 +31,8 @@ export class Budget {
     /** Makes the manifest durable, and returns its generation. */
     private readonly durable: () => Promise<number>,
     private readonly limits: { readonly indexBytesMax: number },
+    /** Whether the volume has no revision of a path. Without it, what Redis has of such paths stays. */
+    private readonly isUnknown?: (path: FilePath) => Promise<boolean>,
   ) {}
 
   private get aimBytes(): number {
@@ -85,7 +88,8 @@ export class Budget {
       const { generation, floors } = await coverage.floorsOf(chunks.map(({ path }) => path));
       if (generation !== durable || signal?.aborted || !(await this.claim())) return;
       const going = chunks.map((each) => ({ ...each, last: Math.min(each.last, floors.get(each.path) ?? 0) }));
-      const sizeBytes = await this.release(going.filter(({ first, last }) => Math.max(1, first) <= last));
+      const released = await this.release(going.filter(({ first, last }) => Math.max(1, first) <= last));
+      const sizeBytes = (await this.releaseLeftOvers(chunks.filter(({ path }) => !floors.get(path)))) ?? released;
       if (sizeBytes !== undefined && sizeBytes <= this.aimBytes) return;
       barren = sizeBytes === undefined ? barren + 1 : 0;
       // The chunks that stay are at the front now.
@@ -93,6 +97,23 @@ export class Budget {
       offset += (await bounds.oldest(offset, page.length)).filter((each) => asked.has(nameOf(each))).length;
     }
     this.spent = durable;
+  }
+
+  /**
+   * Releases the chunks of forgotten paths, which come back when Redis goes back in time, or a refill reads a pack that is
+   * being replaced. They would never be packed, and some pages of them would end every trim. It stops at the first path
+   * that waits for its first pack, since the others are younger.
+   */
+  private async releaseLeftOvers(unpacked: readonly Range[]): Promise<number | undefined> {
+    const { isUnknown } = this;
+    if (!isUnknown) return undefined;
+    let sizeBytes: number | undefined;
+    for (const chunk of unpacked) {
+      const left = await this.index.bounds.releaseIf(chunk, () => isUnknown(chunk.path));
+      if (left === undefined) break;
+      sizeBytes = left;
+    }
+    return sizeBytes;
   }
 
   /** Releases few ranges at a time, so that a small budget is not undercut by far. */

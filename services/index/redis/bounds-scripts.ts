@@ -58,6 +58,12 @@ local left = chunks <= 0 and 0 or math.max(0, tonumber(isBounded) - bytes)
 redis.call('HSET', P .. 'counts', 'bytes', string.format('%.0f', left))
 return left`);
 
+/** As RELEASE, for one range. The last of ARGV is the age of its chunk: with another age it stays, and nothing returns. */
+export const RELEASE_UNCHANGED = script(`${BOUNDS}
+local age = table.remove(ARGV)
+if tonumber(redis.call('ZSCORE', KEYS[1] .. 'ages', chunkOf(ARGV[3], ARGV[2]))) ~= tonumber(age) then return false end
+${RELEASE.text}`);
+
 /** ARGV[1] is a generation of the manifest whose request ids are all indexed. Returns 0 while the index is missing. */
 export const COVER = script(`${LOOK}
 if not look() then return 0 end

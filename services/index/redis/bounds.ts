@@ -1,7 +1,7 @@
 import type { Redis } from "ioredis";
 import { type FilePath, pathHash, problemOfPath } from "../../model/path.js";
 import type { OperationRecord, PathChange } from "../../model/record.js";
-import { BRIDGE, COVER, RELEASE, TEND } from "./bounds-scripts.js";
+import { BRIDGE, COVER, RELEASE, RELEASE_UNCHANGED, TEND } from "./bounds-scripts.js";
 import { CHUNK, type Script } from "./scripts.js";
 
 /** The connection of the index. Both calls throw INDEX_UNAVAILABLE. */
@@ -81,6 +81,17 @@ export class Bounds {
       }
     if (args.length > 0) await send();
     return sizeBytes;
+  }
+
+  /**
+   * Takes out a whole chunk if `isLeftOver`, unless a change of it is indexed meanwhile. Returns the size that is left;
+   * undefined if the chunk stays.
+   */
+  async releaseIf({ path, first, last }: Range, isLeftOver: () => Promise<boolean>): Promise<number | undefined> {
+    const age = await this.line.ask((redis, key) => redis.zscore(key("ages"), `${first / CHUNK} ${path}`));
+    if (age === null || !(await isLeftOver())) return undefined;
+    const left = await this.line.carryOut(RELEASE_UNCHANGED, pathHash(path), path, first, last, age);
+    return (left as number | null) ?? undefined;
   }
 
   /** The generation of the manifest whose request ids are all indexed. */

@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { Redis } from "ioredis";
 import type { Config } from "../../../services/config/config.js";
@@ -7,7 +9,8 @@ import { Outcomes } from "../../../services/read/query/outcomes.js";
 import { Timeline } from "../../../services/read/query/timeline.js";
 import { ManagedPaths } from "../../../services/restore/managed-paths.js";
 import { isCold, retire } from "../../history/cold/scene.js";
-import { upTo } from "../../history/kept.js";
+import { beside, forgetAtOnce } from "../../history/forget/scene.js";
+import { policy, prune, upTo } from "../../history/kept.js";
 import { until } from "../../redis/groups.js";
 import { type Core, type CoreOptions, toWrite, World } from "../../support/core.js";
 
@@ -180,6 +183,47 @@ test("expired request ids and dropped paths leave Redis, and a log at rest shrin
   assert((await one.index.bounds.state()).sizeBytes! < 2_000);
   assert.equal(await one.index.isReady(), true);
 });
+
+test("forgotten paths that have come back to Redis go, and do not keep younger entries there", async (t) => {
+  const { one, other, inRedis } = await start(t);
+  const { record } = await one.write("forgotten", "x");
+  await one.remove("forgotten");
+  await one.announced();
+  await retire(one, other);
+  await forgetAtOnce(one);
+  await beside([other], prune(one));
+  assert.deepEqual([await inRedis(), await one.batons.look("forgotten" as FilePath)], [[], undefined]);
+  await write(one, A, [1]);
+  await one.history.compact();
+  await write(one, "young", [1]);
+  await one.index.reapply([record!]); // as a refill does that has begun to read the old pack
+  await one.budget.tend();
+  assert.deepEqual(await inRedis(), ["young"]);
+
+  await one.index.reapply([record!]);
+  const [chunk] = await one.index.bounds.oldest(0, 1);
+  await one.index.bounds.releaseIf(chunk!, () => write(one, "forgotten", [1]).then(() => true));
+  assert.deepEqual(await inRedis(), ["forgotten", "young"], "a new file of that name stays");
+  assert.equal(await one.index.isReady(), true);
+});
+
+for (const format of [2, 3] as const)
+  test(`a report counts paths and revisions, and reads ${format === 2 ? "a pack of format 2 once" : "no pack"}`, async (t) => {
+    const { world, one, other } = await start(t, {}, format === 2 ? { format } : {});
+    await one.history.setPolicies(() => [policy({ last: 2 })]);
+    await write(one, A, upTo(4));
+    await writeFile(join(world.root, "b"), "from outside");
+    await write(one, "b", [2]);
+    await prune(one);
+    await write(one, A, [5]);
+    await write(one, "c", [1]);
+    await one.history.compact();
+    await write(one, "c", [2]);
+    await write(one, "d", [1]);
+    const paths = t.mock.method(other.history.packs, "paths");
+    for (const _ of [1, 2]) assert.partialDeepStrictEqual(await other.history.usage(), { paths: 4, revisions: 8 });
+    assert.equal(paths.mock.callCount(), format === 2 ? other.history.manifests.known.manifest.packs.length : 0);
+  });
 
 test("the index of a volume of format 2 keeps everything, in the form that version 0.2.0 reads", async (t) => {
   const { one, redis, key, inRedis } = await start(t, {}, { format: 2 });
