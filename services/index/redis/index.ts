@@ -247,7 +247,9 @@ export class Index {
   followChanges(waitMsMax: number): ChangesTail {
     const redis = this.open(this.limits.commandTimeoutMs + waitMsMax);
     new Trouble(this.server, redis, this.onError);
-    return new ChangesTail(redis, this.key("changes"), this.key("ready"), (call) => this.ask(call));
+    // A command before the connection is open would fail, and be reported as a Redis that cannot be reached.
+    const tried = new Promise((resolve) => redis.once("ready", resolve).once("close", resolve));
+    return new ChangesTail(redis, this.key("changes"), this.key("ready"), (call) => tried.then(() => this.ask(call)));
   }
 
   /** The newest revision of `path` up to which all revisions are indexed; 0 for none. */
