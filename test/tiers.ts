@@ -135,6 +135,7 @@ export const SLOW: readonly Slow[] = [
   { path: "test/system/refused-for-good" },
   { path: "test/system/by-hand" },
   { path: "test/system/not-root" },
+  { path: "test/system/purge", only: /^at a terminal/ },
   { path: "test/storage/recovery/refused" },
   { path: "test/storage/recovery/rights" },
   { path: "test/volume/contract", only: /on a new ext4/ },

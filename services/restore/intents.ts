@@ -91,7 +91,10 @@ export class Intents {
    */
   async revision(path: FilePath, revision: number, operation: OperationId | undefined): Promise<RevisionInfo> {
     const made = operation && (await this.dependencies.heads.headAt(path, operation, revision).catch(() => undefined));
-    return revisionIn(made, revision) ?? (await this.dependencies.revisions.find(path, revision));
+    const found = revisionIn(made, revision) ?? (await this.dependencies.revisions.find(path, revision));
+    // The path was forgotten since the plan was made, and a new file has that number.
+    if (operation && found.record.operation !== operation) throw new BackupVersionError({ path, revision });
+    return found;
   }
 }
 

@@ -1,7 +1,10 @@
 /** `purge` and `--keep-deleted` as an operator uses them. test/history/forget has the bytes and the races. */
 import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { existsSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { after, test } from "node:test";
+import { shellFor } from "../clients/shell.js";
 import { Cleanup } from "../support/cleanup.js";
 import { jsonLines, safefile } from "../support/cli.js";
 import { startWorld } from "../support/world.js";
@@ -31,6 +34,38 @@ test("purge needs --yes away from a terminal, fails while content remains, and i
   await write("found", "password", "harmless");
   assert((await client.purge("found", { revision: 2 })).complete);
   assert.equal((await run("verify")).code, 0);
+});
+
+const noTerminal = spawnSync("script", ["-qec", "true", "/dev/null"]).status !== 0 && "needs script of util-linux";
+
+test("at a terminal, purge lists what would go, and removes it only after a yes", { skip: noTerminal }, async () => {
+  await write("asked", "typed by mistake", "harmless");
+  const shell = await shellFor(cleanup, replica.address, volume);
+  const answer = async (text: string) =>
+    (await shell(`echo ${text} | SHELL=$BASH script -qec 'safefile purge asked --revision 1' /dev/null; echo $?`))
+      .stdout;
+  assert.match(await answer("no"), /would remove r1 of asked.*Type yes.*Nothing was removed.\s+1\n$/s);
+  await client.getRevision("asked", 1);
+  assert.match(await answer("yes"), /Type yes.*removed r1 of asked.*\n0\n$/s);
+  await assert.rejects(client.getRevision("asked", 1), { reason: "BACKUP_VERSION" });
+});
+
+test("a restore takes no revision of a new file for that of a forgotten one with the same number", async () => {
+  const ended = async ({ restoreId }: { restoreId: string }) => {
+    for await (const _ of client.watchRestore(restoreId));
+    return await client.getRestore(restoreId);
+  };
+  const { operationId } = await client.write("tree/reused", Buffer.from("old"));
+  const options = { asOf: { operation: operationId }, tree: true, targetPath: "elsewhere" };
+  const plan = await client.startRestore("tree", { ...options, dryRun: true });
+  await ended(plan);
+  await client.remove("tree/reused");
+  assert((await client.purge("tree/reused")).complete);
+  await write("tree/reused", "new");
+  assert.equal((await ended(await client.startPlan(plan.restoreId))).progress?.filesFailed, 1n);
+  assert.equal(existsSync(`${volume}/elsewhere/reused`), false);
+  await ended(await client.startRestore("tree", options));
+  assert.equal(existsSync(`${volume}/elsewhere/reused`), false);
 });
 
 test("a watch sees the new file at a path that was forgotten", async (t) => {

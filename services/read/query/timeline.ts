@@ -76,6 +76,9 @@ export class Timeline {
       // Without a possible date, only a bound is known: the last write to the journal that holds the revision.
       const madeMs = datedMs ?? Math.min(point.askedMs, await this.journaledMs(revision));
       const isMade = named === undefined ? madeMs <= point.timeMs : revision.revision <= named;
+      // The path was forgotten since that operation, and these are the numbers of a new file.
+      if (isMade && point.operation && named && revision.record.operation !== point.operation.operation)
+        return await this.at(path, { ...point, operation: undefined });
       if (isMade) return { head, revision, next, undated };
       if (datedMs === undefined && named === undefined) undated ??= revision;
       next = revision;

@@ -89,7 +89,11 @@ test("at any time, a path holds the revision of that time, or, where a clock was
 });
 
 test("at the point of an operation, a path that it changed holds what the operation left, whatever the dates say", async () => {
-  const operation = { timeMs: START_MS, changes: [{ path: PATH, revision: 2 }] } as never;
+  const operation = {
+    operation: `${REPLICAS[0]}.2`,
+    timeMs: START_MS,
+    changes: [{ path: PATH, revision: 2 }],
+  } as never;
   const timeline = timelineOf([START_MS + 5, START_MS, START_MS].map(dated));
   const point = { timeMs: START_MS, askedMs: START_MS + HOUR_MS };
   assert.equal((await timeline.at(PATH, { ...point, operation })).revision?.revision, 2);
