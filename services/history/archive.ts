@@ -199,14 +199,16 @@ export class Archive implements Packed, PackedContents {
     });
   }
 
-  records(): AsyncGenerator<OperationRecord> {
+  /** `onDamage` tells the caller that records were passed over. */
+  records(onDamage?: () => void): AsyncGenerator<OperationRecord> {
     const { packs } = this;
-    return this.throughAll(async function* (pack, scan) {
+    const read = async function* (pack: ListedPack, scan: ScanOptions) {
       for await (const { changes } of packs.paths(pack, scan)) for (const { record } of changes) yield record;
       // Without gaps, the changes have brought all request ids.
       if (pack.requestMs === 0 || !pack.hasGaps) return;
       for await (const receipt of packs.receipts(pack, scan)) if (receipt.requestId) yield { ...receipt, changes: [] };
-    });
+    };
+    return this.throughAll(read, undefined, onDamage);
   }
 
   newest(): AsyncGenerator<OperationRecord> {
@@ -317,19 +319,24 @@ export class Archive implements Packed, PackedContents {
   private async *throughAll<T>(
     read: (pack: ListedPack, scan: ScanOptions) => AsyncIterable<T>,
     sorted = (packs: readonly ListedPack[]) => packs,
+    onDamage?: () => void,
   ): AsyncGenerator<T> {
+    const passOver = (error: unknown): void => {
+      this.onDamage(fromPack(error));
+      onDamage?.();
+    };
     const done = new Set<string>();
     for (await this.refresh(); ; ) {
       const pack = sorted(this.known.packs).find(({ name }) => !done.has(name));
       if (!pack) return;
       done.add(pack.name);
       try {
-        yield* read(pack, { onDamage: (error) => this.onDamage(fromPack(error)) });
+        yield* read(pack, { onDamage: passOver });
       } catch (error) {
         await this.refresh();
         if (!this.known.packs.some(({ name }) => name === pack.name)) continue;
         if (!isPackDamage(error)) throw fromPack(error);
-        this.onDamage(fromPack(error));
+        passOver(error);
       }
     }
   }

@@ -11,8 +11,9 @@ import type { Manifest } from "../manifest.js";
 import { WHOLE_BYTES_MAX } from "../packs/chunker.js";
 import { needOf } from "../retention/deleted.js";
 import { Removals } from "../retention/removals.js";
+import { copiesOf } from "./copies.js";
 import { headsOf, type Named, type PurgeTarget, type Selection, select } from "./selection.js";
-import { copiesOf, keptForPeople, leftoversOf, transfersOf } from "./traces.js";
+import { keptForPeople, leftoversOf, suspectsOf, transfersOf } from "./traces.js";
 
 export interface Remaining {
   readonly path: FilePath;
@@ -78,6 +79,7 @@ export class Purge {
     await run.erasing.forget(selection.deleted, lapseAt(selection.deleted));
     await run.withRetries(() => run.tendTables(true));
     const { generation } = await this.manifest();
+    const suspects = await suspectsOf(dependencies, goingOf(selection));
     // Each replica empties its caches when it reads the manifest. A copy that was made meanwhile gets into a pack.
     await steps.settle();
     const { named, isDoubtful } = await run.withRetries(async () => {
@@ -86,7 +88,7 @@ export class Purge {
     });
     const left = new Set(named.map(keyOf));
     const gone = selection.named.filter((each) => !left.has(keyOf(each)));
-    const leftovers = await leftoversOf(dependencies, await this.manifest(), generation, gone);
+    const leftovers = await leftoversOf(dependencies, await this.manifest(), generation, gone, suspects);
     const goneKeys = new Set(gone.map(keyOf));
     const after = { ...selection, isDoubtful, named: [...gone, ...named.map(asLeft)] };
     const sharing = sharers.filter((id) => !goneKeys.has(keyOf(id)));
@@ -120,23 +122,29 @@ export class Purge {
   }
 
   private async report(
-    { named, isDoubtful }: { readonly named: readonly Judged[]; readonly isDoubtful: boolean },
+    selection: Omit<Selection, "named"> & { readonly named: readonly Judged[] },
     removed: Removals,
     sharers: readonly RevisionId[],
     isGoing: (id: RevisionId) => boolean,
     leftovers: readonly string[],
   ): Promise<Purged> {
     const { dependencies } = this;
+    const { named, hasGaps } = selection;
+    const copies = await copiesOf(dependencies.archive, named);
+    const isDoubtful = selection.isDoubtful || copies.isDoubtful;
     const remaining = new Map<string, Remaining>();
     const note = (id: RevisionId, reason: Remaining["reason"]): void => {
       if (!remaining.has(keyOf(id)) && !isGoing(id))
         remaining.set(keyOf(id), { path: id.path, revision: id.revision, reason });
     };
     for (const each of named) if (each.reason) note(each, each.reason);
-    for (const id of await copiesOf(dependencies, named)) note(id, "SAME_CONTENT");
-    for (const id of sharers) note(id, "SHARED_BYTES");
+    for (const id of copies.same) note(id, "SAME_CONTENT");
+    for (const id of [...sharers, ...copies.derived]) note(id, "SHARED_BYTES");
     const kept = await keptForPeople(dependencies, await this.manifest());
     const warnings = await transfersOf(dependencies);
+    // A client repeats a purge that broke off without telling its caller.
+    if (hasGaps)
+      warnings.push("Retention or another purge has removed some revisions before. Their copies were not looked for.");
     if (isDoubtful) warnings.push("A damaged pack may have more revisions. Run `safefile verify`, then purge again.");
     if (!dependencies.batons.cold.isOn)
       warnings.push("A purge gives this volume format 3. This list lacks the latest changes of other replicas.");

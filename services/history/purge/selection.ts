@@ -37,6 +37,8 @@ export interface Selection {
   readonly deleted: readonly HeadEntry[];
   /** Whether a pack that may have more is damaged. */
   readonly isDoubtful: boolean;
+  /** Whether any revision that the target names is removed already. */
+  readonly hasGaps: boolean;
 }
 
 /** The packed heads of the paths that `target` names. */
@@ -66,7 +68,7 @@ export async function select(
   const isNeeded = needOf(manifest);
   const named: Named[] = [];
   const deleted: HeadEntry[] = [];
-  let isDoubtful = false;
+  let [isDoubtful, hasGaps] = [false, false];
   for (const head of heads) {
     const { path } = head;
     const newest = await tables.find(manifest, path);
@@ -77,6 +79,7 @@ export async function select(
     if (!newest || newest.revision < head.revision) continue;
     const same = newest.revision === head.revision ? newest : await dependencies.archive.at(path, head.revision);
     if (same && same.operation !== head.operation) continue;
+    hasGaps ||= stretches.some(({ pack, first, last }) => !pack && (only === 0 || (first <= only && only <= last)));
     const isDeleted = only === 0 && head.type === "nothing";
     if (isDeleted && !isNeeded(head)) deleted.push(head);
     for (const pack of holders)
@@ -99,7 +102,7 @@ export async function select(
         }
       }
   }
-  return { named, deleted, isDoubtful };
+  return { named, deleted, isDoubtful, hasGaps };
 }
 
 function assertFew(count: number): void {

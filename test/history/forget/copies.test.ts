@@ -1,0 +1,66 @@
+/** What a purge says of the revisions that it was not asked to remove. */
+import assert from "node:assert/strict";
+import { rm } from "node:fs/promises";
+import { test } from "node:test";
+import { ioError, type Tamper, World } from "../../support/core.js";
+import { Edits } from "../loans/edits.js";
+import { FAST, filesWith, purge } from "./scene.js";
+
+const SECRET = Buffer.from("password=correct-horse-battery");
+
+test("a purge names what was made of a small file by edits, and the copies of that", async (t) => {
+  const core = await (await World.start(t)).core(FAST);
+  const edits = new Edits(core);
+  await edits.write("env", Buffer.from("before"));
+  await edits.append("env", "more");
+  await edits.write("env", SECRET);
+  await edits.append("env", "user=ada");
+  await edits.patch("env", [{ offset: 0, lengthBytes: 1, data: Buffer.from("P") }]);
+  await edits.copy("env", "copy");
+  await edits.append("copy", "host=db");
+  await edits.write("env", Buffer.from("harmless"));
+  await edits.append("env", "more");
+  for (const more of [{ dryRun: true } as const, {}]) {
+    const { remaining, warnings } = await purge(core, "env", { revision: 3, ...more });
+    assert.deepEqual(
+      [remaining.map(({ path, revision, reason }) => `${path} ${revision} ${reason}`), warnings],
+      [["copy 1", "copy 2", "env 4", "env 5"].map((each) => `${each} SHARED_BYTES`), []],
+    );
+  }
+  assert.match(String((await purge(core, "env", { revision: 3 })).warnings), /copies were not looked for/);
+});
+
+test("a purge is not complete while a pack that may have a copy cannot be read", async (t) => {
+  const world = await World.start(t);
+  const core = await world.core(FAST);
+  await core.write("copy", SECRET);
+  await core.history.compact();
+  const [pack] = (await core.history.manifests.current()).manifest.packs;
+  for (const content of [SECRET, "harmless"]) await core.write("env", content);
+  await rm(`${world.root}/.safefile/history/packs/${pack?.name}`);
+  core.history.packs.emptyCaches();
+  const { removed, unreached, warnings } = await purge(core, "env", { revision: 1 });
+  assert.deepEqual([removed.revisions, unreached], [1, ["history/packs"]]);
+  assert.match(String(warnings), /safefile verify/);
+});
+
+test("a purge names the object that a failed attempt to write the content has left", async (t) => {
+  const world = await World.start(t);
+  let isFailing = false;
+  const tamper: Tamper = {
+    rename: (real, from, to) =>
+      isFailing && to.at.endsWith("env") ? Promise.reject(ioError("EIO")) : real.rename(from, to),
+    unlink: (real, name) =>
+      isFailing && name.at.includes("objects/") ? Promise.reject(ioError("EIO")) : real.unlink(name),
+  };
+  const core = await world.core({ ...FAST, tamper });
+  const large = Buffer.alloc(2000, SECRET);
+  await core.write("env", "before");
+  isFailing = true;
+  await assert.rejects(core.write("env", large));
+  isFailing = false;
+  for (const content of [large, "harmless"]) await core.write("env", content);
+  const { unreached } = await purge(core, "env", { revision: 2 });
+  assert.match(String(unreached), /^objects\//);
+  assert.deepEqual(unreached, await filesWith(core, world.root, String(SECRET)));
+});
