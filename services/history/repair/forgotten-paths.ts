@@ -17,11 +17,12 @@ export class ForgottenPaths {
   async read(packs: Packs, journals: JournalSurvey): Promise<void> {
     const reader = new TableReader(packs);
     for (const table of await tablesLeft(packs))
-      // A change that builds on the deletion shows that the table has never counted.
       for await (const rows of reader.scan(table, { onDamage: () => undefined }))
-        for (const { path, operation, revision } of rows.filter(isForgotten).map(fromRow))
+        for (const { path, operation, revision } of rows.filter(isForgotten).map(fromRow)) {
+          // A change that builds on the deletion shows that the table has never counted.
           if (!journals.changesOf(path).some(({ baseOperation }) => baseOperation === operation))
             this.marks.set(path, { generation: numberOf(table.name), revision });
+        }
   }
 
   /** Whether a change in the pack `name` is from before its path was forgotten. */
