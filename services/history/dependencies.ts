@@ -37,6 +37,8 @@ export interface HistoryDependencies {
   readonly time: TrustedTime;
   /** A barrier has not passed for a long time; undefined once one has. */
   barrierHeld(error: Error | undefined): void;
+  /** This replica has completed the upgrade to format 3. */
+  upgraded(): void;
   /** Takes revisions out of the index. */
   forget(path: FilePath, revisions: readonly number[]): Promise<void>;
   /** Takes whole paths out of the index, each up to its packed head. */

@@ -42,9 +42,10 @@ export async function upgradeTo3(
   try {
     await barrier.pass(paused, compact, PAUSE_MS_MAX, signal);
     const epochFloor = highest + EPOCHS_PER_MS * Math.ceil(performance.now() - startMs);
-    await manifests.update(({ paused: standing, ...rest }) =>
+    const isDone = await manifests.update(({ paused: standing, ...rest }) =>
       standing === paused ? { ...rest, epochFloor } : undefined,
     );
+    if (isDone) dependencies.upgraded();
   } finally {
     await endPause(manifests, paused);
   }

@@ -229,6 +229,7 @@ export async function assemble(config: Config, log: Logger, state: ReplicaState)
       rebuilt: (rebuilt) => notices.rebuilt(rebuilt),
       batonMended: (path) => notices.batonMended(path),
       barrierHeld: (error) => notices.barrierHeld(error),
+      upgraded: () => log.info({ format: 3 }, "the volume is upgraded; version 0.2.0 can no longer serve it"),
       unfinished: () => {
         notices.allResolved = false;
       },

@@ -89,6 +89,8 @@ export interface EngineListener {
   batonMended?(path: FilePath): void;
   /** A barrier has not passed for a long time; undefined once one has. */
   barrierHeld?(error: Error | undefined): void;
+  /** This replica has completed the upgrade to format 3. */
+  upgraded?(): void;
   /** Receives what is found out about wrong clocks. */
   clock?: ClockReport;
   /** A jump of the clock holds back every expiry by that much; by 0 when that is over. */
@@ -275,6 +277,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     time,
     checkpointer,
     barrierHeld: (error) => listener.barrierHeld?.(error),
+    upgraded: () => listener.upgraded?.(),
     forget: (path, removed) => index.forget(path, removed),
     drop: (packed) => index.drop(packed),
     warn: listener.warn,

@@ -67,10 +67,12 @@ for (const [name, volumeKind] of [
     const first = await startReplica({
       ...site,
       config: { ...config, packKeyFile, compactMs: 200, upgradeAfterMs: 0 },
+      env: { SAFEFILE_LOG_LEVEL: "info" },
     });
     await compacted(site.volume);
     await allCold(site.volume);
     await first.stop();
+    assert.match(first.logs(), /the volume is upgraded/);
     assert.match(await readFile(path.join(site.volume, ".safefile/format"), "utf8"), /"version":3/);
     const redis = [(await startRedis(site)).url];
     await assert.rejects(startReplica({ ...site, redis, config }), /packKeyFile/);
