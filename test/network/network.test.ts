@@ -9,6 +9,8 @@ import { mountOnTwoHosts } from "./shared-volume.js";
 import { stress } from "./stress.js";
 
 const SECONDS = Number(process.env.SAFEFILE_TEST_NETWORK_SECONDS || 45);
+/** A killed replica holds retirement back for 20 s. A long run leaves time for many rounds between two mishaps. */
+const KILL_SECONDS = Math.min(30, SECONDS / 9);
 const GLUSTER = ["glusterd", "glusterfs", "gluster"];
 const FILE_SYSTEMS = [
   { name: "GlusterFS", start: GlusterFs.start, needs: GLUSTER },
@@ -37,7 +39,7 @@ for (const { name, start, needs } of FILE_SYSTEMS) {
     const mounted = await mountOnTwoHosts(Cleanup.of(t), start);
     for (const [title, run] of Object.entries(CASES)) await t.test(title, () => runCase(mounted.volume, run));
     await t.test("I3, I5: answers are linearizable, whatever fails", { timeout }, (each) =>
-      stress(Cleanup.of(each), mounted, { seconds: SECONDS, callers: 8, killSeconds: 5 }, (line) =>
+      stress(Cleanup.of(each), mounted, { seconds: SECONDS, callers: 8, killSeconds: KILL_SECONDS }, (line) =>
         each.diagnostic(line),
       ),
     );
