@@ -40,6 +40,17 @@ export function bytesInRecord({ body }: Content): number {
   return ("own" in body ? body.own.length : (body.sums?.crcs.length ?? 0)) + 64 * (body.loan?.runs.length ?? 0);
 }
 
+/** A small buffer is mostly a view of Node's shared one of 64 KiB, or of a message, and keeps all of that in memory. */
+const ownBytes = (bytes: Uint8Array): Uint8Array =>
+  2 * bytes.length >= bytes.buffer.byteLength ? bytes : Uint8Array.prototype.slice.call(bytes);
+
+/** The same content, with a body that keeps no larger buffer in memory. */
+export function apart(content: Content): Content {
+  const { body } = content;
+  if ("inline" in body) return { ...content, body: { ...body, inline: ownBytes(body.inline) } };
+  return "own" in body ? { ...content, body: { ...body, own: ownBytes(body.own) } } : content;
+}
+
 export const sameBytes = (left: Uint8Array, right: Uint8Array): boolean =>
   left.length === right.length && Buffer.compare(left, right) === 0;
 

@@ -1,5 +1,5 @@
 import type { DirectoryRights } from "./acl.js";
-import type { Content } from "./content.js";
+import { apart, type Content } from "./content.js";
 import type { OperationId } from "./operation.js";
 import type { FilePath } from "./path.js";
 
@@ -77,14 +77,19 @@ export interface OperationRecord {
 export type Left = Pick<PathChange, "kind" | "content" | "directoryMode" | "directoryRights">;
 
 /** Copies a record without the bytes of its contents, for the index and for keeping many records in memory (I14). */
-export const withoutBytes = (record: OperationRecord): OperationRecord => ({
+export const withoutBytes = (record: OperationRecord): OperationRecord => mapContents(record, bare);
+
+/** A record for a cache, whose limit counts only the bytes of its contents (I14). */
+export const withOwnBytes = (record: OperationRecord): OperationRecord => mapContents(record, apart);
+
+const mapContents = (record: OperationRecord, map: (content: Content) => Content): OperationRecord => ({
   ...record,
   changes: record.changes.map((change) => ({
     ...change,
-    content: change.content && bare(change.content),
+    content: change.content && map(change.content),
     external:
       change.external?.deleted === false
-        ? { ...change.external, content: bare(change.external.content) }
+        ? { ...change.external, content: map(change.external.content) }
         : change.external,
   })),
 });

@@ -120,8 +120,8 @@ export const encodeChange = (change: PackedChange<StoredBody>): Uint8Array =>
 export function decodeChange(value: Uint8Array, pack: PackRef): PackedChange {
   const change = fromBinary(stored.PackedChangeSchema, value);
   return {
-    // From a copy: the digests of a record are views, and would keep the whole block in memory.
-    record: decodeOperation(Buffer.from(change.record)),
+    // From a copy, unless `value` is one: the digests of a record are views, and would keep the whole block in memory.
+    record: decodeOperation(value.length === value.buffer.byteLength ? change.record : Buffer.from(change.record)),
     body: decodeBody(change.body, pack),
     externalBody: decodeBody(change.externalBody, pack),
     generation: Number(change.generation),

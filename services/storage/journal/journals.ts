@@ -3,7 +3,7 @@ import { LRUCache } from "lru-cache";
 import { bytesInRecord } from "../../model/content.js";
 import { type IncarnationId, type OperationId, partsOf } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
-import type { OperationRecord } from "../../model/record.js";
+import { type OperationRecord, withOwnBytes } from "../../model/record.js";
 import { orFromReserve } from "../../volume/spending.js";
 import type { Volume } from "../../volume/volume.js";
 import { Followed } from "./followed.js";
@@ -81,7 +81,7 @@ export class Journals {
     const appended = await this.writer.append(FrameType.operation, encodeInPieces(record));
     this.own.set(partsOf(record.operation).sequence, appended);
     // The groups of a restore would push all else out, and their contents may lie in buffers of `findAll`.
-    if (record.changes[1]?.kind !== "RESTORE") this.cache.set(record.operation, record);
+    if (record.changes[1]?.kind !== "RESTORE") this.cache.set(record.operation, withOwnBytes(record));
     return appended;
   }
 

@@ -46,6 +46,18 @@ for (const volumeKind of ["local", "network"] as const)
     assert.deepEqual(core.logged, []);
   });
 
+test("I14: the cached record of a hot or a cold path keeps no shared buffer in memory", async () => {
+  const core = await (await newWorld()).core();
+  const { operation } = await core.write("a", "a few bytes");
+  const body = core.journals.cached(operation)?.changes[0]?.content?.body;
+  assert(body && "inline" in body);
+  assert.equal(body.inline.buffer.byteLength, body.inline.length);
+  await retire(core);
+  core.journals.emptyCaches();
+  const digest = (await core.journals.find(operation, "a" as FilePath))?.changes[0]?.content?.sha256;
+  assert(digest && digest.buffer.byteLength < 1024, `a digest keeps ${digest?.buffer.byteLength} bytes`);
+});
+
 test("I3: fencing tokens grow across retirements, also of a path that was never written", async () => {
   const world = await newWorld();
   const core = await world.core();
