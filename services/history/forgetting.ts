@@ -1,4 +1,4 @@
-import type { FilePath } from "../model/path.js";
+import { type FilePath, pathHash } from "../model/path.js";
 import type { HeadEntry } from "../storage/journal/packed.js";
 import type { HistoryDependencies } from "./dependencies.js";
 import { NEVER_MS } from "./heads/entry.js";
@@ -45,14 +45,14 @@ export class Forgetting {
 
   /** Decides which of the cold paths of an offer go. `manifest` was read after they were found cold. */
   async choose(manifest: Manifest, paths: readonly FilePath[]): Promise<void> {
-    const { dependencies, sources } = this;
-    const { lapseOf, packBytesMax, avoided, throttle } = this.options;
-    const hasLapsed = lapseOf(manifest);
+    const { sources } = this;
+    const { packBytesMax, avoided } = this.options;
+    const lapsed = await this.lapsedOf(manifest, paths);
     let packBytes = 0;
     for (const path of paths) {
-      const head = await dependencies.archive.tables.find(manifest, path);
-      if (head?.type !== "nothing" || !hasLapsed(head)) continue;
-      const { stretches, holders, isWhole } = await packedPath(dependencies, manifest, path, head, throttle);
+      const found = lapsed.get(path);
+      if (!found) continue;
+      const { head, stretches, holders, isWhole } = found;
       // What a damaged pack has of the path would come back with its backup, beside a new revision 1.
       if (!isWhole || holders.some(({ name }) => avoided.has(name))) continue;
       const more = holders.filter(({ name }) => !sources.has(name)).reduce((sum, each) => sum + each.sizeBytes, 0);
@@ -65,6 +65,23 @@ export class Forgetting {
       for (const change of tenuresOf(manifest, path, stretches)) this.changes.push(change);
       this.heads.push(head);
     }
+  }
+
+  /** Head tables are sorted by path, and packs by its hash. In these orders each block is read once. */
+  private async lapsedOf(manifest: Manifest, paths: readonly FilePath[]) {
+    const { dependencies } = this;
+    const { lapseOf, throttle } = this.options;
+    const hasLapsed = lapseOf(manifest);
+    const heads: { head: HeadEntry; hash: string }[] = [];
+    for (const path of paths.toSorted()) {
+      const head = await dependencies.archive.tables.find(manifest, path);
+      if (head?.type === "nothing" && hasLapsed(head)) heads.push({ head, hash: pathHash(path) });
+      await throttle.spend(0);
+    }
+    const lapsed = new Map<FilePath, { head: HeadEntry } & Awaited<ReturnType<typeof packedPath>>>();
+    for (const { head } of heads.sort((left, right) => (left.hash < right.hash ? -1 : 1)))
+      lapsed.set(head.path, { head, ...(await packedPath(dependencies, manifest, head.path, head, throttle)) });
+    return lapsed;
   }
 
   /** Returns by how much the packs have shrunk. `sweep` removes the packs that no longer count. */
