@@ -1,12 +1,13 @@
 /** What compaction costs for a small change, what a cold path leaves on the volume, and what a look at its head costs. */
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
+import { ulid } from "ulid";
 import type { HistoryDependencies } from "../../services/history/dependencies.js";
 import { keyOf, toRow } from "../../services/history/heads/entry.js";
 import { HeadTables } from "../../services/history/heads/head-tables.js";
 import { newTable } from "../../services/history/heads/new-table.js";
 import { Maintenance } from "../../services/history/maintenance.js";
-import { EMPTY } from "../../services/history/manifest.js";
+import { decodeManifest, EMPTY, encodeManifest } from "../../services/history/manifest.js";
 import { BlockKind } from "../../services/history/packs/block.js";
 import { sha256Of } from "../../services/history/packs/bytes.js";
 import { Throttle } from "../../services/history/packs/throttle.js";
@@ -76,6 +77,23 @@ async function lookupAmong(core: Core, count: number): Promise<Figure> {
   return { what: `the head of one of ${count.toLocaleString("en")} paths, beginning with empty caches`, value };
 }
 
+/** The list of packs for a billion revisions, each pack with changes of twenty replicas. */
+async function largeManifest({ history }: Core): Promise<Figure> {
+  const { name, manifest } = await history.manifests.current();
+  const span = { first: 49_000_000, last: 50_000_000, record: 50_000_000 };
+  const spans = Object.fromEntries(Array.from({ length: 20 }, () => [ulid(), span]));
+  const packs = Array.from({ length: 20_000 }, () => ({ ...manifest.packs[0]!, spans }));
+  const startMs = performance.now();
+  const bytes = encodeManifest(name, { ...manifest, packs });
+  const encodedMs = performance.now();
+  assert.equal(decodeManifest(name, bytes)?.packs.length, packs.length);
+  const [encoding, decoding] = [encodedMs - startMs, performance.now() - encodedMs].map((ms) => (ms / 1000).toFixed(1));
+  return {
+    what: "a generated manifest of 20,000 packs from 20 replicas: size, time to encode, to decode",
+    value: `${(bytes.length / 1e6).toFixed(0)} MB, ${encoding} s, ${decoding} s`,
+  };
+}
+
 export const compaction: Measure = async (cleanup) => {
   const world = await World.within(cleanup);
   const core = await world.core({ isUnwrapped: true, config: { compactBytesPerSecond: 0 } });
@@ -103,5 +121,5 @@ export const compaction: Measure = async (cleanup) => {
   });
   figures.push({ what: "the head of one of these paths, with its record", value: withRecord });
   for (const count of [100_000, 1_000_000]) figures.push(await lookupAmong(core, count));
-  return figures;
+  return [...figures, await largeManifest(core)];
 };
