@@ -35,8 +35,10 @@ export interface Call {
   readonly changes: boolean;
   /** Whether the call is about a descriptor that was opened for writing. */
   readonly writable: boolean;
-  /** The inode number of the file, which stays when the file is renamed. Empty when the call is about none. */
+  /** The inode number and birth time of the file, which stay when it is renamed. Empty when the call is about none. */
   readonly inode: string;
+  /** Whether the fault happened at this call. */
+  readonly isHit?: boolean;
 }
 
 export interface State {
@@ -93,6 +95,11 @@ export function suits(fault: Fault, call: Call): boolean {
 /** Whether the replica must acknowledge nothing more after `fault` at `call`, which is one of `calls` (I10). */
 export const endsIncarnation = (fault: Fault, call: Call, calls: readonly Call[]): boolean =>
   fault.do === "fail" && suits(fault, call) && (mayLose(call, calls) || mayLeaveRecord(fault.code, call));
+
+/** Whether `call` closes a file that background work had open before `calls` began, and may have flushed then. */
+export const closesUnseen = (call: Call, calls: readonly Call[]): boolean =>
+  call.name === "close" &&
+  !calls.slice(0, calls.indexOf(call)).some(({ at, inode }) => at === call.at || inode === call.inode);
 
 /**
  * Whether data is lost if `call` fails. The failed close of a file that was flushed after its last write loses none.

@@ -94,8 +94,9 @@ function meddle(fault: Fault, name: string, at: string, given: readonly unknown[
     writable: isWritable(given),
     inode: inodeOf(given),
   };
-  const number = shared.count(call);
+  const number = shared.count();
   const isDue = number >= fault.at && suits(fault, call) && shared.hit(fault.do === "fail" && fault.lasting);
+  shared.record({ ...call, isHit: isDue });
   return {
     before() {
       if (!isDue) return;
@@ -141,7 +142,9 @@ function descriptorName(fd: number): string {
 function inodeOf([first, second]: readonly unknown[]): string {
   const at = typeof first === "number" ? `/proc/self/fd/${first}` : String(typeof second === "string" ? second : first);
   try {
-    return String(fs.statSync(at).ino);
+    // A new file often gets the number of one that has just gone.
+    const { ino, birthtimeNs } = fs.statSync(at, { bigint: true });
+    return `${ino}.${birthtimeNs}`;
   } catch {
     return "";
   }

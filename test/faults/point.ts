@@ -5,7 +5,7 @@ import { isReason, type SafefileClient, SafefileError } from "@safefile/client";
 import { type FilePath, pathHash } from "../../services/model/path.js";
 import { batonDirectory, batonsIn, isFinished } from "../../services/storage/protocol/baton.js";
 import { contentOf } from "../crash/content.js";
-import { type Call, describe, endsIncarnation, type Fault, suits } from "./fault.js";
+import { type Call, closesUnseen, describe, endsIncarnation, type Fault } from "./fault.js";
 import { bytesOf, isHeld, look, prepare, show } from "./held.js";
 import type { Operation } from "./operations.js";
 import type { Site, Victim } from "./site.js";
@@ -128,11 +128,12 @@ class Point {
   /** I10: after a failed flush the victim must exit. Returns true when it did. */
   private async checkEnd(calls: readonly Call[]): Promise<boolean> {
     const { fault, victim } = this;
-    const failed = fault.do === "fail" ? hitCalls(fault, calls) : [];
-    if (!failed.some((call) => endsIncarnation(fault, call, calls))) return false;
+    const ending = calls.filter((call) => call.isHit && endsIncarnation(fault, call, calls));
+    if (ending.length === 0) return false;
     const exit = await Promise.race([victim.replica.exited, sleep(SETTLE_MS_MAX, undefined, { ref: false })]);
-    assert(exit, "I10: a replica goes on after a flush or close that failed");
-    return true;
+    const certain = ending.find((call) => !closesUnseen(call, calls));
+    assert(exit || !certain, `I10: a replica goes on after a flush or close that failed, of ${certain?.at}`);
+    return exit !== undefined;
   }
 
   private async checkExit(): Promise<void> {
@@ -272,11 +273,4 @@ class Point {
     }
     return all;
   }
-}
-
-/** The calls at which `fault` happened. */
-function hitCalls(fault: Fault, calls: readonly Call[]): readonly Call[] {
-  const from = calls.slice(fault.at - 1);
-  const hit = from.filter((call) => suits(fault, call));
-  return fault.do === "fail" && fault.lasting ? hit : hit.slice(0, 1);
 }

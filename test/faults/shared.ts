@@ -66,11 +66,15 @@ export class Shared {
     }
   }
 
-  /** Records a call and returns its number, from 1. */
-  count(call: Call): number {
+  /** The number of the next call, from 1. */
+  count(): number {
+    return Atomics.add(this.numbers, CALLS, 1) + 1;
+  }
+
+  /** Calls of two threads may be recorded in another order than they were counted. */
+  record(call: Call): void {
     const line = Buffer.from(`${JSON.stringify(call)}\n`);
     this.texts.set(line, Atomics.add(this.numbers, TEXTS_BYTES, line.length));
-    return Atomics.add(this.numbers, CALLS, 1) + 1;
   }
 
   /** Whether the fault happens at this call: at the first suitable one, or at all from then on. */
