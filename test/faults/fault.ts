@@ -107,6 +107,8 @@ export const closesUnseen = (call: Call, calls: readonly Call[]): boolean =>
 function mayLose(call: Call, calls: readonly Call[]): boolean {
   if (call.name !== "close") return FLUSHES.includes(call.name);
   const earlier = calls.slice(0, calls.indexOf(call)).filter(({ inode }) => inode === call.inode);
+  // An open that fails at its look at the file closes a descriptor through which nothing was written.
+  if (earlier.at(-2)?.name === "open" && earlier.at(-1)?.name === "fstat" && earlier.at(-1)?.isHit) return false;
   return earlier.findLast(({ name }) => WRITES.includes(name) || name === "fdatasync")?.name !== "fdatasync";
 }
 
