@@ -10,6 +10,8 @@ import { Caller, Ledger } from "./ledger.js";
 import { RETIRING, Resting } from "./resting.js";
 
 const ROUNDS = Number(process.env.SAFEFILE_TEST_KILLS ?? 20);
+/** A replica that lives for seconds may finish no compaction. After so many kills, one gets the time to retire a baton. */
+const ROUNDS_IN_A_ROW = 25;
 const PRIVATE_WRITERS = 4;
 const SHARED_WRITERS = 4;
 /** Small contents are in the journal, large ones are objects. */
@@ -70,6 +72,7 @@ test(`I1/I2/I7: ${ROUNDS} replicas killed at random under load lose no acknowled
       await sleep(10);
     }
     await cluster.add(victim);
+    if ((round + 1) % ROUNDS_IN_A_ROW === 0) await resting.warmedAgain(resting.warmed, done.signal);
   }
   await resting.warmedAgain(0, done.signal);
   done.abort();
