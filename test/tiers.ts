@@ -64,6 +64,7 @@ export const SLOW: readonly Slow[] = [
   { path: "test/history/heads/upkeep" },
   { path: "test/history/due" },
   { path: "test/history/steps" },
+  { path: "test/history/forget/copies" },
   { path: "test/history/forget/", except: /no byte in the journals|the gaps of a forgotten/ },
   { path: "test/history/simulated" },
   { path: "test/history/loans/random" },
