@@ -23,6 +23,8 @@ const BACK_MS_MAX = 30_000;
 class Caller {
   made = 0;
   refused = 0;
+  /** It rests once it has made so many changes. */
+  madeMax = Number.POSITIVE_INFINITY;
   private last: Buffer | undefined;
   private isStopped = false;
   private readonly running: Promise<void>;
@@ -38,6 +40,10 @@ class Caller {
 
   private async run(): Promise<void> {
     while (!this.isStopped) {
+      if (this.made >= this.madeMax) {
+        await sleep(20);
+        continue;
+      }
       const bytes = randomBytes(this.sizeBytes);
       try {
         await this.client.write(this.file, bytes);
@@ -99,11 +105,13 @@ for (const [fileSystem, largeBytes] of [
     disk.fill("blocks");
 
     await one.command("retention", ".", "--keep-last", "2");
-    const before = callers.map(({ made }) => made);
+    // Without a limit, one caller may fill the volume again before the other has had its turn.
+    for (const caller of callers) caller.madeMax = caller.made + 1;
     await one.command("prune");
-    await until("changes stay refused", () => callers.every(({ made }, at) => made > (before[at] ?? 0)));
+    for (const caller of callers) caller.madeMax = caller.made + 1;
+    await until("changes stay refused", () => callers.every(({ made, madeMax }) => made >= madeMax));
     for (const caller of callers) await caller.stop();
-    // The callers have used the room meanwhile.
+    // The callers have used some of the room meanwhile.
     for (const each of [other, one]) await each.command("prune");
     // XFS frees the blocks of a removed file in the background.
     await until("prune has freed too little", () => freeBytesOf(disk.live) > 20 * largeBytes);
