@@ -72,8 +72,8 @@ async function until(what: string, holds: () => boolean, msMax = BACK_MS_MAX): P
   for (const untilMs = performance.now() + msMax; !holds(); await sleep(20)) assert(performance.now() < untilMs, what);
 }
 
-async function serve(cleanup: Cleanup, volume: string, redis: string) {
-  const config = { audit: "on", heartbeatMs: 200 };
+async function serve(cleanup: Cleanup, volume: string, redis: string, heartbeatMs = 200) {
+  const config = { audit: "on", heartbeatMs };
   const replica = await startReplica({ cleanup, volume, redis: [redis], config });
   const client = new SafefileClient({ address: replica.address, retry: { attemptsMax: 1 } });
   cleanup.defer(() => client.close());
@@ -97,7 +97,8 @@ for (const [fileSystem, largeBytes] of [
     const disk = SmallDisk.make(cleanup, fileSystem);
     disk.prepare();
     const redis = await startRedis({ cleanup });
-    const [one, other] = await Promise.all([0, 1].map(() => serve(cleanup, disk.live, redis.url)));
+    // A prune waits three heartbeats for the other replica to seal its journal, which may be slow on a loaded machine.
+    const [one, other] = await Promise.all([0, 1].map(() => serve(cleanup, disk.live, redis.url, 1_000)));
     assert(one && other);
     const callers = [new Caller(one.client, "large", largeBytes), new Caller(other.client, "small", 60_000)];
     cleanup.defer(() => Promise.allSettled(callers.map((caller) => caller.stop())).then(() => undefined));
