@@ -4,7 +4,8 @@ import { after, before, describe, test } from "node:test";
 import { whyNoDisk } from "../faults/disk.js";
 import { Cleanup, endWithParent } from "../support/cleanup.js";
 import { Copy } from "./copy.js";
-import { PLANTS, SUITES, type Suite } from "./plants.js";
+import { PLANTS } from "./plants.js";
+import { SUITES, type Suite } from "./suites.js";
 
 const SUITE_MS_MAX = 240_000;
 const OUTPUT_CHARS_MAX = 4 * 1024 * 1024;

@@ -1,0 +1,76 @@
+/** A suite that must notice certain planted bugs. Its settings keep it short, yet find them reliably. */
+export interface Suite {
+  /** The compiled test file, below the output directory. */
+  readonly file: string;
+  readonly env: Readonly<Record<string, string>>;
+  /** Runs only the tests whose names match this pattern. */
+  readonly only?: string;
+  readonly needsDisk?: true;
+  /** It starts no replica, so a bug need not be in the bundle. */
+  readonly isInProcess?: true;
+}
+
+export const SUITES = {
+  cuts: {
+    file: "test/faults/power-cut.test.js",
+    // No checkpoint runs meanwhile: it would make everything durable and so hide a missing flush.
+    env: { SAFEFILE_TEST_CUTS: "3", SAFEFILE_TEST_FILE_SYSTEMS: "ext4", SAFEFILE_TEST_CHECKPOINTS_MS: "3600000" },
+    needsDisk: true,
+  },
+  unrecovered: {
+    file: "test/faults/unrecovered.test.js",
+    env: { SAFEFILE_TEST_CUTS_UNRECOVERED: "5", SAFEFILE_TEST_FILE_SYSTEMS: "ext4,xfs" },
+    needsDisk: true,
+  },
+  "kept batons": {
+    file: "test/storage/protocol/kept-batons.test.js",
+    env: {},
+    only: "survivor|cache",
+    isInProcess: true,
+  },
+  drafts: { file: "test/write/pipeline/lane.test.js", env: {}, only: "wrong draft", isInProcess: true },
+  "request ids": { file: "test/write/pipeline/recent-requests.test.js", env: {}, isInProcess: true },
+  groups: { file: "test/restore/restoring.test.js", env: {}, isInProcess: true },
+  "job logs": { file: "test/restore/recorder.test.js", env: {}, isInProcess: true },
+  "recent past": { file: "test/read/query/recent-past.test.js", env: {}, isInProcess: true },
+  checkpoints: { file: "test/storage/recovery/checkpoint-order.test.js", env: {}, isInProcess: true },
+  "cold races": { file: "test/history/cold/races.test.js", env: {}, isInProcess: true },
+  retirement: { file: "test/history/cold/retirement.test.js", env: {}, only: "^I[13]:", isInProcess: true },
+  "stale guess": { file: "test/storage/protocol/stale-guess.test.js", env: {}, isInProcess: true },
+  interleavings: {
+    file: "test/storage/protocol/interleaving.test.js",
+    env: { SAFEFILE_TEST_INTERLEAVINGS: "40" },
+    isInProcess: true,
+  },
+  contended: {
+    file: "test/crash/contended.test.js",
+    env: { SAFEFILE_TEST_COMMITS: "100" },
+    only: "without any locks",
+  },
+  readers: { file: "test/crash/kill.test.js", env: { SAFEFILE_TEST_KILLS: "2" } },
+  kills: {
+    file: "test/faults/kill-points.test.js",
+    env: { SAFEFILE_TEST_OPERATIONS: "overwrite", SAFEFILE_TEST_POINTS: "rename,ftruncate" },
+  },
+  errors: {
+    file: "test/faults/error-points.test.js",
+    env: { SAFEFILE_TEST_OPERATIONS: "overwrite", SAFEFILE_TEST_POINTS: "fdatasync" },
+  },
+  histories: { file: "test/linear/linear.test.js", env: {} },
+  verify: { file: "test/write/pipeline/corrupted.test.js", env: {}, isInProcess: true },
+  loans: { file: "test/history/loans/loans.test.js", env: {}, only: "H15", isInProcess: true },
+  index: { file: "test/index/redis/tampered.test.js", env: {}, isInProcess: true },
+  simulation: {
+    file: "test/sim/sim.test.js",
+    env: { SAFEFILE_TEST_SEEDS: "20" },
+    only: "simulated runs",
+    isInProcess: true,
+  },
+  tokens: { file: "test/locks/client-locks/fence.test.js", env: {}, only: "durabl", isInProcess: true },
+  locks: { file: "test/system/locks.test.js", env: {}, only: "changes under the lock|a request_id|takes the place" },
+  survival: {
+    file: "test/system/locks-survive.test.js",
+    env: {},
+    only: "I8: a lock survives that 1|file is gone|not brought back",
+  },
+} as const satisfies Record<string, Suite>;
