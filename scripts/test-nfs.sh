@@ -55,7 +55,7 @@ mkdir -p /lib/modules && mount --bind '$kernel/lib/modules' /lib/modules
 modprobe -a ext4 nfsd nfsv4 veth; ip link set lo up; hostname emulated
 mkfs.ext4 -q -F /dev/vda; mount /dev/vda /mnt; mkdir /mnt/tmp; export TMPDIR=/mnt/tmp
 cd '$here'
-export MINUTES=${MINUTES:-8} SLOWNESS=8 NODE_COMPILE_CACHE=/run/compiled
+export MINUTES=${MINUTES:-8} ONLY=$(printf %q "${ONLY:-}") SLOWNESS=8 NODE_COMPILE_CACHE=/run/compiled
 ${run[@]} </dev/null
 echo "exit code \$?"
 sync; echo o >/proc/sysrq-trigger; sleep 10

@@ -2,6 +2,7 @@ import { dirname } from "node:path";
 import { release } from "./handle.js";
 import { askForFile, askServer, OPEN_PLAIN } from "./native.js";
 import { fsync, pool } from "./pool.js";
+import { codeOf } from "./volume.js";
 
 /** Types of file systems in statfs(2). */
 const FUSE = 0x65735546;
@@ -43,6 +44,17 @@ export class Caches {
     if (!this.followDirectories) return;
     await askFor(dirname(name));
     await askServer(name);
+  }
+
+  /** Opens a name of the service, which another host may have made since this one saw it missing. */
+  async pastMissing<Opened>(name: string, open: () => Promise<Opened>): Promise<Opened> {
+    try {
+      return await open();
+    } catch (error) {
+      if (!this.followDirectories || codeOf(error) !== "ENOENT") throw error;
+      await this.beforeStat(name);
+      return await open();
+    }
   }
 
   /** Before another look at the live path `path` below `root`, which another host may have changed. */

@@ -202,8 +202,10 @@ export class PosixVolume implements Volume {
   }
 
   openRead(name: Name): Promise<Handle> {
-    const isCached = this.caches?.holdsSizes && name.at.startsWith(this.control("").at);
-    return this.openPlain(name, constants.O_RDONLY, isCached ? withCurrentSize(this.calls, name.at) : this.calls);
+    const { caches, calls } = this;
+    if (!caches || !name.at.startsWith(this.control("").at)) return this.openPlain(name, constants.O_RDONLY);
+    const current = caches.holdsSizes ? withCurrentSize(calls, name.at) : calls;
+    return caches.pastMissing(name.at, () => this.openPlain(name, constants.O_RDONLY, current));
   }
 
   async openFollowed(name: Name): Promise<Handle> {

@@ -125,6 +125,14 @@ export const CASES: Readonly<Record<string, (pair: Pair) => Promise<void>>> = {
     assert.equal((await late()).files.length, 1);
   },
 
+  async "a file of the service opens, although this host has just seen it missing"({ one, other: { volume } }) {
+    await one.volume.makeDirectory(one.volume.control("late"));
+    await assert.rejects(volume.openRead(volume.control("late/file")), { code: "ENOENT" });
+    await one.volume.createWith(one.volume.control("late/file"), "made", true);
+    await using handle = await volume.openRead(volume.control("late/file"));
+    assert.equal((await handle.stat()).sizeBytes, 4);
+  },
+
   async "a file of the service is read whole, although this host has looked at it while it was written"({
     one,
     other,

@@ -1,6 +1,7 @@
 /**
  * `make test-nfs`: network.test.ts on a real NFS client of the kernel. MINUTES (2) is the length of the stress. Where
  * this kernel has no NFS, scripts/test-nfs.sh runs it in an emulated machine, which is 10 to 30 times slower: SLOWNESS.
+ * ONLY is a pattern for the titles of the cases to run.
  */
 
 import { inspect } from "node:util";
@@ -15,11 +16,13 @@ import { stress } from "./stress.js";
 const seconds = Number(process.env.MINUTES || 2) * 60;
 const slowness = Number(process.env.SLOWNESS || 1);
 const config = { heartbeatMs: 250 * slowness, incarnationDeadMs: 20_000 * slowness, leaseMs: 1_000 * slowness };
+const wanted = new RegExp(process.env.ONLY ?? "");
 const say = (line: string): void =>
   void process.stdout.write(`${process.uptime().toFixed(0).padStart(5)} s  ${line}\n`);
 let [passed, failed] = [0, 0];
 
 async function check(title: string, run: () => Promise<void>): Promise<void> {
+  if (!wanted.test(title)) return;
   try {
     await run();
     passed += 1;
@@ -34,7 +37,8 @@ const cleanup = new Cleanup();
 try {
   const mounted = await mountOnTwoHosts(cleanup, Nfs.start);
   for (const [title, run] of Object.entries(CASES)) await check(title, () => runCase(mounted.volume, run));
-  for (const line of [await requests(mounted.volume), ...(await plainReaders(mounted.volume))]) say(line);
+  if (!process.env.ONLY)
+    for (const line of [await requests(mounted.volume), ...(await plainReaders(mounted.volume))]) say(line);
   const recording = { seconds, callers: slowness > 1 ? 4 : 8, killSeconds: 3 * slowness, config };
   await check("answers are linearizable, whatever fails", () => stress(cleanup, mounted, recording, say));
 } finally {
