@@ -3,15 +3,17 @@ import { AlreadyExistsError, PathInvalidError, PathNotFoundError, PathNotPlainEr
 import { baseNameOf, type FilePath, problemOfPath } from "../model/path.js";
 import { entriesIn, type WalkedEntry } from "../trees/tree-walk.js";
 import { type EntryType, type Stat, unless, type Volume } from "../volume/volume.js";
+import { assertCopied } from "./copies.js";
 import type { TreeWork } from "./job.js";
 
 /**
  *     file    a file or link is deleted, moved or copied
+ *     copied  its copy is at the target already
  *     enter   a directory is made at the target
  *     leave   all entries of a directory are done
  */
 export interface Step extends WalkedEntry {
-  readonly kind: "file" | "enter" | "leave";
+  readonly kind: "file" | "copied" | "enter" | "leave";
 }
 
 interface Visit extends WalkedEntry {
@@ -54,11 +56,12 @@ export async function* remainderOf(volume: Volume, work: TreeWork, mayMerge: boo
     const problem = work.target && problemOfPath(target);
     if (problem) throw new PathInvalidError({ field: "target_path", problem: `would make a path that ${problem}` });
     const isDirectory = type === "directory";
-    // A copy takes a file that is there for one of an earlier batch. A move has left no source of those.
+    // A file that is there may be a copy of an earlier batch. A move has left no source of those.
     if (there && (there !== type || (!isDirectory && work.action === "move")))
       throw new AlreadyExistsError({ path: target });
     if (!isDirectory) {
-      if (!there) yield { kind: "file", path, type };
+      if (there) await assertCopied(volume, path, target);
+      yield { kind: there ? "copied" : "file", path, type };
       continue;
     }
     if (work.target && !there) yield { kind: "enter", path, type };

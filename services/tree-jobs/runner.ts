@@ -10,6 +10,7 @@ import { toClientError } from "../storage/protocol/client-error.js";
 import { orFromReserve } from "../volume/spending.js";
 import { assertPublished } from "../write/pipeline/published.js";
 import { Batch } from "./batch.js";
+import { OtherContentError } from "./copies.js";
 import type { TreeJobDependencies } from "./dependencies.js";
 import { JOB_LABEL, rightsOf, type TreeJob, TreeJobError, type TreeJobView, treesOf } from "./job.js";
 import { TreeJobRecorder } from "./recorder.js";
@@ -119,7 +120,7 @@ export class TreeJobRunner {
       try {
         return await this.work();
       } catch (cause) {
-        if (this.stop.aborted || cause instanceof SupersededError) throw cause;
+        if (this.stop.aborted || cause instanceof SupersededError || cause instanceof OtherContentError) throw cause;
         const { batchesDone: batches } = recorder.progress;
         if (batches > stuck.batches) stuck = { batches, sinceMs: performance.now(), conflicts: 0 };
         const error = toClientError(cause);
@@ -180,7 +181,7 @@ export class TreeJobRunner {
     for await (const step of remainderOf(this.dependencies.volume, request, mayMerge)) {
       this.stop.throwIfAborted();
       if (++steps % STEPS_IN_TURN === 0) await nextTurn();
-      yield step;
+      if (step.kind !== "copied") yield step;
     }
   }
 

@@ -51,13 +51,19 @@ test("a tree moves in batches with its history, and the printed command takes th
   await assert.rejects(client.stat("top/b"), { reason: "PATH_NOT_FOUND" });
 });
 
-test("a copy refuses a target that exists, and with merge adds only what is missing", async () => {
-  shell("mkdir -p top/c/sub; echo own > top/c/sub/2");
+test("a copy refuses a target that exists, and with merge adds what is missing unless a file differs", async () => {
+  shell("mkdir -p top/c/sub; echo sub/X > top/c/sub/2; ln -s sub/2 top/c/link");
   const copy = { action: "copy", path: "top/a", target: "top/c" } as const;
   await assert.rejects(client.treeJobs.start(copy), { reason: "ALREADY_EXISTS" });
+  for (const name of ["link", "sub/2"]) {
+    const { progress, error } = await client.treeJobs.run({ ...copy, merge: true });
+    assert.deepEqual([progress?.state, progress?.batchesDone], [TreeJobState.FAILED, 0n]);
+    assert.match(error?.message ?? "", new RegExp(`top/c/${name} exists and differs from top/a/${name}`));
+    shell(`cp -P --remove-destination top/a/${name} top/c/${name}`);
+  }
   const { progress } = await client.treeJobs.run({ ...copy, merge: true });
-  assert.deepEqual([progress?.state, progress?.entriesDone], [TreeJobState.SUCCEEDED, 7n]);
-  assert.deepEqual(await shown(volume, "top/c"), { ...tree, "sub/2": "own\n" });
+  assert.deepEqual([progress?.state, progress?.entriesDone], [TreeJobState.SUCCEEDED, 6n]);
+  assert.deepEqual(await shown(volume, "top/c"), tree);
 });
 
 test("what would stop a job midway stops it before its first batch", async () => {
