@@ -72,6 +72,8 @@ export interface LargeChange {
   readonly checks?: readonly Check[];
   /** What another program makes at a free path until the publication stays there, as if it had come afterwards. */
   readonly sparesNew?: boolean;
+  /** Leases only the paths of `intents`, and gives way to every other change in their trees. For a few intents. */
+  readonly yields?: boolean;
   /** Given if the caller has counted these lists already. */
   readonly load?: Load;
   /** Reads a content that was sent. */

@@ -97,7 +97,7 @@ export class Grouping {
       const { receipt } = await dependencies.submit({
         ...restoring.submission(requestId, restoring.standing, AbortSignal.any([signal, late.signal])),
         intents: [],
-        large: { intents, sparesNew: restoring.isGuarded, onProgress },
+        large: { intents, sparesNew: restoring.isGuarded, yields: !restoring.standing, onProgress },
         // Whatever steps it has, one operation at most commits for a group.
         asked: [requestId],
         lockWaitMs: waitMs / 5,

@@ -54,7 +54,7 @@ export class LargeAttempt {
 
   async claim(): Promise<void> {
     const { claims, volume, incarnation } = this.dependencies;
-    await claims.make(this.operation.id, this.trees);
+    if (!(await claims.make(this.operation.id, this.trees, this.change.yields))) throw this.fencedError();
     // Survivors remove this directory before they look for claims, so an incarnation that is declared dead commits nothing.
     if (!(await volume.isThere(volume.control(stagingOf(incarnation.id))))) throw new DrainingError();
     await this.assertHeld();

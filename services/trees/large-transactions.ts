@@ -3,11 +3,18 @@ import { IndexUnavailableError, NotPublishedError, RequestIdReusedError, SafeOpe
 import { claimOf, type TreeClaim } from "../history/claims/tree-claim.js";
 import { isClosed } from "../history/members.js";
 import { endedUnder } from "../locks/client-locks/ended.js";
-import { leaseTrees, type TreeLease } from "../locks/leases/tree-lease.js";
+import { pathTarget, subtreeTarget } from "../locks/leases/target.js";
+import { leaseTargets, type TreeLease } from "../locks/leases/tree-lease.js";
 import { abandoning } from "../model/abandoning.js";
 import { sameBytes } from "../model/content.js";
 import { eachOf } from "../model/each.js";
-import { type LargeChange, type LargeProgress, type Load, PART_CHANGES_MAX } from "../model/large-change.js";
+import {
+  type LargeChange,
+  type LargeProgress,
+  type Load,
+  PART_CHANGES_MAX,
+  type TreeIntent,
+} from "../model/large-change.js";
 import { type OperationId, partsOf } from "../model/operation.js";
 import type { Operation } from "../model/operation-request.js";
 import { isSameRequest, ownedId, type RequestName } from "../model/owned-id.js";
@@ -112,7 +119,7 @@ export class LargeTransactions {
     const list = async () => new Intents(await expand(volume, change, load, operation.signal), change.checks ?? []);
     if (operation.validateOnly) return await stage("backup", async () => this.tryOut(operation, change, await list()));
     const trees = coverOf(() => pathsOf(change));
-    using lease = await stage("lock", () => this.lease(operation, trees));
+    using lease = await stage("lock", () => this.lease(operation, change, trees));
     const attempt = new LargeAttempt(this.dependencies, operation, change, trees, lease, (each) =>
       change.onProgress?.(each),
     );
@@ -199,14 +206,19 @@ export class LargeTransactions {
     return { operation: operation.id, requestId: operation.requestId, record: undefined, replayed: false };
   }
 
-  private async lease(operation: Operation, trees: readonly (FilePath | "")[]): Promise<TreeLease> {
+  private async lease(
+    operation: Operation,
+    change: LargeChange,
+    trees: readonly (FilePath | "")[],
+  ): Promise<TreeLease> {
     const { leases, clientLocks } = this.dependencies;
     const { standing, underLock, identity, priority, traceId, signal } = operation;
     if (standing)
       return { lost: standing.lost, assertHeld: () => standing.assertHeld(), [Symbol.dispose]: () => undefined };
     const lock = underLock && (await clientLocks.using(underLock, trees[0] ?? "", identity)).entry;
+    const targets = change.yields ? change.intents.map(targetOf) : trees.map(subtreeTarget);
     return await acrossMove(operation.lockWaitMs, signal, (waitMs) =>
-      leaseTrees(leases, trees, { waitMs, priority, traceId, signal, lock }),
+      leaseTargets(leases, targets, { waitMs, priority, traceId, signal, lock }),
     ).catch((error: unknown) => Promise.reject(endedUnder(underLock, error, trees[0])));
   }
 
@@ -296,6 +308,8 @@ export class LargeTransactions {
     }
   }
 }
+
+const targetOf = ({ path, kind }: TreeIntent) => (kind === "REMOVE_DIRECTORY" ? subtreeTarget : pathTarget)(path);
 
 function givenUp({ operation: operationId, large }: OperationRecord): NotPublishedError {
   const obstacle = "The plan of its publication is damaged, so some of its paths still hold what they held before.";

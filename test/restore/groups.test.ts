@@ -127,13 +127,13 @@ test("a file that is in the way or has changed since the plan costs no other fil
   assert.equal(await operationsOf(client, names.slice(22)), 1);
 });
 
-test("files beside writers go back one by one, and so do those of an undo that meets a lock", async (t) => {
-  const { client, names, request, at, isBack } = await spoiledTree(t, 80, { lockWaitMs: 20_000 });
+test("files beside writers go back one by one, and an undo leases no path but its own", async (t) => {
+  const { client, names, request, at, isBack } = await spoiledTree(t, 80);
   const { id } = await run(client, { ...request, allowWriters: true });
   assert.deepEqual([names.filter(isBack), await operationsOf(client, names)], [names, 80]);
   await client.locks.acquire("top/0/beside", { ttlMs: 60_000 });
   assert.equal((await run(client, undoOf(id))).state, "SUCCEEDED");
-  assert.deepEqual([readFileSync(at(names[0] as string), "utf8"), await operationsOf(client, names)], ["new", 80]);
+  assert.deepEqual([readFileSync(at(names[0] as string), "utf8"), await operationsOf(client, names)], ["new", 1]);
 });
 
 test("a restore does not wait for a frozen replica to pass a barrier", async (t) => {

@@ -4,6 +4,7 @@ import { cpSync, existsSync, linkSync, readdirSync, readFileSync, rmSync, writeF
 import path from "node:path";
 import { type TestContext, test } from "node:test";
 import { schema } from "../../services/config/config.js";
+import type { Claims } from "../../services/history/claims/claims.js";
 import type { OperationId } from "../../services/model/operation.js";
 import { recoverVolume } from "../../services/replica/recover-volume.js";
 import { repairVolume } from "../../services/replica/repair-volume.js";
@@ -54,6 +55,15 @@ const keptIn = (root: string): string[] =>
   readdirSync(path.join(root, ".safefile/found"), { recursive: true, withFileTypes: true })
     .filter((entry) => entry.isFile())
     .map((entry) => readFileSync(path.join(entry.parentPath, entry.name), "utf8"));
+
+test("a claim that yields stops no other transaction", async (t) => {
+  const core = await (await World.start(t)).core();
+  await core.history.upgrade();
+  const claims = core.batons.cold.claims as Claims;
+  const make = (tree: string, yields: boolean) => claims.make(core.incarnation.nextOperation(), [tree], yields);
+  assert.deepEqual([await make("a/b", true), await make("a", true), await make("c", true)], [true, false, true]);
+  assert.equal(await make("a", false), true);
+});
 
 test("I17: a deleted file that a power cut has left at both ends of its rename goes", async (t) => {
   const { world, root, operation, workplace } = await halfPublished(t);

@@ -1532,7 +1532,7 @@ type StartRestoreRequest struct {
 	// Also gives each file the modification time that it had. Without this, files get the time of the restore.
 	KeepTimes bool `protobuf:"varint,15,opt,name=keep_times,json=keepTimes,proto3" json:"keep_times,omitempty"`
 	// Lets other callers change the tree while it is restored. A file that they change after the start keeps their change,
-	// and is reported as LEFT. Without this, their changes wait for the end of the restore. An undo locks only briefly.
+	// and is reported as LEFT. Without this, their changes wait for the end of the restore. An undo never locks the tree.
 	AllowWriters bool `protobuf:"varint,18,opt,name=allow_writers,json=allowWriters,proto3" json:"allow_writers,omitempty"`
 	// As in MutationOptions: the job acts under this lock of the caller, and passes it. LOCK_LOST when the lock has ended.
 	// If it ends later, the job ends as FAILED, and the files that it had not reached are as they were. An older replica

@@ -35,8 +35,11 @@ export class Claims implements TreeClaims {
     this.manifests = archive.manifests;
   }
 
-  /** Claims `trees`, once all other claims there are resolved. It ends any offer, whose maker may have looked before. */
-  async make(operation: OperationId, trees: readonly string[]): Promise<void> {
+  /**
+   * Claims `trees`, once all other claims there are resolved. It ends any offer, whose maker may have looked before.
+   * With `yields` it stops no other transaction, and returns false instead.
+   */
+  async make(operation: OperationId, trees: readonly string[], yields = false): Promise<boolean> {
     const overlaps = (claim: TreeClaim): boolean =>
       isInForce(claim) &&
       claim.trees.some((other) => trees.some((own) => isWithin(own, other) || isWithin(other, own)));
@@ -48,7 +51,8 @@ export class Claims implements TreeClaims {
         if (rival || claimOf(now, operation)) return undefined;
         return withClaim({ ...now, offer: undefined }, operation, { operation, trees, state: "staging" });
       });
-      if (!rival) return;
+      if (!rival) return true;
+      if (yields && rival.state === "staging") return false;
       await this.resolve(rival.operation);
     }
   }

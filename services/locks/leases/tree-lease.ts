@@ -2,7 +2,7 @@ import type { Lease } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/path.js";
 import type { LockEntry } from "./entry.js";
 import type { Leases } from "./leases.js";
-import { subtreeTarget } from "./target.js";
+import { subtreeTarget, type Target } from "./target.js";
 
 export interface TreeLeaseRequest {
   readonly waitMs: number;
@@ -17,16 +17,22 @@ export interface TreeLeaseRequest {
 export type TreeLease = Lease & Disposable;
 
 /** Waits until no other caller changes anything in `trees`. Throws like `Leases.acquire`. */
-export async function leaseTrees(
+export const leaseTrees = (
   leases: Leases,
   trees: readonly (FilePath | "")[],
+  request: TreeLeaseRequest,
+): Promise<TreeLease> => leaseTargets(leases, trees.map(subtreeTarget), request);
+
+export async function leaseTargets(
+  leases: Leases,
+  targets: readonly Target[],
   { waitMs, priority, traceId, signal, lock }: TreeLeaseRequest,
 ): Promise<TreeLease> {
   const { party = "", name = "" } = lock?.owner ?? {};
   const owner = { party, name, operation: "", traceId, spanId: "", isClientLock: false, priority };
   const hold = await leases.acquire({
-    targets: trees.map(subtreeTarget),
-    path: trees[0] || "/",
+    targets,
+    path: targets[0]?.path || "/",
     waitMs,
     signal,
     owner,

@@ -3941,7 +3941,7 @@ pub struct StartRestoreRequest {
     #[prost(bool, tag="15")]
     pub keep_times: bool,
     /// Lets other callers change the tree while it is restored. A file that they change after the start keeps their change,
-    /// and is reported as LEFT. Without this, their changes wait for the end of the restore. An undo locks only briefly.
+    /// and is reported as LEFT. Without this, their changes wait for the end of the restore. An undo never locks the tree.
     #[prost(bool, tag="18")]
     pub allow_writers: bool,
     /// As in MutationOptions: the job acts under this lock of the caller, and passes it. LOCK_LOST when the lock has ended.
@@ -5513,7 +5513,7 @@ pub struct StartTreeJobRequest {
     #[prost(string, tag="4")]
     pub target_path: ::prost::alloc::string::String,
     /// For a move or a copy: directories may exist at the target already. This goes on with a job that has ended early. No
-    /// file is replaced: a copy leaves a file or link that is there, and a move fails with ALREADY_EXISTS.
+    /// file is replaced: the job fails with ALREADY_EXISTS, unless it is a copy and the contents are equal.
     #[prost(bool, tag="5")]
     pub merge: bool,
     /// Makes it safe to repeat the call: the same id returns the same job. Empty starts a new one each time.

@@ -817,7 +817,7 @@ export type StartRestoreRequest = Message<"safefile.v1.StartRestoreRequest"> & {
 
   /**
    * Lets other callers change the tree while it is restored. A file that they change after the start keeps their change,
-   * and is reported as LEFT. Without this, their changes wait for the end of the restore. An undo locks only briefly.
+   * and is reported as LEFT. Without this, their changes wait for the end of the restore. An undo never locks the tree.
    *
    * @generated from field: bool allow_writers = 18;
    */

@@ -590,7 +590,7 @@ export type StartTreeJobRequest = Message<"safefile.v1.StartTreeJobRequest"> & {
 
   /**
    * For a move or a copy: directories may exist at the target already. This goes on with a job that has ended early. No
-   * file is replaced: a copy leaves a file or link that is there, and a move fails with ALREADY_EXISTS.
+   * file is replaced: the job fails with ALREADY_EXISTS, unless it is a copy and the contents are equal.
    *
    * @generated from field: bool merge = 5;
    */
