@@ -14,7 +14,7 @@ export PATH := $(bin):$(path_outside)
 # Set only for recipes, and looked up there: `make help` must work before `make setup`.
 redis = export REDIS_SERVER_BIN="$$(scripts/ensure-redis.sh)"
 
-.PHONY: help setup build console-pictures packages install-times generate docs vendor check check-lint check-layers check-types check-protos check-docs test test-quick test-slow test-all test-nfs conformance crash plants linear sim fuzz model coverage mutate run recover demo bench bench-quick bench-paired bench-locks bench-network bench-peers profile soak clean
+.PHONY: help setup build console-pictures packages install-times generate docs vendor check check-lint check-layers check-types check-protos check-docs test test-quick test-slow test-release test-all test-nfs conformance crash plants linear sim fuzz model coverage mutate run recover demo bench bench-quick bench-paired bench-locks bench-network bench-peers profile soak clean
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
@@ -104,7 +104,10 @@ test-quick: build ## of the fast tier, the tests of the parts, of fixed bugs and
 test-slow: build ## what `make test` leaves out: high counts, power cuts, installations, the clients of all languages
 	@$(redis) && node scripts/test.mjs --tier slow
 
-test-all: build ## both tiers
+test-release: build ## what CI has no time for: installs from git and a clone, repeated builds, containers, clients on several hosts
+	@$(redis) && SAFEFILE_TEST_LANGUAGES_REQUIRED=1 node scripts/test.mjs test/install test/conformance/hosts
+
+test-all: build ## both tiers, and the tests for a release
 	@$(redis) && node scripts/test.mjs
 
 # LANGUAGES=go,rust for some; PLANTS=all plants each case's bug for each language, too.

@@ -1,6 +1,7 @@
 /**
  * The two tiers of tests. `make test` runs the fast tier, which needs no root and no toolchain but Node. A test is in
- * the fast tier unless `SLOW` names it. `make test-all` and `make test TESTS=...` run whole files at full counts.
+ * the fast tier unless `SLOW` names it. `make test-all`, `make test-release` and `make test TESTS=...` run whole files at
+ * full counts.
  */
 export type Tier = "fast" | "slow";
 
@@ -15,21 +16,24 @@ export interface Slow {
   readonly shares?: Readonly<Record<Tier, Readonly<Record<string, string>>>>;
   /** For a file that is slow as a whole: lower counts than its own. */
   readonly counts?: Readonly<Record<string, string>>;
+  /** Neither tier has time for the file. `make test-release` runs it. */
+  readonly isForRelease?: true;
 }
 
 const OVERWRITE = /: overwrite, /;
+const BUILT_ONCE = { SAFEFILE_TEST_REBUILDS: "0" };
 
 /** Files start in this order, so the longest come first. */
 export const SLOW: readonly Slow[] = [
   // Minutes each.
   { path: "test/plants/", counts: { SAFEFILE_TEST_UNPLANTED: "locks" } },
-  { path: "test/install/clients" },
+  { path: "test/install/clients", counts: BUILT_ONCE },
   { path: "test/faults/kill-points", except: OVERWRITE },
-  { path: "test/install/npm" },
+  { path: "test/install/npm", counts: BUILT_ONCE },
   { path: "test/faults/error-points", except: OVERWRITE },
-  { path: "test/install/container" },
+  { path: "test/install/container", isForRelease: true },
   { path: "test/faults/power-cut", counts: { SAFEFILE_TEST_CUTS: "2" } },
-  { path: "test/install/packages" },
+  { path: "test/install/packages", counts: BUILT_ONCE },
   { path: "test/faults/unrecovered", counts: { SAFEFILE_TEST_CUTS_UNRECOVERED: "12" } },
   { path: "test/network/" },
   {
@@ -43,6 +47,7 @@ export const SLOW: readonly Slow[] = [
   },
   // These wait for the clients of other languages, which CI builds meanwhile.
   { path: "test/conformance/conformance", except: /^typescript client$/ },
+  { path: "test/conformance/hosts", isForRelease: true },
   { path: "test/conformance/" },
   { path: "test/monitoring/telemetry/go-trace" },
 
@@ -211,7 +216,8 @@ export const fits = (path: string, source: string): boolean =>
 export function partOf(source: string, tier: Tier): Part | undefined {
   const slow = SLOW.find(({ path }) => fits(path, source));
   if (slow === undefined) return tier === "fast" ? {} : undefined;
-  const { only, except, shares, counts } = slow;
+  const { only, except, shares, counts, isForRelease } = slow;
+  if (isForRelease) return undefined;
   if (shares) return { env: shares[tier], ...(tier === "fast" && only && { except: only }) };
   if (only) return tier === "slow" ? { only } : { except: only };
   if (except) return tier === "slow" ? { except } : { only: except };

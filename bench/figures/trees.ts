@@ -47,7 +47,7 @@ async function makeTree({ files }: Tree, root: string): Promise<void> {
 
 async function restic(directory: string, tree: string): Promise<Round> {
   try {
-    const restic = new Restic(await peer("restic"));
+    const restic = new Restic(process.env.SAFEFILE_BENCH_RESTIC ?? (await peer("restic")));
     const repository = path.join(directory, "repository");
     const backup = await restic.backup(tree, repository);
     return { backup, extract: await restic.restore(repository, path.join(directory, "restored")) };
