@@ -33,12 +33,13 @@ export function surveySync(
       stats.set(scratch, at * STATX_BYTES);
   }
   if (directory !== undefined) releaseSync(directory);
-  // An exception for each missing directory would cost more than all the rest.
-  return [stats, lists.map((name) => (statxSync(control, name, scratch) === "missing" ? "" : listSync(control, name)))];
+  return [stats, lists.map((name) => listSync(control, name))];
 }
 
-/** The names in a control directory, joined by slashes; undefined when that failed, for any reason. */
+/** The names in a control directory, joined by slashes; none if it is missing, and undefined after any other failure. */
 export function listSync(control: number, name: string): string | undefined {
+  // An exception for each missing directory would cost more than all the rest.
+  if (statxSync(control, name, scratch) === "missing") return "";
   try {
     return fs.readdirSync(`/proc/self/fd/${control}/${name}`).join("/");
   } catch {

@@ -175,7 +175,7 @@ export interface Volume {
    * Where an answer is missing, for any reason, make the single calls.
    */
   survey?(paths: readonly FilePath[], lists: readonly string[]): Promise<(Surveyed | undefined)[]>;
-  /** `list` of control directories, in one trip. Where an answer is missing, for any reason, make the single call. */
+  /** `list` of control directories, in one trip; a missing one is empty. Where an answer is missing, for any reason, make the single call. */
   listAll?(names: readonly string[]): Promise<(string[] | undefined)[]>;
   /**
    * The plain file at `path` with its first bytes, up to `bytesMax`: opened, looked at and read in one go. Undefined

@@ -7,7 +7,7 @@ import type { FilePath } from "../../model/path.js";
 import { changeOf, contentAt, type OperationRecord, type PathChange } from "../../model/record.js";
 import type { Snapshot } from "../../model/snapshot.js";
 import { type Gap, gapAt, type Period } from "../../storage/journal/packed.js";
-import { type Batons, batonName, isFinished } from "../../storage/protocol/batons.js";
+import { type Baton, type Batons, batonName, isFinished } from "../../storage/protocol/batons.js";
 import { type Head, type Heads, ignoreDamage, MissingRecordError } from "../../storage/protocol/heads.js";
 import type { Resolver } from "../../storage/protocol/resolver.js";
 import type { Files } from "./files.js";
@@ -63,7 +63,19 @@ export class Revisions {
   /** The heads of many paths, by few trips. Where an answer is missing, `head` has it. See `Journals.findAll`. */
   async headsOf(paths: readonly FilePath[]): Promise<(Head | undefined)[]> {
     const batons = await this.batons.seeFinished(paths);
-    return await this.heads.headsAt(batons.map((baton, at) => baton && { operation: baton.last, path: paths[at]! }));
+    const cold = paths.filter((_, at) => batons[at]?.isCold);
+    const indexed = cold.length > 0 ? await this.index.lookUp("", cold).catch(() => undefined) : undefined;
+    // Only the index shows that a path has lost its baton and is not cold (I18).
+    const isAtRest = (path: FilePath, { last }: Baton): boolean =>
+      indexed !== undefined &&
+      (indexed.heads.get(path) || last) === last &&
+      !this.batons.cold.claims?.isPublishing(path);
+    return await this.heads.headsAt(
+      paths.map((path, at) => {
+        const baton = batons[at];
+        return baton && (!baton.isCold || isAtRest(path, baton)) ? { operation: baton.last, path } : undefined;
+      }),
+    );
   }
 
   /** As `headsOf`, for the change right before each of `changes`. Undefined also where retention has removed it. */

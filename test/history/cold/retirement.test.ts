@@ -173,6 +173,10 @@ test("a change whose outcome was unknown is resolved later, and holds back no ba
 const FINDERS: Record<string, (core: Core) => Promise<unknown>> = {
   "a writer": async (core) => assert.equal((await core.write("a", textOf("a", 4))).record?.changes[0]?.revision, 4),
   "a reader of the log": async (core) => assert.deepEqual(await keptOf(core, "a"), [1, 2, 3]),
+  async "a restore's plan"({ revisions }) {
+    const [batched] = await revisions.headsOf(["a" as FilePath]);
+    assert.equal((batched ?? (await revisions.head("a" as FilePath)))?.change.revision, 3);
+  },
   "a lock": (core) => tokenOf(core, "a"),
   compaction: (core) => core.history.compact(),
   "a rebuild of the index": (core) => core.rebuild.run(),
@@ -196,6 +200,18 @@ for (const [name, find] of Object.entries(FINDERS))
     assert.equal(head?.change.revision, name === "a writer" ? 4 : 3);
     assert.deepEqual((await keptOf(core, "a")).slice(0, 3), [1, 2, 3]);
   });
+
+test("the heads of cold paths are read together", async () => {
+  const core = await (await newWorld()).core({ config: NO_KEPT_LEASES });
+  for (const name of ["a", "b"]) await put(core, name, 1);
+  await core.announced();
+  await retire(core);
+  const heads = await core.revisions.headsOf(["a", "none", "b"] as FilePath[]);
+  assert.deepEqual(
+    heads.map((head) => head?.change.path),
+    ["a", undefined, "b"],
+  );
+});
 
 test("a replica that holds a barrier for long is named, and retirement goes on when it has noted one", async () => {
   const world = await newWorld();
