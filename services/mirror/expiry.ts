@@ -4,6 +4,7 @@ import { eachOf } from "../model/each.js";
 import { incarnationOfChain } from "../monitoring/audit/segment.js";
 import { type MirroredSegment, mirroredSegments, pieceKey } from "./audit-pieces.js";
 import { type MirrorDependencies, PARALLEL } from "./dependencies.js";
+import { holds } from "./reader.js";
 import { sealed } from "./sealed.js";
 import { filesOf } from "./state.js";
 
@@ -16,6 +17,8 @@ export interface Expired {
   readonly files: number;
   readonly sizeBytes: number;
 }
+
+export const NOTHING_EXPIRED: Expired = { states: 0, files: 0, sizeBytes: 0 };
 
 /** Removes from the mirror what it no longer has to keep. Each step may break off, and may run beside a shipper. */
 export class Expiry {
@@ -35,17 +38,19 @@ export class Expiry {
     const names = await reader.names(signal);
     const at = names.findIndex(({ timeMs, isPartial }) => timeMs <= sinceMs && !isPartial);
     const oldest = names.at(at) && (await reader.open(names.at(at)!, signal));
-    if (oldest?.format.volumeId !== sealer.volumeId) return { states: 0, files: 0, sizeBytes: 0 };
+    if (oldest?.format.volumeId !== sealer.volumeId) return NOTHING_EXPIRED;
+    const newest = names[0] && names[0].key !== oldest.key ? await reader.open(names[0], signal) : oldest;
+    const inventory = await reader.inventory(signal);
+    // Otherwise an earlier state may be the only one that a rebuild can use.
+    if (![oldest, newest].some((state) => filesOf(state).every((file) => holds(inventory, file))))
+      return NOTHING_EXPIRED;
     const states = at < 0 ? [] : names.slice(at + 1).reverse();
     // If the store refuses this, their files stay, too: each state that is left is whole.
     await eachOf(states, PARALLEL, ({ key }) => store.remove(key, signal));
     // A file enters only the manifest after the generation in its name. So no later state can name one of these.
-    const needed = new Set(filesOf(oldest).map(({ key }) => key));
-    const [newest] = names;
     // But a repair may have brought an old pack back.
-    if (newest && newest.key !== oldest.key)
-      for (const { key } of filesOf(await reader.open(newest, signal))) needed.add(key);
-    const files = [...(await reader.inventory(signal))].filter(
+    const needed = new Set([oldest, newest].flatMap(filesOf).map(({ key }) => key));
+    const files = [...inventory].filter(
       ([key]) => OWN_FILE.test(key) && numberOf(key.split("/")[1]!) < oldest.manifest.generation && !needed.has(key),
     );
     await eachOf(files, PARALLEL, ([key]) => store.remove(key, signal));

@@ -70,11 +70,14 @@ export class Lineage {
     await volume.syncDirectory(volume.control(NOTES));
   }
 
-  /** Drops the notes of earlier states, once the mirror has `name`. */
-  async arrived({ epoch }: StateName): Promise<void> {
+  /**
+   * Drops the notes from `before` on, once the mirror has `name` after it. An earlier note may be that of the real mirror,
+   * while this is its empty mount point.
+   */
+  async arrived({ epoch }: StateName, before: StateName): Promise<void> {
     const { volume, locationId } = this.dependencies;
     for (const { leaf, location, manifestName } of await this.notes())
-      if (location === locationId && numberOf(manifestName) < epoch)
+      if (location === locationId && numberOf(manifestName) >= before.epoch && numberOf(manifestName) < epoch)
         await succeeded(volume.unlink(volume.control(`${NOTES}/${leaf}`)), ["ENOENT"]);
   }
 

@@ -5,7 +5,7 @@ import type { PackKey } from "../history/packs/keys.js";
 import type { DependencyReport } from "../model/dependency-report.js";
 import type { MirrorDependencies, MirroredParts, MirrorLimits } from "./dependencies.js";
 import { Duty, type Note } from "./duty.js";
-import { type Expired, Expiry } from "./expiry.js";
+import { type Expired, Expiry, NOTHING_EXPIRED } from "./expiry.js";
 import { isBroken } from "./files.js";
 import { MirrorRefusedError } from "./lineage.js";
 import { MirrorReader } from "./reader.js";
@@ -151,10 +151,21 @@ export class Mirror {
   /** Ships the present state, and removes all earlier ones at once. */
   async prune(signal: AbortSignal): Promise<Expired> {
     const beganMs = Date.now();
-    await this.wait(signal);
-    const expired = await this.expiry.removeStates(Number.POSITIVE_INFINITY, signal);
-    await this.dependencies.store.removeDrafts(beganMs, signal);
-    return expired;
+    const remove = async (): Promise<Expired> => {
+      const expired = await this.expiry.removeStates(Number.POSITIVE_INFINITY, signal);
+      await this.dependencies.store.removeDrafts(beganMs, signal);
+      return expired;
+    };
+    let first: Expired = NOTHING_EXPIRED;
+    await this.wait(signal).catch(async (error: unknown) => {
+      if (!(error instanceof MirrorStoreError)) throw error;
+      // A full mirror takes the present state only after earlier ones have gone.
+      await this.shipper.lineage.newest(undefined, signal);
+      first = await remove();
+      await this.wait(signal);
+    });
+    const { states, files, sizeBytes } = await remove();
+    return { states: first.states + states, files: first.files + files, sizeBytes: first.sizeBytes + sizeBytes };
   }
 
   /** Reads the mirror back, and unless it is a dry run sends again what is damaged there. */
@@ -238,9 +249,8 @@ export class Mirror {
     signal.throwIfAborted();
     this.dueMs.round = performance.now() + limits.mirrorMs / 2;
     const isExpiryDue = !this.expiring && Math.abs(Date.now() - this.note.expiryMs) >= this.expiryEveryMs;
-    const mayHaveHealed = this.isProblemLasting && (isExpiryDue || this.busy.callers > 0);
-    // A new look at all files shows whether the mirror of an idle volume was emptied, or a lost pack is back.
-    if (this.failures === 0 ? isExpiryDue : mayHaveHealed) shipper.forget();
+    // A new look at all files shows whether the mirror has lost one, or a pack that the volume had lost is back.
+    if (this.busy.callers > 0 || (isExpiryDue && (this.failures === 0 || this.isProblemLasting))) shipper.forget();
     try {
       const wholeMs = await shipper.ship(signal, this.busy.callers > 0 || this.failures > 0);
       this.failures = 0;
@@ -255,16 +265,18 @@ export class Mirror {
       await this.publish({ problem: problemOf(error), isRefused });
       throw error;
     } finally {
-      const isUsable = this.failures === 0 || (this.isProblemLasting && !this.note.isRefused);
       if (!signal.aborted) this.report();
-      if (!signal.aborted && isExpiryDue && isUsable) this.expiring = this.expire(signal);
+      // Also after a failure: the mirror may be full.
+      if (!signal.aborted && isExpiryDue && !this.note.isRefused) this.expiring = this.expire(signal);
     }
   }
 
   /** A store that refuses to delete only grows, and its owner may want that. So this is no incident. */
   private async expire(signal: AbortSignal): Promise<void> {
     const expiryMs = Date.now();
-    const expiryProblem = await this.expiry.run(signal).then(() => undefined, problemOf);
+    // A round that has failed may not have found out whose mirror this is.
+    const accepted = this.failures > 0 ? this.shipper.lineage.newest(undefined, signal) : Promise.resolve();
+    const expiryProblem = await accepted.then(() => this.expiry.run(signal)).then(() => undefined, problemOf);
     if (expiryProblem && !signal.aborted) this.listener.warn("the mirror keeps what has expired", expiryProblem);
     if (!signal.aborted) await this.publish({ expiryMs, expiryProblem });
     this.expiring = undefined;
@@ -298,8 +310,6 @@ export class Mirror {
           (error: unknown) => (isBroken(error) ? false : Promise.reject(error)),
         ),
       newest: async () => {
-        await this.rounds;
-        shipper.forget();
         await this.wait(signal);
         return true;
       },

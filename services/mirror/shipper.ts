@@ -160,8 +160,9 @@ export class Shipper {
     const bytes = encodeState(state);
     await store.put(name.key, sealed(sealer, name.key, [bytes]), signal);
     this.sentBytes += bytes.length;
+    const before = this.newest?.name;
     this.newest = { name, state };
-    await this.lineage.arrived(name);
+    if (before) await this.lineage.arrived(name, before);
     return true;
   }
 

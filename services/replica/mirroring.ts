@@ -14,7 +14,7 @@ import type { Engine } from "./engine.js";
 export async function openMirrorStore(config: Config): Promise<MirrorStore | undefined> {
   const problem = mirrorProblem(config);
   if (problem) throw new NamedFileError("mirrorUrl", problem);
-  return config.mirrorUrl === undefined ? undefined : await openStore(config.mirrorUrl);
+  return config.mirrorUrl === undefined ? undefined : await openStore(config.mirrorUrl, config.volumeRoot);
 }
 
 interface Around {

@@ -1,9 +1,12 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { cpSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { Readable } from "node:stream";
 import test from "node:test";
 import { parseKeys } from "../../services/history/packs/keys.js";
 import { MirrorReader } from "../../services/mirror/reader.js";
+import { openStore } from "../../services/mirror/stores/open-store.js";
+import { MirrorStoreError } from "../../services/mirror/stores/store.js";
 import type { FilePath } from "../../services/model/path.js";
 import { ChainWriter } from "../../services/monitoring/audit/chain-writer.js";
 import { listOf } from "../history/packs/shelf.js";
@@ -18,6 +21,7 @@ import { type Member, NEVER, Scene } from "./scene.js";
 const DAY_MS = 86_400_000;
 const CALL = { kind: "call", identity: "", method: "WriteFile", paths: ["secret-name"] as string[] } as const;
 const SEAL = { kind: "anchor", anchor: "a" } as const;
+const full = () => new MirrorStoreError("file:///mirror", "written", "no space left on device");
 const writesIn = ({ seen }: Member): string[] => seen.calls.filter((call) => /^(put|remove)/.test(call));
 
 /** Lets the replica look at the mirror until a round in the background has ended. */
@@ -158,6 +162,67 @@ test("a mirror that hangs or is gone delays no write, is an incident, and catche
   await one.ship();
   assert.deepEqual(await scene.newest(one), ["a@1=1", "a@2=2"]);
   assert.equal((await one.mirror.status()).problem, undefined);
+});
+
+test("a wait finds a pack that the mirror has lost, and no expiry removes the last whole state", async (t) => {
+  const scene = await Scene.start(t);
+  const one = await scene.member();
+  await one.write("a", "1");
+  await one.ship();
+  const first = scene.files("packs/*");
+  await one.write("a", "2");
+  await one.ship();
+  for (const file of scene.files("packs/*")) if (!first.includes(file)) rmSync(file);
+  one.seen.before = (call) => (call.startsWith("put") ? Promise.reject(full()) : undefined);
+  await assert.rejects(one.mirror.prune(NEVER), /no space/);
+  const [whole] = await listOf(one.reader.wholeStates());
+  assert.deepEqual(await scene.revisionsIn(one.reader, whole!), ["a@1=1"]);
+  one.seen.before = undefined;
+  await one.ship();
+  for (const file of scene.files("packs/*")) rmSync(file);
+  await one.ship();
+  assert.deepEqual(await scene.newest(one), ["a@1=1", "a@2=2"]);
+});
+
+for (const way of ["a prune", "the expiry"])
+  test(`${way} makes room in a full mirror`, async (t) => {
+    const scene = await Scene.start(t);
+    const limits = { mirrorMs: 100, ...(way === "the expiry" && { mirrorKeepMs: 0 }) };
+    const first = await scene.member();
+    for (const content of ["1", "2"]) {
+      await first.write("a", content);
+      await first.ship();
+    }
+    const one = await scene.member({ limits });
+    const isFull = (): boolean => scene.files("manifests/*").length > 1;
+    one.seen.before = (call) => (call.startsWith("put") && isFull() ? Promise.reject(full()) : undefined);
+    await one.write("a", "3");
+    await (way === "a prune" ? one.mirror.prune(NEVER) : eventually(() => one.ship()));
+    assert.deepEqual(await scene.newest(one), ["a@1=1", "a@2=2", "a@3=3"]);
+  });
+
+test("a mirror goes on after its mount point was empty for some rounds", async (t) => {
+  const scene = await Scene.start(t);
+  const one = await scene.member();
+  const change = (content: string) => one.write("a", content).then(one.ship);
+  await change("1");
+  renameSync(scene.directory, `${scene.directory}.disk`);
+  mkdirSync(scene.directory);
+  for (const content of ["2", "3"]) await change(content);
+  rmSync(scene.directory, { recursive: true });
+  renameSync(`${scene.directory}.disk`, scene.directory);
+  await change("4");
+  assert.equal((await scene.newest(one)).length, 4);
+  assert.equal(stored(scene.world.root, "mirror/offered.*").length, 1);
+});
+
+test("nothing is put into a directory that a link places within the volume", async (t) => {
+  const { directory, url, world } = await Scene.start(t);
+  mkdirSync(`${world.root}/inside`);
+  symlinkSync(`${world.root}/inside`, `${directory}/link`);
+  const store = await openStore(`${url}/link`, world.root);
+  await assert.rejects(store.put("packs/a", Readable.from([])), /lies within the volume/);
+  assert.deepEqual(readdirSync(`${world.root}/inside`), []);
 });
 
 test("the mirror refuses another volume, and a copy that has diverged", async (t) => {

@@ -1,4 +1,4 @@
-import { type FileHandle, mkdir, open, readdir, rename, rmdir, stat, unlink } from "node:fs/promises";
+import { type FileHandle, mkdir, open, readdir, realpath, rename, rmdir, stat, unlink } from "node:fs/promises";
 import path from "node:path";
 import { decodeTime, isValid, ulid } from "ulid";
 import type { DirectoryLocation } from "../../config/mirror-url.js";
@@ -25,6 +25,7 @@ export class DirectoryStore implements MirrorStore {
   constructor(
     location: DirectoryLocation,
     private readonly callMsMax = CALL_MS_MAX,
+    private readonly volumeRoot?: string,
   ) {
     ({ url: this.url, directory: this.root } = location);
   }
@@ -110,12 +111,20 @@ export class DirectoryStore implements MirrorStore {
   }
 
   private async makeParents(key: string): Promise<void> {
+    await this.assertElsewhere();
     let parent = this.root;
     for (const part of key.split("/").slice(0, -1)) {
       const directory = path.join(parent, part);
       if (await this.unlessMissing(succeeded(mkdir(directory, 0o700), ["EEXIST"]))) await sync(parent);
       parent = directory;
     }
+  }
+
+  /** The settings are checked by their text. A link shows only here, where a file system that hangs does no harm. */
+  private async assertElsewhere(): Promise<void> {
+    const real = this.volumeRoot && (await this.unlessMissing(realpath(this.root)));
+    if (real && path.relative(await realpath(this.volumeRoot as string), real).split("/")[0] !== "..")
+      throw new Error("it lies within the volume, and would be lost with it");
   }
 
   /** A missing file is an answer. A missing mirror is none. */
