@@ -29,6 +29,9 @@ const SHARE_MIN = 32;
 const RIVAL_MS_MAX = 60_000;
 const RIVAL_LOOK_MS = 100;
 
+/** How long a batch lets a snapshot, or a state of the mirror, go first. */
+const INSTANT_MS_MAX = 32_000;
+
 /** What one swap has done. */
 interface Swapped {
   readonly records: readonly OperationRecord[];
@@ -43,6 +46,8 @@ export class Offering {
   private share = PATHS_MAX;
   private readonly throttle: Throttle;
   private waitedFor = "";
+  /** The instant that took too long, and that the next swap ends. */
+  private lateInstant: number | undefined;
 
   constructor(
     private readonly dependencies: CaptureDependencies,
@@ -59,6 +64,7 @@ export class Offering {
     for (let at = 0; at < batch.offered.length; ) {
       const some = batch.offered.slice(at, at + this.share);
       await this.yieldToRivals();
+      await this.yieldToInstant();
       try {
         const { recorded, outdated } = await this.tidings.around(() =>
           history.maintain(this.request.signal, (run) => this.attempt(run, batch, some)),
@@ -96,6 +102,17 @@ export class Offering {
       if (!rival || isLate) return;
       await sleep(RIVAL_LOOK_MS, undefined, { signal: this.request.signal });
       if ((await archive.refresh()) !== generation) return;
+    }
+  }
+
+  /** An instant needs a compaction, so a batch must wait for it outside the maintenance of its replica. */
+  private async yieldToInstant(): Promise<void> {
+    const { manifests } = this.dependencies.archive;
+    for (const untilMs = performance.now() + INSTANT_MS_MAX; ; ) {
+      const { instant } = (await manifests.current()).manifest;
+      if (!instant || instant.id === this.lateInstant) return;
+      if (performance.now() > untilMs) this.lateInstant = instant.id;
+      else await sleep(RIVAL_LOOK_MS, undefined, { signal: this.request.signal });
     }
   }
 
@@ -160,6 +177,7 @@ export class Offering {
       if (offer && (await offer.coldPaths()).length < paths.length) throw new OvertakenError();
       isHandedOver = true;
       await publish(dependencies, files, (now) => {
+        if (now.instant?.struck && now.instant.id !== this.lateInstant) throw new OvertakenError();
         const next = successorOf(offer?.close(now) ?? now, generation);
         // Retention has judged the new entries by the policies of `manifest`.
         if (JSON.stringify(now.policies) !== JSON.stringify(manifest.policies)) throw new OvertakenError();

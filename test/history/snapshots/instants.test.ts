@@ -98,6 +98,27 @@ test("H17: a compaction that passes the instant all the same spoils it", async (
   await assertBoth(core, snapshot, "2");
 });
 
+test("a capture gives way to an instant that is struck while it writes its batch", async (t) => {
+  const world = await World.start(t);
+  const core = await world.core(FAST);
+  await core.write("data", "1");
+  await core.history.upgrade();
+  await writeFile(`${world.root}/outside`, "written before the snapshot");
+  const maintain = core.history.maintain.bind(core.history);
+  let making: Promise<Snapshot> | undefined;
+  t.mock.method(core.history, "maintain", ((signal, work) =>
+    maintain(signal, async (run) => {
+      if (!making) {
+        making = snap(core, "s");
+        await until(() => instantOf(core)?.struck !== undefined);
+      }
+      return await work(run);
+    })) as typeof maintain);
+  await core.captures.capture({ tree: "outside" as FilePath });
+  assert.equal(await textIn(core, await (making ?? assert.fail("no batch")), "outside"), undefined);
+  assert.ok(await core.revisions.head("outside" as FilePath));
+});
+
 test("H17: a capture after the instant ends it, once it has waited for the snapshot", async (t) => {
   const { world, core, other, making } = await struck(t);
   await core.write("data", "2");
