@@ -187,7 +187,7 @@ export class Staging {
   private async checkLink({ intent }: Unit, target: Uint8Array): Promise<void> {
     const { volume, contents } = this.dependencies;
     await checkLink(volume, asIntent(intent), target, this.operation.linkRights);
-    contents?.rulesOf(asIntent(intent))?.checkLink();
+    contents?.rulesOf(asIntent(intent), true)?.checkLink();
   }
 
   private async checkRules(

@@ -15,6 +15,7 @@ forbid (principal == Safefile::Identity::"token:user", action, resource in Safef
 forbid (principal == Safefile::Identity::"token:user", action == Safefile::Action::"read", resource in Safefile::Path::"drop");`;
 const CONTENT_RULES = [
   { name: "conf", paths: "conf", format: "json" },
+  { name: "site", paths: "site/www/**/*.json", format: "json" },
   { name: "releases", paths: "releases", digestRequired: true, linksAllowed: true },
 ];
 
@@ -117,4 +118,13 @@ test("content rules take no new link unless they allow links, and never stand in
   await symlink("old", at("conf/a.json"));
   await admin.remove("conf/a.json");
   await admin.undelete("conf/a.json");
+});
+
+test("a link cannot take the place of a directory whose files have a content rule", async () => {
+  const rejected = { reason: "CONTENT_REJECTED" };
+  for (const path of ["site", "site/www"]) {
+    await assert.rejects(admin.changeTree([{ action: "link", path, target: "unchecked" }]), rejected);
+    await assert.rejects(admin.link(path, "unchecked"), rejected);
+  }
+  await admin.write("site", Buffer.from("a file has no files below it"));
 });

@@ -36,9 +36,9 @@ export class ContentRules {
     return new ContentRules(rules, { parsers, parseBytesMax, results: new LRUCache(entriesAtMost(RESULTS_MAX)) });
   }
 
-  /** Undefined when no rule applies to `path`. */
-  at(path: string): PathRules | undefined {
-    const rules = this.rules.value.filter(({ globs }) => globs.select(path));
+  /** Undefined when no rule applies to `path`. A link may stand for a directory, and so for the files below it. */
+  at(path: string, isLink = false): PathRules | undefined {
+    const rules = this.rules.value.filter(({ globs }) => globs.select(path) || (isLink && globs.leadsThrough(path)));
     return rules.length > 0 ? new PathRules(path, rules, this.checkers) : undefined;
   }
 }

@@ -15,9 +15,17 @@ export class Globs {
   private readonly included: readonly ((path: string) => boolean)[];
   private readonly excluded: readonly ((path: string) => boolean)[];
 
-  constructor(include: readonly string[], exclude: readonly string[]) {
+  constructor(
+    private readonly include: readonly string[],
+    exclude: readonly string[],
+  ) {
     this.included = include.map(matcherOf);
     this.excluded = exclude.map(matcherOf);
+  }
+
+  /** Whether a glob names `directory`, without a wildcard, on its way to the files. */
+  leadsThrough(directory: string): boolean {
+    return this.include.some((text) => text.startsWith(`${directory}/`));
   }
 
   select(path: string): boolean {

@@ -26,9 +26,9 @@ export class Contents {
   ) {}
 
   /** The rules for a change. None applies to what the path has held before: no rule may stand in the way of recovery. */
-  rulesOf({ path, source }: Intent): PathRules | undefined {
+  rulesOf({ path, source }: Intent, isLink = false): PathRules | undefined {
     const isNew = source && source.from !== "base" && (source.from !== "revision" || source.path !== path);
-    return isNew ? this.rules.at(path) : undefined;
+    return isNew ? this.rules.at(path, isLink) : undefined;
   }
 
   /** Checks a content that came whole with its request, so that no lease is held while it is parsed. */
@@ -54,7 +54,7 @@ export class Contents {
 
   /** Checks a staged file whose digest has been verified. */
   async checkStaged({ base, handle, content: { sha256, sizeBytes } }: StagedFile, signal: AbortSignal): Promise<void> {
-    if (!handle) return this.rulesOf(base.intent)?.checkLink();
+    if (!handle) return this.rulesOf(base.intent, true)?.checkLink();
     const read = () => readHandle(handle, 0, sizeBytes);
     await this.admitted(base.intent)?.check({ sha256, sizeBytes, isStable: true, read }, signal);
   }
@@ -63,7 +63,8 @@ export class Contents {
   async checkExpected(intent: Intent, signal: AbortSignal = new AbortController().signal): Promise<void> {
     const { path, source } = intent;
     if (!source || source.from === "bytes" || source.from === "upload") return;
-    if (this.rulesOf(intent) && (await expectedLink(this.volume, intent))) return this.rulesOf(intent)?.checkLink();
+    const ofLink = this.rulesOf(intent, true);
+    if (ofLink && (await expectedLink(this.volume, intent))) return ofLink.checkLink();
     const rules = this.admitted(intent);
     if (!rules) return;
     const read = () => this.read(path, source);
