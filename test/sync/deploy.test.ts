@@ -50,6 +50,7 @@ test("a deploy copies unchanged files on the server, and the way back skips a re
   await fails(0, "releases", "a", "--back");
   assert.equal(served("a"), "one");
   assert.match(await fails(3, "releases", "a", "--back"), /no release before/);
+  assert.deepEqual((await deploy("three", "a", "--dry-run")).removed, [2]);
   assert.deepEqual((await deploy("three", "a")).removed, [2]);
   await fails(0, "releases", "a", "--back");
   assert.equal(served("a"), "one");
@@ -78,6 +79,9 @@ test("a plain directory becomes the first release only on request, and is the wa
   plant(`${volume}/b.releases`, { "7/theirs": "" });
   const local = plant(`${dir}/b`, { index: "new", "sub/x": "x" });
   assert.match(await fails(4, "deploy", local, "b"), /--replace-directory/);
+  assert.match(await fails(4, "deploy", local, "b", "--replace-directory", "--exclude", "/sub"), /b\/sub is excluded/);
+  plant(`${volume}/c`, { "in/out": "-> ../../shared", "in/within": "-> ../index" });
+  assert.match(await fails(4, "deploy", local, "c", "--replace-directory"), /c\/in\/out would lead elsewhere/);
   await json("deploy", local, "b", "--replace-directory", "--dry-run");
   assert.deepEqual(await stateOf(`${volume}/b`), before);
   await json("deploy", local, "b", "--replace-directory");

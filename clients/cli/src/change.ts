@@ -2,7 +2,7 @@ import { type ChangeOptions, type MutationResult, RevisionKind } from "@safefile
 import { type CommandContext, filePath } from "./command-context.js";
 import type { Output } from "./output.js";
 import type { RevisionName } from "./revision-name.js";
-import { msOf, resultDocument } from "./shown.js";
+import { resultDocument } from "./shown.js";
 import { type BatchFlags, inBatches } from "./tree-jobs.js";
 
 export interface ChangeFlags {
@@ -29,12 +29,14 @@ export async function rm(
 }
 
 /** The command that brings back what was deleted. */
-function undoOf(output: Output, path: string, { revision, backupRevision }: MutationResult): string | undefined {
+function undoOf(
+  output: Output,
+  path: string,
+  { revision, backupRevision, operationId }: MutationResult,
+): string | undefined {
   if (backupRevision > 0n) return output.proposal`rollback ${path} ${backupRevision}`;
-  if (revision?.kind !== RevisionKind.REMOVE_DIRECTORY || revision.createTime === undefined) return undefined;
-  // The last moment at which everything in the directory was there.
-  const then = new Date(msOf(revision.createTime) - 1);
-  return output.proposal`restore ${path} --tree --as-of ${then.toISOString()}`;
+  if (revision?.kind !== RevisionKind.REMOVE_DIRECTORY) return undefined;
+  return output.proposal`undo --operation ${operationId} --keep-times`;
 }
 
 /** `rollback PATH REVISION` */

@@ -32,7 +32,7 @@ export async function watchTreeJob(context: CommandContext, jobId: string): Prom
   const isDone = state === TreeJobState.SUCCEEDED;
   await output.item({ event: "end", ...documentOf(job) }, isDone ? resultOf(output, job) : undefined);
   if (isDone) return;
-  const details = job.error ? [job.error.message] : [];
+  const details = job.error ? [`${batchesDone ? "The next batch failed: " : ""}${job.error.message}`] : [];
   throw new CliError(resultOf(output, job), batchesDone ? EXIT.partial : EXIT.failed, { details });
 }
 

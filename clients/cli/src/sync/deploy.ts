@@ -1,7 +1,8 @@
 import { randomUUID } from "node:crypto";
+import { posix } from "node:path";
 import { FileType, SafefileError, type TreeStep } from "@safefile/client";
 import { type CommandContext, filePath } from "../command-context.js";
-import { type ExcludeFlags, excludesOf, NONE_EXCLUDED } from "../excludes.js";
+import { type ExcludeFlags, excludesOf, type IsExcluded, NONE_EXCLUDED } from "../excludes.js";
 import { CliError, EXIT, failureOf } from "../failure.js";
 import { timeOf } from "../put-file.js";
 import { isEmpty, readBoth } from "./comparison.js";
@@ -11,6 +12,8 @@ import { listChanges, type ReportFlags, summaryOf } from "./report.js";
 import type { SourceTree } from "./source-tree.js";
 import { type TargetTree, unlessNotFound } from "./target-tree.js";
 import { batchesOf, explained, resumableId, type TransferFlags, transfer } from "./transfer.js";
+
+const SLASH = 0x2f;
 
 export interface DeployFlags extends ExcludeFlags, Omit<TransferFlags, "requestId">, ReportFlags {
   readonly keep: number;
@@ -41,6 +44,10 @@ export async function deploy(context: CommandContext, local: string, typed: stri
       `${path} is a directory, and cannot become a link without a moment in which readers miss files. Nothing was changed; add --replace-directory, or deploy to a new path.`,
       EXIT.conflict,
     );
+  if (isAdopted) checkAdoption(target, isExcluded);
+  for (const [relative, entry] of source)
+    if (entry.type === "symlink" && leadsOut(relative, entry.target))
+      output.note(`safefile: the link ${relative} leads out of the release, which lies in ${releases.directory}`);
   // How the new release differs from what readers see now, by the paths that they use.
   const plan = planOf(source, target.renamed(path), { delete: true, times: flags.times, isExcluded: NONE_EXCLUDED });
   const { document, line } = summaryOf(plan, flags);
@@ -58,6 +65,9 @@ export async function deploy(context: CommandContext, local: string, typed: stri
   try {
     // A switch that the caller may not make is refused before anything is sent.
     await transfer(context, "", switching, { ...flags, dryRun: true });
+    const { lockId } = flags;
+    const checking = { validateOnly: true, signal: context.signal, ...(lockId && { lockId }) };
+    await context.client.remove(releases.markOf(release), checking).catch(unlessNotFound);
     await build(context, releases, steps, flags);
     if (!flags.dryRun) await switchTo(context, releases, release, switching, flags);
   } catch (error) {
@@ -71,12 +81,17 @@ export async function deploy(context: CommandContext, local: string, typed: stri
   }
   await listChanges(context, plan.changes, flags);
   const { removed, failure } = flags.dryRun
-    ? { removed: [], failure: undefined }
+    ? { removed: await releases.beside(previous, flags.keep - 1), failure: undefined }
     : await prune(context, path, release, flags);
+  const gone = removed.length > 0 ? `; ${flags.dryRun ? "would delete" : "deleted"} release ${removed.join(", ")}` : "";
   const back = previous && !flags.dryRun ? `; go back with ${output.proposal`releases ${path} --back`}` : "";
+  if (found?.type === FileType.SYMLINK && !current)
+    output.note(
+      `safefile: ${path} led to ${Buffer.from(found.linkTarget)}, which is no release; its log has that link`,
+    );
   await output.item(
     { ...document, release, previous: previous ?? null, switched: !flags.dryRun, removed },
-    `${path} ${flags.dryRun ? "would be" : "is"} release ${release}: ${line}${back}`,
+    `${path} ${flags.dryRun ? "would be" : "is"} release ${release}: ${line}${gone}${back}`,
   );
   if (failure) throw new CliError(`The switch is done, but an old release stays: ${failure}`, EXIT.partial);
 }
@@ -92,6 +107,25 @@ function buildSteps(source: SourceTree, base: TargetTree, root: string, { times 
     const modifiedTime = times || !twin.updateTime ? timeOf(entry.mtimeNs) : twin.updateTime;
     return { action: "copy", path: twin.path, etag: twin.etag, target: path, mode: entry.mode, modifiedTime };
   });
+}
+
+/** Whether a relative link climbs above the root of its tree. */
+const leadsOut = (relative: string, target: Uint8Array): boolean =>
+  target[0] !== SLASH && /^\.\.(\/|$)/.test(posix.join(relative, "..", Buffer.from(target).toString("latin1")));
+
+/** Throws if a plain directory has entries that would not survive their move into a release. */
+function checkAdoption({ entries }: TargetTree, isExcluded: IsExcluded): void {
+  for (const [relative, { path, type, linkTarget }] of entries) {
+    const problem =
+      relative !== "" && isExcluded(relative, type === FileType.DIRECTORY)
+        ? "is excluded, so it would leave the served tree, and be deleted with its release"
+        : type === FileType.SYMLINK && leadsOut(relative, linkTarget) && "would lead elsewhere from within a release";
+    if (problem)
+      throw new CliError(
+        `${path} ${problem}. Nothing was changed; move it away, or deploy to a new path.`,
+        EXIT.conflict,
+      );
+  }
 }
 
 /** Moves what a plain directory holds into a release of its own, so that there is a way back to it. */
@@ -157,13 +191,10 @@ async function prune(
   try {
     const releases = await Releases.read(context, path);
     if (releases.current !== release) return { removed };
-    const kept = new Set<number>();
-    for (let at: number | undefined = release; at && kept.size < flags.keep; at = await releases.previousOf(at))
-      kept.add(at);
     const unchanged: TreeStep = { action: "check", path, etag: releases.found!.etag };
-    for (const number of [...releases.trees.keys()].sort((left, right) => left - right)) {
+    for (const number of await releases.beside(release, flags.keep)) {
       // A higher number belongs to a deploy that is under way.
-      if (kept.has(number) || number > release) continue;
+      if (number > release) continue;
       await transfer({ ...context, progress: false }, "", [...releases.removalSteps(number), unchanged], flags);
       removed.push(number);
     }

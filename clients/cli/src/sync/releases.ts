@@ -72,6 +72,17 @@ export class Releases {
     }
   }
 
+  /** All releases but `last` and those that were served before it, `keep` in all. The oldest comes first. */
+  async beside(last: number | undefined, keep: number): Promise<number[]> {
+    const kept = new Set<number>();
+    for (let at = last; at && kept.size < keep; at = await this.previousOf(at)) kept.add(at);
+    return [...this.trees.keys()].filter((number) => !kept.has(number)).sort((left, right) => left - right);
+  }
+
+  markOf(number: number): string {
+    return `${this.pathOf(number)}.new`;
+  }
+
   /** Replaces the link, unless that has changed since it was read. */
   linkStep(number: number): TreeStep {
     const { path, found } = this;
@@ -86,12 +97,12 @@ export class Releases {
   }
 
   markStep(number: number): TreeStep {
-    return { action: "write", path: `${this.pathOf(number)}.new`, data: new Uint8Array(), ifRevision: 0 };
+    return { action: "write", path: this.markOf(number), data: new Uint8Array(), ifRevision: 0 };
   }
 
   /** Of the switch to a new release and its removal, only the first finds the mark. */
   unmarkStep(number: number): TreeStep {
-    return { action: "remove", path: `${this.pathOf(number)}.new` };
+    return { action: "remove", path: this.markOf(number) };
   }
 
   /** Deletes a release with its note or mark. */

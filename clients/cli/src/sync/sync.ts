@@ -88,9 +88,8 @@ async function report(
   }
   const { document, line } = summaryOf(plan, flags);
   const operationIds = flags.dryRun ? [] : results.map(({ operationId }) => operationId);
-  const [operationId = "", another] = operationIds;
-  const undo =
-    operationId && !another ? `; undo with ${output.proposal`undo --operation ${operationId} --keep-times`}` : "";
+  const undos = operationIds.toReversed().map((id) => output.proposal`undo --operation ${id} --keep-times`);
+  const undo = undos.length > 0 ? `; undo with ${undos.join(", then ")}` : "";
   await output.item({ ...document, leftOut: plan.leftOut.length, operationIds }, `${root || "."}: ${line}${undo}`);
   if (plan.leftOut.length > 0)
     throw new CliError(

@@ -104,7 +104,9 @@ function adviceOf({ reason, outcome, code }: Failure, isInterrupted: boolean): s
   if (isInterrupted || (code === "UNAVAILABLE" && reason !== undefined))
     return "Run the same command again: it goes on after the bytes that were sent.";
   if (reason === "CHECKSUM_MISMATCH") return "A local file changed while it was sent. Run the command again.";
-  if (["PRECONDITION_FAILED", "ALREADY_EXISTS", "DIRECTORY_NOT_EMPTY"].includes(reason ?? ""))
+  if (reason === "DIRECTORY_NOT_EMPTY")
+    return "It has entries that are new since the comparison, or that you may not read. Run the command again, or exclude it.";
+  if (["PRECONDITION_FAILED", "ALREADY_EXISTS"].includes(reason ?? ""))
     return "The tree on the volume has changed since the comparison. Run the command again to compare anew.";
   return undefined;
 }
