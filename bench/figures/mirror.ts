@@ -23,6 +23,8 @@ const WRITE_MS = Number(process.env.SAFEFILE_BENCH_MIRROR_WRITE_MS ?? 60_000);
 /** For each of the idle and the busy volume. An idle replica seals its audit trail once a minute. */
 const REQUESTS_MS = Number(process.env.SAFEFILE_BENCH_MIRROR_REQUESTS_MS ?? 70_000);
 const ROUNDS = Number(process.env.SAFEFILE_BENCH_ROUNDS ?? 3);
+/** Half of the default `mirrorMs`. */
+const SHIPMENT_MS = 30_000;
 const CALLERS = 16;
 const WARM_MS = 5_000;
 /** The least that the setting takes, so that many shipments fit into the time. */
@@ -100,25 +102,36 @@ async function rebuilds(directory: string): Promise<Figure[]> {
   ];
 }
 
-async function writes(directory: string): Promise<Figure> {
-  const rate = (name: string, hasMirror: boolean): Promise<number> => {
-    const own = path.join(directory, name);
-    return served(own, hasMirror ? mirrorIn(own) : {}, async (client) => {
-      const worker = new Worker(unary([client]));
-      const load = { workload: "write", concurrency: CALLERS, paths: 1_000, sizeBytes: 4096 } as const;
-      await worker.run({ ...load, ms: WARM_MS });
-      return (await worker.run({ ...load, ms: WRITE_MS })).perSecond;
-    });
+async function writes(directory: string): Promise<Figure[]> {
+  // A mirror has each change packed within the run. A replica without one does that work minutes later.
+  const sides = {
+    without: () => ({}),
+    packing: () => ({ SAFEFILE_COMPACT_MS: String(SHIPMENT_MS) }),
+    mirrored: mirrorIn,
   };
-  const [without, withMirror]: [number[], number[]] = [[], []];
+  const names = Object.keys(sides) as (keyof typeof sides)[];
+  const rates = { without: [] as number[], packing: [] as number[], mirrored: [] as number[] };
   for (let round = 0; round < ROUNDS; round++)
-    for (const hasMirror of round % 2 === 0 ? [false, true] : [true, false])
-      (hasMirror ? withMirror : without).push(await rate(`${round}-${hasMirror}`, hasMirror));
-  const ratio = median(withMirror.map((each, round) => each / without[round]!));
-  return {
-    what: `overwrites of 4 KiB a second by ${CALLERS} callers, for ${WRITE_MS / 1000} s: with a mirror in a directory / without`,
-    value: `${Math.round(median(withMirror))} / ${Math.round(median(without))} = ${ratio.toFixed(2)}, goal 0.9`,
+    for (const side of round % 2 === 0 ? names : names.toReversed()) {
+      const own = path.join(directory, `${round}-${side}`);
+      await served(own, sides[side](own), async (client) => {
+        const worker = new Worker(unary([client]));
+        const load = { workload: "write", concurrency: CALLERS, paths: 1_000, sizeBytes: 4096 } as const;
+        await worker.run({ ...load, ms: WARM_MS });
+        rates[side].push((await worker.run({ ...load, ms: WRITE_MS })).perSecond);
+      });
+    }
+  const against = (other: number[]): string => {
+    const ratio = median(rates.mirrored.map((each, round) => each / other[round]!));
+    return `${Math.round(median(rates.mirrored))} / ${Math.round(median(other))} = ${ratio.toFixed(2)}`;
   };
+  return [
+    {
+      what: `overwrites of 4 KiB a second by ${CALLERS} callers, for ${WRITE_MS / 1000} s: with a mirror in a directory / without`,
+      value: `${against(rates.without)}, goal 0.9`,
+    },
+    { what: "the same / without a mirror, but compacting as often", value: against(rates.packing) },
+  ];
 }
 
 async function requests(cleanup: Cleanup, directory: string): Promise<Figure[]> {
@@ -132,6 +145,8 @@ async function requests(cleanup: Cleanup, directory: string): Promise<Figure[]> 
   return await served(directory, env, async (client) => {
     await client.write("first", contentOf(4096));
     await mirrored(client);
+    // The audit entry of that wait is a change, too.
+    await sleep(2 * SHORT_MIRROR_MS);
     seen.length = 0;
     await sleep(REQUESTS_MS);
     const idle = seen.splice(0).length;
@@ -154,6 +169,6 @@ async function requests(cleanup: Cleanup, directory: string): Promise<Figure[]> 
 
 export const mirror: Measure = async (cleanup, directory) => [
   ...(FILES > 0 ? await rebuilds(path.join(directory, "rebuilds")) : []),
-  ...(WRITE_MS > 0 ? [await writes(path.join(directory, "writes"))] : []),
+  ...(WRITE_MS > 0 ? await writes(path.join(directory, "writes")) : []),
   ...(REQUESTS_MS > 0 ? await requests(cleanup, path.join(directory, "requests")) : []),
 ];
