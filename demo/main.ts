@@ -26,7 +26,7 @@ const TARGET = "node_modules";
 /** With fewer files, the tree may lack something to ruin. */
 const FILES_MIN = 30;
 /** Enough to be a real tree, and few enough for the whole demo to take less than a minute on two cores. */
-const FILES = 5_000;
+const FILES = 3_500;
 const LOG_CHARS_MAX = 2_000;
 
 function filesMax(): number {
