@@ -1,7 +1,7 @@
 import { hash } from "node:crypto";
 import { eachOf } from "../model/each.js";
 import { type FilePath, parentOf } from "../model/path.js";
-import { NotPlainError, unless } from "../volume/volume.js";
+import { ignoreNotPlain, unless } from "../volume/volume.js";
 import { BATCH, collected, inBatches } from "./batches.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import type { FoundDirectories } from "./found-directories.js";
@@ -73,9 +73,4 @@ export function dateDirectories(dependencies: RestoreDependencies, states: reado
     if (mtimeNs === undefined || (names !== undefined && names !== (await namesIn(dependencies, path)))) return;
     await unless(OUT_OF_REACH, dependencies.volume.dateDirectory(path, BigInt(mtimeNs))).catch(ignoreNotPlain);
   });
-}
-
-function ignoreNotPlain(error: unknown): undefined {
-  if (!(error instanceof NotPlainError)) throw error;
-  return undefined;
 }

@@ -323,3 +323,8 @@ export class NotPlainError extends Error {
 
 /** The directory cannot be a volume; the sentence says why. */
 export class VolumeRefusedError extends Error {}
+
+export function ignoreNotPlain(error: unknown): undefined {
+  if (!(error instanceof NotPlainError)) throw error;
+  return undefined;
+}

@@ -4,8 +4,9 @@ import { eachOf } from "../../model/each.js";
 import { NO_OPERATION } from "../../model/operation.js";
 import type { Operation } from "../../model/operation-request.js";
 import { type OperationRecord, onlyPath, type PathChange } from "../../model/record.js";
+import { isFinished } from "../../storage/protocol/baton.js";
 import { appendWithHoles } from "../../volume/holes.js";
-import type { Entry } from "../../volume/scan/scanner.js";
+import { isUnchanged } from "../../volume/scan/scanner.js";
 import { readSteadily } from "../../volume/scan/steady-read.js";
 import type { Name } from "../../volume/volume.js";
 import { inlineBytesOf } from "../../write/pipeline/backup.js";
@@ -41,6 +42,8 @@ interface Copy extends Pick<ObjectBody, "sums"> {
  */
 export class Journaling {
   private readonly copies = new Map<Item, Copy>();
+  /** The epochs of the batons that were finished before their paths were read. */
+  private readonly restingEpochs = new Map<Item, number>();
 
   constructor(
     private readonly dependencies: CaptureDependencies,
@@ -76,6 +79,7 @@ export class Journaling {
     const { volume, limits } = this.dependencies;
     const examining = { bytesMax: inlineBytesOf(limits, items.length), signal: this.request.signal };
     for (const item of items) Object.assign(item, { verdict: "open", isHot: true });
+    await this.noteBatons(items);
     await this.comparison.examine(items, examining);
     await this.comparison.confirm(items, examining);
     try {
@@ -90,6 +94,14 @@ export class Journaling {
       for (const { name } of this.copies.values()) await volume.unlink(name).catch(() => undefined);
       this.copies.clear();
     }
+  }
+
+  private async noteBatons(items: readonly Item[]): Promise<void> {
+    this.restingEpochs.clear();
+    await eachOf(items, PARALLEL, async (item) => {
+      const baton = await this.dependencies.batons.look(item.path);
+      if (baton && isFinished(baton)) this.restingEpochs.set(item, baton.epoch);
+    });
   }
 
   private async copy(item: Item, paths: number): Promise<void> {
@@ -147,7 +159,7 @@ export class Journaling {
       for (const item of items) {
         const { path } = item;
         const { epoch, last } = attempt.batonOf(path);
-        if (last !== (item.head?.operation ?? NO_OPERATION) || !(await this.isStillThere(item))) {
+        if (last !== (item.head?.operation ?? NO_OPERATION) || !(await this.followsHead(item, epoch))) {
           outdated = [...outdated, item];
           continue;
         }
@@ -173,11 +185,18 @@ export class Journaling {
     return outdated;
   }
 
-  /** A path without a head may have had a file of the service when it was read, and have been purged since. */
-  private async isStillThere({ path, head, looked }: Item): Promise<boolean> {
-    if (head) return true;
-    const stat = await this.dependencies.volume.peek(path).catch(() => undefined);
-    return stat?.inode === (looked as Entry).stat.inode;
+  /**
+   * Whether the look came after all that the service has put at the path, whose baton the capture now has at `epoch`.
+   * The same head does not prove that: it may have been committed but not published yet, or a repair may have put it back.
+   */
+  private async followsHead(item: Item, epoch: number): Promise<boolean> {
+    const { volume } = this.dependencies;
+    const { path, head, looked } = item;
+    if (head && this.restingEpochs.get(item) === epoch - 1) return true;
+    const now = await readSteadily(volume, path, { reads: () => false, settledNs: 0n, refreshes: true });
+    if (looked?.is !== "entry" || now.is !== "entry") return looked?.is === now.is;
+    // A path without a head may have had a file of the service when it was read, and have been purged since.
+    return head ? isUnchanged(looked.stat, now.stat) : now.stat.inode === looked.stat.inode;
   }
 
   private async contentOf(item: Item, { attempt }: LockedOperation, part: number): Promise<Content | undefined> {

@@ -6,9 +6,9 @@ import { DoubtError, keepFound } from "../../storage/protocol/found.js";
 import { deletedName, removeTree } from "../../storage/protocol/names.js";
 import {
   codeOf,
+  ignoreNotPlain,
   type LiveName,
   type Name,
-  NotPlainError,
   type Stat,
   succeeded,
   unless,
@@ -268,9 +268,4 @@ export class Publication {
     if (!(await succeeded(succeeded(volume.unlink(volume.control(last)), GONE), ["EISDIR"])))
       await this.place(last, path, "");
   }
-}
-
-function ignoreNotPlain(error: unknown): undefined {
-  if (!(error instanceof NotPlainError)) throw error;
-  return undefined;
 }

@@ -6,7 +6,7 @@ import { sameTarget } from "../../model/link.js";
 import { NO_OPERATION, type OperationId, UNKNOWN_OPERATION } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import { changeOf, leavesNothing, type OperationRecord, type PathChange, withoutBytes } from "../../model/record.js";
-import { type Name, NotPlainError, type Stat, unless, type Volume } from "../../volume/volume.js";
+import { ignoreNotPlain, type Name, type Stat, unless, type Volume } from "../../volume/volume.js";
 import type { ChangeKey, Journals } from "../journal/journals.js";
 import { type Gap, gapAt, HistoryDamagedError, type Packed, type Period } from "../journal/packed.js";
 import { JournalCorruptError } from "../journal/reader.js";
@@ -277,11 +277,6 @@ export function ignoreDamage(error: unknown): undefined {
 
 export function ignoreMissing(error: unknown): undefined {
   if (!(error instanceof MissingRecordError)) throw error;
-  return undefined;
-}
-
-function ignoreNotPlain(error: unknown): undefined {
-  if (!(error instanceof NotPlainError)) throw error;
   return undefined;
 }
 

@@ -2,7 +2,16 @@ import { eachOf } from "../../model/each.js";
 import { type OperationId, partsOf } from "../../model/operation.js";
 import { type FilePath, isBelow } from "../../model/path.js";
 import { changeOf, type PathChange } from "../../model/record.js";
-import { codeOf, type Name, NotPlainError, type Stat, succeeded, unless, type Volume } from "../../volume/volume.js";
+import {
+  codeOf,
+  ignoreNotPlain,
+  type Name,
+  NotPlainError,
+  type Stat,
+  succeeded,
+  unless,
+  type Volume,
+} from "../../volume/volume.js";
 import type { Journals } from "../journal/journals.js";
 import { type Baton, isFinished } from "./batons.js";
 import { changeInPlace, locksOwnerOut } from "./directory-change.js";
@@ -287,11 +296,6 @@ export class Resolver {
 type Step = PathChange & { readonly index: number };
 const makesDirectory = ({ kind }: PathChange): boolean => kind === "MAKE_DIRECTORY";
 const removesDirectory = ({ kind }: PathChange): boolean => kind === "REMOVE_DIRECTORY";
-
-function ignoreNotPlain(error: unknown): undefined {
-  if (!(error instanceof NotPlainError)) throw error;
-  return undefined;
-}
 
 function ignoreNotDirectory(error: unknown): undefined {
   if (codeOf(error) !== "ENOTDIR") throw error;

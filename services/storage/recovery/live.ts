@@ -5,6 +5,7 @@ import { NO_OPERATION, type OperationId } from "../../model/operation.js";
 import { type FilePath, pathHash } from "../../model/path.js";
 import { type Left, leavesNothing } from "../../model/record.js";
 import {
+  ignoreNotPlain,
   type LiveName,
   type Name,
   NotPlainError,
@@ -124,9 +125,4 @@ export class Live {
     await using open = handle;
     return await digestOf(open, sizeBytes);
   }
-}
-
-function ignoreNotPlain(error: unknown): undefined {
-  if (!(error instanceof NotPlainError)) throw error;
-  return undefined;
 }

@@ -8,7 +8,7 @@ import { BlockKind } from "../../../services/history/packs/block.js";
 import type { FilePath } from "../../../services/model/path.js";
 import { scannerOf } from "../../../services/volume/scan/call-scanner.js";
 import { pretendReboot } from "../../storage/recovery/copy.js";
-import { type Core, startCore, type Tamper, World } from "../../support/core.js";
+import { type Core, ioError, startCore, type Tamper, toWrite, World } from "../../support/core.js";
 import { retire } from "../cold/scene.js";
 import { bytesOf, capture, historyOf, packsIn, plant, SCANNERS, statusOf } from "./scene.js";
 
@@ -82,6 +82,42 @@ test("a large file that is replaced after each copy is named, and does not pass 
   assert.deepEqual(await capture(core, "large"), ["changing large"]);
   isReplacing = false;
   assert.deepEqual(await capture(core, "large"), ["new large"]);
+});
+
+for (const [what, change, last] of [
+  ["write", (core: Core) => core.changeAll([toWrite("file", "new"), toWrite("other", "new")]), "WRITE new"],
+  ["delete", (core: Core) => core.remove("file"), "DELETE"],
+] as const)
+  test(`I3: the file from before a ${what} that is not published yet does not become its successor`, async (t) => {
+    const world = await World.start(t);
+    let isFailing = false;
+    const rename: Tamper["rename"] = (real, from, to) =>
+      isFailing && [from.at, to.at].some((at) => /committed\/.+\//.test(at))
+        ? Promise.reject(ioError("ENOSPC"))
+        : real.rename(from, to);
+    const writer = await world.core({ tamper: { rename } });
+    // The volume has room again between the read and the batons.
+    const syncAll: Tamper["syncAll"] = (real) => {
+      isFailing = false;
+      return real.syncAll();
+    };
+    const core = await world.core({ tamper: { rename, syncAll } });
+    await writer.write("file", "old");
+    await capture(core);
+    isFailing = true;
+    assert((await change(writer)).unpublished);
+    assert.deepEqual(await capture(core, "file"), []);
+    assert.deepEqual([isFailing, await historyOf(core, "file")], [false, ["WRITE old", last]]);
+  });
+
+test("a file that another program keeps appending to is captured as it was when it was read", async (t) => {
+  const world = await World.start(t);
+  const append = (): void => fs.appendFileSync(path.join(world.root, "log"), "+");
+  const core = await world.core({ tamper: { syncAll: (real) => real.syncAll().then(append) } });
+  await core.write("log", "own");
+  append();
+  assert.deepEqual(await capture(core, "log"), ["changed log"]);
+  assert.match((await historyOf(core, "log")).join(), /^WRITE own,EXTERNAL own\++$/);
 });
 
 test("a replica that has not seen the pack of a capture finds its records", async (t) => {
