@@ -23,6 +23,8 @@ const HANDOVER_FACTOR = 3;
 export interface MirrorListener extends DependencyReport {
   /** A damaged or missing file of the volume is back from the mirror. */
   fetched(place: string): void;
+  /** The mirror had states, and now has none. */
+  emptied(): void;
   warn(what: string, error: unknown): void;
 }
 
@@ -84,7 +86,7 @@ export class Mirror {
     this.note = { shipper: incarnation.id, takenMs: nowMs, sinceMs: nowMs, expiryMs: nowMs, pendingBytes: 0 };
     this.shipper.onEmpty = () => {
       if (this.note.wholeMs === undefined) return;
-      listener.warn("the mirror has lost all its states; the history is shipped anew", this.url);
+      listener.emptied();
       this.note = { ...this.note, wholeMs: undefined, stateMs: undefined, sinceMs: Date.now() };
     };
     parts.history.fetchPack = (name, signal) => this.selfRepair.fetch(name, signal);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { readFileSync, renameSync, rmSync } from "node:fs";
+import { mkdirSync, readFileSync, renameSync, rmSync } from "node:fs";
 import test, { type TestContext } from "node:test";
 import { IncidentKind } from "@safefile/client";
 import { RecoveryService } from "#gen/recovery_service_pb.js";
@@ -53,7 +53,7 @@ test("an operator waits for the mirror, verifies it, and has a purge leave it", 
   assert.notDeepEqual(scene.files("audit/*/*"), []);
 });
 
-test("a mirror that is away is an incident, and the commands say why", async (t) => {
+test("a mirror that is away or emptied is an incident, and the commands say why", async (t) => {
   const { scene, start } = await served(t);
   const { client, run } = await start();
   await run(0, "mirror", "wait");
@@ -70,6 +70,11 @@ test("a mirror that is away is an incident, and the commands say why", async (t)
   renameSync(`${scene.directory}.away`, scene.directory);
   await eventually(async () => assert.deepEqual(await open(), []));
   assert.match(await run(0, "mirror", "prune", "--yes"), /^removed 1 earlier state/);
+
+  rmSync(scene.directory, { recursive: true });
+  mkdirSync(scene.directory);
+  await run(0, "mirror", "wait");
+  await eventually(async () => assert.match(await run(0, "incidents"), /has lost all its states/));
 });
 
 test("a repair fetches packs from the mirror, also when all of history/ is gone", async (t) => {

@@ -94,6 +94,7 @@ export class Scene {
         failed: (_what, message) => Object.assign(seen, { incident: message }),
         works: () => Object.assign(seen, { incident: undefined }),
         fetched: (place) => seen.fetched.push(place),
+        emptied: () => undefined,
         warn: () => undefined,
       },
     );

@@ -65,7 +65,7 @@ test("changes arrive by themselves, encrypted packs show no path there, and an i
   assert.equal((await one.history.manifests.current()).name, name);
 });
 
-test("a shipper that stops at any step leaves a whole state, and does no harm when it wakes up", async (t) => {
+test("I22: a shipper that stops at any step leaves a whole state, and does no harm when it wakes up", async (t) => {
   const scene = await Scene.start(t);
   const [first, second] = [await scene.member(), await scene.member()];
   const expected: string[] = [];
@@ -107,6 +107,15 @@ test("a shipper that stops at any step leaves a whole state, and does no harm wh
     await pruned;
     assert.deepEqual(await scene.newest(second), expected, step.source);
   }
+});
+
+test("I22: no state is put while the mirror refuses one of its packs", async (t) => {
+  const one = await (await Scene.start(t)).member();
+  const { seen } = one;
+  await one.write("a", "1");
+  seen.before = () => (seen.calls.at(-1)?.startsWith("put packs") ? Promise.reject(new Error("refused")) : undefined);
+  await assert.rejects(one.ship(), /refused/, "the round has gone on without its pack");
+  assert.doesNotMatch(seen.calls.join(" "), /put manifests/);
 });
 
 test("one replica ships, and another takes over when that one is silent or long fails", async (t) => {
@@ -164,7 +173,7 @@ test("a mirror that hangs or is gone delays no write, is an incident, and catche
   assert.equal((await one.mirror.status()).problem, undefined);
 });
 
-test("a wait finds a pack that the mirror has lost, and no expiry removes the last whole state", async (t) => {
+test("I22: a wait finds a pack that the mirror has lost, and no expiry removes the last whole state", async (t) => {
   const scene = await Scene.start(t);
   const one = await scene.member();
   await one.write("a", "1");
@@ -225,7 +234,7 @@ test("nothing is put into a directory that a link places within the volume", asy
   assert.deepEqual(readdirSync(`${world.root}/inside`), []);
 });
 
-test("the mirror refuses another volume, and a copy that has diverged", async (t) => {
+test("I22: the mirror refuses another volume, and a copy that has diverged", async (t) => {
   const scene = await Scene.start(t);
   const { cleanup, root } = scene.world;
   const one = await scene.member();

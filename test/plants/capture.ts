@@ -10,4 +10,12 @@ export const CAPTURE_PLANTS: readonly Plant[] = [
     suite: "captures",
     says: /the capture has stored a hot path/,
   },
+  {
+    name: "a capture takes the same head as proof that it has read what followed it",
+    file: "services/history/capture/journaling.js",
+    text: "head && this.restingEpochs.get(item) === epoch - 1",
+    planted: "head",
+    suite: "captures",
+    says: /changed file/,
+  },
 ];
