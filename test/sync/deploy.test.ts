@@ -56,6 +56,10 @@ test("a deploy copies unchanged files on the server, and the way back skips a re
   assert.equal(served("a"), "one");
   await fails(0, "releases", "a", "--to", "3");
   assert.match((await run("releases", "a")).stdout, /^3 .* a\.releases\/3 {2}current\n1 .*\n$/);
+  await deploy("four", "a");
+  for (const more of [["--dry-run"], []])
+    assert.deepEqual((await json("deploy", local, "a", "--keep", "2", ...more)).at(-1)?.removed, [1]);
+  assert.deepEqual(readdirSync(`${volume}/a.releases`), ["3", "3.json", "4", "4.json"]);
 });
 
 // The calls of a deploy: the check of the switch, the build, the switch.

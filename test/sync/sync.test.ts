@@ -126,3 +126,10 @@ test("put -r is one operation, and goes file by file when one of them is refused
   await json("put", "-r", local, "g2", "--request-id", id!);
   for (const name of ["a", "b"]) assert.equal((await client.stat(`g2/${name}`)).revision, 1n);
 });
+
+test("a name that the volume has in NFD gets no twin in NFC", async () => {
+  const local = plant(`${dir}/h`, { "caf\u00e9": "new" });
+  plant(`${volume}/h`, { "cafe\u0301": "old" });
+  assert.match(await fails(4, "sync", local, "h"), /is in the way.*safefile adopt/);
+  assert.deepEqual(readdirSync(`${volume}/h`), ["cafe\u0301"]);
+});

@@ -51,11 +51,17 @@ export async function deploy(context: CommandContext, local: string, typed: stri
   // How the new release differs from what readers see now, by the paths that they use.
   const plan = planOf(source, target.renamed(path), { delete: true, times: flags.times, isExcluded: NONE_EXCLUDED });
   const { document, line } = summaryOf(plan, flags);
-  if (current && plan.changes.length === 0)
-    return await output.item(
-      { ...document, release: current, switched: false, removed: [] },
-      `${path} is release ${current} already`,
+  if (current && plan.changes.length === 0) {
+    const { removed, failure } = flags.dryRun
+      ? { removed: (await releases.beside(current, flags.keep)).filter((number) => number < current) }
+      : await prune(context, path, current, flags);
+    await output.item(
+      { ...document, release: current, switched: false, removed },
+      `${path} is release ${current} already${removalText(removed, flags)}`,
     );
+    if (failure) throw new CliError(`An old release stays: ${failure}`, EXIT.partial);
+    return;
+  }
   const previous = isAdopted ? releases.next : current;
   const release = releases.next + Number(isAdopted);
   const steps = [releases.markStep(release), ...buildSteps(source, target, releases.pathOf(release), flags)];
@@ -83,7 +89,6 @@ export async function deploy(context: CommandContext, local: string, typed: stri
   const { removed, failure } = flags.dryRun
     ? { removed: await releases.beside(previous, flags.keep - 1), failure: undefined }
     : await prune(context, path, release, flags);
-  const gone = removed.length > 0 ? `; ${flags.dryRun ? "would delete" : "deleted"} release ${removed.join(", ")}` : "";
   const back = previous && !flags.dryRun ? `; go back with ${output.proposal`releases ${path} --back`}` : "";
   if (found?.type === FileType.SYMLINK && !current)
     output.note(
@@ -91,10 +96,13 @@ export async function deploy(context: CommandContext, local: string, typed: stri
     );
   await output.item(
     { ...document, release, previous: previous ?? null, switched: !flags.dryRun, removed },
-    `${path} ${flags.dryRun ? "would be" : "is"} release ${release}: ${line}${gone}${back}`,
+    `${path} ${flags.dryRun ? "would be" : "is"} release ${release}: ${line}${removalText(removed, flags)}${back}`,
   );
   if (failure) throw new CliError(`The switch is done, but an old release stays: ${failure}`, EXIT.partial);
 }
+
+const removalText = (removed: readonly number[], { dryRun }: DeployFlags): string =>
+  removed.length > 0 ? `; ${dryRun ? "would delete" : "deleted"} release ${removed.join(", ")}` : "";
 
 /** Files that the release before has, too, are copied on the server. */
 function buildSteps(source: SourceTree, base: TargetTree, root: string, { times }: DeployFlags): TreeStep[] {

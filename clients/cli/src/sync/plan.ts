@@ -72,6 +72,12 @@ function extrasOf(source: SourceTree, target: TargetTree, { delete: deletes, isE
   };
   for (const entry of target.leftOut) {
     const relative = relativeOfLeftOut(entry, target.root);
+    const name = Buffer.from(entry.name).toString();
+    if (name !== name.normalize("NFC") && source.has(relative) && !target.entries.has(relative))
+      throw new CliError(
+        `${leftOutOf(entry).path} is in the way: its name is not in NFC, so the tree would have it twice. Nothing was changed; \`safefile adopt\` gives it a valid name.`,
+        EXIT.conflict,
+      );
     keepAbove(relative);
     if (deletes && !isExcluded(relative, entry.type === FileType.DIRECTORY)) leftOut.push(leftOutOf(entry));
   }
