@@ -6,8 +6,8 @@ import (
 	"errors"
 	"net"
 	"regexp"
-	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.opentelemetry.io/otel/trace"
@@ -95,23 +95,22 @@ func TestDeadline(t *testing.T) {
 	if found := (&conn{deadline: time.Second}).deadlineOf(&safefilev1.MoveFileRequest{}); found != time.Second {
 		t.Errorf("of a move, with a deadline of the client: %s", found)
 	}
-	// Without an answer the outcome is unknown. A request that was never sent changed nothing.
-	var began atomic.Bool
-	server := &script{}
-	server.write = func(ctx context.Context, _ *safefilev1.WriteFileRequest) (*safefilev1.WriteFileResponse, error) {
-		began.Store(true)
-		<-ctx.Done()
-		return nil, ctx.Err()
-	}
-	_, err := server.client(t, WithDeadline(200*time.Millisecond)).Write(t.Context(), "a", nil)
-	want := NotCommitted
-	if began.Load() {
-		want = Unknown
-	}
-	var found *Error
-	if !errors.As(err, &found) || found.Code != codes.DeadlineExceeded || found.Outcome != want {
-		t.Errorf("a call that is not answered ended with %v, want %s", err, want)
-	}
+}
+
+func TestDeadlineLeavesTheOutcomeUnknown(t *testing.T) {
+	// The fake clock moves only when everything waits, so the request is sent before the deadline.
+	synctest.Test(t, func(t *testing.T) {
+		server := &script{}
+		server.write = func(context.Context, *safefilev1.WriteFileRequest) (*safefilev1.WriteFileResponse, error) {
+			<-t.Context().Done()
+			return nil, t.Context().Err()
+		}
+		_, err := server.client(t, WithDeadline(200*time.Millisecond)).Write(t.Context(), "a", nil)
+		var found *Error
+		if !errors.As(err, &found) || found.Code != codes.DeadlineExceeded || found.Outcome != Unknown {
+			t.Errorf("a call that is not answered ended with %v", err)
+		}
+	})
 }
 
 func TestTraceContextTravels(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -49,21 +50,22 @@ func TestHeldLockIsLost(t *testing.T) {
 		"both fail":    {failure(codes.Aborted, "LOCK_LOST", nil), "LOCK_LOST", cancelled},
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			// Long enough for a slow machine. The lock is renewed as it is acquired and once more, and then refused.
-			s, renewed, released := keeperOfLocks(2*time.Second, 2, c.refused)
-			var fencing int64
-			err := s.client(t).Locks.With(t.Context(), Paths("a"), func(ctx context.Context, held *HeldLock) error {
-				fencing = held.FencingToken()
-				<-ctx.Done()
-				return c.mine
+			synctest.Test(t, func(t *testing.T) {
+				// The lock is renewed as it is acquired and once more, and then refused.
+				s, renewed, released := keeperOfLocks(2*time.Second, 2, c.refused)
+				var fencing int64
+				err := s.client(t).Locks.With(t.Context(), Paths("a"), func(ctx context.Context, held *HeldLock) error {
+					fencing = held.FencingToken()
+					<-ctx.Done()
+					return c.mine
+				})
+				if !errors.Is(err, reasonError(c.reason)) || c.mine != nil && !errors.Is(err, c.mine) || fencing != 7 {
+					t.Errorf("ended with %v, token %d", err, fencing)
+				}
+				if renewed.Load() < 3 || released.Load() != 1 {
+					t.Errorf("renewed %d times, released %d times", renewed.Load(), released.Load())
+				}
 			})
-			if !errors.Is(err, reasonError(c.reason)) || c.mine != nil && !errors.Is(err, c.mine) || fencing != 7 {
-				t.Errorf("ended with %v, token %d", err, fencing)
-			}
-			if renewed.Load() < 3 || released.Load() != 1 {
-				t.Errorf("renewed %d times, released %d times", renewed.Load(), released.Load())
-			}
 		})
 	}
 }

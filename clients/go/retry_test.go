@@ -3,6 +3,7 @@ package safefile
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -99,12 +100,15 @@ func TestOpenOutcomeStaysOpen(t *testing.T) {
 }
 
 func TestCancelEndsAPause(t *testing.T) {
-	ctx, cancel := context.WithCancel(t.Context())
-	time.AfterFunc(10*time.Millisecond, cancel)
-	r := quiet(RetryPolicy{BackoffMin: time.Hour, BackoffMax: time.Hour, TimeMax: 2 * time.Hour})
-	err := r.after(ctx, unavailable(), "id")
-	found, ok := err.(*Error)
-	if !ok || found.Code != codes.Canceled || found.Outcome != NotCommitted || found.RequestID() != "id" {
-		t.Errorf("found %#v", err)
-	}
+	// The fake clock moves only once the pause has begun.
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithCancel(t.Context())
+		time.AfterFunc(10*time.Millisecond, cancel)
+		r := quiet(RetryPolicy{BackoffMin: time.Hour, BackoffMax: time.Hour, TimeMax: 2 * time.Hour})
+		err := r.after(ctx, unavailable(), "id")
+		found, ok := err.(*Error)
+		if !ok || found.Code != codes.Canceled || found.Outcome != NotCommitted || found.RequestID() != "id" {
+			t.Errorf("found %#v", err)
+		}
+	})
 }

@@ -72,8 +72,8 @@ case "$verb" in
   format) maven spotless:apply ;;
   test)
     build
-    # Without -q, so that Maven says how many tests ran.
-    nice -n 10 mvn -B -Dstyle.color=never -f "$here/pom.xml" surefire:test >&2
+    # Without -q, so that Maven says how many tests ran. Without nice, because each test has a limit of time.
+    mvn -B -Dstyle.color=never -f "$here/pom.xml" -DargLine="${quick[*]}" surefire:test >&2
     ;;
   driver)
     build

@@ -5,6 +5,7 @@ import { promisify } from "node:util";
 import { Cleanup } from "../support/cleanup.js";
 import { EnvironmentProxy } from "../support/environment-proxy.js";
 import { readCases } from "./case.js";
+import { CommandFailure } from "./command-failure.js";
 import { Driver } from "./driver.js";
 import { ALL_REQUIRED, languages } from "./languages.js";
 import { runCase } from "./run.js";
@@ -15,8 +16,6 @@ import { Table } from "./table.js";
 const BUILD_MS_MAX = 25 * 60_000;
 /** How many cases of one language run at the same time. Its driver must keep them apart. */
 const CONCURRENCY = 4;
-/** How much of the output of a failed command is shown: its end says what failed. */
-const SHOWN_CHARS = 8_000;
 const OUTPUT_BYTES_MAX = 16 * 1024 * 1024;
 
 /** What the example program of every client prints. */
@@ -44,8 +43,8 @@ for (const { name, missing, cwd, build, driver: command, example, check, test: o
       cwd,
       maxBuffer: OUTPUT_BYTES_MAX,
       env: { ...process.env, ...env },
-    }).catch(({ stdout, stderr }: { stdout: string; stderr: string }) => {
-      throw new Error(`${program.join(" ")} failed:\n${stdout.slice(-SHOWN_CHARS)}\n${stderr.slice(-SHOWN_CHARS)}`);
+    }).catch((output: { stdout: string; stderr: string }) => {
+      throw new CommandFailure(program, output);
     });
   if (missing !== undefined) {
     table.skip(name, missing);

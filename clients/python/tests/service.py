@@ -23,6 +23,9 @@ from safefile.v1.file_ops_service_pb2 import (
 )
 from safefile.v1.file_ops_service_pb2_grpc import FileOpsServiceServicer, add_FileOpsServiceServicer_to_server
 
+# How long a test waits for what must come. Only a test that fails reaches it.
+PATIENCE = 120.0
+
 
 class Service(FileOpsServiceServicer):
     """Fails `failures` times with UNAVAILABLE, then answers."""
@@ -33,8 +36,10 @@ class Service(FileOpsServiceServicer):
         self.metadata: list[dict[str, str | bytes]] = []
         self.parts: list[ReadFileResponse] = []
         self.uploads: list[list[UploadFileRequest]] = []
-        self.received = threading.Event()
-        self.never = threading.Event()
+        self.waiting = threading.Semaphore(0)
+        """Released by each call that has all its requests and gets no further answer."""
+        self.left = threading.Event()
+        """Set when the client has left such a call."""
         self.silent = False
         self.on_failure: Callable[[], object] = bool
         self.address = ""
@@ -69,7 +74,6 @@ class Service(FileOpsServiceServicer):
 
     def _note(self, request: Any, context: Any) -> None:
         self.requests.append(request)
-        self.received.set()
         self.metadata.append(dict(context.invocation_metadata()))
         if len(self.requests) <= self.failures:
             self.on_failure()
@@ -79,8 +83,12 @@ class Service(FileOpsServiceServicer):
 
     def _wait(self, context: Any) -> None:
         """Waits until the client has gone."""
-        context.add_callback(self.never.set)
-        self.never.wait(30)
+        gone = threading.Event()
+        self.waiting.release()
+        # A call that has already ended takes no callback.
+        if context.add_callback(gone.set):
+            gone.wait()
+        self.left.set()
 
 
 @contextmanager
@@ -93,5 +101,4 @@ def serving() -> Iterator[Service]:
     try:
         yield service
     finally:
-        service.never.set()
         server.stop(None).wait()

@@ -13,7 +13,7 @@ from opentelemetry.trace.propagation.tracecontext import TraceContextTextMapProp
 from safefile import Cancellation, SafefileError
 from safefile.aio import Client
 from safefile.aio.source import AsyncSource, UploadSource
-from tests.service import Service, serving
+from tests.service import PATIENCE, Service, serving
 from tests.test_client import POLICY, TRACEPARENT, parts
 
 
@@ -29,6 +29,11 @@ def run(service: Service, work: Callable[[Client], Awaitable[object]], idle_time
             await work(client)
 
     asyncio.run(main())
+
+
+async def until_waiting(service: Service, calls: int = 1) -> None:
+    for _ in range(calls):
+        assert await asyncio.to_thread(service.waiting.acquire, timeout=PATIENCE)
 
 
 async def failing(call: Awaitable[object]) -> SafefileError:
@@ -55,8 +60,10 @@ def test_cancelling_ends_a_call(service: Service) -> None:
 
     async def work(client: Client) -> None:
         cancel = Cancellation()
-        asyncio.get_running_loop().call_later(0.1, cancel.cancel)
-        error = await failing(client.write("a", b"x", cancel=cancel))
+        task = asyncio.create_task(client.write("a", b"x", cancel=cancel))
+        await until_waiting(service)
+        cancel.cancel()
+        error = await failing(task)
         assert (error.code, error.outcome) == (grpc.StatusCode.CANCELLED, "UNKNOWN")
 
     run(service, work)
@@ -67,12 +74,12 @@ def test_cancelling_the_task_ends_the_call_and_is_passed_on(service: Service) ->
 
     async def work(client: Client) -> None:
         task = asyncio.create_task(client.write("a", b"x", cancel=Cancellation()))
-        assert await asyncio.to_thread(service.received.wait, 10)
+        await until_waiting(service)
         task.cancel()
         with pytest.raises(asyncio.CancelledError):
             await task
         # The service noticed the end of the call.
-        assert await asyncio.to_thread(service.never.wait, 10)
+        assert await asyncio.to_thread(service.left.wait, PATIENCE)
 
     run(service, work)
 
@@ -83,7 +90,7 @@ def test_the_cancellation_of_the_task_is_passed_on_whatever_else_was_cancelled(s
     async def work(client: Client) -> None:
         cancel = Cancellation()
         task = asyncio.ensure_future(client.write("a", b"x", cancel=cancel))
-        await asyncio.sleep(0.1)
+        await until_waiting(service)
         cancel.cancel()
         task.cancel()
         with pytest.raises(asyncio.CancelledError):
@@ -143,7 +150,7 @@ def test_closing_the_client_ends_its_calls(service: Service) -> None:
         writing = asyncio.create_task(client.write("a", b"x"))
         uploading = asyncio.create_task(client.upload("a", b"x"))
         watching = asyncio.create_task(next_but_one(client))
-        await asyncio.sleep(0.3)
+        await until_waiting(service, calls=3)
         await client.close()
         outcomes = [(await failing(task)).outcome for task in (writing, uploading, watching)]
         assert outcomes == ["UNKNOWN", "UNKNOWN", None]
@@ -245,7 +252,7 @@ class Blocking:
 
     def read(self, size: int, /) -> bytes:
         self.reading.set()
-        self.going.wait(10)
+        self.going.wait(PATIENCE)
         return b""
 
     def close(self) -> None:
@@ -270,10 +277,10 @@ def test_cancelling_waits_for_no_source_that_blocks() -> None:
 
     async def main(given: UploadSource) -> None:
         reading = asyncio.create_task(first(given))
-        assert await asyncio.to_thread(file.reading.wait, 10)
+        assert await asyncio.to_thread(file.reading.wait, PATIENCE)
         reading.cancel()
         with pytest.raises(asyncio.CancelledError):
-            await asyncio.wait_for(reading, 5)
+            await asyncio.wait_for(reading, PATIENCE / 2)
         # The thread that reads the file closes it, once its read returns.
         assert not file.closed.is_set()
         file.going.set()

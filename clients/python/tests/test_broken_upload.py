@@ -18,8 +18,9 @@ from safefile.upload import upload
 from safefile.upload_state import UploadState
 from safefile.v1.common_pb2 import MutationOptions
 from safefile.v1.file_ops_service_pb2 import UploadHeader
+from tests.service import PATIENCE
 
-TIMES = {"cancel": None, "idle_timeout": 10.0, "answer_timeout": 10.0}
+TIMES = {"cancel": None, "idle_timeout": PATIENCE, "answer_timeout": PATIENCE}
 
 
 def failing() -> Iterator[bytes]:
@@ -54,7 +55,7 @@ class Call:
 
     def join(self) -> None:
         assert self._thread is not None
-        self._thread.join(10)
+        self._thread.join(PATIENCE)
 
     def add_done_callback(self, callback: Callable[[Any], None]) -> None:
         pass
@@ -123,7 +124,7 @@ class HangingCall(LostCall):
     """Never accepts the end of the requests."""
 
     async def done_writing(self) -> None:
-        await asyncio.sleep(10)
+        await asyncio.sleep(PATIENCE)
 
 
 class RefusingCall(LostCall):
@@ -193,7 +194,8 @@ def test_the_end_of_the_requests_may_hang_or_fail(call: Any, code: grpc.StatusCo
     assert (raised.value.code, raised.value.outcome) == (code, "UNKNOWN")
 
 
-def test_synchronously() -> None:
+def test_synchronously(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("safefile.upload._HAND_OVER_SECONDS_MAX", PATIENCE)
     call: Any = Call()
     with pytest.raises(OSError, match="gone"):
         upload(call, Source(failing()), state(), **TIMES)  # type: ignore[arg-type]

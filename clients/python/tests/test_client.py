@@ -1,3 +1,4 @@
+import socket
 import threading
 from collections.abc import Iterator
 
@@ -9,7 +10,7 @@ from opentelemetry.trace.propagation.tracecontext import TraceContextTextMapProp
 from safefile import Cancellation, Client, RetryPolicy, SafefileError, Transaction
 from safefile.v1.common_pb2 import ContentChunk, ContentHeader, ContentTrailer, FileInfo
 from safefile.v1.file_ops_service_pb2 import ReadFileResponse
-from tests.service import Service, serving
+from tests.service import PATIENCE, Service, serving
 
 POLICY = RetryPolicy(backoff_min=0.001, backoff_max=0.002)
 TRACEPARENT = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
@@ -44,8 +45,12 @@ def test_repeats_end(service: Service, client: Client) -> None:
 
 
 def test_nobody_there_is_not_committed() -> None:
-    with Client("127.0.0.1:9", retry=POLICY) as client, pytest.raises(SafefileError) as raised:
-        client.write("a", b"x")
+    with socket.socket() as nobody:
+        # This port is bound but does not listen, so connections are refused and no other process can take it.
+        nobody.bind(("127.0.0.1", 0))
+        address = f"127.0.0.1:{nobody.getsockname()[1]}"
+        with Client(address, retry=POLICY) as client, pytest.raises(SafefileError) as raised:
+            client.write("a", b"x")
     assert (raised.value.code, raised.value.outcome) == (grpc.StatusCode.UNAVAILABLE, "NOT_COMMITTED")
 
 
@@ -64,7 +69,7 @@ def test_cancelling_ends_a_call(service: Service, client: Client) -> None:
     cancel = Cancellation()
 
     def cancel_once_received() -> None:
-        service.received.wait(10)
+        service.waiting.acquire(timeout=PATIENCE)
         cancel.cancel()
 
     threading.Thread(target=cancel_once_received, daemon=True).start()

@@ -9,9 +9,17 @@ from safefile import Cancellation, Client, HeldLock, SafefileError, aio
 from safefile.errors import Details
 from safefile.renewal import Renewal
 from safefile.v1.lock_service_pb2 import HeldTarget, Lock
+from tests.service import PATIENCE
+from tests.test_retry import Clock
 
 LOCK = Lock(lock_id="l", targets=[HeldTarget(fencing_token=7)])
 LOST = SafefileError(grpc.StatusCode.ABORTED, "m", Details(reason="LOCK_LOST"))
+
+
+def renewal(clock: Clock | None = None) -> Renewal:
+    """Renews every 0.1 s. The lock runs out only when the test moves the clock."""
+    clock = clock or Clock()
+    return Renewal(0.3, clock.now, clock)
 
 
 def released() -> bool:
@@ -31,9 +39,9 @@ def test_it_is_renewed_until_it_is_released() -> None:
         if len(renewals) == 2:
             twice.set()
 
-    with HeldLock(LOCK, Renewal(0.3, time.monotonic()), renew, released) as held:
+    with HeldLock(LOCK, renewal(), renew, released) as held:
         assert (held.lock_id, held.fencing_token) == ("l", 7)
-        assert twice.wait(10)
+        assert twice.wait(PATIENCE)
     assert held.lost is None
     assert not held.release()
     seen = len(renewals)
@@ -48,9 +56,9 @@ def test_a_loss_is_told_and_fails_the_block() -> None:
     told = threading.Event()
 
     def work() -> None:
-        with HeldLock(LOCK, Renewal(0.3, time.monotonic()), renew, released) as held:
+        with HeldLock(LOCK, renewal(), renew, released) as held:
             held.cancellation.add(told.set)
-            assert told.wait(10)
+            assert told.wait(PATIENCE)
             assert held.lost is LOST
 
     with pytest.raises(SafefileError) as raised:
@@ -59,22 +67,30 @@ def test_a_loss_is_told_and_fails_the_block() -> None:
 
 
 def test_a_release_that_fails_is_no_failure_of_what_was_done() -> None:
-    with HeldLock(LOCK, Renewal(30, time.monotonic()), lambda _, __: None, unreachable):
+    with HeldLock(LOCK, renewal(), lambda _, __: None, unreachable):
         pass
 
 
 def test_it_is_lost_when_its_time_runs_out_under_a_renewal() -> None:
+    clock = Clock()
+    renewing = threading.Event()
+
+    def renew(timeout: float, cancel: Cancellation) -> None:
+        renewing.set()
+        cancel.wait(PATIENCE)
+
     def work() -> None:
-        with HeldLock(LOCK, Renewal(0.3, time.monotonic()), lambda _, cancel: cancel.wait(10), released):
-            time.sleep(0.4)
+        with HeldLock(LOCK, renewal(clock), renew, released):
+            assert renewing.wait(PATIENCE)
+            clock.now += 0.4
 
     with pytest.raises(SafefileError) as raised:
         work()
     assert raised.value.reason == "LOCK_LOST"
-    with HeldLock(LOCK, Renewal(0.3, time.monotonic()), lambda _, cancel: cancel.wait(10), released) as held:
+    with HeldLock(LOCK, renewal(clock), renew, released) as held:
         assert held.lost is None
         held.release()
-        time.sleep(0.4)
+        clock.now += 0.4
         # A lock that expires after its release is not lost.
         assert held.lost is None
 
@@ -91,8 +107,8 @@ def test_any_failure_of_a_renewal_may_be_over_by_the_next() -> None:
     def release() -> bool:
         raise ValueError("broken")
 
-    with HeldLock(LOCK, Renewal(1.5, time.monotonic()), renew, release):
-        assert renewed.wait(10)
+    with HeldLock(LOCK, renewal(), renew, release):
+        assert renewed.wait(PATIENCE)
 
 
 def test_it_is_lost_when_its_time_runs_out_while_the_loop_stands_still() -> None:
@@ -103,8 +119,9 @@ def test_it_is_lost_when_its_time_runs_out_while_the_loop_stands_still() -> None
         return True
 
     async def main() -> None:
-        async with aio.HeldLock(LOCK, Renewal(0.3, time.monotonic()), renew, release):
-            time.sleep(0.4)  # noqa: ASYNC251 - just that
+        clock = Clock()
+        async with aio.HeldLock(LOCK, renewal(clock), renew, release):
+            clock.now += 0.4
 
     with pytest.raises(SafefileError) as raised:
         asyncio.run(main())
@@ -155,11 +172,11 @@ def test_a_loss_is_told_asynchronously() -> None:
         return unreachable()
 
     async def main() -> None:
-        held = aio.HeldLock(LOCK, Renewal(0.3, time.monotonic()), renew, release)
+        held = aio.HeldLock(LOCK, renewal(), renew, release)
         told = asyncio.Event()
         held.cancellation.add(told.set)
         async with held:
-            await asyncio.wait_for(told.wait(), 10)
+            await asyncio.wait_for(told.wait(), PATIENCE)
 
     with pytest.raises(SafefileError) as raised:
         asyncio.run(main())

@@ -301,6 +301,8 @@ mod tests {
         let (at_first, at_second) = (first.local_addr().unwrap(), second.local_addr().unwrap());
         let mut connector = connector([gone.local_addr().unwrap(), at_first, at_second]);
         assert_eq!(peer(&mut connector).await, at_first);
+        // The accepted connection keeps the port from other processes when nothing listens there any more.
+        let _accepted = first.accept().await.unwrap();
         drop(first);
         assert_eq!(peer(&mut connector).await, at_second);
         assert_eq!(peer(&mut connector).await, at_second);

@@ -24,6 +24,7 @@ public final class ClientOptions {
     RetryPolicy retry = RetryPolicy.DEFAULT;
     int receiveBytes = 4 * 1024 * 1024;
     int chunkBytes = 256 * 1024;
+    Clock clock = new Clock();
 
     ClientOptions() {}
 

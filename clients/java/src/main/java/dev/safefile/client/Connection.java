@@ -13,7 +13,6 @@ import io.grpc.netty.shaded.io.netty.channel.ChannelOption;
 import io.grpc.stub.ClientCalls;
 import java.time.Duration;
 import java.util.Map;
-import java.util.concurrent.Executors;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.ScheduledFuture;
@@ -66,11 +65,7 @@ final class Connection implements AutoCloseable {
                 .disableRetry()
                 .disableServiceConfigLookUp()
                 .build();
-        reconnecting = Executors.newSingleThreadScheduledExecutor(work -> {
-            Thread thread = new Thread(work, "safefile-reconnect");
-            thread.setDaemon(true);
-            return thread;
-        });
+        reconnecting = options.clock.timer("safefile-reconnect");
         watchState();
     }
 

@@ -14,6 +14,7 @@ public final class HeldLock implements AutoCloseable {
     private static final long RETRY_NANOS = TimeUnit.MILLISECONDS.toNanos(200);
 
     private final Locks locks;
+    private final Clock clock;
     private final Lock lock;
     private final Duration ttl;
     private final Context.CancellableContext context = Context.current().withCancellation();
@@ -23,8 +24,9 @@ public final class HeldLock implements AutoCloseable {
     private volatile RuntimeException loss;
 
     /** `askedNanos` is when the last renewal was requested. The lock lasts for at least `ttl` from then on. */
-    HeldLock(Locks locks, Lock lock, Duration ttl, long askedNanos) {
+    HeldLock(Locks locks, Clock clock, Lock lock, Duration ttl, long askedNanos) {
         this.locks = locks;
+        this.clock = clock;
         this.lock = lock;
         this.ttl = ttl;
         this.endNanos = askedNanos + ttl.toNanos();
@@ -51,7 +53,7 @@ public final class HeldLock implements AutoCloseable {
 
     /** Why the lock is lost, or may be: LOCK_LOST, or why it could not be renewed in time. Empty while it is held. */
     public Optional<RuntimeException> loss() {
-        if (loss == null && System.nanoTime() - endNanos >= 0) lose(null);
+        if (loss == null && clock.nanos() - endNanos >= 0) lose(null);
         return Optional.ofNullable(loss);
     }
 
@@ -108,11 +110,11 @@ public final class HeldLock implements AutoCloseable {
         long pauseNanos = ttl.toNanos() / 3;
         while (loss == null) {
             try {
-                if (ending.await(Math.min(pauseNanos, endNanos - System.nanoTime()), TimeUnit.NANOSECONDS)) return;
+                if (ending.await(Math.min(pauseNanos, endNanos - clock.nanos()), TimeUnit.NANOSECONDS)) return;
             } catch (InterruptedException released) {
                 return;
             }
-            long askedNanos = System.nanoTime();
+            long askedNanos = clock.nanos();
             Duration left = Duration.ofNanos(endNanos - askedNanos);
             if (left.isNegative() || left.isZero()) {
                 lose(failure);

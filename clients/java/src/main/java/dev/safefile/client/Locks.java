@@ -92,8 +92,9 @@ public final class Locks {
         Duration ttl = Protos.duration(acquired.getRemaining());
         // The answer does not say how long it was under way, so when the lock ends is not known. After a renewal it is:
         // the lock lasts for `ttl` from the request on.
-        long askedNanos = System.nanoTime();
-        return new HeldLock(this, firstRenewal(acquired.getLockId(), ttl), ttl, askedNanos);
+        Clock clock = client.options.clock;
+        long askedNanos = clock.nanos();
+        return new HeldLock(this, clock, firstRenewal(acquired.getLockId(), ttl), ttl, askedNanos);
     }
 
     private Lock firstRenewal(String lockId, Duration ttl) {

@@ -8,8 +8,10 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.grpc.Status;
 import java.net.InetAddress;
 import java.net.ServerSocket;
+import java.net.Socket;
 import java.net.URI;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.Test;
 
 class AddressListTest {
@@ -24,11 +26,16 @@ class AddressListTest {
     void anAddressThatAcceptsAndNeverAnswersIsSkipped() throws Exception {
         try (ServerSocket frozen = new ServerSocket(0, 8, InetAddress.getByName("127.0.0.1"));
                 FakeServer fake = new FakeServer();
-                SafefileClient client = SafefileClient.of(
-                        options -> options.addresses(List.of("127.0.0.1:" + frozen.getLocalPort(), fake.address())))) {
-            // The second server has no services, so this code shows that it was reached.
-            var error = assertThrows(SafefileException.class, () -> client.stat("a"));
-            assertEquals(Status.Code.UNIMPLEMENTED, error.code());
+                SafefileClient client = fake.client("127.0.0.1:" + frozen.getLocalPort(), fake.address())) {
+            var error =
+                    CompletableFuture.supplyAsync(() -> assertThrows(SafefileException.class, () -> client.stat("a")));
+            try (Socket silent = frozen.accept()) {
+                // The client has begun its handshake, and waits for the answer.
+                assertTrue(silent.getInputStream().read() >= 0);
+                fake.clock.fireNextTimer();
+                // The second server has no services, so this code shows that it was reached.
+                assertEquals(Status.Code.UNIMPLEMENTED, error.get().code());
+            }
         }
     }
 

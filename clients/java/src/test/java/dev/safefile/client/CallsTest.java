@@ -18,11 +18,12 @@ import io.opentelemetry.api.trace.Span;
 import io.opentelemetry.api.trace.SpanContext;
 import io.opentelemetry.api.trace.TraceFlags;
 import io.opentelemetry.api.trace.TraceState;
-import java.net.ServerSocket;
-import java.util.ArrayDeque;
+import java.net.InetSocketAddress;
+import java.net.Socket;
 import java.util.Deque;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.ConcurrentLinkedDeque;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.atomic.AtomicReference;
@@ -34,10 +35,10 @@ class CallsTest {
     private static final Metadata.Key<String> TRACEPARENT =
             Metadata.Key.of("traceparent", Metadata.ASCII_STRING_MARSHALLER);
 
-    private final Deque<RuntimeException> failures = new ArrayDeque<>();
+    private final Deque<RuntimeException> failures = new ConcurrentLinkedDeque<>();
     private final List<WriteFileRequest> requests = new CopyOnWriteArrayList<>();
     private final CountDownLatch arrived = new CountDownLatch(1);
-    private boolean silent;
+    private volatile boolean silent;
     private FakeServer fake;
 
     private final class Service extends FileOpsServiceGrpc.FileOpsServiceImplBase {
@@ -98,9 +99,8 @@ class CallsTest {
 
     @Test
     void whatWasNeverSentChangedNothing() throws Exception {
-        String nobody = freeAddress();
-        try (SafefileClient alone =
-                SafefileClient.of(options -> options.addresses(List.of(nobody)).retry(FakeServer.QUICK))) {
+        try (Socket nobody = refusing();
+                SafefileClient alone = fake.client("127.0.0.1:" + nobody.getLocalPort())) {
             var error = assertThrows(SafefileException.class, () -> alone.write("a", new byte[1]));
             assertEquals(Status.Code.UNAVAILABLE, error.code());
             assertEquals(Outcome.NOT_COMMITTED, error.outcome().orElseThrow());
@@ -109,8 +109,8 @@ class CallsTest {
 
     @Test
     void theNextAddressIsUsedWhenTheFirstIsGone() throws Exception {
-        String nobody = freeAddress();
-        try (SafefileClient two = SafefileClient.of(nobody, fake.address())) {
+        try (Socket nobody = refusing();
+                SafefileClient two = fake.client("127.0.0.1:" + nobody.getLocalPort(), fake.address())) {
             assertEquals(7, two.write("a", new byte[1]).getRevision().getRevision());
         }
     }
@@ -178,9 +178,10 @@ class CallsTest {
         assertEquals(Outcome.NOT_COMMITTED, error.outcome().orElseThrow());
     }
 
-    private static String freeAddress() throws Exception {
-        try (ServerSocket socket = new ServerSocket(0)) {
-            return "127.0.0.1:" + socket.getLocalPort();
-        }
+    /** A port that is bound but does not listen, so connections are refused and no other process can take it. */
+    private static Socket refusing() throws Exception {
+        Socket socket = new Socket();
+        socket.bind(new InetSocketAddress("127.0.0.1", 0));
+        return socket;
     }
 }

@@ -20,22 +20,28 @@ import io.grpc.stub.StreamObserver;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
 import org.junit.jupiter.api.Test;
 
 class DownloadTest {
     private static final byte[] TEXT = "hello, world".getBytes(StandardCharsets.UTF_8);
 
-    private volatile boolean cancelled;
-    private int calls;
+    /** Whether the first call was cancelled. The server learns of its end in another thread, at any later time. */
+    private final CompletableFuture<Boolean> cancelled = new CompletableFuture<>();
+
+    private final AtomicInteger calls = new AtomicInteger();
 
     /** A server that sends what `script` sends. */
     private FakeServer serving(Consumer<StreamObserver<ReadFileResponse>> script) throws Exception {
         return new FakeServer(new FileOpsServiceGrpc.FileOpsServiceImplBase() {
             @Override
             public void readFile(ReadFileRequest request, StreamObserver<ReadFileResponse> answer) {
-                calls++;
-                ((ServerCallStreamObserver<ReadFileResponse>) answer).setOnCancelHandler(() -> cancelled = true);
+                calls.incrementAndGet();
+                var call = (ServerCallStreamObserver<ReadFileResponse>) answer;
+                call.setOnCancelHandler(() -> cancelled.complete(true));
+                call.setOnCloseHandler(() -> cancelled.complete(false));
                 script.accept(answer);
             }
         });
@@ -71,7 +77,7 @@ class DownloadTest {
         })) {
             var error = assertThrows(SafefileException.class, () -> fake.client.read("a"));
             assertEquals(Status.Code.DATA_LOSS, error.code());
-            assertEquals(1, calls);
+            assertEquals(1, calls.get());
         }
     }
 
@@ -92,8 +98,8 @@ class DownloadTest {
             assertEquals(-1, download.read());
             download.close();
             assertEquals(-1, download.read());
+            assertFalse(cancelled.get());
         }
-        assertFalse(cancelled);
     }
 
     @Test
@@ -127,7 +133,7 @@ class DownloadTest {
         try (FakeServer fake = serving(answer -> {
             answer.onNext(header(TEXT.length));
             answer.onNext(chunk(0, 5, 0));
-            if (calls == 1) {
+            if (calls.get() == 1) {
                 answer.onError(Status.UNAVAILABLE.asRuntimeException());
                 return;
             }
@@ -136,7 +142,7 @@ class DownloadTest {
             answer.onCompleted();
         })) {
             assertArrayEquals(TEXT, fake.client.read("a").bytes());
-            assertEquals(2, calls);
+            assertEquals(2, calls.get());
         }
     }
 
@@ -153,7 +159,7 @@ class DownloadTest {
     @Test
     void aFailedDownloadHasNoEnd() throws Exception {
         try (FakeServer fake = serving(answer -> {
-                    if (calls == 1) {
+                    if (calls.get() == 1) {
                         answer.onNext(header(TEXT.length));
                         answer.onNext(chunk(0, 5, 0));
                     }
@@ -186,10 +192,7 @@ class DownloadTest {
     void aClosedDownloadIsCancelled() throws Exception {
         try (FakeServer fake = serving(answer -> answer.onNext(header(TEXT.length)))) {
             fake.client.download("a").close();
-            fake.server.shutdown();
-            // The server waits for its calls, so this one must have ended.
-            assertTrue(fake.server.awaitTermination(30, java.util.concurrent.TimeUnit.SECONDS));
-            assertTrue(cancelled);
+            assertTrue(cancelled.get());
         }
     }
 }

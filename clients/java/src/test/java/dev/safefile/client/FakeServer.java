@@ -21,10 +21,13 @@ import java.util.concurrent.CopyOnWriteArrayList;
 
 /** A local gRPC server whose answers each test defines. */
 final class FakeServer implements AutoCloseable {
-    static final RetryPolicy QUICK =
-            new RetryPolicy(5, Duration.ofSeconds(30), Duration.ofMillis(1), Duration.ofMillis(10));
+    /** Longer than a test may take. On a busy machine the first call of a JVM needs more than the default deadline. */
+    private static final Duration PATIENCE = Duration.ofMinutes(10);
+
+    static final RetryPolicy QUICK = new RetryPolicy(5, PATIENCE, Duration.ofMillis(1), Duration.ofMillis(10));
 
     final List<Metadata> headers = new CopyOnWriteArrayList<>();
+    final FakeClock clock = new FakeClock();
     final Server server;
     final SafefileClient client;
 
@@ -41,8 +44,18 @@ final class FakeServer implements AutoCloseable {
                 })
                 .build()
                 .start();
-        client = SafefileClient.of(
-                options -> options.addresses(List.of(address())).retry(QUICK));
+        client = client(address());
+    }
+
+    /** A client with short pauses, the fake clock, and no limit of time that a test can reach. */
+    SafefileClient client(String... addresses) {
+        return SafefileClient.of(options -> {
+            options.addresses(List.of(addresses))
+                    .retry(QUICK)
+                    .deadline(PATIENCE)
+                    .idle(PATIENCE);
+            options.clock = clock;
+        });
     }
 
     String address() {

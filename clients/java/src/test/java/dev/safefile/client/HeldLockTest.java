@@ -25,11 +25,13 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
 class HeldLockTest {
+    /** It sets the pace of the renewals. The lock runs out only when a test moves the clock. */
+    private static final Duration TTL = Duration.ofMillis(600);
+
     private final AtomicInteger releases = new AtomicInteger();
-    private final AtomicInteger losses = new AtomicInteger();
     private final CountDownLatch renewals = new CountDownLatch(4);
+    private final CountDownLatch unanswered = new CountDownLatch(1);
     private volatile StatusOfRenewals state = StatusOfRenewals.FINE;
-    private Duration ttl = Duration.ofMillis(600);
     private FakeServer fake;
 
     private enum StatusOfRenewals {
@@ -42,7 +44,7 @@ class HeldLockTest {
         private Lock lock() {
             return Lock.newBuilder()
                     .setLockId("l")
-                    .setRemaining(Protos.duration(ttl))
+                    .setRemaining(Protos.duration(TTL))
                     .addTargets(HeldTarget.newBuilder().setFencingToken(5))
                     .build();
         }
@@ -61,11 +63,8 @@ class HeldLockTest {
                     answer.onNext(RenewLockResponse.newBuilder().setLock(lock()).build());
                     answer.onCompleted();
                 }
-                case LOST -> {
-                    losses.incrementAndGet();
-                    answer.onError(FakeServer.error(Status.Code.ABORTED, "LOCK_LOST", Map.of()));
-                }
-                case UNANSWERED -> {}
+                case LOST -> answer.onError(FakeServer.error(Status.Code.ABORTED, "LOCK_LOST", Map.of()));
+                case UNANSWERED -> unanswered.countDown();
             }
         }
 
@@ -104,12 +103,10 @@ class HeldLockTest {
 
     @Test
     void whoeverHoldsItIsToldThatItIsLost() throws Exception {
-        ttl = Duration.ofSeconds(6);
         try (HeldLock held = fake.client.locks().hold("a")) {
             state = StatusOfRenewals.LOST;
+            // The clock stands still, so only the server's answer can end this wait.
             awaitCancelled(held);
-            // The loss is noticed at once, and not only when the lock expires.
-            assertEquals(1, losses.get());
             assertEquals(
                     "LOCK_LOST",
                     assertThrows(SafefileException.class, held::check).reason().orElseThrow());
@@ -120,6 +117,9 @@ class HeldLockTest {
     void itIsLostWhenItsTimeRanOutUnrenewed() throws Exception {
         try (HeldLock held = fake.client.locks().hold("a")) {
             state = StatusOfRenewals.UNANSWERED;
+            unanswered.await();
+            assertTrue(held.loss().isEmpty());
+            fake.clock.advance(TTL);
             awaitCancelled(held);
             assertTrue(held.loss().isPresent());
         }

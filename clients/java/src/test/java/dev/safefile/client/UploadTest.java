@@ -40,15 +40,15 @@ class UploadTest {
     /** The bytes that the service holds over several streams. */
     private final ByteArrayOutputStream held = new ByteArrayOutputStream();
     /** How many streams break as soon as the service holds two chunks. */
-    private int breaks;
+    private volatile int breaks;
 
     /** The connection breaks after all requests, so the answer is lost. */
-    private boolean losesAnswers;
+    private volatile boolean losesAnswers;
     /** The server answers the header with a result at once, followed by an error status. */
-    private boolean answersEarly;
+    private volatile boolean answersEarly;
 
     private volatile boolean committed;
-    private byte[] digestSaid;
+    private volatile byte[] digestSaid;
     private FakeServer fake;
 
     private final class Service extends FileOpsServiceGrpc.FileOpsServiceImplBase {
