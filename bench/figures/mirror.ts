@@ -18,13 +18,13 @@ import { copyRealFiles } from "./capture.js";
 import type { Figure, Measure } from "./figure.js";
 
 const FILES = Number(process.env.SAFEFILE_BENCH_REBUILT ?? 100_000);
-/** Each side of a round. At the default `mirrorMs`, the shipper works twice in a minute. */
-const WRITE_MS = Number(process.env.SAFEFILE_BENCH_MIRROR_WRITE_MS ?? 60_000);
+/** The default `compactMs`. */
+const WRITE_MS = Number(process.env.SAFEFILE_BENCH_MIRROR_WRITE_MS ?? 300_000);
+/** The period begins after this part of one, so that the first compaction ends within it. */
+const EARLY_SHARE = 0.4;
 /** For each of the idle and the busy volume. An idle replica seals its audit trail once a minute. */
 const REQUESTS_MS = Number(process.env.SAFEFILE_BENCH_MIRROR_REQUESTS_MS ?? 70_000);
 const ROUNDS = Number(process.env.SAFEFILE_BENCH_ROUNDS ?? 3);
-/** Half of the default `mirrorMs`. */
-const SHIPMENT_MS = 30_000;
 const CALLERS = 16;
 const WARM_MS = 5_000;
 /** The least that the setting takes, so that many shipments fit into the time. */
@@ -102,36 +102,32 @@ async function rebuilds(directory: string): Promise<Figure[]> {
   ];
 }
 
+/**
+ * Every replica packs its changes: with a mirror twice a minute, and without one after `compactMs`. So only a whole period
+ * compares equal work. Both replicas run at once, since the speed of a shared machine drifts more than they differ.
+ */
 async function writes(directory: string): Promise<Figure[]> {
-  // A mirror has each change packed within the run. A replica without one does that work minutes later.
-  const sides = {
-    without: () => ({}),
-    packing: () => ({ SAFEFILE_COMPACT_MS: String(SHIPMENT_MS) }),
-    mirrored: mirrorIn,
-  };
-  const names = Object.keys(sides) as (keyof typeof sides)[];
-  const rates = { without: [] as number[], packing: [] as number[], mirrored: [] as number[] };
-  for (let round = 0; round < ROUNDS; round++)
-    for (const side of round % 2 === 0 ? names : names.toReversed()) {
-      const own = path.join(directory, `${round}-${side}`);
-      await served(own, sides[side](own), async (client) => {
-        const worker = new Worker(unary([client]));
-        const load = { workload: "write", concurrency: CALLERS, paths: 1_000, sizeBytes: 4096 } as const;
-        await worker.run({ ...load, ms: WARM_MS });
-        rates[side].push((await worker.run({ ...load, ms: WRITE_MS })).perSecond);
-      });
-    }
-  const against = (other: number[]): string => {
-    const ratio = median(rates.mirrored.map((each, round) => each / other[round]!));
-    return `${Math.round(median(rates.mirrored))} / ${Math.round(median(other))} = ${ratio.toFixed(2)}`;
-  };
-  return [
-    {
-      what: `overwrites of 4 KiB a second by ${CALLERS} callers, for ${WRITE_MS / 1000} s: with a mirror in a directory / without`,
-      value: `${against(rates.without)}, goal 0.9`,
-    },
-    { what: "the same / without a mirror, but compacting as often", value: against(rates.packing) },
-  ];
+  const [plain, copied] = [path.join(directory, "without"), path.join(directory, "mirrored")];
+  const load = { workload: "write", concurrency: CALLERS, paths: 1_000, sizeBytes: 4096 } as const;
+  return await served(plain, { SAFEFILE_COMPACT_MS: String(WRITE_MS) }, (without) =>
+    served(copied, mirrorIn(copied), async (withMirror) => {
+      const workers = [withMirror, without].map((client) => new Worker(unary([client])));
+      const compare = async (ms: number): Promise<string> => {
+        const rates = await Promise.all(workers.map(async (worker) => (await worker.run({ ...load, ms })).perSecond));
+        return `${rates.map(Math.round).join(" / ")} = ${(rates[0]! / rates[1]!).toFixed(2)}`;
+      };
+      await compare(WARM_MS);
+      const early = await compare(EARLY_SHARE * WRITE_MS);
+      const what = `overwrites of 4 KiB a second by ${CALLERS} callers each, side by side: with a mirror in a directory / without`;
+      return [
+        {
+          what: `${what}, for one \`compactMs\` of ${WRITE_MS / 1000} s`,
+          value: `${await compare(WRITE_MS)}, goal 0.9`,
+        },
+        { what: "the same before that, while the replica without a mirror packs nothing", value: early },
+      ];
+    }),
+  );
 }
 
 async function requests(cleanup: Cleanup, directory: string): Promise<Figure[]> {
