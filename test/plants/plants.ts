@@ -131,8 +131,8 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "a request id counts as new although the index has a later one",
-    file: "services/write/pipeline/lock.js",
-    text: "recent.learn(stamp)",
+    file: "services/index/redis/index.js",
+    text: "recent.learn(known?.stamp)",
     planted: "recent.learn(0)",
     suite: "request ids",
     says: /I5: carried out twice/,

@@ -1,4 +1,4 @@
-import { stampOf } from "../../services/index/feed/recent-requests.js";
+import { stampOf } from "../../services/index/redis/recent-requests.js";
 import { CHUNK } from "../../services/index/redis/scripts.js";
 import type { FakeRedis } from "./fake-redis.js";
 

@@ -4,7 +4,6 @@ import { type OperationRecord, withoutBytes } from "../../model/record.js";
 import type { OpenOperations } from "../../storage/journal/open-operations.js";
 import type { Index } from "../redis/index.js";
 import { Announcement } from "./announcement.js";
-import { RecentRequests } from "./recent-requests.js";
 
 const RETRY_MS = 200;
 const BATCH_MAX = 256;
@@ -14,7 +13,6 @@ const BATCH_MAX = 256;
  * watermark, up to which this replica's journal is indexed. If Redis misses one, readers find the change on the volume.
  */
 export class Announcer {
-  readonly recent = new RecentRequests();
   private readonly waiting: OperationRecord[] = [];
   /** How many batches Redis has received. When it reports fewer, it has lost some. */
   private batches = 0;
@@ -51,7 +49,7 @@ export class Announcer {
    * operation commits, they are indexed, oldest first.
    */
   begin(records: readonly OperationRecord[]): Announcement {
-    for (const { requestId } of records) this.recent.add(requestId);
+    for (const { requestId } of records) this.index.recent.add(requestId);
     return new Announcement(this.journal.begin(), () => {
       // The index needs sizes and digests; a backlog of contents would fill the memory (I14).
       this.waiting.push(...records.map(withoutBytes));

@@ -12,6 +12,7 @@ import { Coverage } from "./coverage.js";
 import { unpackOperation } from "./entry.js";
 import { type Known, LookUps } from "./look-ups.js";
 import { Pieces } from "./pieces.js";
+import { RecentRequests } from "./recent-requests.js";
 import { Roll } from "./roll.js";
 import {
   ANNOUNCE,
@@ -84,6 +85,7 @@ export class Index {
     carryOut: (script, ...args) => this.carryOut(script, ...args),
     ask: (call) => this.ask(() => call(this.redis, (name) => this.key(name))),
   };
+  readonly recent = new RecentRequests();
   readonly bounds = new Bounds(this.line);
   coverage = new Coverage(this, NOTHING_PACKED);
   /** Called when a change finds the index missing, so that a replica rebuilds it. */
@@ -165,7 +167,12 @@ export class Index {
    * missing or being rebuilt.
    */
   async lookUp(request: string, paths: readonly FilePath[]): Promise<Known> {
-    const known = await this.lookUps.ask(request, paths);
+    const known = await this.lookUps.ask(request, paths).catch((error: unknown) => {
+      this.recent.learn(undefined);
+      throw error;
+    });
+    // Any answer may end the search of a change. The next change under its lease then does not search that far (I5).
+    this.recent.learn(known?.stamp);
     if (known?.earlier && (await this.hasExpired(known.earlier))) return { ...known, earlier: undefined };
     if (known) return known;
     this.onMissing();

@@ -80,7 +80,7 @@ export class Lock {
    */
   private lookUp(operation: Operation, { lastOperation }: OperationLease): Promise<Known> {
     const only = (operation.intents[0] ?? operation.checks[0])?.path;
-    if (only && lastOperation && (!operation.isRepeatable || this.announcer.recent.isNew(operation.requestId)))
+    if (only && lastOperation && (!operation.isRepeatable || this.index.recent.isNew(operation.requestId)))
       return Promise.resolve({ earlier: undefined, heads: new Map([[only, lastOperation]]) });
     return this.ask(operation);
   }
@@ -92,12 +92,8 @@ export class Lock {
     const earlier = isRepeatable ? this.announcer.operationOf(operation) : undefined;
     const asked = this.index.lookUp(ownedId(identity, requestId), paths);
     const looking = earlier ? asked.then((known) => ({ ...known, earlier })) : asked;
-    const { recent } = this.announcer;
     // The stage that awaits the answer reports a failure.
-    looking.then(
-      ({ stamp }) => recent.learn(stamp),
-      () => recent.learn(undefined),
-    );
+    looking.catch(() => undefined);
     return looking;
   }
 }

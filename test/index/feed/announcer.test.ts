@@ -21,6 +21,7 @@ interface Told {
 
 /** Keeps the watermark like the script in Redis. The real script is tested with the index and in the simulation. */
 class ToldIndex {
+  readonly recent = new RecentRequests();
   readonly told: Told[] = [];
   batch = 0;
   sequence = 0;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { RecentRequests } from "../../../services/index/feed/recent-requests.js";
+import { RecentRequests } from "../../../services/index/redis/recent-requests.js";
 import { refusal, World } from "../../support/core.js";
 import { startRedis } from "../../support/redis.js";
 
@@ -12,7 +12,7 @@ async function pair(t: TestContext) {
   const config = { leaseKeepMs: 60_000, volumeLeaseMs: 0 };
   const rival = await world.core({ config, lockUrl: (await startRedis({ cleanup: world.cleanup })).url });
   const core = await world.core({ config });
-  const { recent } = core.announcer;
+  const { recent } = core.index;
   const isNew = recent.isNew.bind(recent);
   t.mock.method(recent, "isNew", (id: string) => {
     recent.learn(0);
@@ -39,6 +39,19 @@ for (const isBefore of [true, false])
     for (const at of [2, 3]) await core.write("f", "later", idAt(at));
     assert.equal((await core.write("f", "once", idAt(9_000))).replayed, true, "I5: carried out twice");
   });
+
+test("I5: a request that was packed before Redis heard of it is found under a kept lease", async (t) => {
+  const { core, rival } = await pair(t);
+  const silent = t.mock.method(rival.index, "apply", async () => undefined);
+  await rival.write("f", "once", idAt(9_000));
+  await rival.announced();
+  await rival.history.compact();
+  await core.journals.packed.refresh();
+  // The first answer of the index lacks the id. The search ends at the packed record, and asks a second time.
+  await core.write("f", "later", idAt(2));
+  assert.equal((await core.write("f", "once", idAt(9_000))).replayed, true, "I5: carried out twice");
+  silent.mock.restore();
+});
 
 test("I5: no id counts as new that was forgotten, has no stamp, or meets an index that cannot tell", (t) => {
   let nowMs = 0;
