@@ -79,6 +79,11 @@ export class PathQueues {
     return this.queues.get(path)?.waiters.some((other) => other !== waiter && other.hasAsked) ?? false;
   }
 
+  /** The first `count` waiters for `path`, by rank. */
+  first(path: FilePath, count: number): Waiter[] {
+    return this.queues.get(path)?.waiters.slice(0, count) ?? [];
+  }
+
   /** Takes `waiter` out of the queue. `held` is the lease that it got, if it got one. */
   leave(path: FilePath, waiter: Waiter, held: PathLease | undefined): void {
     const queue = this.queues.get(path);

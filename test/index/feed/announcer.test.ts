@@ -4,6 +4,7 @@ import { ulid } from "ulid";
 import type { Announcement } from "../../../services/index/feed/announcement.js";
 import { Announcer } from "../../../services/index/feed/announcer.js";
 import type { Index, Watermark } from "../../../services/index/redis/index.js";
+import { RecentRequests } from "../../../services/index/redis/recent-requests.js";
 import type { IncarnationId, OperationId } from "../../../services/model/operation.js";
 import type { OperationRecord } from "../../../services/model/record.js";
 import { OpenOperations } from "../../../services/storage/journal/open-operations.js";
