@@ -1,69 +1,56 @@
-/** What a caller that sends ten times its limit does to the latency of another one. */
-import { once } from "node:events";
-import { setTimeout as sleep } from "node:timers/promises";
-import { parentPort, Worker, workerData } from "node:worker_threads";
-import { isReason, SafefileClient } from "@safefile/client";
-import { clientOf } from "../../test/monitoring/audit/events.js";
-import { Guarded } from "../../test/system/guarded.js";
-import { contentOf } from "../contender.js";
-import { median } from "../load.js";
+/** What a caller that sends ten times its limit does to the latency of the others. */
+import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
+import { writeFile } from "node:fs/promises";
+import path from "node:path";
+import { startSafefile } from "../contenders/safefile.js";
+import { Generator, percentile } from "../generator.js";
 import { digits } from "../report.js";
+import { MS, ROUNDS, WARM_MS } from "../settings.js";
 import type { Measure } from "./figure.js";
 
 const LIMIT = 50;
 const OTHERS = ["a", "b", "c", "d"];
 const OTHERS_PER_SECOND = 25;
-const ROUNDS = 15;
-const WARM_ROUNDS = 3;
-const ROUND_MS = 2_000;
+/** A p99 needs more writes than a rate does. */
+const TURNS = 2 * ROUNDS;
+/** Enough callers to warm the replica up, each within the limit. */
+const WARMERS = Array.from({ length: 10 }, (_, at) => `warmer-${at}`);
 
-/** Writes at random moments, whatever the answers take. Returns the latency of each write, or NaN for a refused one. */
-function send(client: SafefileClient, name: string, perSecond: number): Promise<number[]> {
-  const write = async (_: unknown, at: number): Promise<number> => {
-    await sleep(((at + Math.random()) * 1_000) / perSecond);
-    const startMs = performance.now();
-    try {
-      await client.write(`${name}/${at % LIMIT}`, contentOf(4_096));
-      return performance.now() - startMs;
-    } catch (error) {
-      if (OTHERS.includes(name) || !isReason(error, "LIMIT_EXCEEDED")) throw error;
-      return Number.NaN;
-    }
+export const callerLimits: Measure = async (cleanup, directory) => {
+  const generator = Generator.build();
+  const identityFile = path.join(directory, "identities.yaml");
+  const sha256Of = (token: string): string => createHash("sha256").update(token).digest("hex");
+  const tokens = ["greedy", ...OTHERS, ...WARMERS].map((name) => ({ name, sha256: sha256Of(name) }));
+  await writeFile(identityFile, JSON.stringify({ tokens }));
+  const env = { SAFEFILE_IDENTITY_FILE: identityFile, SAFEFILE_CALLER_CALLS_PER_SECOND_MAX: `${LIMIT}` };
+  const addresses = (await startSafefile({ cleanup, directory }, 1, env)).replicas.map(({ address }) => address);
+  const send = (directory: string, tokens: readonly string[], rate: number, ms = MS) =>
+    generator.send({ addresses, directory, paths: LIMIT, tokens, callers: tokens.length, rate, ms });
+  await Promise.all([send("others", WARMERS, LIMIT / 2, WARM_MS), send("greedy", ["greedy"], 10 * LIMIT, WARM_MS)]);
+
+  // Each flood follows a time without the greedy caller, so it begins with a full bucket.
+  const alone: number[] = [];
+  const beside: number[] = [];
+  for (let turn = 0; turn < 2 * TURNS; turn++) {
+    const isFlood = turn % 2 === 1;
+    const [others] = await Promise.all([
+      send("others", OTHERS, OTHERS_PER_SECOND),
+      isFlood && send("greedy", ["greedy"], 10 * LIMIT),
+    ]);
+    assert.equal(others.refused, 0, "a caller within its limit was refused");
+    (isFlood ? beside : alone).push(...others.latenciesMs);
+  }
+  const compared = (percent: number): string => {
+    const [besideMs, aloneMs] = [percentile(beside, percent), percentile(alone, percent)];
+    return `**${digits(besideMs / aloneMs)} ×** (${digits(besideMs)} / ${digits(aloneMs)} ms)`;
   };
-  return Promise.all(Array.from({ length: (perSecond * ROUND_MS) / 1_000 }, write));
-}
-
-// The greedy caller has a thread of its own. Otherwise the others would wait for its client, and not for the replica.
-if (parentPort) {
-  const client = new SafefileClient({ address: workerData as string, token: "greedy" });
-  parentPort.on("message", async (perSecond: number) =>
-    parentPort?.postMessage(await send(client, "greedy", perSecond)),
-  );
-}
-
-export const callerLimits: Measure = async (cleanup) => {
-  const callers = Object.fromEntries(["greedy", ...OTHERS].map((name) => [name, []]));
-  const guarded = await Guarded.prepare(cleanup, "permit (principal, action, resource);", callers);
-  const replica = await guarded.start({ callerCallsPerSecondMax: LIMIT });
-  const greedy = new Worker(new URL(import.meta.url), { workerData: replica.address });
-  cleanup.defer(() => greedy.terminate());
-  const others = OTHERS.map((name) => ({ name, client: clientOf(cleanup, replica, name) }));
-  const p99Ms = async (factor: number): Promise<number> => {
-    greedy.postMessage(factor * LIMIT);
-    const sent = others.map(({ name, client }) => send(client, name, OTHERS_PER_SECOND));
-    const [, ...latencies] = await Promise.all([once(greedy, "message"), ...sent]);
-    const sorted = latencies.flat().sort((left, right) => left - right);
-    return sorted[Math.ceil(0.99 * sorted.length) - 1] as number;
-  };
-  const rounds: { within: number; beyond: number }[] = [];
-  while (rounds.length < WARM_ROUNDS + ROUNDS) rounds.push({ within: await p99Ms(1), beyond: await p99Ms(10) });
-  rounds.splice(0, WARM_ROUNDS);
-  const ratio = median(rounds.map(({ within, beyond }) => beyond / within));
-  const [withinMs, beyondMs] = [median(rounds.map(({ within }) => within)), median(rounds.map(({ beyond }) => beyond))];
+  const flood = `one caller sends ten times its limit of ${LIMIT} a second / without it`;
   return [
     {
-      what: `p99 of other callers' writes: one caller sends ten times its limit of ${LIMIT} a second, to the same at its limit`,
-      value: `${digits(ratio)} × (${digits(beyondMs)} to ${digits(withinMs)} ms)`,
+      what: `p99 of ${digits(beside.length)} writes of four other callers: ${flood}`,
+      value: `${compared(99)}, goal 1.5`,
     },
+    { what: "their p50", value: compared(50) },
   ];
 };

@@ -73,7 +73,7 @@ export class Server {
     const routes: Route[] = [];
     for (const [key, service] of Object.entries<DescService>(SERVICE_BY_KEY)) {
       const handlers = services[key as keyof Services] as Handlers<DescService>;
-      this.server.addService(definitionOf(service), calls.implement(service, handlers));
+      this.server.addService(definitionOf(service, true), calls.implement(service, handlers));
       routes.push(...routesOf(service, handlers));
     }
     this.health.addToServer(this.server);
