@@ -8,6 +8,7 @@ import { startProxy } from "../../test/mirror/proxy.js";
 import { startS3, whyNoS3 } from "../../test/mirror/s3.js";
 import { mirrored } from "../../test/rebuild/origin.js";
 import { Cleanup } from "../../test/support/cleanup.js";
+import type { Replica } from "../../test/support/replica.js";
 import { contentOf } from "../contender.js";
 import { bytesIn, type Figures, run, timed } from "../contenders/job.js";
 import { Restic } from "../contenders/restic.js";
@@ -26,7 +27,9 @@ const EARLY_SHARE = 0.4;
 const REQUESTS_MS = Number(process.env.SAFEFILE_BENCH_MIRROR_REQUESTS_MS ?? 70_000);
 const ROUNDS = Number(process.env.SAFEFILE_BENCH_ROUNDS ?? 3);
 const CALLERS = 16;
-const WARM_MS = 5_000;
+const WARM_MS = 10_000;
+/** Far below the life of a lease, so a replica does not notice that it was suspended. */
+const TURN_MS = 1_000;
 /** The least that the setting takes, so that many shipments fit into the time. */
 const SHORT_MIRROR_MS = 10_000;
 const SERVER = fileURLToPath(new URL("../../services/server/main.js", import.meta.url));
@@ -39,10 +42,15 @@ function mirrorIn(directory: string): { SAFEFILE_MIRROR_URL: string } {
 }
 
 /** Runs `work` beside a replica that ends afterwards, so that its background work costs no later measurement. */
-async function served<T>(directory: string, env: Record<string, string>, work: (client: SafefileClient) => Promise<T>) {
+async function served<T>(
+  directory: string,
+  env: Record<string, string>,
+  work: (client: SafefileClient, replica: Replica) => Promise<T>,
+) {
   const cleanup = new Cleanup();
   try {
-    return await work((await startSafefile({ cleanup, directory }, 1, env)).clients[0]!);
+    const { clients, replicas } = await startSafefile({ cleanup, directory }, 1, env);
+    return await work(clients[0]!, replicas[0]!);
   } finally {
     await cleanup.end();
   }
@@ -102,23 +110,54 @@ async function rebuilds(directory: string): Promise<Figure[]> {
   ];
 }
 
+/** A replica under load, which is suspended outside its turns. */
+class Side {
+  private readonly worker: Worker;
+
+  constructor(
+    client: SafefileClient,
+    private readonly replica: Replica,
+  ) {
+    this.worker = new Worker(unary([client]));
+    replica.signal("SIGSTOP");
+  }
+
+  /** Returns the writes a second. */
+  async turn(): Promise<number> {
+    this.replica.signal("SIGCONT");
+    const load = { workload: "write", concurrency: CALLERS, paths: 1_000, sizeBytes: 4096, ms: TURN_MS } as const;
+    const { perSecond } = await this.worker.run(load);
+    this.replica.signal("SIGSTOP");
+    return perSecond;
+  }
+
+  [Symbol.dispose](): void {
+    this.replica.signal("SIGCONT");
+  }
+}
+
 /**
  * Every replica packs its changes: with a mirror twice a minute, and without one after `compactMs`. So only a whole period
- * compares equal work. Both replicas run at once, since the speed of a shared machine drifts more than they differ.
+ * compares equal work. The replicas take short turns, since the speed of a shared machine drifts more than they differ.
+ * Each has the machine alone in its turn, so its background work slows only its own writers.
  */
 async function writes(directory: string): Promise<Figure[]> {
   const [plain, copied] = [path.join(directory, "without"), path.join(directory, "mirrored")];
-  const load = { workload: "write", concurrency: CALLERS, paths: 1_000, sizeBytes: 4096 } as const;
-  return await served(plain, { SAFEFILE_COMPACT_MS: String(WRITE_MS) }, (without) =>
-    served(copied, mirrorIn(copied), async (withMirror) => {
-      const workers = [withMirror, without].map((client) => new Worker(unary([client])));
+  return await served(plain, { SAFEFILE_COMPACT_MS: String(WRITE_MS) }, (...plainly) =>
+    served(copied, mirrorIn(copied), async (...mirroring) => {
+      using without = new Side(...plainly);
+      using withMirror = new Side(...mirroring);
       const compare = async (ms: number): Promise<string> => {
-        const rates = await Promise.all(workers.map(async (worker) => (await worker.run({ ...load, ms })).perSecond));
-        return `${rates.map(Math.round).join(" / ")} = ${(rates[0]! / rates[1]!).toFixed(2)}`;
+        let [turns, own, other] = [0, 0, 0];
+        for (const endMs = performance.now() + ms; performance.now() < endMs; turns++) {
+          own += await withMirror.turn();
+          other += await without.turn();
+        }
+        return `${Math.round(own / turns)} / ${Math.round(other / turns)} = ${(own / other).toFixed(2)}`;
       };
       await compare(WARM_MS);
       const early = await compare(EARLY_SHARE * WRITE_MS);
-      const what = `overwrites of 4 KiB a second by ${CALLERS} callers each, side by side: with a mirror in a directory / without`;
+      const what = `overwrites of 4 KiB a second by ${CALLERS} callers, in turns: with a mirror in a directory / without`;
       return [
         {
           what: `${what}, for one \`compactMs\` of ${WRITE_MS / 1000} s`,
