@@ -1,8 +1,10 @@
 /**
  * `make sim`: runs many seeds and prints what happened in them. SEEDS is their number, FROM the first one, FLAVOUR
- * loose or ordered. In some seeds, and with COMPACT=1 in all, replicas compact, retire batons and upgrade meanwhile.
+ * loose or ordered. KIND=network runs only those of the seeds that draw a network volume.
+ * In some seeds, and with COMPACT=1 in all, replicas compact, retire batons and upgrade meanwhile.
  */
 import { laneCounts } from "../../services/storage/protocol/lane/counts.js";
+import { Simulation } from "./cluster.js";
 import type { Flavour } from "./fake-disk.js";
 import { runSeed } from "./run.js";
 
@@ -20,6 +22,7 @@ let steps = 0;
 const bad: number[] = [];
 let ran = 0;
 for (let seed = from; seed < from + seeds && bad.length < violationsMax; seed++) {
+  if (process.env.KIND && new Simulation(seed).kind !== process.env.KIND) continue;
   const result = await runSeed(seed, flavour, process.env.COMPACT === "1");
   ran += 1;
   steps += result.steps;

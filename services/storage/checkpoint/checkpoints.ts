@@ -112,6 +112,18 @@ export class Checkpoints {
   }
 
   /**
+   * Makes the journal of a dead incarnation durable up to `at`. It may have been killed before its flush, and a cache then
+   * shows records that a power cut takes away. On a local volume `syncNames` covers them. Throws DurabilityError (I10).
+   */
+  async syncJournal(incarnation: IncarnationId, at: Mark): Promise<void> {
+    if (this.volume.kind === "local") return;
+    // A writer begins a segment only when the one before is durable.
+    const segment = this.volume.control(segmentName(incarnation, at.segment));
+    await using handle = await unless(["ENOENT"], this.volume.openRead(segment));
+    await handle?.sync();
+  }
+
+  /**
    * The aborts that a checkpoint still has to name: those of incarnations without a final checkpoint, whose journals
    * may be read again from before the aborted records.
    */

@@ -122,6 +122,7 @@ export class Survivor {
     await this.onDeath(incarnation);
     // Before it is closed: if this survivor is killed earlier, the next one repeats everything.
     await this.checkpoints.syncNames();
+    await this.checkpoints.syncJournal(incarnation, final.at);
     await this.checkpoints.write(incarnation, final);
     await this.close(incarnation);
   }
