@@ -1,4 +1,5 @@
 import type { IncarnationId } from "../model/operation.js";
+import { isHeapTight } from "../model/tight-heap.js";
 import { FrameType } from "../storage/journal/frame.js";
 import type { Scanned } from "../storage/journal/journals.js";
 import { JOURNAL_START, type Mark } from "../storage/journal/position.js";
@@ -17,6 +18,8 @@ import type { Steps } from "./steps.js";
 const CHANGES_MAX = 12_000;
 const RECORD_BYTES_MAX = 32 * 1024 * 1024;
 const CONTENT_BYTES_MAX = 512 * 1024 * 1024;
+/** The part of the first two that a step takes while other work needs the memory (I14). */
+const TIGHT_SHARE = 1 / 4;
 /** The part of those limits that all journals share equally, and the slices in which the rest is given out. */
 const EQUAL_SHARE = 1 / 2;
 const SLICE = 1 / 16;
@@ -57,6 +60,7 @@ export class Intake {
   private changes = 0;
   private recordBytes = 0;
   private contentBytes = 0;
+  private readonly share = isHeapTight() ? TIGHT_SHARE : 1;
 
   constructor(
     private readonly dependencies: HistoryDependencies,
@@ -85,8 +89,8 @@ export class Intake {
   /** The share of the limits that is used. */
   private get load(): number {
     return Math.max(
-      this.changes / CHANGES_MAX,
-      this.recordBytes / Math.min(RECORD_BYTES_MAX, this.steps.recordBytesMax),
+      this.changes / (this.share * CHANGES_MAX),
+      this.recordBytes / Math.min(this.share * RECORD_BYTES_MAX, this.steps.recordBytesMax),
       this.contentBytes / Math.min(CONTENT_BYTES_MAX, this.steps.contentBytesMax),
     );
   }

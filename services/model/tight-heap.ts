@@ -9,6 +9,8 @@ export const tightness = new EventEmitter<{ change: [isTight: boolean] }>();
 
 let holders = 0;
 
+export const isHeapTight = (): boolean => holders > 0;
+
 function change(isTight: boolean): void {
   setFlagsFromString(`--heap-growing-percent=${isTight ? GROWTH.tight : GROWTH.usual}`);
   tightness.emit("change", isTight);

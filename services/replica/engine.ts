@@ -298,7 +298,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   const managed = new ManagedPaths(index, tails, revisions);
   const large = new LargeTransactions({
     ...historyParts,
-    ...{ history, index, leases, clientLocks, fence, revisions, clock, observer, contents },
+    ...{ history, index, leases, clientLocks, fence, revisions, clock, observer, contents, pipeline },
     claims: storage.claims,
     managedIn: (tree) => managed.within(tree),
   });

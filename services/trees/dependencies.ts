@@ -9,7 +9,7 @@ import type { Revisions } from "../read/query/revisions.js";
 import type { Clock } from "../storage/protocol/clock.js";
 import type { Fence } from "../storage/protocol/fence.js";
 import type { Contents } from "../write/pipeline/contents.js";
-import type { Observer } from "../write/pipeline/pipeline.js";
+import type { Observer, Pipeline } from "../write/pipeline/pipeline.js";
 
 /** What large transactions work with. */
 export interface TreeDependencies extends HistoryDependencies {
@@ -23,6 +23,7 @@ export interface TreeDependencies extends HistoryDependencies {
   readonly revisions: Revisions;
   readonly clock: Clock;
   readonly observer: Observer;
+  readonly pipeline: Pick<Pipeline, "wasUsedWithin">;
   /** Undefined without content rules. */
   readonly contents: Contents | undefined;
   /** The paths of a tree that have revisions. */

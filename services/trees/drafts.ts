@@ -1,5 +1,4 @@
-import { fromRow, keyOf, type Row, toRow } from "../history/heads/entry.js";
-import { DRAFT, newTable } from "../history/heads/new-table.js";
+import { DRAFT } from "../history/heads/new-table.js";
 import type { ListedPack, ListedTable } from "../history/manifest.js";
 import { NewPack } from "../history/new-pack.js";
 import type { Throttle } from "../history/packs/throttle.js";
@@ -10,12 +9,11 @@ import { partsOf } from "../model/operation.js";
 import type { OperationRecord, PathChange } from "../model/record.js";
 import type { HeadEntry } from "../storage/journal/packed.js";
 import type { TreeDependencies } from "./dependencies.js";
+import { DraftHeads } from "./draft-heads.js";
 
 /** The tables of a pack are in memory while it is written, and so are its records in each later rewrite. */
 const CHANGES_MAX = 8_000;
 const CONTENT_BYTES_MAX = 512 * 1024 * 1024;
-const SLAB_BYTES = 1024 * 1024;
-const ROWS_AT_ONCE = 500;
 
 const byPath = (left: PathChange, right: PathChange): number => (left.path < right.path ? -1 : 1);
 
@@ -30,7 +28,7 @@ export class Drafts implements AsyncDisposable {
   /** All changes, while they are no more than one part. Several packs may have them all the same. */
   private few: PathChange[] | undefined = [];
   private parts = 0;
-  private readonly heads = new HeadRows();
+  private readonly heads: DraftHeads;
 
   constructor(
     private readonly dependencies: TreeDependencies,
@@ -38,7 +36,9 @@ export class Drafts implements AsyncDisposable {
     readonly header: OperationRecord,
     private readonly trees: readonly string[],
     private readonly throttle: Throttle,
-  ) {}
+  ) {
+    this.heads = new DraftHeads(dependencies, throttle);
+  }
 
   /** The pack for the next changes, which bring `sizeBytes` of contents. */
   async packFor(sizeBytes: number): Promise<NewPack> {
@@ -48,6 +48,7 @@ export class Drafts implements AsyncDisposable {
     if (this.open && (load.changes >= CHANGES_MAX || (load.sizeBytes > 0 && load.sizeBytes + sizeBytes > bytesMax))) {
       this.endPart();
       await this.endPack();
+      await this.heads.spill();
     }
     this.load.sizeBytes += sizeBytes;
     const name = `${DRAFT}.${header.operation}.${this.packs.length}`;
@@ -81,9 +82,7 @@ export class Drafts implements AsyncDisposable {
 
   /** Undefined without changes. The entries get the time of the commit, as the changes do by the names of their packs. */
   async table(timeMs: number): Promise<ListedTable | undefined> {
-    return this.changeCount > 0
-      ? await newTable(this.dependencies, DRAFT, this.heads.datedAt(timeMs), this.throttle)
-      : undefined;
+    return this.changeCount > 0 ? await this.heads.table(timeMs) : undefined;
   }
 
   /** A part lies in the pack that has its changes, so it stays as long as they do. */
@@ -111,44 +110,7 @@ export class Drafts implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    await using _heads = this.heads;
     await this.open?.[Symbol.asyncDispose]();
-  }
-}
-
-/** Head entries in their stored form, outside the heap, which would need several times the room (I14). */
-class HeadRows {
-  private readonly keys: string[] = [];
-  /** For each key, where its value begins in the slabs. Its length is the byte before. */
-  private readonly places: number[] = [];
-  private readonly slabs: Buffer[] = [];
-  private used = SLAB_BYTES;
-
-  add(entry: HeadEntry): void {
-    const { value } = toRow(entry);
-    if (this.used + 1 + value.length > SLAB_BYTES) {
-      this.slabs.push(Buffer.allocUnsafeSlow(SLAB_BYTES));
-      this.used = 0;
-    }
-    const slab = this.slabs.at(-1) as Buffer;
-    this.used = slab.writeUInt8(value.length, this.used);
-    this.keys.push(keyOf(entry.path));
-    this.places.push((this.slabs.length - 1) * SLAB_BYTES + this.used);
-    this.used += value.copy(slab, this.used);
-  }
-
-  *datedAt(timeMs: number): Generator<Row[]> {
-    const { keys } = this;
-    const order = [...keys.keys()].sort((left, right) => (keys[left]! < keys[right]! ? -1 : 1));
-    for (let from = 0; from < order.length; from += ROWS_AT_ONCE)
-      yield order.slice(from, from + ROWS_AT_ONCE).map((at) => {
-        const place = this.places[at]!;
-        const [slab, start] = [this.slabs[Math.floor(place / SLAB_BYTES)]!, place % SLAB_BYTES];
-        const entry = fromRow({ key: keys[at]!, value: slab.subarray(start, start + slab[start - 1]!) });
-        return toRow({
-          ...entry,
-          timeMs,
-          firstTimeMs: entry.firstTimeMs === entry.timeMs ? timeMs : entry.firstTimeMs,
-        });
-      });
   }
 }

@@ -4,6 +4,7 @@ import type { TreeIntent } from "../model/large-change.js";
 import { hasContent } from "../model/link.js";
 import { ancestorsOf } from "../model/path.js";
 import { type Bases, isExternal, type TreeBase } from "./bases.js";
+import type { TreeDependencies } from "./dependencies.js";
 import type { Intents } from "./intents.js";
 import type { Packing, Prepared } from "./packing.js";
 import type { Places, Workplace } from "./places.js";
@@ -13,6 +14,9 @@ import type { Survey, Surveyed } from "./survey.js";
 /** The small contents of two batches are in memory, and their large files are open. */
 const BATCH_MAX = 96;
 export const PARALLEL = 32;
+/** Each step of another change waits for the paths under way, in the event loop and on the volume's thread. */
+const PARALLEL_BESIDE_OTHERS = 4;
+const OTHERS_MS = 1_000;
 
 const deepestFirst = ([left]: readonly [string, ...unknown[]], [right]: readonly [string, ...unknown[]]): number =>
   left < right ? 1 : -1;
@@ -24,6 +28,7 @@ export class Execution {
   constructor(
     private readonly intents: Intents,
     private readonly workplace: Workplace,
+    private readonly dependencies: Pick<TreeDependencies, "volume" | "pipeline">,
     private readonly steps: { bases: Bases; places: Places; survey: Survey; staging: Staging; packing: Packing },
   ) {}
 
@@ -37,7 +42,7 @@ export class Execution {
       for await (const batch of batchesOf(this.intents.all, BATCH_MAX)) {
         await using held = new AsyncDisposableStack();
         const prepared: (Prepared | undefined)[] = [];
-        await eachOf(batch, PARALLEL, async (intent, at) => {
+        await eachOf(batch, this.parallel, async (intent, at) => {
           prepared[at] = await this.prepare(intent, held);
         });
         await packed;
@@ -53,6 +58,12 @@ export class Execution {
     for (const phase of ["clear", "gone"] as const)
       for (const step of this.directories[phase].sort(deepestFirst)) await plan.add(phase, step);
     for (const step of this.steps.places.late.sort(deepestFirst)) await plan.add("rights", step);
+  }
+
+  /** On a network volume the paths wait for the server, and not in the way of others. */
+  private get parallel(): number {
+    const { volume, pipeline } = this.dependencies;
+    return volume.kind === "local" && pipeline.wasUsedWithin(OTHERS_MS) ? PARALLEL_BESIDE_OTHERS : PARALLEL;
   }
 
   private async pack(prepared: readonly (Prepared | undefined)[], held: AsyncDisposableStack): Promise<void> {

@@ -91,11 +91,13 @@ export class LargeAttempt {
     const staging = new Staging(dependencies, operation, change, bases, places, BigInt(header.timeMs) * 1_000_000n);
     const packing = new Packing(dependencies, manifest, drafts, `${home}/copy`);
     await eachOf(intents.checks, PARALLEL, (check) => survey.check(check));
-    await new Execution(intents, workplace, { bases, places, survey, staging, packing }).run(async (doneCount) => {
-      this.report({ stage: "execute", doneCount, pathCount: intents.all.length });
-      signal.throwIfAborted();
-      if (performance.now() > this.lookedMs + LOOK_MS) await this.assertHeld();
-    });
+    await new Execution(intents, workplace, dependencies, { bases, places, survey, staging, packing }).run(
+      async (doneCount) => {
+        this.report({ stage: "execute", doneCount, pathCount: intents.all.length });
+        signal.throwIfAborted();
+        if (performance.now() > this.lookedMs + LOOK_MS) await this.assertHeld();
+      },
+    );
     const pages = await workplace.plan.end();
     const receipt = await drafts.end();
     // The staged files and the plan must outlive a power cut, and no retired baton may come back.

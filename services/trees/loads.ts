@@ -10,7 +10,7 @@ const OWN_PATHS = 500;
 const CHARACTERS_IN_PATH = TREE_NAMES_MAX / TREE_PATHS_MAX;
 
 /** With so many paths in the heap, it must not double before V8 collects it, as it may otherwise (node-arguments.ts). */
-const TIGHT_PATHS = 30_000;
+const TIGHT_PATHS = 15_000;
 
 export const pathLimitError = (field: string): TreeLimitError =>
   new TreeLimitError({ field, limit: `${TREE_PATHS_MAX.toLocaleString("en-US")} paths` });

@@ -19,7 +19,7 @@ import { type Reporter, reporting, type TreeEvent } from "./reporting.js";
 import { TreeOperations } from "./tree-operations.js";
 
 /** Operations that are read in one turn of the event loop. */
-const OPERATIONS_AT_ONCE = 200;
+const OPERATIONS_AT_ONCE = 50;
 /** After these the same request may well succeed, so its contents are kept. */
 const PASSING = new Set(["UNAVAILABLE", "CANCELLED", "DEADLINE_EXCEEDED", "UNAUTHENTICATED", "ABORTED"]);
 

@@ -19,27 +19,11 @@ import {
 } from "../grpc/fields.js";
 import { UNCONDITIONAL } from "../mutations.js";
 import type { TreeServiceDependencies } from "./dependencies.js";
+import { SentWrites } from "./sent-writes.js";
 
 const SHA256_BYTES = 32;
 /** What the objects of a link, an attribute or a copy of a revision take in memory, besides their texts. */
 const OBJECT_CHARACTERS = 128;
-
-/** Keeps its digest as a text. As bytes it would take twice the room, and keep its message in memory (I14). */
-class SentRange implements Sent {
-  constructor(
-    readonly offset: number,
-    readonly sizeBytes: number,
-    private readonly digest: string,
-  ) {}
-
-  get from(): "sent" {
-    return "sent";
-  }
-
-  get sha256(): Uint8Array {
-    return Buffer.from(this.digest, "latin1");
-  }
-}
 
 /** One object for all new files (I14). */
 const IF_MISSING: Precondition = { etag: undefined, ifRevision: 0 };
@@ -57,6 +41,7 @@ export class TreeOperations {
   count = 0;
   /** The size of the joined contents. */
   sizeBytes = 0;
+  private readonly writes = new SentWrites();
   private readonly hash = createHash("sha256");
 
   constructor(
@@ -96,8 +81,12 @@ export class TreeOperations {
     switch (action.case) {
       case "write": {
         const { mode, updateTime } = action.value;
-        const source = this.sent(action.value, path, field);
-        add("WRITE", source, checkMode(mode, `${field}.mode`), checkUpdateTime(updateTime, `${field}.update_time`));
+        const sent = this.sent(action.value, path, field);
+        const given = {
+          mode: checkMode(mode, `${field}.mode`),
+          mtimeNs: checkUpdateTime(updateTime, `${field}.update_time`),
+        };
+        this.intents.push(this.writes.add({ path, precondition, replacesType: replaceType, ...sent, ...given }));
         return 0;
       }
       case "link": {
@@ -148,7 +137,7 @@ export class TreeOperations {
     if (sha256.length !== SHA256_BYTES) refuse(`${field}.sha256`, `must have ${SHA256_BYTES} bytes`);
     if (sizeBytes > uploadBytesMax)
       throw new LimitExceededError({ field: path, limit: `${uploadBytesMax} bytes in one file` });
-    const sent = new SentRange(this.sizeBytes, sizeBytes, Buffer.from(sha256).toString("latin1"));
+    const sent: Sent = { from: "sent", offset: this.sizeBytes, sizeBytes, sha256 };
     this.sizeBytes = checkPosition(BigInt(this.sizeBytes) + given, `${field}.size_bytes`);
     return sent;
   }

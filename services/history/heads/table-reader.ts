@@ -24,6 +24,8 @@ export interface TableScan extends ScanOptions {
   readonly toKey?: string;
   /** Is asked for sections and leaves. Those that it refuses are not read. */
   readonly wants?: (block: Block) => boolean;
+  /** Lower for a merge of many tables, which holds so many leaves of each. */
+  readonly leavesAheadMax?: number;
 }
 
 /** Reads single head tables. Each method may throw the errors of packs. */
@@ -52,7 +54,7 @@ export class TableReader {
       onDamage(error);
     };
     // Beside damage, one leaf at a time: a damaged one must not take its neighbours along.
-    const aheadMax = onDamage ? 1 : LEAVES_AHEAD_MAX;
+    const aheadMax = onDamage ? 1 : (scan.leavesAheadMax ?? LEAVES_AHEAD_MAX);
     let ahead = 0;
     for (const block of blocksWith(file.blocks, { firstKey: fromKey, lastKey: toKey })) {
       const section = wants(block) ? await this.cached(file, block).catch(skipped) : undefined;

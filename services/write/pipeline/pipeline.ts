@@ -57,6 +57,7 @@ export interface Finished {
 export class Pipeline {
   private operations = 0;
   private paths = 0;
+  private endedMs = Number.NEGATIVE_INFINITY;
 
   constructor(
     private readonly stages: Stages,
@@ -67,6 +68,11 @@ export class Pipeline {
 
   get size(): number {
     return this.operations;
+  }
+
+  /** Whether an operation runs, or has ended within the last `ms`. */
+  wasUsedWithin(ms: number): boolean {
+    return this.operations > 0 || performance.now() < this.endedMs + ms;
   }
 
   async run(operation: Operation): Promise<Finished> {
@@ -83,6 +89,7 @@ export class Pipeline {
     } finally {
       this.operations -= 1;
       this.paths -= paths;
+      this.endedMs = performance.now();
     }
   }
 }

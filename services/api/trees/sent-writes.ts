@@ -1,0 +1,75 @@
+import type { Sent, TreeIntent } from "../../model/large-change.js";
+import type { Precondition } from "../../model/operation-request.js";
+import type { FilePath } from "../../model/path.js";
+
+/** Where each field begins in the bytes of a write. */
+const AT = { offset: 0, sizeBytes: 8, seconds: 16, nanos: 24, mode: 28, flags: 30, sha256: 31, end: 63 };
+const FLAG = { hasMode: 1, hasTime: 2, replacesType: 4 };
+const WRITES_IN_SLAB = 1_024;
+const NS = 1_000_000_000n;
+
+type Fields = Pick<TreeIntent, "path" | "precondition" | "mode" | "replacesType"> &
+  Omit<Sent, "from"> & { readonly mtimeNs: bigint | undefined };
+
+/** The write of a content that was sent. Its fields are getters, so a spread does not copy them. */
+class SentWrite implements TreeIntent {
+  constructor(
+    readonly path: FilePath,
+    readonly precondition: Precondition,
+    private readonly slab: Buffer,
+    private readonly at: number,
+  ) {}
+
+  get kind(): "WRITE" {
+    return "WRITE";
+  }
+
+  get source(): Sent {
+    const { slab, at } = this;
+    return {
+      from: "sent",
+      offset: slab.readDoubleLE(at + AT.offset),
+      sizeBytes: slab.readDoubleLE(at + AT.sizeBytes),
+      sha256: Buffer.from(slab.subarray(at + AT.sha256, at + AT.end)),
+    };
+  }
+
+  get mode(): number | undefined {
+    return this.has(FLAG.hasMode) ? this.slab.readUInt16LE(this.at + AT.mode) : undefined;
+  }
+
+  get mtimeNs(): bigint | undefined {
+    const { slab, at } = this;
+    if (!this.has(FLAG.hasTime)) return undefined;
+    return slab.readBigInt64LE(at + AT.seconds) * NS + BigInt(slab.readInt32LE(at + AT.nanos));
+  }
+
+  get replacesType(): boolean {
+    return this.has(FLAG.replacesType);
+  }
+
+  private has(flag: number): boolean {
+    return (this.slab.readUInt8(this.at + AT.flags) & flag) !== 0;
+  }
+}
+
+/** Makes the intents of sent contents. As plain objects they would take twice the room, all of it in the heap (I14). */
+export class SentWrites {
+  private slab = Buffer.alloc(0);
+  private used = 0;
+
+  add({ path, precondition, offset, sizeBytes, sha256, mode, mtimeNs, replacesType }: Fields): TreeIntent {
+    if (this.used === this.slab.length) [this.slab, this.used] = [Buffer.alloc(WRITES_IN_SLAB * AT.end), 0];
+    const { slab, used: at } = this;
+    this.used += AT.end;
+    slab.writeDoubleLE(offset, at + AT.offset);
+    slab.writeDoubleLE(sizeBytes, at + AT.sizeBytes);
+    slab.writeBigInt64LE((mtimeNs ?? 0n) / NS, at + AT.seconds);
+    slab.writeInt32LE(Number((mtimeNs ?? 0n) % NS), at + AT.nanos);
+    slab.writeUInt16LE(mode ?? 0, at + AT.mode);
+    const given = (mode === undefined ? 0 : FLAG.hasMode) | (mtimeNs === undefined ? 0 : FLAG.hasTime);
+    slab.writeUInt8(given | (replacesType ? FLAG.replacesType : 0), at + AT.flags);
+    slab.set(sha256, at + AT.sha256);
+    return new SentWrite(path, precondition, slab, at);
+  }
+}

@@ -1,0 +1,62 @@
+import { byKey, fromRow, type Row, toRow } from "../history/heads/entry.js";
+import { merged } from "../history/heads/merged.js";
+import { DRAFT, discard, newTable, type TableDependencies } from "../history/heads/new-table.js";
+import { TableReader } from "../history/heads/table-reader.js";
+import type { ListedTable } from "../history/manifest.js";
+import type { Throttle } from "../history/packs/throttle.js";
+import type { HeadEntry } from "../storage/journal/packed.js";
+
+/** Fewer rows are not worth a file. */
+const SPILLED_ROWS_MIN = 4_000;
+const ROWS_AT_ONCE = 500;
+const SLAB_BYTES = 64 * 1024;
+
+/** The head entries of a transaction. Most of them wait in tables of their own, so that they need no memory (I14). */
+export class DraftHeads implements AsyncDisposable {
+  private readonly rows: Row[] = [];
+  private room = Buffer.alloc(0);
+  private readonly spilled: ListedTable[] = [];
+
+  constructor(
+    private readonly dependencies: TableDependencies,
+    private readonly throttle: Throttle,
+  ) {}
+
+  add(entry: HeadEntry): void {
+    // Out of Node's shared pool, where it would keep the contents beside it in memory.
+    const { key, value } = toRow(entry);
+    if (value.length > this.room.length) this.room = Buffer.allocUnsafeSlow(SLAB_BYTES);
+    this.rows.push({ key, value: this.room.subarray(0, value.copy(this.room)) });
+    this.room = this.room.subarray(value.length);
+  }
+
+  async spill(): Promise<void> {
+    if (this.rows.length >= SPILLED_ROWS_MIN)
+      this.spilled.push(await newTable(this.dependencies, DRAFT, this.take(), this.throttle));
+  }
+
+  /** Makes one table of all entries, which are dated `timeMs`. */
+  table(timeMs: number): Promise<ListedTable> {
+    const reader = new TableReader(this.dependencies.archive.packs.fresh());
+    const sources = [...this.spilled.map((table) => reader.scan(table, { leavesAheadMax: 2 })), this.take()];
+    const dated = async function* () {
+      for await (const rows of merged(sources)) yield rows.map((row) => datedAt(row, timeMs));
+    };
+    return newTable(this.dependencies, DRAFT, dated(), this.throttle);
+  }
+
+  private async *take(): AsyncGenerator<Row[]> {
+    const rows = this.rows.splice(0).sort(byKey);
+    while (rows.length > 0) yield rows.splice(0, ROWS_AT_ONCE);
+  }
+
+  /** What stays goes when this incarnation is closed. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    await discard(this.dependencies, this.spilled).catch(() => undefined);
+  }
+}
+
+function datedAt(row: Row, timeMs: number): Row {
+  const entry = fromRow(row);
+  return toRow({ ...entry, timeMs, firstTimeMs: entry.firstTimeMs === entry.timeMs ? timeMs : entry.firstTimeMs });
+}
