@@ -12,6 +12,7 @@ import { RevisionRemovedError } from "../read/query/removed.js";
 import { gapAt } from "../storage/journal/packed.js";
 import { openFormat } from "../storage/protocol/format.js";
 import { Barrier } from "./barrier.js";
+import { Deferral } from "./deferral.js";
 import type { FetchPack, HistoryDependencies } from "./dependencies.js";
 import { NEVER_MS } from "./heads/entry.js";
 import { Maintenance } from "./maintenance.js";
@@ -71,6 +72,7 @@ export interface Retained {
 
 /** Keeps the history small: compaction and retention, and the policies, pins and holds that steer them. */
 export class History {
+  readonly deferral = new Deferral();
   readonly manifests: Manifests;
   readonly packs: Packs;
   readonly barrier: Barrier;
@@ -307,6 +309,7 @@ export class History {
           signal,
           ref: false,
         });
+        await this.deferral.passed(heartbeatMs, signal);
         await this.tend(signal);
       } catch (error) {
         if (!signal.aborted) this.dependencies.warn("compaction failed; it is tried again", error);

@@ -44,6 +44,8 @@ import { Survey } from "./survey.js";
 /** Each transaction adds a head table, and each look at a cold path asks them all. */
 const TABLES_MAX = 32;
 const RULES_PARALLEL = 4;
+/** With more paths, a transaction puts off the periodic compaction. */
+const DEFERRING_PATHS = 50_000;
 
 type Stage = <Result>(name: StageName, call: () => Promise<Result>) => Promise<Result>;
 
@@ -108,7 +110,7 @@ export class LargeTransactions {
 
   /** The life of one large transaction. */
   private async run(operation: Operation, change: LargeChange, stage: Stage): Promise<Receipt> {
-    const { volume } = this.dependencies;
+    const { volume, history } = this.dependencies;
     const replayed = await stage("validate", () => this.validate(operation, change));
     if (replayed) return replayed;
     using own = change.load ? undefined : this.loads.begin();
@@ -123,6 +125,7 @@ export class LargeTransactions {
     const attempt = new LargeAttempt(this.dependencies, operation, change, trees, lease, (each) =>
       change.onProgress?.(each),
     );
+    using held = new DisposableStack();
     let earlier: OperationRecord | undefined;
     try {
       // Only now is an earlier run of this request stopped or committed.
@@ -130,6 +133,7 @@ export class LargeTransactions {
       if (!earlier) {
         const intents = await stage("backup", async () => {
           const listed = await list();
+          if (listed.all.length > DEFERRING_PATHS) held.use(history.deferral.hold());
           await cool(this.dependencies, listed, operation.signal);
           return listed;
         });
