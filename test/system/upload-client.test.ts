@@ -5,7 +5,7 @@ import { readFile, writeFile } from "node:fs/promises";
 import { connect, createServer, type Socket } from "node:net";
 import path from "node:path";
 import { test } from "node:test";
-import { SafefileClient } from "@safefile/client";
+import { SafefileClient, type UploadOptions } from "@safefile/client";
 import { Cluster } from "../crash/cluster.js";
 import { Cleanup } from "../support/cleanup.js";
 import { safefile, tempDir } from "../support/cli.js";
@@ -135,4 +135,32 @@ test("a repeated `put` continues where an earlier run was interrupted, and repor
   const plain = await safefile(["put", "large", "d.bin"], { address: again.address, cwd: dir });
   assert.equal(plain.code, 0, plain.stderr);
   assert.match(plain.stderr, says);
+});
+
+test("a digest on demand is computed only to resume and to repeat", { timeout }, async (t) => {
+  const cleanup = Cleanup.of(t);
+  const cluster = await Cluster.start(cleanup, 1, CONFIG);
+  const client = new SafefileClient({ address: cluster.running[0]!.replica.address });
+  cleanup.defer(() => client.close());
+  const [one, other] = [BYTES.subarray(0, 2 * MIB), BYTES.subarray(2 * MIB, 4 * MIB)];
+  let digests = 0;
+  const upload = (name: string, bytes: Buffer, options: UploadOptions) =>
+    client.upload(name, () => [bytes], {
+      ...options,
+      sizeBytes: bytes.length,
+      sha256OnDemand: async () => {
+        digests += 1;
+        return createHash("sha256").update(bytes).digest();
+      },
+    });
+  await upload("a", one, { requestId: "first" });
+  assert.equal(digests, 0);
+  assert.equal((await upload("a", one, { requestId: "first" })).replayed, true);
+  await assert.rejects(upload("a", other, { requestId: "first" }), { reason: "REQUEST_ID_REUSED" });
+
+  // A precondition that fails leaves all bytes with the service.
+  for (const name of ["b", "c"]) await assert.rejects(upload(name, one, { uploadId: "kept", ifRevision: 7 }));
+  await assert.rejects(upload("b", other, { uploadId: "kept" }), { reason: "CHECKSUM_MISMATCH" });
+  await upload("c", one, { uploadId: "kept", onProgress: () => assert.fail("bytes were sent again") });
+  assert.ok((await readFile(path.join(cluster.volume, "c"))).equals(one));
 });

@@ -1,5 +1,4 @@
 import { createHash } from "node:crypto";
-import { createReadStream } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { hostname, userInfo } from "node:os";
 import { resolve } from "node:path";
@@ -9,6 +8,7 @@ import type { CommandContext } from "./command-context.js";
 import type { ExcludeFlags } from "./excludes.js";
 import type { LocalFile } from "./local-tree.js";
 import { hex, msOf, sizeText } from "./shown.js";
+import { SourceFile } from "./source-file.js";
 
 export interface PutOptions extends ExcludeFlags {
   readonly recursive?: boolean;
@@ -29,7 +29,6 @@ export interface PutOptions extends ExcludeFlags {
 
 /** The most that fits into one WriteFile. A larger file is uploaded as a stream. */
 export const WRITE_BYTES_MAX = 1024 * 1024;
-const READ_BYTES = 256 * 1024;
 
 /** A local file to send. Without a mode, the file on the volume keeps its own. */
 export type SentFile = Omit<LocalFile, "mode"> & { readonly mode: number | undefined };
@@ -67,28 +66,32 @@ export async function send(
     }
     return { result: await client.write(path, bytes, change) };
   }
-  const source = () => createReadStream(file.local, { highWaterMark: READ_BYTES });
-  // The file is read twice: with its digest the server can refuse a file that changes while it is sent.
-  const sha256 = await digestOf(source(), signal);
-  if (options.ifChanged && (await isThere(context, path, file, sha256, options))) return { sha256: hex(sha256) };
+  const source = await SourceFile.of(file.local, file.sizeBytes, context.now());
+  const sha256 = options.ifChanged ? await source.sha256(signal) : undefined;
+  if (sha256 && (await isThere(context, path, file, sha256, options))) return { sha256: hex(sha256) };
   let resumed: { readonly resumedAtBytes?: number } = {};
   const onResumed = (offset: number): void => {
     resumed = { resumedAtBytes: offset };
     output.note(`safefile: ${path}: resumed at ${sizeText(offset)} of ${sizeText(file.sizeBytes)}`);
     onProgress(offset);
   };
-  const uploadId = uploadIdOf(file, sha256);
-  const sizes = { sizeBytes: file.sizeBytes, sha256 };
-  const result = await client.upload(path, source, { ...change, ...sizes, uploadId, onProgress, onResumed });
+  const result = await client.upload(path, () => source.pieces(), {
+    ...change,
+    ...(sha256 ? { sha256 } : { sha256OnDemand: () => source.sha256(signal) }),
+    sizeBytes: file.sizeBytes,
+    uploadId: uploadIdOf(file, source),
+    onProgress,
+    onResumed,
+  });
   return { result, ...resumed };
 }
 
 /**
- * The upload id is the same for the same user, host, file and content, so that a repeated command resumes an
+ * The upload id is the same for the same user, host and state of the file, so that a repeated command resumes an
  * interrupted upload. Uploads under one id end each other, so no other user's upload may share it.
  */
-function uploadIdOf({ local }: SentFile, sha256: Uint8Array): string {
-  const about = JSON.stringify([hostname(), userInfo().uid, resolve(local), hex(sha256)]);
+function uploadIdOf({ local }: SentFile, { stamp }: SourceFile): string {
+  const about = JSON.stringify([hostname(), userInfo().uid, resolve(local), stamp]);
   return `put.${createHash("sha256").update(about).digest("hex")}`;
 }
 

@@ -29,6 +29,7 @@ export type {
   Windows,
   WriteOptions,
 } from "./client-options.js";
+export { crc32c } from "./crc32c.js";
 export { Download } from "./download.js";
 export type { Appended, AppendOptions, AttributeOptions, Attributes, Edit, PatchOptions } from "./edits.js";
 export type { EventsOptions } from "./events.js";

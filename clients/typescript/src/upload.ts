@@ -22,6 +22,11 @@ export interface UploadOptions extends ChangeOptions {
   readonly sizeBytes?: number;
   /** SHA-256 of the whole content, when known. The server then refuses any other content. */
   readonly sha256?: Uint8Array;
+  /**
+   * Computes `sha256` for a source that can be read again, only where the upload needs it: to resume an earlier process,
+   * to repeat a request that was committed, and for a content rule that requires it. Other uploads read the source once.
+   */
+  readonly sha256OnDemand?: () => Promise<Uint8Array>;
   /** Send a CRC32C with each chunk, so that the server refuses a damaged one. Default true. */
   readonly crc32c?: boolean;
   /**
@@ -57,6 +62,9 @@ const CHUNKS_IN_FLIGHT_MAX = 4;
 /** How often the service may name another offset without holding more bytes than before. */
 const OFFSETS_WITHOUT_PROGRESS_MAX = 3;
 
+/** A first chunk at this offset makes the service say how much it holds, and never commits. */
+const BEHIND_ALL = Number.MAX_SAFE_INTEGER;
+
 /**
  * Uploads the source. When the service is UNAVAILABLE or the connection breaks, the upload resumes at the last byte
  * that the service holds, if the source can be read again.
@@ -70,9 +78,14 @@ export async function upload(
   const uploadId = options.uploadId ?? (replayable ? randomUUID() : "");
   const content = new SentContent(settings.header.sha256 !== undefined && settings.header.sha256.length > 0);
   const retry = settings.channel.retry();
+  const digest = replayable && !content.isDeclared ? options.sha256OnDemand : undefined;
+  const withDigest = (sha256: Uint8Array) =>
+    upload(source, options, { ...settings, header: { ...settings.header, sha256 } });
   // How much an earlier process has uploaded is not known. A first chunk behind it makes the service answer with its
   // offset.
-  let offset = options.uploadId !== undefined && replayable ? (settings.sizeBytes ?? Number.MAX_SAFE_INTEGER) : 0;
+  let offset = 0;
+  if (digest) offset = BEHIND_ALL;
+  else if (options.uploadId !== undefined && replayable) offset = settings.sizeBytes ?? BEHIND_ALL;
   // The most bytes that the service has ever held. If it loses bytes and receives them again, that is no progress.
   let heldBytes = 0;
   let fruitless = 0;
@@ -84,8 +97,12 @@ export async function upload(
       content,
     );
     try {
-      return await attempt.run(source, offset);
+      const result = await attempt.run(source, offset);
+      if (!digest || offset !== BEHIND_ALL) return result;
+      // The request id was committed before. Only the digest tells whether that was this content.
+      return digest().then(withDigest);
     } catch (failure) {
+      if (digest && offset === BEHIND_ALL && needsDigest(failure)) return digest().then(withDigest);
       if (!replayable && attempt.began) throw failure;
       // The source could not be read again. The earlier attempt may have committed, so its outcome stays open.
       if (!(failure instanceof SafefileError) && retry.unsettled !== undefined)
@@ -108,6 +125,12 @@ export async function upload(
   }
 }
 
+/** Whether the answer to the first question names bytes of an earlier process, or a rule that requires a digest. */
+function needsDigest(failure: unknown): boolean {
+  if (!(failure instanceof SafefileError)) return false;
+  return (offsetIn(failure) ?? 0) > 0 || failure.metadata.check === "digestRequired";
+}
+
 /** The offset up to which the service holds the upload, when the error names one. */
 function offsetIn(failure: unknown): number | undefined {
   if (!(failure instanceof SafefileError) || failure.code !== Code.INVALID_ARGUMENT) return undefined;
@@ -123,7 +146,7 @@ class SentContent {
   readonly #hash = createHash("sha256");
 
   /** `isDeclared`: the header has a digest, which the server compares itself. */
-  constructor(private readonly isDeclared: boolean) {}
+  constructor(readonly isDeclared: boolean) {}
 
   add(data: Uint8Array, offset: number): void {
     if (this.isDeclared) return;
@@ -203,7 +226,7 @@ class Attempt {
     await this.#write({ header: create(UploadHeaderSchema, this.settings.header) });
     this.began = true;
     let end = start;
-    if (start > 0 && start === (this.settings.sizeBytes ?? Number.MAX_SAFE_INTEGER)) {
+    if (start === BEHIND_ALL || (start > 0 && start === this.settings.sizeBytes)) {
       // The service may hold the whole content, so the source is not read yet.
       this.content.unread ||= this.content.hashedBytes < start;
     } else end = await this.#chunks(source, start, withCrc);

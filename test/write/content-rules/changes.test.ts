@@ -217,6 +217,11 @@ test("each request that brings bytes needs the digest that a rule asks for", asy
   passed(await caller.send(file.copyFile, { path: await made(GOOD), targetPath: "releases/pinned" }));
 });
 
+test("an upload states its digest on demand where a rule requires one", async () => {
+  await client.upload("releases/on-demand", () => [GOOD], { sha256OnDemand: async () => digest(GOOD) });
+  assert.deepEqual(await live("releases/on-demand"), GOOD);
+});
+
 test("a request that was committed before its rule came gets its first outcome", async () => {
   for (const name of ["write", "upload", "upload with an id", "append", "move", "transaction that writes"]) {
     const call = await WAYS[name]!(`text/${count++}`, large(PNG), { requestId: `r${count++}` });
