@@ -19,6 +19,7 @@ import { listing } from "./figures/listing.js";
 import { memory } from "./figures/memory.js";
 import { mirror } from "./figures/mirror.js";
 import { packedHistory } from "./figures/packed-history.js";
+import { putAndGet } from "./figures/put.js";
 import { replay } from "./figures/replay.js";
 import { revisions } from "./figures/revisions.js";
 import { scale } from "./figures/scale.js";
@@ -88,6 +89,7 @@ async function runCase(each: Case, base: string): Promise<Found> {
 
 const FIGURES: Readonly<Record<string, Measure>> = {
   memory,
+  "put and get": putAndGet,
   revisions,
   "packed history": packedHistory,
   scale,
