@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { createHash, randomBytes } from "node:crypto";
-import { createReadStream } from "node:fs";
+import { createReadStream, existsSync, writeFileSync } from "node:fs";
 import { readFile, writeFile } from "node:fs/promises";
 import { connect, createServer, type Socket } from "node:net";
 import path from "node:path";
@@ -16,8 +16,8 @@ const BYTES = randomBytes(24 * MIB);
 const timeout = 120_000;
 const CONFIG = { incarnationDeadMs: 600_000, uploadSyncBytes: MIB };
 
-/** A proxy to `address` that cuts the connection after `afterBytes`, up to `cuts` times. */
-async function flaky(cleanup: Cleanup, address: string, afterBytes: number, cuts: number) {
+/** A proxy to `address` that cuts the connection after `afterBytes`, up to `cuts` times. `onReached` runs at that byte. */
+async function flaky(cleanup: Cleanup, address: string, afterBytes: number, cuts: number, onReached?: () => void) {
   const [host = "", port = ""] = address.split(":");
   const sockets = new Set<Socket>();
   const counts = { cut: 0 };
@@ -31,6 +31,7 @@ async function flaky(cleanup: Cleanup, address: string, afterBytes: number, cuts
       each.on("close", () => (each === near ? far.end() : near.destroy()));
     }
     near.on("data", (data) => {
+      if (through < afterBytes && through + data.length >= afterBytes) onReached?.();
       through += data.length;
       if (!far.write(data)) {
         near.pause();
@@ -163,4 +164,39 @@ test("a digest on demand is computed only to resume and to repeat", { timeout },
   await assert.rejects(upload("b", other, { uploadId: "kept" }), { reason: "CHECKSUM_MISMATCH" });
   await upload("c", one, { uploadId: "kept", onProgress: () => assert.fail("bytes were sent again") });
   assert.ok((await readFile(path.join(cluster.volume, "c"))).equals(one));
+});
+
+test("`put` writes nothing of a file that changes while it is sent", { timeout }, async (t) => {
+  const cleanup = Cleanup.of(t);
+  const cluster = await Cluster.start(cleanup, 1, CONFIG);
+  const cwd = await tempDir(cleanup);
+  const local = path.join(cwd, "large");
+  for (const cuts of [0, 1]) {
+    await writeFile(local, BYTES);
+    // Flow control keeps the command a few MiB ahead of the proxy at most, so it has not read the end yet.
+    const change = () => writeFileSync(local, "other bytes", { flag: "r+" });
+    const { address } = await flaky(cleanup, cluster.running[0]!.replica.address, 2 * MIB, cuts, change);
+    const { code, stderr } = await safefile(["put", "large", `${cuts}.bin`], { address, cwd });
+    assert.equal(code, 1, stderr);
+    assert.match(stderr, /large changed while it was sent/);
+    assert.ok(!existsSync(path.join(cluster.volume, `${cuts}.bin`)));
+  }
+});
+
+test("a second `put` uses the bytes that the first left, unless the file has changed", { timeout }, async (t) => {
+  const cleanup = Cleanup.of(t);
+  const cluster = await Cluster.start(cleanup, 1, CONFIG);
+  const cwd = await tempDir(cleanup);
+  const [one, other] = [BYTES.subarray(0, 2 * MIB), BYTES.subarray(2 * MIB, 4 * MIB)];
+  let sent = 0;
+  const { address } = await flaky(cleanup, cluster.running[0]!.replica.address, MIB, 0, () => sent++);
+  const put = async (...args: string[]) => (await safefile(["put", "large", ...args], { address, cwd })).code;
+  await writeFile(path.join(cwd, "large"), one);
+  // A precondition that fails leaves all bytes with the service.
+  for (const name of ["same", "changed"]) assert.equal(await put(name, "--if-revision", "7"), 4);
+  assert.deepEqual([await put("same"), sent], [0, 2]);
+  assert.ok((await readFile(path.join(cluster.volume, "same"))).equals(one));
+  await writeFile(path.join(cwd, "large"), other);
+  assert.deepEqual([await put("changed"), sent], [0, 3]);
+  assert.ok((await readFile(path.join(cluster.volume, "changed"))).equals(other));
 });

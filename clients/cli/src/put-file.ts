@@ -66,7 +66,7 @@ export async function send(
     }
     return { result: await client.write(path, bytes, change) };
   }
-  const source = await SourceFile.of(file.local, file.sizeBytes, context.now());
+  const source = await SourceFile.of(file.local, file.sizeBytes);
   const sha256 = options.ifChanged ? await source.sha256(signal) : undefined;
   if (sha256 && (await isThere(context, path, file, sha256, options))) return { sha256: hex(sha256) };
   let resumed: { readonly resumedAtBytes?: number } = {};

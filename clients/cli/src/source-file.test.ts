@@ -9,12 +9,12 @@ import { SourceFile } from "./source-file.js";
 const BYTES = randomBytes(3 * 1024 * 1024);
 const overwrite = (local: string) => writeFile(local, "other bytes", { flag: "r+" });
 
-async function sourceOf(t: TestContext, now: Date) {
+async function sourceOf(t: TestContext) {
   const directory = await mkdtemp(join(tmpdir(), "safefile-source-"));
   t.after(() => rm(directory, { recursive: true }));
   const local = join(directory, "file");
   await writeFile(local, BYTES);
-  return { local, source: await SourceFile.of(local, BYTES.length, now) };
+  return { local, source: await SourceFile.of(local, BYTES.length) };
 }
 
 /** Reads into `pieces`, and calls `change` after the first one. */
@@ -28,7 +28,7 @@ for (const [what, change] of Object.entries({
   "cut short": (local: string) => truncate(local, BYTES.length - 1),
 }))
   test(`a file that is ${what} while it is read does not give its last piece`, async (t) => {
-    const { local, source } = await sourceOf(t, new Date(0));
+    const { local, source } = await sourceOf(t);
     const pieces: Buffer[] = [];
     await assert.rejects(
       read(source, pieces, () => change(local)),
@@ -38,15 +38,22 @@ for (const [what, change] of Object.entries({
   });
 
 test("a file whose times change, and not its content, is read whole", async (t) => {
-  const { local, source } = await sourceOf(t, new Date(Date.now() + 3_600_000));
+  const { local, source } = await sourceOf(t);
   const pieces: Buffer[] = [];
   await read(source, pieces, () => chmod(local, 0o600));
   assert.ok(Buffer.concat(pieces).equals(BYTES));
 });
 
 test("a reading that resumes notices a change of what an earlier one gave", async (t) => {
-  const { local, source } = await sourceOf(t, new Date(0));
+  const { local, source } = await sourceOf(t);
   for await (const _first of source.pieces()) break;
+  await overwrite(local);
+  await assert.rejects(source.pieces().next(), /changed while it was sent/);
+});
+
+test("a file that changes after its digest was taken is not sent whole", async (t) => {
+  const { local, source } = await sourceOf(t);
+  await source.sha256(new AbortController().signal);
   await overwrite(local);
   await assert.rejects(source.pieces().next(), /changed while it was sent/);
 });

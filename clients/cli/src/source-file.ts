@@ -1,6 +1,5 @@
 import { createHash } from "node:crypto";
-import type { BigIntStats } from "node:fs";
-import { type FileHandle, open, stat, statfs } from "node:fs/promises";
+import { type FileHandle, open, stat } from "node:fs/promises";
 import { crc32c } from "@safefile/client";
 import { CliError } from "./failure.js";
 import { shownName } from "./names.js";
@@ -8,21 +7,11 @@ import { shownName } from "./names.js";
 const PIECE_BYTES = 1024 * 1024;
 /** While the file is compared, an empty piece after this many keeps the upload alive. */
 const PULSE_PIECES = 16;
-/**
- * A program that has mapped a file changes its times only with the first write to a clean page, and Linux cleans
- * pages after 35 s. So the times of a file that changed more recently than this may hide further changes.
- */
-const REST_MS = 60_000;
-/** The types of ext4, XFS and btrfs (statfs(2)). Others may cache the times, or never set them for a mapped file. */
-const EXACT_TIMES: ReadonlySet<number> = new Set([0xef53, 0x58465342, 0x9123683e]);
-
-const stampOf = ({ dev, ino, size, mtimeNs, ctimeNs }: BigIntStats): string =>
-  [dev, ino, size, mtimeNs, ctimeNs].join();
 
 /**
  * A large local file as the source of an upload. It gives its last piece only when all pieces are of one state of the
- * file, so no replica ever holds the whole of a mix. The times of a file at rest prove that. Any other file is read a
- * second time and compared by checksums, which costs a fraction of a digest.
+ * file, so no replica ever holds the whole of a mix. A second reading shows that, by checksums that cost a fraction of a
+ * digest. The file's times would not: a write through a memory mapping may leave them as they are.
  */
 export class SourceFile {
   /** The CRC32C of each piece, as it was first read. */
@@ -31,15 +20,13 @@ export class SourceFile {
   private constructor(
     private readonly local: string,
     private readonly sizeBytes: number,
-    /** Differs after nearly every change of the file. */
+    /** Names the state of the file. It differs after nearly every change, so it is a hint and no proof. */
     readonly stamp: string,
-    private readonly isAtRest: boolean,
   ) {}
 
-  static async of(local: string, sizeBytes: number, now: Date): Promise<SourceFile> {
-    const [stats, system] = await Promise.all([stat(local, { bigint: true }), statfs(local).catch(() => undefined)]);
-    const isAtRest = EXACT_TIMES.has(system?.type ?? 0) && now.getTime() - Number(stats.ctimeMs) > REST_MS;
-    return new SourceFile(local, sizeBytes, stampOf(stats), isAtRest);
+  static async of(local: string, sizeBytes: number): Promise<SourceFile> {
+    const { dev, ino, size, mtimeNs, ctimeNs } = await stat(local, { bigint: true });
+    return new SourceFile(local, sizeBytes, [dev, ino, size, mtimeNs, ctimeNs].join());
   }
 
   /** The content. All pieces share one buffer. Throws in place of the last one when the file has changed. */
@@ -51,14 +38,13 @@ export class SourceFile {
       const buffer = Buffer.allocUnsafeSlow(PIECE_BYTES);
       for (let index = 0; index < last; index++) yield await this.#read(handle, index, buffer);
       let piece = await this.#read(handle, last, buffer);
-      const stats = await handle.stat({ bigint: true });
-      if (Number(stats.size) !== this.sizeBytes) throw this.#changed();
-      if (!isSecondReading && !(this.isAtRest && stampOf(stats) === this.stamp)) {
+      if (!isSecondReading) {
         for (let index = 0; index <= last; index++) {
           if (index % PULSE_PIECES === 0) yield new Uint8Array();
           piece = await this.#read(handle, index, buffer);
         }
       }
+      if ((await handle.stat()).size !== this.sizeBytes) throw this.#changed();
       yield piece;
     } finally {
       await handle.close();
