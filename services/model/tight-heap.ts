@@ -23,3 +23,18 @@ export function tightHeap(): Disposable {
   stack.defer(() => void (--holders === 0 && change(false)));
   return stack;
 }
+
+/** Counts tasks that hold buffers, and keeps the heap tight while more than `usualMax` are under way. */
+export class Crowd {
+  private size = 0;
+
+  constructor(private readonly usualMax: number) {}
+
+  join(): Disposable {
+    const stack = new DisposableStack();
+    // Of any tasks that are too many, the last one to join saw that. So one of them always holds the heap tight.
+    if (++this.size > this.usualMax) stack.use(tightHeap());
+    stack.defer(() => void this.size--);
+    return stack;
+  }
+}

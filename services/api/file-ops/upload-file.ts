@@ -18,7 +18,7 @@ import { ownedId } from "../../model/owned-id.js";
 import type { FilePath } from "../../model/path.js";
 import { changeOf } from "../../model/record.js";
 import { free, spend } from "../../model/spent-buffers.js";
-import { tightHeap } from "../../model/tight-heap.js";
+import { Crowd } from "../../model/tight-heap.js";
 import type { Files } from "../../read/query/files.js";
 import type { Outcomes } from "../../read/query/outcomes.js";
 import { acrossMove } from "../../redis/moves.js";
@@ -67,7 +67,7 @@ interface UploadRequest {
 
 /** Receives all bytes of an upload before it submits the change, so that a slow client never holds a lease. */
 export class UploadFile {
-  private underWay = 0;
+  private readonly underWay = new Crowd(TIGHT_UPLOADS);
 
   constructor(
     private readonly mutations: Mutations,
@@ -86,17 +86,10 @@ export class UploadFile {
     const options = fromOptions(header.options, this.mutations.limits);
     const wanted = { header, path, options, context, check: this.checkOf(path, options, context) };
     await wanted.check?.header(header);
-    using _counted = this.count();
+    using _counted = this.underWay.join();
     const chunks = header.explicitEnd ? toExplicitEnd(messages) : messages;
     const result = await (header.uploadId ? this.kept(chunks, wanted) : this.once(chunks, wanted));
     return create(UploadFileResponseSchema, { result });
-  }
-
-  private count(): Disposable {
-    const stack = new DisposableStack();
-    if (++this.underWay > TIGHT_UPLOADS) stack.use(tightHeap());
-    stack.defer(() => void this.underWay--);
-    return stack;
   }
 
   private checkHeader(header: UploadHeader): FilePath {
