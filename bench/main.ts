@@ -18,6 +18,7 @@ import { largeTransaction } from "./figures/large-transaction.js";
 import { listing } from "./figures/listing.js";
 import { memory } from "./figures/memory.js";
 import { mirror } from "./figures/mirror.js";
+import { onePath } from "./figures/one-path.js";
 import { packedHistory } from "./figures/packed-history.js";
 import { putAndGet } from "./figures/put.js";
 import { replay } from "./figures/replay.js";
@@ -30,12 +31,8 @@ import { LeftOutError, peer } from "./peers.js";
 import { ContenderProcess } from "./process.js";
 import { type Found, tableOf } from "./report.js";
 import { machine, publish } from "./results.js";
+import { isQuick, MS, ROUNDS, WARM_MS } from "./settings.js";
 
-const isQuick = process.argv[2] === "quick";
-const ROUNDS = Number(process.env.SAFEFILE_BENCH_ROUNDS ?? (isQuick ? 2 : 5));
-const MS = Number(process.env.SAFEFILE_BENCH_MS ?? (isQuick ? 500 : 2_000));
-/** V8 needs this long to compile the important code, as it has in a service that has run for a minute. */
-const WARM_MS = Number(process.env.SAFEFILE_BENCH_WARM_MS ?? (isQuick ? 1_000 : 15_000));
 /** Runs only the cases and figures whose title contains one of these words. */
 const ONLY = (process.env.SAFEFILE_BENCH_CASES ?? "").split(",").filter(Boolean);
 
@@ -88,6 +85,7 @@ async function runCase(each: Case, base: string): Promise<Found> {
 }
 
 const FIGURES: Readonly<Record<string, Measure>> = {
+  "one path": onePath,
   memory,
   "put and get": putAndGet,
   revisions,
@@ -146,6 +144,7 @@ async function report(name: string, measured: () => Promise<string>): Promise<vo
     if (isRecorded) await publish(section);
     else process.stdout.write(section);
   } catch (error) {
+    if (error instanceof LeftOutError) return void process.stderr.write(`Skipped "${name}": ${error.message}\n`);
     process.exitCode = 1;
     process.stderr.write(`${title}: ${error instanceof Error ? error.stack : error}\n`);
   }

@@ -10,6 +10,10 @@ export const digits = (value: number): string => {
   return value >= 100 ? Math.round(value).toLocaleString("en") : value.toPrecision(3);
 };
 
+/** The median of the ratios of all rounds, with the lowest and the highest. */
+export const ratioOf = (ratios: readonly number[]): string =>
+  `**${digits(median(ratios))} ×** (${digits(Math.min(...ratios))}–${digits(Math.max(...ratios))})`;
+
 const MB = 1e6;
 const value = (each: Case, column: number, { perSecond }: Findings): number =>
   each.unit === "MB a second" ? (perSecond * (each.columns[column]?.load.sizeBytes ?? 0)) / MB : perSecond;
@@ -30,9 +34,7 @@ export function tableOf(each: Case, found: Found): string {
     if (runs.length === 0) return "–";
     const rate = digits(median(runs.map((run) => value(each, column, run))));
     const [p50, p99] = [median(runs.map(({ p50Ms }) => p50Ms)), median(runs.map(({ p99Ms }) => p99Ms))];
-    const compared = ratios(found, contender, first, column);
-    const spread = `${digits(Math.min(...compared))}–${digits(Math.max(...compared))}`;
-    const ratio = contender === first ? "" : `**${digits(median(compared))} ×** (${spread})<br>`;
+    const ratio = contender === first ? "" : `${ratioOf(ratios(found, contender, first, column))}<br>`;
     const us = median(runs.map(({ processorUs = Number.NaN }) => processorUs));
     return `${ratio}${rate}<br>${digits(p50)} / ${digits(p99)} ms<br>${digits(us)} µs`;
   };

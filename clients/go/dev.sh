@@ -4,7 +4,7 @@
 #   dev.sh toolchain      says whether this machine can build it
 #   dev.sh generate DIR   generates the stubs into DIR, the repository's root or an empty directory
 #   dev.sh build          builds library, driver and example
-#   dev.sh check          gofmt and go vet
+#   dev.sh check          gofmt and go vet, also of the benchmark's generator
 #   dev.sh test           the client's own tests; no server needed
 #   dev.sh driver         runs the driver of the conformance suite
 #   dev.sh example        runs the sample program
@@ -73,12 +73,14 @@ build() {
 check() {
   local unformatted
   cd "$here"
-  unformatted=$(gofmt -l .)
+  unformatted=$(gofmt -l . "$repository/bench/generator")
   if [[ -n $unformatted ]]; then
     echo "gofmt would change: $unformatted" >&2
     return 1
   fi
   go vet -p 2 ./...
+  # The generator uses the client's stubs, so its go.mod must follow this one.
+  go vet -C "$repository/bench/generator" -p 2 .
 }
 
 case "${1:-}" in
