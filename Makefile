@@ -162,13 +162,13 @@ demo: build ## show the story on a real tree
 
 # SAFEFILE_BENCH_DIR puts the volumes elsewhere, SAFEFILE_BENCH_WHERE says where that is; SAFEFILE_BENCH_CASES names
 # words of titles, as bench/cases.ts has them, for some of it only, which SAFEFILE_BENCH_RECORD=1 records, too.
-bench: build ## measure Safefile against what people would use instead; adds to bench/RESULTS.md, takes half an hour
+bench: build ## measure Safefile against what people would use instead; adds to bench/RESULTS.md, takes up to 20 minutes
 	@$(redis) && node dist/bench/main.js
 	@node dist/scripts/docs/main.js
 
 .PHONY: bench-headline
 bench-headline: ## measure and record the overwrites that the README shows, in four minutes
-	@SAFEFILE_BENCH_CASES="overwrite of 4 KiB over" SAFEFILE_BENCH_ROUNDS=3 SAFEFILE_BENCH_MS=700 SAFEFILE_BENCH_WARM_MS=7000 SAFEFILE_BENCH_RECORD=1 $(MAKE) bench
+	@SAFEFILE_BENCH_CASES="Beside other servers" SAFEFILE_BENCH_RECORD=1 $(MAKE) bench
 
 # COMMAND=PATH measures an installed `safefile`.
 .PHONY: bench-starts
@@ -197,7 +197,7 @@ bench-locks: build ## measure leases against npm redlock, etcd and a bare SET NX
 	@etcd="$$(scripts/etcd.sh)"; $(redis) && SAFEFILE_BENCH_ETCD="$$etcd" exec node dist/bench/locks/main.js
 
 # A few minutes, once; what cannot be built is left out. No other target needs them.
-bench-peers: ## install what the benchmarks compare with: MinIO, restic, write-file-atomic
+bench-peers: ## install what the benchmarks compare with: etcd, MinIO, SeaweedFS, restic
 	@scripts/peers.sh
 
 # MINUTES (60), KILL_SECONDS (60) and SEED say how long, how often, and which; SAFEFILE_BENCH_DIR where. Some GiB an hour.

@@ -1,5 +1,9 @@
 import type { ContenderName } from "./contenders/index.js";
 import type { Load } from "./load.js";
+import type { ServerName } from "./servers.js";
+
+/** A row of a table. Servers get their load from the generator in Go, all others from Node. */
+export type RowName = ContenderName | ServerName;
 
 const KiB = 1024;
 const MiB = 1024 * KiB;
@@ -8,6 +12,8 @@ const MiB = 1024 * KiB;
 export interface Column {
   readonly title: string;
   readonly load: Omit<Load, "ms">;
+  /** The ratio that the second contender should reach. */
+  readonly goal?: number;
 }
 
 export interface Case {
@@ -16,7 +22,7 @@ export interface Case {
   readonly unit: "operations a second" | "MB a second";
   readonly columns: readonly Column[];
   /** The first one is the basis of the ratios. */
-  readonly contenders: readonly ContenderName[];
+  readonly contenders: readonly RowName[];
   /** Whether `make bench-quick` runs it. */
   readonly isQuick: boolean;
 }
@@ -31,22 +37,23 @@ const at = (concurrency: number, load: Omit<Load, "ms" | "concurrency">): Column
 
 export const CASES: readonly Case[] = [
   {
-    title: "Durable overwrite of 4 KiB over 1,000 paths, by concurrency",
+    title: "Beside other servers",
     unit: "operations a second",
-    columns: [1, 16, 64, 256].map((concurrency) => at(concurrency, { workload: "write", ...small })),
-    contenders: [
-      "hand loop",
-      "engine",
-      "Safefile",
-      "Safefile, WriteFiles",
-      "Safefile, 2 replicas",
-      "Safefile, 2 replicas, 2 trees",
-      "naive pipeline",
-      "write-file-atomic",
-      "MinIO",
-      "bare grpc-js",
+    columns: [
+      { ...at(1, { workload: "write", ...small }), title: "overwrite, 1" },
+      { ...at(16, { workload: "write", ...small }), title: "overwrite, 16" },
+      { ...at(64, { workload: "write", ...small }), title: "overwrite, 64", goal: 1.6 },
+      { ...at(64, { workload: "write", ...small, paths: "new" }), title: "create, 64", goal: 1.3 },
     ],
+    contenders: ["SeaweedFS filer", "Safefile with Redis", "etcd", "MinIO"],
     isQuick: true,
+  },
+  {
+    title: "Streams and replicas: overwrites of 4 KiB, by concurrency",
+    unit: "operations a second",
+    columns: [1, 64].map((concurrency) => at(concurrency, { workload: "write", ...small })),
+    contenders: ["Safefile", "Safefile, WriteFiles", "Safefile, 2 replicas", "Safefile, 2 replicas, 2 trees"],
+    isQuick: false,
   },
   {
     title: "Cost of whole files after a power cut: 4 KiB, by concurrency",
@@ -60,24 +67,6 @@ export const CASES: readonly Case[] = [
     unit: "operations a second",
     columns: [1, 16, 64].map((concurrency) => at(concurrency, { workload: "write", ...small })),
     contenders: ["Safefile", "Safefile, guarded"],
-    isQuick: false,
-  },
-  {
-    title: "Durable overwrite by 16 callers, by number of paths and size",
-    unit: "operations a second",
-    columns: [
-      { title: "1 path, 4 KiB", load: { workload: "write", concurrency: 16, paths: 1, sizeBytes: 4 * KiB } },
-      { title: "1,000 paths, 1 KiB", load: { workload: "write", concurrency: 16, paths: PATHS, sizeBytes: KiB } },
-      { title: "1,000 paths, 64 KiB", load: { workload: "write", concurrency: 16, paths: PATHS, sizeBytes: 64 * KiB } },
-    ],
-    contenders: ["hand loop", "engine", "Safefile", "naive pipeline"],
-    isQuick: false,
-  },
-  {
-    title: "A new file of 4 KiB, by concurrency",
-    unit: "operations a second",
-    columns: [1, 16, 64].map((concurrency) => at(concurrency, { workload: "write", paths: "new", sizeBytes: 4 * KiB })),
-    contenders: ["hand loop", "engine", "Safefile"],
     isQuick: false,
   },
   {

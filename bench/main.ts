@@ -5,8 +5,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { loadavg, tmpdir } from "node:os";
 import path from "node:path";
 import { Cleanup } from "../test/support/cleanup.js";
-import { CASES, type Case } from "./cases.js";
-import type { ContenderName } from "./contenders/index.js";
+import { CASES, type Case, type RowName } from "./cases.js";
 import { auditEntries } from "./figures/audit.js";
 import { callerLimits } from "./figures/caller-limits.js";
 import { capture } from "./figures/capture.js";
@@ -27,10 +26,11 @@ import { scale } from "./figures/scale.js";
 import { trees } from "./figures/trees.js";
 import { versions } from "./figures/versions.js";
 import type { Findings } from "./load.js";
-import { LeftOutError, peer } from "./peers.js";
+import { LeftOutError } from "./peers.js";
 import { ContenderProcess } from "./process.js";
 import { type Found, tableOf } from "./report.js";
 import { machine, publish } from "./results.js";
+import { isServer, Server } from "./servers.js";
 import { isQuick, MS, ROUNDS, WARM_MS } from "./settings.js";
 
 /** Runs only the cases and figures whose title contains one of these words. */
@@ -39,19 +39,25 @@ const ONLY = (process.env.SAFEFILE_BENCH_CASES ?? "").split(",").filter(Boolean)
 /** A run of some cases is mostly an experiment, so it only prints unless it is told to record. */
 const isRecorded = !isQuick && (ONLY.length === 0 || process.env.SAFEFILE_BENCH_RECORD === "1");
 
-/** Contenders that could not be compared, with the reason. */
-const leftOut = new Map<string, string>();
+/** The beginnings of the names that run only when they are asked for, so that the rest ends within twenty minutes. */
+const ON_REQUEST = [
+  ...["Cost of whole files", "Ten files", "Stat", "Growth", "revisions", "packed history", "scale", "cold paths"],
+  ...["compaction", "forgetting", "versions", "replay", "trees", "large transaction", "capture", "mirror"],
+];
+
+/** What the results say below a table: the build of a contender, or why it could not be compared. */
+const notes = new Map<string, string>();
 
 const noteLeftOut =
   (name: string) =>
   (error: unknown): undefined => {
     if (!(error instanceof LeftOutError)) throw error;
-    leftOut.set(name, error.message);
+    notes.set(name, `left out: ${error.message}`);
   };
 
 /** Runs each workload once, with as many callers as in the measurement. */
-async function warmUp(started: ContenderProcess, { columns }: Case): Promise<void> {
-  const loads = new Map(columns.map(({ load }) => [load.workload, load]));
+async function warmUp(started: ContenderProcess | Server, { columns }: Case): Promise<void> {
+  const loads = new Map(columns.map(({ load }) => [`${load.workload} ${load.paths === "new"}`, load]));
   for (const load of loads.values()) await started.run({ ...load, ms: WARM_MS / loads.size });
 }
 
@@ -59,14 +65,17 @@ async function warmUp(started: ContenderProcess, { columns }: Case): Promise<voi
 async function runCase(each: Case, base: string): Promise<Found> {
   const cleanup = new Cleanup();
   try {
-    const processes = new Map<ContenderName, ContenderProcess>();
+    const processes = new Map<RowName, ContenderProcess | Server>();
     for (const name of each.contenders) {
-      const started = await ContenderProcess.start(cleanup, name, base).catch(noteLeftOut(name));
+      const starting = isServer(name) ? Server.start(cleanup, name, base) : ContenderProcess.start(cleanup, name, base);
+      const started = await starting.catch(noteLeftOut(name));
       if (!started) continue;
+      if (started instanceof Server && started.started.version) notes.set(name, started.started.version);
       processes.set(name, started);
       await warmUp(started, each);
     }
     const names = [...processes.keys()];
+    if (names.length === 0) throw new LeftOutError(notes.get(each.contenders[0] ?? ""));
     const found = new Map(names.map((name) => [name, each.columns.map((): Findings[] => [])]));
     for (let round = 1; round <= ROUNDS; round++) {
       const first = round % names.length;
@@ -116,7 +125,19 @@ async function measure(each: Measure, base: string): Promise<Figure[]> {
   }
 }
 
-const isWanted = (name: string): boolean => ONLY.length === 0 || ONLY.some((word) => name.includes(word));
+const isWanted = (name: string): boolean =>
+  ONLY.length > 0
+    ? ONLY.some((word) => name.includes(word))
+    : isQuick || !ON_REQUEST.some((start) => name.startsWith(start));
+
+const NAMES = [...CASES.map(({ title }) => title), ...Object.keys(FIGURES)];
+const unknown = ONLY.find((word) => !NAMES.some((name) => name.includes(word)));
+if (unknown) {
+  process.stderr.write(`SAFEFILE_BENCH_CASES: none of these names contains "${unknown}":\n${NAMES.join("\n")}\n`);
+  process.exit(2);
+}
+if (ONLY.length === 0 && !isQuick)
+  process.stderr.write(`Left out, unless SAFEFILE_BENCH_CASES names them: ${ON_REQUEST.join(", ")}\n`);
 
 /** The command that repeats one measurement with the settings of this run. */
 function commandFor(name: string): string {
@@ -150,19 +171,14 @@ async function report(name: string, measured: () => Promise<string>): Promise<vo
   }
 }
 
-/** Says which contenders of a case were left out, and which build of MinIO ran. */
-async function peersOf({ contenders }: Case): Promise<string> {
-  const lines = contenders.flatMap((name) => (leftOut.has(name) ? [`Without ${name}: ${leftOut.get(name)}`] : []));
-  if (contenders.includes("MinIO") && !leftOut.has("MinIO"))
-    lines.push(execFileSync(await peer("minio"), ["--version"], { encoding: "utf8" }).split("\n", 1)[0] ?? "");
-  return lines.map((line) => `\n- ${line}`).join("");
-}
+const notesOf = ({ contenders }: Case): string =>
+  contenders.flatMap((name) => (notes.has(name) ? [`\n- ${name}: ${notes.get(name)}`] : [])).join("");
 
 try {
   for (const each of CASES.filter(({ title, isQuick: isShort }) => (!isQuick || isShort) && isWanted(title)))
     await report(each.title, async () => {
       const table = tableOf(each, await runCase(each, base));
-      return `${ROUNDS} rounds of ${MS} ms after ${WARM_MS / 1_000} s of warming up.\n${table}${await peersOf(each)}`;
+      return `${ROUNDS} rounds of ${MS} ms after ${WARM_MS / 1_000} s of warming up.\n${table}${notesOf(each)}`;
     });
   for (const [name, each] of Object.entries(FIGURES))
     if (!isQuick && isWanted(name)) await report(name, async () => figuresTable(await measure(each, base)));

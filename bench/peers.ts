@@ -8,7 +8,7 @@ const built = (file: string): string => fileURLToPath(new URL(`../../.tools/peer
 export class LeftOutError extends Error {}
 
 /** The path of a program or package. Throws LeftOutError if it is not installed. */
-export async function peer(name: "minio" | "restic" | "write-file-atomic"): Promise<string> {
+export async function peer(name: "etcd" | "minio" | "restic" | "weed"): Promise<string> {
   const found = built(name);
   const isThere = await access(found, constants.X_OK).then(
     () => true,

@@ -1,9 +1,9 @@
-import type { Case } from "./cases.js";
-import type { ContenderName } from "./contenders/index.js";
+import type { Case, RowName } from "./cases.js";
 import { type Findings, median } from "./load.js";
+import { isServer } from "./servers.js";
 
 /** The findings of each contender, per column and round. */
-export type Found = ReadonlyMap<ContenderName, readonly (readonly Findings[])[]>;
+export type Found = ReadonlyMap<RowName, readonly (readonly Findings[])[]>;
 
 export const digits = (value: number): string => {
   if (Number.isNaN(value)) return "–";
@@ -19,7 +19,7 @@ const value = (each: Case, column: number, { perSecond }: Findings): number =>
   each.unit === "MB a second" ? (perSecond * (each.columns[column]?.load.sizeBytes ?? 0)) / MB : perSecond;
 
 /** The ratios of two contenders, one for each round. */
-function ratios(found: Found, of: ContenderName, to: ContenderName, column: number): number[] {
+function ratios(found: Found, of: RowName, to: RowName, column: number): number[] {
   const [ours = [], theirs = []] = [found.get(of)?.[column], found.get(to)?.[column]];
   return ours.flatMap(({ perSecond }, round) => {
     const other = theirs[round];
@@ -28,13 +28,15 @@ function ratios(found: Found, of: ContenderName, to: ContenderName, column: numb
 }
 
 export function tableOf(each: Case, found: Found): string {
-  const [first] = each.contenders as [ContenderName];
-  const cell = (contender: ContenderName, column: number): string => {
+  const [first, second] = each.contenders as [RowName, RowName?];
+  const cell = (contender: RowName, column: number): string => {
     const runs = found.get(contender)?.[column] ?? [];
     if (runs.length === 0) return "–";
     const rate = digits(median(runs.map((run) => value(each, column, run))));
     const [p50, p99] = [median(runs.map(({ p50Ms }) => p50Ms)), median(runs.map(({ p99Ms }) => p99Ms))];
-    const ratio = contender === first ? "" : `${ratioOf(ratios(found, contender, first, column))}<br>`;
+    const compared = contender === first ? [] : ratios(found, contender, first, column);
+    const goal = contender === second && each.columns[column]?.goal;
+    const ratio = compared.length > 0 ? `${ratioOf(compared)}${goal ? `, goal ${goal}` : ""}<br>` : "";
     const us = median(runs.map(({ processorUs = Number.NaN }) => processorUs));
     return `${ratio}${rate}<br>${digits(p50)} / ${digits(p99)} ms<br>${digits(us)} µs`;
   };
@@ -43,7 +45,7 @@ export function tableOf(each: Case, found: Found): string {
   );
   const heads = ["", ...each.columns.map(({ title }) => title)];
   return [
-    `Ratio to ${first} in the same round (lowest–highest), ${each.unit}, latency p50 / p99, processor time of all processes for one operation.`,
+    `Ratio to ${first} in the same round (lowest–highest), ${each.unit}, latency p50 / p99, processor time of ${isServer(first) ? "the server" : "all processes"} for one operation.`,
     "",
     `| ${heads.join(" | ")} |`,
     `|${heads.map(() => "---|").join("")}`,
@@ -56,14 +58,15 @@ export function tableOf(each: Case, found: Found): string {
 export interface Cell {
   readonly rate: string;
   readonly latency: string;
+  readonly processor: string;
 }
 
 /** Reads a table of `tableOf`. A contender or a column that was not measured has no cell. */
-export function cellOf(table: string, contender: ContenderName, column: string): Cell | undefined {
+export function cellOf(table: string, contender: RowName, column: string): Cell | undefined {
   const rows = table
     .split("\n")
     .flatMap((line) => (line.startsWith("|") ? [line.split("|").map((cell) => cell.trim())] : []));
   const text = rows.find(([, name]) => name === contender)?.[rows[0]?.indexOf(column) ?? -1] ?? "";
-  const [, rate, latency] = /(?:^|<br>)([\d,.]+)<br>([\d,.]+ \/ [\d,.]+ ms)/.exec(text) ?? [];
-  return rate && latency ? { rate, latency } : undefined;
+  const [, rate, latency, processor = ""] = /(?:^|<br>)([\d,.]+)<br>([\d,.]+ \/ [\d,.]+ ms)<br>(.*)/.exec(text) ?? [];
+  return rate && latency ? { rate, latency, processor } : undefined;
 }

@@ -4,10 +4,7 @@ import { dd } from "./dd.js";
 import { startGuarded } from "./guarded.js";
 import { handLoop } from "./hand-loop.js";
 import { leftToTheKernel } from "./left-to-the-kernel.js";
-import { minio } from "./minio.js";
-import { naive } from "./naive.js";
 import { oneByOne, safefile, startSafefile, stream, twoTrees, unary } from "./safefile.js";
-import { writeFileAtomic } from "./write-file-atomic.js";
 
 /** Loaded only when needed: a process can load only one build of the engine, and another contender brings its own. */
 const engine: Start = async (place) => (await import("./engine.js")).engine(place);
@@ -22,9 +19,6 @@ export const CONTENDERS = {
   "Safefile, 2 replicas": safefile(2),
   "Safefile, 2 replicas, 2 trees": twoTrees,
   "Safefile, one by one": oneByOne,
-  "naive pipeline": naive,
-  "write-file-atomic": writeFileAtomic,
-  MinIO: minio,
   "dd conv=fsync": dd,
   "bare grpc-js": bare,
 } as const satisfies Record<string, Start>;

@@ -1,6 +1,5 @@
 /** Takes the figures of the README and of the performance page from the recorded results of the benchmarks. */
-import { CASES, type Case } from "../../bench/cases.js";
-import type { ContenderName } from "../../bench/contenders/index.js";
+import { CASES, type Case, type RowName } from "../../bench/cases.js";
 import { overviewOf } from "../../bench/overview.js";
 import { cellOf } from "../../bench/report.js";
 import { originOf, sectionIn } from "../../bench/results.js";
@@ -15,7 +14,7 @@ function caseOf(start: string): Case {
   return found;
 }
 
-const OVERWRITE = caseOf("Durable overwrite of 4 KiB");
+const OVERWRITE = caseOf("Beside other servers");
 const READ = caseOf("Read of 4 KiB");
 const LARGE = caseOf("Large files");
 
@@ -23,15 +22,15 @@ interface Row {
   readonly what: string;
   readonly of: Case;
   readonly column: string;
-  readonly ours?: ContenderName;
-  readonly peers: readonly ContenderName[];
+  readonly ours?: RowName;
+  readonly peers: readonly RowName[];
 }
 
-const WRITERS: readonly ContenderName[] = ["hand loop", "MinIO", "write-file-atomic"];
+const SERVED = { of: OVERWRITE, ours: "Safefile with Redis", peers: ["etcd", "MinIO", "SeaweedFS filer"] } as const;
 const ROWS: readonly Row[] = [
-  { what: "overwrite of 4 KiB, 1 caller", of: OVERWRITE, column: "1", peers: WRITERS },
-  { what: "the same, 64 callers", of: OVERWRITE, column: "64", peers: WRITERS },
-  { what: "the same by WriteFiles", of: OVERWRITE, column: "64", ours: "Safefile, WriteFiles", peers: [] },
+  { what: "overwrite of 4 KiB, 1 caller", column: "overwrite, 1", ...SERVED },
+  { what: "the same, 64 callers", column: "overwrite, 64", ...SERVED },
+  { what: "new file of 4 KiB, 64 callers", column: "create, 64", ...SERVED },
   { what: "read of 4 KiB, 1 caller", of: READ, column: "1", peers: ["bare grpc-js", "hand loop"] },
   { what: "the same, 64 callers", of: READ, column: "64", peers: ["bare grpc-js", "hand loop"] },
   { what: "upload of 1 GiB", of: LARGE, column: "upload of 1 GiB", peers: ["bare grpc-js", "dd conv=fsync"] },
@@ -55,25 +54,24 @@ function summaryOf(results: string): string {
   return [head, "|---|---|---|---|---|", ...rows].join("\n");
 }
 
-const HEADLINE: readonly (readonly [ContenderName, string])[] = [
-  ["Safefile", "Safefile, a call for each file"],
-  ["Safefile, WriteFiles", "Safefile, a stream of files (WriteFiles)"],
-  ["hand loop", "a loop by hand (copy, fsync, rename), without locks or verification"],
-  ["MinIO", "MinIO with versions"],
-  ["write-file-atomic", "write-file-atomic, which keeps no earlier version"],
+const HEADLINE: readonly (readonly [RowName, string])[] = [
+  ["Safefile with Redis", "Safefile with its Redis: plain files with versions, flushed"],
+  ["etcd", "etcd: keys with versions, flushed"],
+  ["MinIO", "MinIO: objects with versions; flushes the content, not its name"],
+  ["SeaweedFS filer", "SeaweedFS's filer: no versions; flushes the content, not its name"],
 ];
 
 function headlineOf(section: string): string {
   const { version, cores } = originOf(section);
   const rows = HEADLINE.flatMap(([name, what]) => {
-    const [one, many] = ["1", "64"].map((column) => cellOf(section, name, column));
-    return one && many ? [`| ${what} | ${one.rate} | ${many.rate} | ${many.latency} |`] : [];
+    const [one, many] = ["overwrite, 1", "overwrite, 64"].map((column) => cellOf(section, name, column));
+    return one && many ? [`| ${what} | ${one.rate} | ${many.rate} | ${many.latency} | ${many.processor} |`] : [];
   });
   return [
-    `Overwrites of 4 KiB a second on ext4, measured with version ${version} on ${cores} cores that callers, replica and Redis share:`,
+    `Overwrites of 4 KiB a second on ext4, measured with version ${version} on ${cores} cores that callers and server share:`,
     "",
-    "| | 1 caller | 64 callers | latency p50 / p99 at 64 |",
-    "|---|---|---|---|",
+    "| | 1 caller | 64 callers | latency p50 / p99 at 64 | server's processor time at 64 |",
+    "|---|---|---|---|---|",
     ...rows,
   ].join("\n");
 }

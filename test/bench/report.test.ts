@@ -45,7 +45,7 @@ test("a table is read as it was written", () => {
     ["Safefile", [rounds(7), rounds(1_234)]],
   ]);
   const table = tableOf(each, found);
-  assert.deepEqual(cellOf(table, "hand loop", "few"), { rate: "12.3", latency: "1.00 / 2.00 ms" });
+  assert.deepEqual(cellOf(table, "hand loop", "few"), { rate: "12.3", latency: "1.00 / 2.00 ms", processor: "– µs" });
   assert.equal(cellOf(table, "Safefile", "many")?.rate, "1,234");
   assert.equal(cellOf(table, "Safefile", "no such column"), undefined);
 });

@@ -13,9 +13,9 @@ test("a new measurement reaches the README, its chart and the performance page, 
   const overwrite = CASES[0]!;
   const rates = (...all: number[]) => all.map((perSecond) => [{ perSecond, p50Ms: 3, p99Ms: 4 }]);
   const found: Found = new Map([
-    ["hand loop", rates(101, 102, 103, 104)],
-    ["Safefile", rates(201, 202, 7_203, 204)],
-    ["Safefile, WriteFiles", rates(301, 302, 303, 304)],
+    ["SeaweedFS filer", rates(101, 102, 103, 104)],
+    ["Safefile with Redis", rates(201, 202, 7_203, 204)],
+    ["etcd", rates(301, 302, 303, 304)],
   ]);
   const section = `## ${overwrite.title}\n\n${machine()}.\n\n${tableOf(overwrite, found)}`;
   const pages = figurePages((file) => (file === "bench/RESULTS.md" ? withSection(read(file), section) : read(file)));
@@ -24,9 +24,9 @@ test("a new measurement reaches the README, its chart and the performance page, 
   assert.match(readme, /\| 201 \| 7,203 \| 3\.00 \/ 4\.00 ms \|/);
   assert.ok(readme.includes(`measured with version ${VERSION} `));
   assert.doesNotMatch(readme, /\| MinIO/);
-  assert.ok(performance.includes(`| 7,203 | 3.00 / 4.00 ms | hand loop 103 | ${VERSION} |`));
+  assert.ok(performance.includes(`| 7,203 | 3.00 / 4.00 ms | etcd 303; SeaweedFS filer 103 | ${VERSION} |`));
   const ticks = [...chart.matchAll(/"middle" class="quiet">([^<]*)</g)].map(([, text]) => text);
-  assert.deepEqual(ticks, ["1", "16", "64", "256"]);
+  assert.deepEqual(ticks, ["1", "16", "64"]);
   assert.match(chart, />8,000</);
   assert.equal(chart.match(/<path /g)?.length, 3);
 });

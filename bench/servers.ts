@@ -1,0 +1,149 @@
+/** The servers that the generator writes to: Safefile, and what people would run instead. Each is one node on loopback. */
+import { execFileSync, spawn } from "node:child_process";
+import { once } from "node:events";
+import { globSync, rmSync } from "node:fs";
+import { mkdtemp, rm } from "node:fs/promises";
+import path from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { type Cleanup, endWithParent } from "../test/support/cleanup.js";
+import { freePort } from "../test/support/redis.js";
+import type { Place } from "./contender.js";
+import { run } from "./contenders/job.js";
+import { startSafefile } from "./contenders/safefile.js";
+import { Generator, percentile, S3_ROOT, type Writes } from "./generator.js";
+import type { Findings, Load } from "./load.js";
+import { peer } from "./peers.js";
+import { processorUs } from "./processor-time.js";
+
+const START_MS_MAX = 60_000;
+const START_POLL_MS = 300;
+
+interface Started extends Pick<Writes, "protocol" | "addresses"> {
+  /** The processes whose time counts. */
+  readonly pids: readonly number[];
+  readonly version?: string;
+  readonly logs?: () => string;
+}
+
+async function freePorts(count: number): Promise<number[]> {
+  const ports = new Set<number>();
+  while (ports.size < count) ports.add(await freePort());
+  return [...ports];
+}
+
+async function launch(
+  { cleanup, directory }: Place,
+  name: "etcd" | "minio" | "weed",
+  words: readonly string[],
+  env: Readonly<Record<string, string>> = {},
+): Promise<Pick<Started, "pids" | "version" | "logs">> {
+  const program = await peer(name);
+  const version = execFileSync(program, [name === "weed" ? "version" : "--version"], { stdio: "pipe" });
+  const child = spawn(program, words, { cwd: directory, env: { ...process.env, ...env } });
+  endWithParent(child);
+  const exited = once(child, "exit");
+  cleanup.defer(() => {
+    child.kill("SIGKILL");
+    return exited;
+  });
+  let logs = "";
+  for (const stream of [child.stdout, child.stderr])
+    stream.on("data", (chunk: Buffer) => {
+      logs = (logs + chunk).slice(-4_096);
+    });
+  return { pids: [Number(child.pid)], version: `${version}`.split("\n", 1)[0] ?? "", logs: () => logs };
+}
+
+async function safefile(place: Place): Promise<Started> {
+  const { replicas, redis } = await startSafefile(place, 1);
+  return { addresses: replicas.map(({ address }) => address), pids: [...replicas.map(({ pid }) => pid), redis.pid] };
+}
+
+async function etcd(place: Place): Promise<Started> {
+  const [address = "", members] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
+  const started = await launch(place, "etcd", [
+    ...["--data-dir=data", "--quota-backend-bytes=8000000000", `--initial-cluster=default=http://${members}`],
+    ...[`--listen-client-urls=http://${address}`, `--advertise-client-urls=http://${address}`],
+    ...[`--listen-peer-urls=http://${members}`, `--initial-advertise-peer-urls=http://${members}`],
+  ]);
+  return { ...started, protocol: "etcd", addresses: [address] };
+}
+
+async function minio(place: Place): Promise<Started> {
+  const address = `127.0.0.1:${await freePort()}`;
+  const words = ["--certs-dir", "certs", "server", "--quiet", "--address", address, `${place.directory}/data`];
+  const started = await launch(place, "minio", words, {
+    MINIO_ROOT_USER: S3_ROOT.user,
+    MINIO_ROOT_PASSWORD: S3_ROOT.password,
+    MINIO_BROWSER: "off",
+    MINIO_UPDATE: "off",
+    MINIO_CALLHOME_ENABLE: "off",
+  });
+  return { ...started, protocol: "s3", addresses: [address] };
+}
+
+async function filer(place: Place): Promise<Started> {
+  const names = ["filer", "master", "volume"].flatMap((part) => [`${part}.port`, `${part}.port.grpc`]);
+  const ports = await freePorts(names.length);
+  // No option moves these sockets.
+  place.cleanup.defer(() => globSync(`/tmp/seaweedfs-*-{${ports}}.sock`).map((each) => rmSync(each, { force: true })));
+  const started = await launch(place, "weed", [
+    ...["server", `-dir=${place.directory}`, "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-filer"],
+    ...["-master.telemetry=false", "-master.raftHashicorp", "-master.electionTimeout=1s"],
+    ...["-master.volumeSizeLimitMB=1024", "-volume.max=32", "-volume.minFreeSpace=0"],
+    ...names.map((name, at) => `-${name}=${ports[at]}`),
+  ]);
+  return { ...started, protocol: "filer", addresses: [`127.0.0.1:${ports[0]}`] };
+}
+
+const SERVERS = { "SeaweedFS filer": filer, "Safefile with Redis": safefile, etcd, MinIO: minio };
+export type ServerName = keyof typeof SERVERS;
+export const isServer = (name: string): name is ServerName => name in SERVERS;
+
+/** A running server. Its findings have the processor time of the server alone. */
+export class Server {
+  private readonly prepared = new Set<string>();
+  private creations = 0;
+
+  private constructor(
+    private readonly generator: Generator,
+    private readonly directory: string,
+    readonly started: Started,
+  ) {}
+
+  /** Throws LeftOutError if the server or Go is not installed. */
+  static async start(cleanup: Cleanup, name: ServerName, base: string): Promise<Server> {
+    const generator = Generator.build();
+    const directory = await mkdtemp(path.join(base, "server-"));
+    cleanup.defer(() => rm(directory, { recursive: true, force: true }));
+    const server = new Server(generator, directory, await SERVERS[name]({ cleanup, directory }));
+    for (const untilMs = performance.now() + START_MS_MAX; ; await sleep(START_POLL_MS)) {
+      try {
+        await server.send({ directory: "ready", count: 1 });
+        return server;
+      } catch (cause) {
+        if (performance.now() > untilMs)
+          throw new Error(`${name} did not start:\n${server.started.logs?.()}`, { cause });
+      }
+    }
+  }
+
+  async run({ paths, sizeBytes: size, concurrency: callers, ms }: Load): Promise<Findings> {
+    const directory = paths === "new" ? `new-${this.creations++}` : `files-${paths}`;
+    const writes = { directory, size, callers, paths: paths === "new" ? 0 : paths };
+    if (paths !== "new" && !this.prepared.has(directory)) await this.send({ ...writes, count: paths });
+    this.prepared.add(directory);
+    // Otherwise this server would pay for what the one before has left to the kernel.
+    await run({ command: ["sync", "-f", this.directory] });
+    const usedUs = (): number => this.started.pids.reduce((sum, pid) => sum + processorUs(pid), 0);
+    const startUs = usedUs();
+    const { perSecond, latenciesMs } = await this.send({ ...writes, ms });
+    const [p50Ms, p99Ms] = [percentile(latenciesMs, 50), percentile(latenciesMs, 99)];
+    return { perSecond, p50Ms, p99Ms, processorUs: (usedUs() - startUs) / latenciesMs.length };
+  }
+
+  private send(writes: Omit<Writes, "addresses">) {
+    const { protocol = "safefile", addresses } = this.started;
+    return this.generator.send({ ...writes, protocol, addresses });
+  }
+}
