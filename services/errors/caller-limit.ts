@@ -6,11 +6,15 @@ export class CallerLimitError extends SafeOperationError {
   constructor(details: { what: string; limit: number; setting: string }, retryAfterMs = 200) {
     const { what, limit, setting } = details;
     const raise = setting && `, or ask an administrator to raise ${setting}`;
+    // A flood makes one for each call, and nobody reads its stack, which is a sixth of the work of refusing.
+    const { stackTraceLimit } = Error;
+    Error.stackTraceLimit = 0;
     super(
       "LIMIT_EXCEEDED",
       "RESOURCE_EXHAUSTED",
       `You have reached the limit of ${limit} ${what} for one caller. Nothing was changed; try again in ${retryAfterMs} ms${raise}.`,
       { metadata: details, retryAfterMs },
     );
+    Error.stackTraceLimit = stackTraceLimit;
   }
 }

@@ -91,7 +91,7 @@ test("reads of the past count against a caller's bytes, and one caller gets half
   const settings = { callerCallsPerSecondMax: 0, callerStreamsMax: 0, callsMax: 100, readsMax: 100 };
   const limitsOf = (callerBytesPerSecondMax: number) => {
     const limits = new CallerLimits({ ...settings, callerBytesPerSecondMax, watchersMax: 9, lockWatchesMax: 9 });
-    return (identity: string, method: DescMethod) => limits.admit({ identity } as Caller, "", method, {});
+    return (identity: string, method: DescMethod) => limits.admit({ identity } as Caller, "", method, () => ({}));
   };
   const admit = limitsOf(0);
   const scans = [history.diffTree, history.getUsage, history.diffTree, history.getUsage].map((rpc) => admit("a", rpc));

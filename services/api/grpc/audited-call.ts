@@ -176,6 +176,11 @@ export class AuditedCall {
     this.auditing.trail.record(earlier ? { ...entry, ...earlier, replayed: true } : entry);
   }
 
+  /** Whether the trail will only count this refusal of a call that was not admitted, and so needs nothing of its request. */
+  onlyCounts({ reason }: SafeOperationError): boolean {
+    return this.auditing.trail.failures.isSpent({ identity: this.identity, reason }, this.peer.host);
+  }
+
   failed(failure: SafeOperationError, facts: ReadonlyMap<string, string>): void {
     if (!this.isRecorded && !this.isConcealed && !isRefusal(failure)) return;
     const { status, reason, outcome, metadata } = failure;

@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from "node:timers/promises";
 import type { DescMethod, DescService, MessageInitShape } from "@bufbuild/protobuf";
 import type * as grpc from "@grpc/grpc-js";
 import { type Caller, NO_NAME } from "../../access/caller.js";
@@ -20,7 +21,7 @@ import { paced, type Several, sendStream } from "./answer-stream.js";
 import { AuditedCall, type Auditing } from "./audited-call.js";
 import { type Allowance, type CallerLimitSettings, CallerLimits } from "./caller-limits.js";
 import { credentialsOf, peerOf } from "./connection.js";
-import { type Request, Unreadable } from "./definition.js";
+import { type Request, readRequest, Undecoded, Unreadable } from "./definition.js";
 import { Ended } from "./ended.js";
 import { hasManyChanges, isWatch, streamsAnswers, streamsRequests, worksWithoutVolume } from "./method-kind.js";
 import { readable, readableOne } from "./requests.js";
@@ -210,15 +211,16 @@ export class Calls {
     let renewal: NodeJS.Timeout | undefined;
     try {
       const host = this.callerLimits.isSet ? peerOf(call.wire).host : "";
-      const request = requestOf(call);
-      if (request) call.audit?.note(request);
       const credentials = callers && credentialsOf(call.wire);
       if (credentials) call.caller = await this.callerLimits.identify(callers, credentials, host);
-      this.admit(call, host, request);
+      this.admit(call, host);
+      decode(call);
       if (!handler) throw new NotImplementedError({ what: `${method.parent.typeName}/${method.name}` });
       this.checkLoad();
       this.authorize(call);
       this.keepAuthorized(call, credentials && (() => callers.callerOf(credentials)));
+      // The wait comes after this, so that a caller who loses its rights meanwhile gets no turn.
+      if (call.allowance?.waitMs) await turnOf(call, call.allowance.waitMs);
       this.checkVolume(call);
       const recorded = call.audit?.begin();
       if (recorded) await recorded.then(() => ended.signal.throwIfAborted());
@@ -258,13 +260,13 @@ export class Calls {
   }
 
   /** Notes the caller for the audit trail, and counts the call against the caller's limits. */
-  private admit(call: OpenCall, host: string, request: object | undefined): void {
+  private admit(call: OpenCall, host: string): void {
     const { method, audit, caller, ended } = call;
     if (audit) audit.identity = caller.identity;
     // The call may have been answered meanwhile. A change that began after that would contradict the answer.
     if (ended.reason !== undefined) throw ended.reason;
     if (caller !== NO_NAME || this.callerLimits.isSet)
-      call.allowance = this.callerLimits.admit(caller, host, method, request);
+      call.allowance = this.callerLimits.admit(caller, host, method, () => decode(call));
   }
 
   private checkLoad(): void {
@@ -341,6 +343,8 @@ export class Calls {
     const status = toServiceError(shownError(failure, call.rights), facts.set("trace_id", span.traceId));
     if (call.callback) call.callback(status, null);
     else call.wire.emit("error", status);
+    // An entry has the paths of its request. Most of a flood is only counted, and stays undecoded.
+    if (call.audit && !call.audit.onlyCounts(failure)) decode(call);
     call.audit?.failed(failure, facts);
   }
 }
@@ -360,9 +364,20 @@ const contextOf = ({ caller, rights, admission, audit, span, facts, ended }: Ope
   },
 });
 
-/** Undefined for a stream of requests, and for a request that cannot be decoded. */
-const requestOf = ({ method, wire }: OpenCall): object | undefined =>
-  streamsRequests(method) || wire.request instanceof Unreadable ? undefined : wire.request;
+/** Decodes the request once, and notes it for the audit trail. Undefined for a stream, and for what cannot be decoded. */
+function decode({ method, wire, audit }: OpenCall): object | undefined {
+  if (streamsRequests(method)) return undefined;
+  if (wire.request instanceof Undecoded) wire.request = readRequest(method.input, wire.request.bytes);
+  if (wire.request instanceof Unreadable) return undefined;
+  audit?.note(wire.request);
+  return wire.request;
+}
+
+/** Throws when the call ends meanwhile: a change that began after that would contradict the answer. */
+async function turnOf({ ended: { signal } }: OpenCall, waitMs: number): Promise<void> {
+  await sleep(waitMs, undefined, { signal }).catch(() => undefined);
+  signal.throwIfAborted();
+}
 
 /**
  * Why the replica has ended the call, if it has. A handler that is stopped may throw an error of its own, but the caller

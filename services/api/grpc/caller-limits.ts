@@ -2,6 +2,7 @@ import type { DescMethod } from "@bufbuild/protobuf";
 import type { Caller } from "../../access/caller.js";
 import type { Callers, Credentials } from "../../access/callers.js";
 import { Rate } from "../../access/rate.js";
+import { Turns } from "../../access/turns.js";
 import { CallerLimitError } from "../../errors/index.js";
 import { shareOf, Tally } from "../../model/tally.js";
 import type { Submit } from "../../write/pipeline/submit.js";
@@ -21,6 +22,8 @@ export interface CallerLimitSettings {
 
 /** What an admitted call holds until its end. */
 export interface Allowance extends Disposable {
+  /** How long the call waits for its turn. */
+  readonly waitMs: number;
   /** Waits until a message of a stream is within the rates. Undefined when the call is not slowed. */
   readonly pace: ((message: object, signal: AbortSignal) => Promise<void>) | undefined;
   /** Counts the content in the one answer of a call. */
@@ -64,6 +67,7 @@ export class CallerLimits {
   /** Whether any limit applies to callers without a name. */
   readonly isSet: boolean;
   private readonly calls: Rate | undefined;
+  private readonly turns: Turns | undefined;
   private readonly bytes: Rate | undefined;
   private readonly streams: Slots | undefined;
   private readonly underWay: Slots;
@@ -76,6 +80,7 @@ export class CallerLimits {
   constructor(settings: CallerLimitSettings) {
     const { callerStreamsMax } = settings;
     this.calls = rateOf("calls a second", settings.callerCallsPerSecondMax, "callerCallsPerSecondMax");
+    this.turns = this.calls && new Turns(settings.callerCallsPerSecondMax);
     this.bytes = rateOf("bytes a second", settings.callerBytesPerSecondMax, "callerBytesPerSecondMax");
     this.streams = callerStreamsMax > 0 ? slotsOf("open streams", callerStreamsMax, "callerStreamsMax") : undefined;
     this.isSet = Boolean(this.calls ?? this.bytes ?? this.streams);
@@ -105,8 +110,8 @@ export class CallerLimits {
     }
   }
 
-  /** Throws CallerLimitError when the call is one too many. `request` is undefined for a stream of requests. */
-  admit({ identity }: Caller, host: string, method: DescMethod, request: object | undefined): Allowance {
+  /** Throws CallerLimitError when the call is one too many. `request` decodes it, and gives undefined for a stream. */
+  admit({ identity }: Caller, host: string, method: DescMethod, request: () => object | undefined): Allowance {
     const key = `${KEEPING_LOCKS.has(method.name) ? "locks" : "calls"} ${identity || `address ${host}`}`;
     const slots = [
       method.methodKind === "unary" ? undefined : this.streams,
@@ -115,7 +120,7 @@ export class CallerLimits {
     for (const { about, used } of slots) if (used.of(key) >= about.limit) throw new CallerLimitError(about);
     this.calls?.take(key, 1);
     const isTransfer = TRANSFERS.has(method.name);
-    const sizeBytes = this.bytes ? contentBytesOf(request) : 0;
+    const sizeBytes = this.bytes ? contentBytesOf(request()) : 0;
     if (isTransfer || sizeBytes > 0 || method.name === "DiffRevisions") this.bytes?.take(key, sizeBytes);
     const held = slots.map(({ used }) => used.add(key));
     const calls = hasManyChanges(method) ? this.calls : undefined;
@@ -128,6 +133,7 @@ export class CallerLimits {
       else if (isEmptyChunk(message)) await this.calls?.pace(key, 1, signal);
     };
     return {
+      waitMs: KEEPING_LOCKS.has(method.name) ? 0 : (this.turns?.take(key) ?? 0),
       pace: isTransfer && (this.calls || this.bytes) ? pace : undefined,
       charge: ({ diff }: { readonly diff?: string }) => {
         if (diff) this.bytes?.charge(key, Buffer.byteLength(diff));

@@ -26,6 +26,11 @@ export class Unreadable {
   constructor(readonly cause: unknown) {}
 }
 
+/** The one request of a call as it has arrived. It is decoded only when its caller's limits have admitted the call. */
+export class Undecoded {
+  constructor(readonly bytes: Uint8Array) {}
+}
+
 export function readRequest(schema: DescMessage, bytes: Uint8Array): Message | Unreadable {
   try {
     if (hasTooManyFields(schema, bytes))
@@ -42,17 +47,18 @@ function serializerOf(schema: DescMessage): grpc.serialize<unknown> {
   return (sent) => new Frames(Array.isArray(sent) ? sent.map(encode) : [encode(sent as object)]) as unknown as Buffer;
 }
 
-/** The definition of `service` for grpc-js. */
+/** The definition of `service` for grpc-js. A request that is not part of a stream stays `Undecoded`. */
 export function definitionOf(service: DescService): grpc.ServiceDefinition {
   const definition: Record<string, grpc.MethodDefinition<unknown, unknown>> = {};
   for (const method of service.methods) {
+    const requestStream = method.methodKind === "client_streaming" || method.methodKind === "bidi_streaming";
     definition[method.localName] = {
       path: `/${service.typeName}/${method.name}`,
       originalName: method.localName,
-      requestStream: method.methodKind === "client_streaming" || method.methodKind === "bidi_streaming",
+      requestStream,
       responseStream: method.methodKind === "server_streaming" || method.methodKind === "bidi_streaming",
       requestSerialize: (message) => Buffer.from(toBinary(method.input, create(method.input, message as Init))),
-      requestDeserialize: (bytes) => readRequest(method.input, bytes),
+      requestDeserialize: (bytes) => (requestStream ? readRequest(method.input, bytes) : new Undecoded(bytes)),
       responseSerialize: serializerOf(method.output),
       responseDeserialize: (bytes) => fromBinary(method.output, bytes),
     };

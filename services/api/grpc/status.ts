@@ -1,6 +1,7 @@
 import { create, type DescMessage, type MessageInitShape, toBinary } from "@bufbuild/protobuf";
 import { anyPack, durationFromMs } from "@bufbuild/protobuf/wkt";
 import * as grpc from "@grpc/grpc-js";
+import { LRUCache } from "lru-cache";
 import {
   BadRequestSchema,
   ErrorInfoSchema,
@@ -9,7 +10,8 @@ import {
   RetryInfoSchema,
 } from "#rpc/error_details_pb.js";
 import { type Status, StatusSchema } from "#rpc/status_pb.js";
-import { InternalError, SafeOperationError } from "../../errors/index.js";
+import { CallerLimitError, InternalError, SafeOperationError } from "../../errors/index.js";
+import { entriesAtMost } from "../../model/cache-limit.js";
 import { volumeError } from "../../storage/protocol/client-error.js";
 import { type Shortening, shortenings, TRAILER_BYTES_MAX, WHOLE } from "./shortening.js";
 
@@ -69,10 +71,30 @@ export function toServiceError(
   error: SafeOperationError,
   known: ReadonlyMap<string, string>,
 ): Pick<grpc.StatusObject, "code" | "details" | "metadata"> {
-  const { message, details } = trailersOf(error, known);
+  const { message, details } = refusalTrailersOf(error, known) ?? trailersOf(error, known);
   const metadata = new grpc.Metadata();
   metadata.set("grpc-status-details-bin", details);
   return { code: grpc.status[error.status], details: message, metadata };
+}
+
+type Trailers = ReturnType<typeof trailersOf>;
+
+/** The encoded refusals that are kept: about one for each limit and each millisecond of waiting. */
+const REFUSALS_MAX = 1_000;
+const NO_TRACE_ID = "-".repeat(32);
+const refusals = new LRUCache<string, Trailers>(entriesAtMost(REFUSALS_MAX));
+
+/** The refusals of a flood differ only in their trace ids, and to encode each anew would take a quarter of its work. */
+function refusalTrailersOf(error: SafeOperationError, known: ReadonlyMap<string, string>): Trailers | undefined {
+  const traceId = known.get("trace_id");
+  if (!(error instanceof CallerLimitError) || error.stage || known.size > 1) return undefined;
+  if (traceId?.length !== NO_TRACE_ID.length) return undefined;
+  // The message names all facts of the error.
+  const blank = refusals.get(error.message) ?? trailersOf(error, new Map([["trace_id", NO_TRACE_ID]]));
+  refusals.set(error.message, blank);
+  const details = Buffer.from(blank.details);
+  details.write(traceId, details.indexOf(NO_TRACE_ID));
+  return { message: blank.message, details };
 }
 
 /** Message and details, shortened only as far as all clients need it. */

@@ -14,7 +14,8 @@ export interface Session {
 
 /** What `Calls` needs of a call's transport. A call of grpc-js has it, and so has one of the console. */
 export interface Wire {
-  readonly request: object;
+  /** `Calls` replaces an `Undecoded` by its message. */
+  request: object;
   readonly metadata: { get(name: string): readonly (string | Buffer)[] };
   /** Unset for grpc-js, which keeps it elsewhere. */
   readonly session?: Session;

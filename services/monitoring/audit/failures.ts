@@ -8,6 +8,10 @@ const UNNAMED_SINGLES_MAX = 10;
 /** Failures of further callers in a window are counted together. */
 const CALLERS_MAX = 1_000;
 
+type Kind = Pick<CallEntry, "identity" | "reason">;
+const keyOf = ({ identity, reason }: Kind, host: string): string => `${reason} ${host} ${identity}`;
+const singlesMaxOf = ({ identity }: Kind): number => (identity ? SINGLES_MAX : UNNAMED_SINGLES_MAX);
+
 /** Counts repeated failures instead of recording each, so that a flood of refused calls does not fill the trail. */
 export class Failures {
   private readonly counts = new Map<string, number>();
@@ -20,11 +24,11 @@ export class Failures {
   add(entry: CallEntry, host: string): void {
     this.timer ??= setTimeout(() => this.endWindow(), WINDOW_MS).unref();
     const { identity, method, status, reason, outcome } = entry;
-    const key = `${reason} ${host} ${identity}`;
+    const key = keyOf(entry, host);
     const count = (this.counts.get(key) ?? 0) + 1;
     const hasRoom = count > 1 || this.counts.size < CALLERS_MAX;
     if (hasRoom) this.counts.set(key, count);
-    if (hasRoom && count <= (identity ? SINGLES_MAX : UNNAMED_SINGLES_MAX)) {
+    if (hasRoom && count <= singlesMaxOf(entry)) {
       this.record(entry);
       return;
     }
@@ -32,6 +36,11 @@ export class Failures {
     const caller = hasRoom ? { identity, peer: host } : { identity: "", note: "calls of several callers" };
     const sum = (this.sums.get(sumKey)?.count ?? 0) + 1;
     this.sums.set(sumKey, { kind: "call", ...caller, method, paths: [], status, reason, outcome, count: sum });
+  }
+
+  /** Whether the caller has had all its entries of this window for the reason. */
+  isSpent(kind: Kind, host: string): boolean {
+    return (this.counts.get(keyOf(kind, host)) ?? 0) >= singlesMaxOf(kind);
   }
 
   /** Records what has been counted. */
