@@ -89,7 +89,7 @@ async function filer(place: Place): Promise<Started> {
   place.cleanup.defer(() => globSync(`/tmp/seaweedfs-*-{${ports}}.sock`).map((each) => rmSync(each, { force: true })));
   const started = await launch(place, "weed", [
     ...["server", `-dir=${place.directory}`, "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-filer"],
-    ...["-master.telemetry=false", "-master.raftHashicorp", "-master.electionTimeout=1s"],
+    ...["-master.telemetry=false"],
     ...["-master.volumeSizeLimitMB=1024", "-volume.max=32", "-volume.minFreeSpace=0"],
     ...names.map((name, at) => `-${name}=${ports[at]}`),
   ]);
@@ -120,6 +120,8 @@ export class Server {
     for (const untilMs = performance.now() + START_MS_MAX; ; await sleep(START_POLL_MS)) {
       try {
         await server.send({ directory: "ready", count: 1 });
+        // The filer makes its volumes at the first load, and may fail some writes meanwhile.
+        await server.send({ directory: "ready", callers: 64, count: 256 });
         return server;
       } catch (cause) {
         if (performance.now() > untilMs)

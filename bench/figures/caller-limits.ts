@@ -1,69 +1,61 @@
-/** What a caller that sends ten times its limit does to the latency of another one. */
-import { once } from "node:events";
-import { setTimeout as sleep } from "node:timers/promises";
-import { parentPort, Worker, workerData } from "node:worker_threads";
-import { isReason, SafefileClient } from "@safefile/client";
-import { clientOf } from "../../test/monitoring/audit/events.js";
-import { Guarded } from "../../test/system/guarded.js";
-import { contentOf } from "../contender.js";
-import { median } from "../load.js";
-import { digits } from "../report.js";
+/** What a caller that sends ten times its limit does to the latency of the others. */
+import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
+import { writeFile } from "node:fs/promises";
+import path from "node:path";
+import { startSafefile } from "../contenders/safefile.js";
+import { Generator, percentile } from "../generator.js";
+import { digits, ratioOf } from "../report.js";
+import { MS, ROUNDS, WARM_MS } from "../settings.js";
 import type { Measure } from "./figure.js";
 
 const LIMIT = 50;
 const OTHERS = ["a", "b", "c", "d"];
 const OTHERS_PER_SECOND = 25;
-const ROUNDS = 15;
-const WARM_ROUNDS = 3;
-const ROUND_MS = 2_000;
+/** A p99 needs more rounds than a rate does. */
+const FLOODS = 3 * ROUNDS;
+/** Enough callers to warm the replica up, each within the limit. */
+const WARMERS = Array.from({ length: 10 }, (_, at) => `warmer-${at}`);
 
-/** Writes at random moments, whatever the answers take. Returns the latency of each write, or NaN for a refused one. */
-function send(client: SafefileClient, name: string, perSecond: number): Promise<number[]> {
-  const write = async (_: unknown, at: number): Promise<number> => {
-    await sleep(((at + Math.random()) * 1_000) / perSecond);
-    const startMs = performance.now();
-    try {
-      await client.write(`${name}/${at % LIMIT}`, contentOf(4_096));
-      return performance.now() - startMs;
-    } catch (error) {
-      if (OTHERS.includes(name) || !isReason(error, "LIMIT_EXCEEDED")) throw error;
-      return Number.NaN;
-    }
+export const callerLimits: Measure = async (cleanup, directory) => {
+  const generator = Generator.build();
+  const identityFile = path.join(directory, "identities.yaml");
+  const sha256Of = (token: string): string => createHash("sha256").update(token).digest("hex");
+  const tokens = ["greedy", ...OTHERS, ...WARMERS].map((name) => ({ name, sha256: sha256Of(name) }));
+  await writeFile(identityFile, JSON.stringify({ tokens }));
+  const env = { SAFEFILE_IDENTITY_FILE: identityFile, SAFEFILE_CALLER_CALLS_PER_SECOND_MAX: `${LIMIT}` };
+  const addresses = (await startSafefile({ cleanup, directory }, 1, env)).replicas.map(({ address }) => address);
+  const send = (directory: string, tokens: readonly string[], rate: number, ms = MS) =>
+    generator.send({ addresses, directory, paths: LIMIT, tokens, callers: tokens.length, rate, ms });
+  await Promise.all([send("others", WARMERS, LIMIT / 2, WARM_MS), send("greedy", ["greedy"], 10 * LIMIT, WARM_MS)]);
+
+  /** The others' latencies while the greedy caller sends `factor` times its limit. */
+  const beside = async (factor: number): Promise<readonly number[]> => {
+    const [others, greedy] = await Promise.all([
+      send("others", OTHERS, OTHERS_PER_SECOND),
+      factor > 0 ? send("greedy", ["greedy"], factor * LIMIT) : undefined,
+    ]);
+    assert.equal(others.refused, 0, "a caller within its limit was refused");
+    assert(factor <= 1 || greedy?.refused, "the flood was not refused");
+    return others.latenciesMs;
   };
-  return Promise.all(Array.from({ length: (perSecond * ROUND_MS) / 1_000 }, write));
-}
+  // In this order each flood begins with a full bucket, which is the worst for the others.
+  const rounds: Record<"absent" | "within" | "flood", readonly number[]>[] = [];
+  while (rounds.length < FLOODS)
+    rounds.push({ absent: await beside(0), within: await beside(1), flood: await beside(10) });
 
-// The greedy caller has a thread of its own. Otherwise the others would wait for its client, and not for the replica.
-if (parentPort) {
-  const client = new SafefileClient({ address: workerData as string, token: "greedy" });
-  parentPort.on("message", async (perSecond: number) =>
-    parentPort?.postMessage(await send(client, "greedy", perSecond)),
-  );
-}
-
-export const callerLimits: Measure = async (cleanup) => {
-  const callers = Object.fromEntries(["greedy", ...OTHERS].map((name) => [name, []]));
-  const guarded = await Guarded.prepare(cleanup, "permit (principal, action, resource);", callers);
-  const replica = await guarded.start({ callerCallsPerSecondMax: LIMIT });
-  const greedy = new Worker(new URL(import.meta.url), { workerData: replica.address });
-  cleanup.defer(() => greedy.terminate());
-  const others = OTHERS.map((name) => ({ name, client: clientOf(cleanup, replica, name) }));
-  const p99Ms = async (factor: number): Promise<number> => {
-    greedy.postMessage(factor * LIMIT);
-    const sent = others.map(({ name, client }) => send(client, name, OTHERS_PER_SECOND));
-    const [, ...latencies] = await Promise.all([once(greedy, "message"), ...sent]);
-    const sorted = latencies.flat().sort((left, right) => left - right);
-    return sorted[Math.ceil(0.99 * sorted.length) - 1] as number;
+  const compared = (percent: number, basis: "absent" | "within", goal = ""): string => {
+    const ratios = rounds.map((round) => percentile(round.flood, percent) / percentile(round[basis], percent));
+    const all = (["flood", basis] as const).map((side) => rounds.flatMap((round) => round[side]));
+    const allMs = all.map((latenciesMs) => digits(percentile(latenciesMs, percent)));
+    return `${ratioOf(ratios)}${goal}; over all ${FLOODS} rounds ${allMs.join(" / ")} ms`;
   };
-  const rounds: { within: number; beyond: number }[] = [];
-  while (rounds.length < WARM_ROUNDS + ROUNDS) rounds.push({ within: await p99Ms(1), beyond: await p99Ms(10) });
-  rounds.splice(0, WARM_ROUNDS);
-  const ratio = median(rounds.map(({ within, beyond }) => beyond / within));
-  const [withinMs, beyondMs] = [median(rounds.map(({ within }) => within)), median(rounds.map(({ beyond }) => beyond))];
   return [
     {
-      what: `p99 of other callers' writes: one caller sends ten times its limit of ${LIMIT} a second, to the same at its limit`,
-      value: `${digits(ratio)} × (${digits(beyondMs)} to ${digits(withinMs)} ms)`,
+      what: `p99 of four other callers' writes: one caller sends ten times its limit of ${LIMIT} a second / just its limit`,
+      value: compared(99, "within", ", goal 1.5"),
     },
+    { what: "their p50", value: compared(50, "within") },
+    { what: "their p99: it sends ten times its limit / nothing", value: compared(99, "absent") },
   ];
 };
