@@ -196,7 +196,7 @@ bench-paired: build ## this replica beside a released one, AGAINST=0.2.0, or one
 bench-locks: build ## measure leases against npm redlock, etcd and a bare SET NX
 	@etcd="$$(scripts/etcd.sh)"; $(redis) && SAFEFILE_BENCH_ETCD="$$etcd" exec node dist/bench/locks/main.js
 
-# A few minutes, once; what cannot be built is left out. No other target needs them.
+# A few minutes, once; what cannot be installed is left out. No other target needs them.
 bench-peers: ## install what the benchmarks compare with: etcd, MinIO, SeaweedFS, restic
 	@scripts/peers.sh
 
