@@ -90,6 +90,12 @@ export const callSettings = {
     100_000,
     "Concurrent changes in one replica. More are refused with RESOURCE_EXHAUSTED, so that memory stays bounded.",
   ),
+  groupChangesMax: number(
+    64,
+    1,
+    256,
+    "How many writes or appends that queue for one file share one flush and one publication. With 1, each has its own.",
+  ),
   readsMax: number(
     512,
     1,

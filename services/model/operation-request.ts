@@ -48,7 +48,12 @@ export type Source =
   /** The present content, for a change of attributes. */
   | { readonly from: "base" }
   /** The present content followed by `bytes`; a missing file counts as empty. */
-  | { readonly from: "append"; readonly bytes: Uint8Array }
+  | {
+      readonly from: "append";
+      readonly bytes: Uint8Array;
+      /** In a group: the lengths of the riders' appends, with which `bytes` begins. */
+      readonly parts?: readonly number[];
+    }
   /** The present content with `edits` applied. `sha256`, when given, is the digest that the result must have. */
   | { readonly from: "patch"; readonly edits: readonly Edit[]; readonly sha256: Uint8Array | undefined }
   /** The content of `path`, which the same operation removes: a move. */
@@ -162,6 +167,8 @@ export interface Operation {
   readonly underLock?: LeaseId | undefined;
   /** Without these, it makes no new symbolic link. */
   readonly linkRights?: LinkRights | undefined;
+  /** Keeps the operation out of groups. */
+  readonly isAlone?: boolean;
   /** Aborted when the caller cancels the call or its deadline passes. */
   readonly signal: AbortSignal;
 }

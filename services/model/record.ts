@@ -91,7 +91,18 @@ export interface OperationRecord {
   readonly traceId: string;
   /** Set in the receipt of a large transaction. `changes` is then one part of its changes, without their contents. */
   readonly large?: ReceiptPart | undefined;
+  /** Set in all records of a group: its last operation, whose staged name decides for all. */
+  readonly carrier?: OperationId | undefined;
 }
+
+/** Orders changes of one path, oldest first. The changes of a group share an epoch. */
+export const byEpoch = (left: InEpoch, right: InEpoch): number =>
+  left.epoch - right.epoch || (left.baseRevision ?? 0) - (right.baseRevision ?? 0);
+type InEpoch = { readonly epoch: number; readonly baseRevision?: number };
+
+/** Orders records with one change each, oldest first. The changes of a group share a time. */
+export const byTime = (left: OperationRecord, right: OperationRecord): number =>
+  left.timeMs - right.timeMs || (left.changes[0]?.revision ?? 0) - (right.changes[0]?.revision ?? 0);
 
 /** The part of a change that says what its path holds afterwards. */
 export type Left = Pick<

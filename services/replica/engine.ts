@@ -48,6 +48,7 @@ import { Contents } from "../write/pipeline/contents.js";
 import { Drafts } from "../write/pipeline/drafts.js";
 import { Execute } from "../write/pipeline/execute.js";
 import { withReserve } from "../write/pipeline/freeing.js";
+import { Grouping } from "../write/pipeline/grouping.js";
 import { withLinks } from "../write/pipeline/link-met.js";
 import { Lock } from "../write/pipeline/lock.js";
 import { type Observer, Pipeline } from "../write/pipeline/pipeline.js";
@@ -185,7 +186,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   );
   const clientLocks = new ClientLocks(leases, lockRecords, fence, config);
   const drafts = new Drafts(volume, batons, heads, config.inlineBytesMax);
-  const lock = new Lock(leases, index, announcer, begin, clientLocks);
+  const lock = new Lock(leases, index, announcer, begin, clientLocks, new Grouping(leases, store, config));
   const prepare = new Prepare(drafts, clientLocks);
   const backup = new Backup(volume, journals, heads, store, index.coverage, config);
   const execute = new Execute(volume, store, config, contents);
@@ -200,7 +201,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   const pipeline = new Pipeline(
     {
       validate: validate.run.bind(validate),
-      lock: lock.run.bind(lock),
+      lock: lock.runOrJoin.bind(lock),
       prepare: prepare.run.bind(prepare),
       backup: backup.run.bind(backup),
       execute: execute.run.bind(execute),

@@ -184,7 +184,7 @@ export class Notices {
     // `recover` throws the failures of the stages in between again.
     if (stage !== "lock" && stage !== "recover") return;
     if (!(error instanceof SafeOperationError)) {
-      this.allResolved &&= error instanceof Error && error.name === "EarlierOutcome";
+      this.allResolved &&= error instanceof Error && ["EarlierOutcome", "NotGroupedError"].includes(error.name);
       return;
     }
     if (error.outcome === "UNKNOWN" || error.reason === "INTERNAL") this.allResolved = false;

@@ -8,11 +8,10 @@ import { contentOf } from "../crash/content.js";
 import { type Call, closesBeside, closesUnseen, describe, endsIncarnation, type Fault } from "./fault.js";
 import { bytesOf, isHeld, look, prepare, show } from "./held.js";
 import type { Operation } from "./operations.js";
-import type { Site, Victim } from "./site.js";
+import { SETTLE_MS_MAX, type Site, type Victim } from "./site.js";
 
 /** The exit code of a replica that could not keep a promise (I10). */
 const EXIT_LEFT = 70;
-const SETTLE_MS_MAX = 30_000;
 const FULL_CODES = ["ENOSPC", "EDQUOT", "EROFS"];
 
 interface Revision {
@@ -180,12 +179,7 @@ class Point {
   private async checkSettled(): Promise<void> {
     const { site, victim, directory, operation, names } = this;
     const { incarnation } = victim.replica;
-    await site.endLeases();
-    const untilMs = performance.now() + SETTLE_MS_MAX;
-    while ((await readdir(site.control("incarnations"))).includes(incarnation)) {
-      assert(performance.now() < untilMs, `I7: nobody has ended ${incarnation} in ${SETTLE_MS_MAX} ms`);
-      await sleep(5);
-    }
+    await site.ended(victim);
     for (const name of ["staging", "committed", "fenced", "uploads", "births"]) {
       const left = (await readdir(site.control(name))).filter((each) => each.startsWith(incarnation));
       assert.deepEqual(left, [], `I7: ${name}/ still holds something of the dead`);

@@ -1,9 +1,11 @@
+import assert from "node:assert/strict";
 import { once } from "node:events";
-import { mkdtemp, rm } from "node:fs/promises";
+import { mkdtemp, readdir, rm } from "node:fs/promises";
 import { connect, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { createInterface, type Interface } from "node:readline";
+import { setTimeout as sleep } from "node:timers/promises";
 import { SafefileClient } from "@safefile/client";
 import { Redis as Client } from "ioredis";
 import { Cleanup } from "../support/cleanup.js";
@@ -24,6 +26,7 @@ const SETTINGS = {
   journalGrowBytes: 65_536,
   segmentBytesMax: 1_048_576,
 };
+export const SETTLE_MS_MAX = 30_000;
 const SURVIVOR = { ...SETTINGS, heartbeatMs: 50 };
 /** Heartbeats of a victim would be counted among the calls of its operation. */
 const VICTIM = { ...SETTINGS, heartbeatMs: 60_000 };
@@ -100,23 +103,35 @@ export class Site {
     readonly volume: string,
     readonly redis: Redis,
     readonly survivor: SafefileClient,
+    /** The survivor's process. */
+    readonly replica: Replica,
     private readonly leases: Client,
   ) {}
 
-  static async start(cleanup: Cleanup): Promise<Site> {
-    const volume = await tempVolume(cleanup);
+  static async start(cleanup: Cleanup, directory?: string): Promise<Site> {
+    const volume = directory ?? (await tempVolume(cleanup));
     const redis = await startRedis({ cleanup });
     const replica = await startReplica({ cleanup, volume, redis: [redis.url], config: SURVIVOR });
     const client = new SafefileClient({ address: replica.address });
     cleanup.defer(() => client.close());
     const leases = new Client(redis.url);
     cleanup.defer(() => leases.disconnect());
-    return new Site(volume, redis, client, leases);
+    return new Site(volume, redis, client, replica, leases);
   }
 
   /** Ends every lease at once, as time would. Only the order among waiting operations may depend on leases. */
   async endLeases(): Promise<void> {
     await endLeases(this.leases);
+  }
+
+  /** I7: resolves when the survivor has ended the incarnation of a dead victim. */
+  async ended({ replica: { incarnation } }: Victim): Promise<void> {
+    await this.endLeases();
+    const untilMs = performance.now() + SETTLE_MS_MAX;
+    while ((await readdir(this.control("incarnations"))).includes(incarnation)) {
+      assert(performance.now() < untilMs, `I7: nobody has ended ${incarnation} in ${SETTLE_MS_MAX} ms`);
+      await sleep(5);
+    }
   }
 
   victim(config: Readonly<Record<string, unknown>> = {}): Promise<Victim> {

@@ -8,6 +8,7 @@ const NOTHING: Answer = { revision: 0, sha256: "" };
 /** How often a change of unknown outcome is repeated. */
 const REPEATS_MAX = 200;
 const PAUSE_MS = 25;
+const CROWD = 3;
 
 type Change = Exclude<Asked["do"], "read">;
 
@@ -39,6 +40,7 @@ export class Caller {
       else if (dice < 0.42) await this.stat(path);
       else if (dice < 0.46) await this.list();
       else if (dice < 0.5) await this.newest(path);
+      else if (dice < 0.53) await this.crowd(Math.random() < 0.5 ? "write" : "append", path);
       else if (dice < 0.62) await this.change("write", path, null);
       else if (dice < 0.8) await this.change("write", path, this.seen.get(path) ?? 0);
       else if (dice < 0.97) await this.change("append", path, Math.random() < 0.5 ? null : (this.seen.get(path) ?? 0));
@@ -116,6 +118,11 @@ export class Caller {
     await sleep(PAUSE_MS);
   }
 
+  /** Makes several changes of one path at once, so that they queue. */
+  private async crowd(kind: Change, path: string): Promise<void> {
+    await Promise.all(Array.from({ length: CROWD }, () => this.change(kind, path, null)));
+  }
+
   private async change(kind: Change, path: string, condition: number | null): Promise<void> {
     const name = `${this.number}-${++this.made}`;
     // Now and then different writers write the same bytes. Then only attributes and records tell their revisions apart.
@@ -133,7 +140,10 @@ export class Caller {
     let isOpen = false;
     for (let repeat = 0; repeat < REPEATS_MAX; repeat++) {
       try {
-        this.found(path, start, changedBy(await make()), asked);
+        const result = await make();
+        this.found(path, start, changedBy(result), asked);
+        const time = result.revision?.createTime;
+        this.history.noteChange(`${path} ${time?.seconds} ${time?.nanos}`);
         return;
       } catch (error) {
         const refused = refusalOf(error);

@@ -37,6 +37,15 @@ export const nowNs = (): number => Math.round(performance.now() * 1e6);
 /** All calls with their answers, in the order of the answers. */
 export class History {
   readonly calls: Call[] = [];
+  /** How many changes were made in a group with an earlier one. */
+  grouped = 0;
+  private readonly changes = new Set<string>();
+
+  /** Only the changes of a group have the same path and time. */
+  noteChange(pathAndTime: string): void {
+    if (this.changes.has(pathAndTime)) this.grouped += 1;
+    this.changes.add(pathAndTime);
+  }
 
   /** Adds a call that was answered just now, or one of unknown outcome. */
   add(asked: Asked, start: number, answer: Answer | null): void {

@@ -19,6 +19,7 @@ test("I3, I5: the answers of replicas that are killed in turn are linearizable, 
   assert(isLinearizable, reasons);
   assert.deepEqual(misheard, []);
   assert(kills > 0);
+  assert(history.grouped > 0, "no group was formed");
 
   const stale = withStaleRead(history);
   const found = (judge as Judge).judge(stale);

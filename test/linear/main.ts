@@ -32,7 +32,7 @@ async function run(judge: Judge, number: number): Promise<boolean> {
     const failed = [...failures].map(([reason, count]) => `${count} ${reason}`).join(", ") || "none";
     const { length } = history.calls;
     say(
-      `run ${number}: ${length} calls, ${kills} kills, ${warmed} times cold and hot again, failed: ${failed}; ${verdict.isLinearizable ? "linearizable" : `NOT linearizable: ${name}.jsonl`}; watcher: ${gaps} gaps, ${misheard.length} paths misheard`,
+      `run ${number}: ${length} calls, ${history.grouped} changes joined a group, ${kills} kills, ${warmed} times cold and hot again, failed: ${failed}; ${verdict.isLinearizable ? "linearizable" : `NOT linearizable: ${name}.jsonl`}; watcher: ${gaps} gaps, ${misheard.length} paths misheard`,
     );
     if (!verdict.isLinearizable) say(verdict.reasons);
     for (const problem of misheard) say(problem);

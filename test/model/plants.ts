@@ -75,6 +75,18 @@ export const PLANTS = {
     fault: "a fencing token is given before the raised baton is durable",
     foundIn: "a lock and a writer",
   },
+  "riders without aborts": {
+    fault: "only the carrier of a stopped group gets an abort record",
+    foundIn: "a group that gives up",
+  },
+  "aborts oldest first": {
+    fault: "the aborts of a group begin with its first change",
+    foundIn: "a group that gives up",
+  },
+  "no order within a group": {
+    fault: "replay orders the changes of a path by their epochs alone",
+    foundIn: "a group and a writer",
+  },
 } as const;
 
 export type Plant = keyof typeof PLANTS;

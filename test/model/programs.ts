@@ -6,7 +6,7 @@ import * as call from "./calls.js";
 import { type Baton, isFinished, type Program } from "./calls.js";
 import type { Plant } from "./plants.js";
 import { readHistory } from "./replay.js";
-import { type Change, incarnationOf, type Kind, type Operation, type Path } from "./state.js";
+import { type Change, incarnationOf, type Kind, type Operation, type Path, type RecordEntry } from "./state.js";
 
 /** What an operation should do. */
 export interface Wish {
@@ -17,6 +17,8 @@ export interface Wish {
   readonly isCancelled?: boolean;
   /** For a single path: the operation keeps its baton, and this one of the same replica takes it from there. */
   readonly next?: Wish;
+  /** For a single write: the earlier changes of its group, which have no staged names. */
+  readonly riders?: readonly Operation[];
 }
 
 /** Thrown when an operation cannot go on. It then stops itself and answers NOT_COMMITTED, if it still can. */
@@ -37,7 +39,7 @@ export class Replica {
 
   /** One change of one or several paths, from its staged name to its answer. */
   *change(wish: Wish, kept?: Baton): Program {
-    const { operation, request } = wish;
+    const { operation, request, riders = [] } = wish;
     let record: readonly Change[] | undefined;
     try {
       if (!this.has("staged late")) yield* this.stage(wish);
@@ -51,19 +53,36 @@ export class Replica {
       for (const change of changes) yield* this.findBase(wish, change);
       if (this.has("answer first")) yield* call.answer(operation, "COMMITTED");
       if (!this.has("publish first")) {
-        yield* call.journal({ by: incarnationOf(operation), record: operation, changes, request });
+        yield* this.journal(wish, changes);
         record = changes;
       }
       if (wish.isCancelled) throw new GivenUp();
       if (!(yield* this.decide(wish, changes))) return;
-      if (this.has("publish first"))
-        yield* call.journal({ by: incarnationOf(operation), record: operation, changes, request });
-      yield* call.answer(operation, "COMMITTED");
+      if (this.has("publish first")) yield* this.journal(wish, changes);
+      for (const each of [...riders, operation]) yield* call.answer(each, "COMMITTED");
       yield* this.finishOwn(wish, changes);
     } catch (error) {
       if (!(error instanceof GivenUp)) throw error;
-      yield* this.stop(operation, record);
+      yield* this.stop(wish, record);
     }
+  }
+
+  /** The records of a group become durable one by one, since a kill or a power cut may tear their flush. */
+  private *journal({ operation, request, riders }: Wish, changes: readonly Change[]): Program {
+    const by = incarnationOf(operation);
+    if (!riders) return yield* call.journal({ by, record: operation, changes, request });
+    let [change] = changes as [Change];
+    for (const [place, record] of [...riders, operation].entries()) {
+      yield* call.journal({ by, record, changes: [{ ...change, place }], request: undefined, carrier: operation });
+      change = { ...change, base: record };
+    }
+  }
+
+  /** Makes the aborts of a group, or of one operation, durable. They, too, may be torn. */
+  private *abort(by: string, group: readonly Operation[]): Program {
+    const aborted = this.has("riders without aborts") ? group.slice(-1) : group;
+    for (const abort of this.has("aborts oldest first") ? aborted : aborted.toReversed())
+      yield* call.journal({ by, abort });
   }
 
   private asDirectory({ changes }: Wish): boolean {
@@ -199,13 +218,13 @@ export class Replica {
   }
 
   /** Stops an own operation: first the fence, then a durable abort record, then the answer. */
-  private *stop(operation: Operation, record: readonly Change[] | undefined): Program {
+  private *stop({ operation, riders = [] }: Wish, record: readonly Change[] | undefined): Program {
     yield* call.rename(call.staged(operation), call.fenced(operation));
     if ((yield* call.links(call.fenced(operation))) !== 1) return;
-    if (record && !this.has("no abort")) yield* call.journal({ by: incarnationOf(operation), abort: operation });
+    if (record && !this.has("no abort")) yield* this.abort(incarnationOf(operation), [...riders, operation]);
     for (const { path, epoch, base } of record ?? [])
       yield* call.moveBaton(path, { epoch, owner: operation, last: base }, { epoch, owner: base, last: base });
-    yield* call.answer(operation, "NOT_COMMITTED");
+    for (const each of [...riders, operation]) yield* call.answer(each, "NOT_COMMITTED");
     yield* call.settleInMemory(operation);
   }
 
@@ -224,12 +243,13 @@ export class Replica {
     if (yield* call.exists(staging)) return;
     yield* this.finishCommitted(dead);
     const { records, length } = yield* call.readJournal(dead);
-    for (const { record, changes } of records) {
-      if ((yield* this.fence(record)) === "STOPPED") {
-        yield* call.journal({ by, abort: record });
-        yield* call.answer(record, "NOT_COMMITTED");
-      }
-      for (const { path } of changes) yield* this.passOn(path, record);
+    const deciderOf = ({ record, carrier }: RecordEntry) => carrier ?? record;
+    for (const [decider, entries] of Map.groupBy(records, deciderOf)) {
+      const group = entries.map(({ record }) => record);
+      const isStopped = (yield* this.fence(decider)) === "STOPPED";
+      if (isStopped) yield* this.abort(by, group);
+      for (const each of isStopped ? group : []) yield* call.answer(each, "NOT_COMMITTED");
+      for (const { path } of entries[0]?.changes ?? []) yield* this.passOn(path, decider);
     }
     yield* call.syncNames();
     yield* call.checkpoint(dead, length, this.has("checkpoint forgets aborts"));

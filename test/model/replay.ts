@@ -29,7 +29,7 @@ function historyIn(state: State, plant: Plant | undefined): CommitHistory {
     counts.set(entry.by, count);
     if (count <= (state.checkpoints.get(entry.by)?.upTo ?? 0)) continue;
     if ("abort" in entry) aborted.add(entry.abort as OperationId);
-    else read.set(entry.record, recorded(state, entry.record));
+    else read.set(entry.record, recorded(state, entry.record, undefined, plant));
   }
   const witnesses = new Map<FilePath, Witness>();
   const lowest = new Map<Path, number>();
@@ -40,10 +40,13 @@ function historyIn(state: State, plant: Plant | undefined): CommitHistory {
   return historyOf([...read.values()], aborted, { witnesses, isUnread });
 }
 
-function recorded(state: State, operation: Operation, only?: Path): Recorded {
+function recorded(state: State, operation: Operation, only?: Path, plant?: Plant): Recorded {
   const changes = (state.recordOf(operation)?.changes ?? [])
     .filter(({ path, kind }) => (only === undefined || path === only) && kind !== "look")
-    .map(({ path, epoch, base }) => ({ path: path as FilePath, epoch, baseOperation: base as OperationId }));
+    .map(({ path, epoch, base, place = 0 }) => ({
+      ...{ path: path as FilePath, epoch, baseOperation: base as OperationId },
+      baseRevision: plant === "no order within a group" ? 0 : place,
+    }));
   return { operation: operation as OperationId, changes, ...(only !== undefined && { isResolved: true }) };
 }
 

@@ -34,6 +34,7 @@ const write = (operation: Operation, ...paths: Path[]): Wish => ({
 });
 
 const TWICE: Wish = { ...write("A1", "p"), next: write("A2", "p") };
+const GROUP: Wish = { ...write("A3", "p"), riders: ["A1", "A2"] };
 
 type Make = (replica: Replica) => Scenario;
 
@@ -164,6 +165,36 @@ const SCENARIOS = {
     of(
       world({ files: ["p"] }),
       () => by.change(TWICE),
+      () => by.end("B", "A"),
+    ),
+  "a group and a writer": (by) =>
+    of(
+      world({ files: ["p"] }),
+      () => by.change(GROUP),
+      () => by.change(write("B1", "p")),
+    ),
+  "two groups": (by) =>
+    of(
+      world({ files: ["p"] }),
+      () => by.change(GROUP),
+      () => by.change({ ...write("B2", "p"), riders: ["B1"] }),
+    ),
+  "a group that gives up": (by) =>
+    of(
+      world({ files: ["p"] }),
+      () => by.change({ ...GROUP, isCancelled: true }),
+      () => by.checkpoint("A"),
+    ),
+  "a group and a lock": (by) =>
+    of(
+      world({ files: ["p"] }),
+      () => by.change(GROUP),
+      () => by.raise("B1", "p"),
+    ),
+  "a slow group that is declared dead": (by) =>
+    of(
+      world({ files: ["p"] }),
+      () => by.change(GROUP),
       () => by.end("B", "A"),
     ),
   "three writers": (by) =>

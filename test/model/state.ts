@@ -19,6 +19,8 @@ export interface Change {
   readonly kind: Kind;
   readonly epoch: number;
   readonly base: Operation;
+  /** Its place in its group, which stands for the number of its revision. */
+  readonly place?: number;
 }
 
 export interface RecordEntry {
@@ -27,6 +29,8 @@ export interface RecordEntry {
   readonly record: Operation;
   readonly changes: readonly Change[];
   readonly request: string | undefined;
+  /** The last operation of its group. */
+  readonly carrier?: Operation;
 }
 
 export interface AbortEntry {

@@ -1,6 +1,7 @@
 import { CAPTURE_PLANTS } from "./capture.js";
 import { COLD_PATH_PLANTS } from "./cold-paths.js";
 import type { Edit } from "./copy.js";
+import { GROUP_PLANTS } from "./groups.js";
 import { MIRROR_PLANTS } from "./mirror.js";
 import { SNAPSHOT_PLANTS } from "./snapshots.js";
 import type { SUITES, Suite } from "./suites.js";
@@ -60,6 +61,7 @@ export const PLANTS: readonly Plant[] = [
   ...SNAPSHOT_PLANTS,
   ...CAPTURE_PLANTS,
   ...MIRROR_PLANTS,
+  ...GROUP_PLANTS,
   {
     name: "the kernel writes new contents back whenever it likes",
     ...LEFT_TO_THE_KERNEL,

@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { SafeOperationError } from "../../services/errors/index.js";
+import { DrainingError, SafeOperationError } from "../../services/errors/index.js";
 import type { Intent, Source } from "../../services/model/operation-request.js";
 import type { FilePath } from "../../services/model/path.js";
 import type { Engine } from "../../services/replica/engine.js";
@@ -10,6 +10,7 @@ import { LINK, PATHS } from "./paths.js";
 import type { Replica } from "./replica.js";
 
 const TRIES_MAX = 12;
+const CROWD_MAX = 5;
 /** Long enough for a barrier to pass, so that paths go cold between two changes. */
 const REST_MS_MAX = 4000;
 /** After these errors the caller does not repeat the request: they are about the file, and not about the moment. */
@@ -33,12 +34,33 @@ export class Client {
 
   async work(changes: number): Promise<void> {
     for (let change = 0; change < changes; change++) {
-      await this.change(this.world.chance(0.7) ? this.stampedId() : `${this.name}-${change}`);
+      const id = this.newId(`${change}`);
+      if (this.world.chance(0.15)) await this.crowd(change);
+      else await this.change(id, await this.draw(id));
       if (this.world.chance(0.3)) await sleep(this.world.random() * 300);
       if (this.world.compacts) await sleep(this.world.random() * REST_MS_MAX);
       if (this.world.chance(0.15)) await this.lock(this.world.pick(PATHS));
       if (this.world.chance(0.3)) await this.readHead(this.world.pick(PATHS));
     }
+  }
+
+  /** Sends several writes or appends for one path at once, most of them to one replica, so that they form groups. */
+  private async crowd(change: number): Promise<void> {
+    const { world } = this;
+    const [path, replica] = [world.pick(PATHS), await this.replica()];
+    const usual = world.chance(0.6) ? "APPEND" : "WRITE";
+    const changes = Array.from({ length: 3 + Math.floor(world.random() * (CROWD_MAX - 2)) }, (_, at) => {
+      const id = this.newId(`${change}-${at}`);
+      const content = `<${id} ${"x".repeat(Math.floor(world.random() * 60))}>`;
+      const kind = world.chance(0.9) ? usual : "WRITE";
+      const asked = { path, kind, content, ifRevision: undefined, etag: undefined, isInline: true } as const;
+      return this.change(id, [asked], world.chance(0.9) ? replica : undefined);
+    });
+    await Promise.all(changes);
+  }
+
+  private newId(name: string): string {
+    return this.world.chance(0.7) ? this.stampedId() : `${this.name}-${name}`;
   }
 
   /** Gets a fencing token as a client lock does. It has no lease, so it meets writers as a lock does after theirs ran out. */
@@ -77,14 +99,16 @@ export class Client {
     }
   }
 
-  private async change(id: string): Promise<void> {
+  private async change(id: string, asked: readonly Asked[] | undefined, preferred?: Replica): Promise<void> {
     const { world } = this;
-    const asked = await this.draw(id);
     if (!asked) return;
     const request = world.ledger.begin(id, asked);
     const doubles = world.chance(0.1);
     for (let tries = 0; tries < TRIES_MAX; tries++) {
-      const attempt = await this.attempt(request);
+      // An impatient caller sends the request a second time before it has an answer.
+      const twin = preferred && world.chance(0.05) ? this.attempt(request, preferred) : undefined;
+      const attempt = await this.attempt(request, preferred);
+      await twin;
       world.count(`answered ${attempt.outcome}${attempt.reason ? ` ${attempt.reason}` : ""}`);
       if (tries > 0) world.count("asked again");
       if (attempt.outcome === "COMMITTED") {
@@ -191,11 +215,11 @@ export class Client {
    * Makes one attempt. It ends with an answer, with the death of the replica, or when the caller has waited long
    * enough.
    */
-  private async attempt(request: Request): Promise<Attempt> {
+  private async attempt(request: Request, preferred?: Replica): Promise<Attempt> {
     const { world } = this;
     const attempt: Attempt = { request, operation: undefined, outcome: "OPEN", reason: "" };
     request.attempts.push(attempt);
-    const replica = await this.replica();
+    const replica = preferred?.isServing ? preferred : await this.replica();
     const answered = replica.ground.actor
       .run(() => this.carryOut(replica.engine as Engine, request, attempt))
       .catch((error: unknown) => this.failed(attempt, error));
@@ -227,6 +251,9 @@ export class Client {
       const precondition = { etag: each.etag, ifRevision: each.ifRevision };
       intents.push({ path: each.path as FilePath, kind, source, mode: undefined, replacesLink: true, precondition });
     }
+    const leaving = new AbortController();
+    if (request.asked[0]?.isInline && world.chance(0.08))
+      setTimeout(() => leaving.abort(new DrainingError()), world.random() * 100);
     const wanted = {
       intents,
       requestId: request.id,
@@ -237,14 +264,17 @@ export class Client {
       labels: {},
       traceId: "",
       linkRights: { mayAdminister: () => true, mayReadAll: () => true },
-      signal: new AbortController().signal,
+      signal: leaving.signal,
     };
     const { receipt } = await engine.submit(wanted, ({ id }) => {
+      if (attempt.operation) world.count("begun again");
       world.ledger.started(attempt, id);
       world.note(`${request.id} is ${id}: ${request.asked.map(({ kind, path }) => `${kind} ${path}`)}`);
     });
     const revisions = new Map(receipt.record?.changes.map(({ path, revision }) => [path as string, revision]));
     world.note(`${request.id} is acknowledged as ${receipt.operation}${receipt.replayed ? " (again)" : ""}`);
+    if (receipt.record?.carrier && receipt.record.changes.some(({ content }) => content && "own" in content.body))
+      world.count("grouped append that borrows");
     if (receipt.replayed) world.count("answered with the first outcome");
     if (receipt.record?.changes.some(({ external }) => external)) world.count("EXTERNAL found");
     if (receipt.record?.changes.some(({ content }) => content?.link)) world.count("link made");
@@ -254,7 +284,7 @@ export class Client {
 
   private async source(
     engine: Engine,
-    { path, source }: Asked,
+    { path, kind, source, isInline }: Asked,
     content: string,
     held: AsyncDisposableStack,
   ): Promise<Source> {
@@ -270,8 +300,11 @@ export class Client {
       };
     }
     if (content.startsWith(LINK)) return { from: "link", target: Buffer.from(content) };
+    const bytes = Buffer.from(content);
+    if (kind === "APPEND") return { from: "append", bytes };
+    if (isInline) return { from: "bytes", bytes, sha256: createHash("sha256").update(bytes).digest() };
     const upload = held.use(engine.uploads.begin());
-    await upload.write(Buffer.from(content));
+    await upload.write(bytes);
     return await upload.finish();
   }
 }

@@ -3,13 +3,15 @@ import assert from "node:assert/strict";
 /** What a request asks for one path. */
 export interface Asked {
   readonly path: string;
-  readonly kind: "WRITE" | "DELETE" | "ROLLBACK";
-  /** The content that the path should have afterwards. Undefined for a delete. */
+  readonly kind: "WRITE" | "APPEND" | "DELETE" | "ROLLBACK";
+  /** The content that the path should have afterwards, or what is appended. Undefined for a delete. */
   readonly content: string | undefined;
   /** The revision whose content a rollback restores. */
   readonly source?: number;
   readonly ifRevision: number | undefined;
   readonly etag: string | undefined;
+  /** The content comes with the request, and not as an upload. */
+  readonly isInline?: boolean;
 }
 
 /** One attempt of a request, at one replica. */
@@ -38,6 +40,8 @@ export interface Told {
   readonly baseOperation: string;
   readonly requestId: string;
   readonly isCaptured: boolean;
+  /** The last operation of its group. */
+  readonly carrier: string | undefined;
 }
 
 const NONE = "-";
@@ -70,6 +74,9 @@ export class Ledger {
   }
 
   started(attempt: Attempt, operation: string): void {
+    // The replica begins a change again only if its last operation has not committed.
+    if (attempt.operation)
+      attempt.request.attempts.push({ ...attempt, outcome: "NOT_COMMITTED", reason: "begun again" });
     attempt.operation = operation;
     this.byOperation.set(operation, attempt.request);
   }
@@ -113,7 +120,12 @@ export class Ledger {
   isWhole(path: string, content: string): boolean {
     if (this.outside.get(path)?.has(content)) return true;
     for (const { asked } of this.requests.values())
-      if (asked.some((each) => each.path === path && each.content === content)) return true;
+      for (const each of asked) {
+        if (each.path !== path || each.content === undefined) continue;
+        if (each.content === content) return true;
+        const isLast = each.kind === "APPEND" && content.endsWith(each.content);
+        if (isLast && this.isWhole(path, content.slice(0, -each.content.length))) return true;
+      }
     return false;
   }
 
@@ -142,8 +154,9 @@ export class Ledger {
     chain.forEach((told, at) => {
       const before = chain[at - 1];
       assert.equal(told.baseOperation, before?.operation ?? NONE, `I3: a revision of ${path} was lost under another`);
-      // A capture under an offer takes no baton.
-      assert(told.epoch + Number(told.isCaptured) > (before?.epoch ?? 0), `the epoch of ${path} did not grow`);
+      // A capture under an offer takes no baton, and a group takes one.
+      const mayShare = told.isCaptured || (told.carrier !== undefined && told.carrier === before?.carrier);
+      assert(told.epoch + Number(mayShare) > (before?.epoch ?? 0), `the epoch of ${path} did not grow`);
     });
     this.checkPublished(
       path,
@@ -160,7 +173,8 @@ export class Ledger {
     const asked = request?.asked.find((each) => each.path === path);
     assert(request && asked, `I3: nobody asked for ${told.operation} on ${path}`);
     assert.equal(told.requestId, request.id);
-    assert.equal(told.content, asked.content, `I1/I4: revision ${told.revision} of ${path} has other bytes`);
+    const content = asked.kind === "APPEND" ? `${before?.content ?? ""}${asked.content}` : asked.content;
+    assert.equal(told.content, content, `I1/I4: revision ${told.revision} of ${path} has other bytes`);
     const { ifRevision, etag } = asked;
     if (ifRevision === 0)
       assert.equal(before?.content, undefined, `a create of ${path} replaced revision ${before?.revision}`);

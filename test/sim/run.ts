@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
 import type { FilePath } from "../../services/model/path.js";
 import { pathHash } from "../../services/model/path.js";
 import type { Engine } from "../../services/replica/engine.js";
@@ -100,12 +101,14 @@ async function look(world: Simulation, engine: Engine, last: Replica): Promise<v
   await engine.rebuild.run();
   const committed = new Map<string, Map<string, number>>();
   for (const path of PATHS) {
-    const history = await historyOf(engine, path);
+    const history = await historyOf(world, engine, path);
     for (const { operation, revision, kind } of history) {
       if (kind.startsWith("EXTERNAL")) continue;
       const paths = committed.get(operation) ?? new Map<string, number>();
       committed.set(operation, paths.set(path, revision));
     }
+    const operations = new Set(history.map(({ operation }) => operation));
+    if (history.some(({ carrier }) => carrier && !operations.has(carrier))) world.count("torn group replayed");
     ledger.checkPath(path, history, world.live(path));
     checkNames(world, path, history, !engine.batons.cold.isOn);
     checkIndex(world, path, history);
@@ -116,7 +119,7 @@ async function look(world: Simulation, engine: Engine, last: Replica): Promise<v
   world.count("revisions checked");
 }
 
-async function historyOf(engine: Engine, path: string): Promise<Told[]> {
+async function historyOf(world: Simulation, engine: Engine, path: string): Promise<Told[]> {
   const head = await engine.revisions.head(path as FilePath);
   if (!head) return [];
   const { revisions } = await engine.revisions.page(path as FilePath, 0, 1000);
@@ -125,6 +128,9 @@ async function historyOf(engine: Engine, path: string): Promise<Told[]> {
     const chunks: Uint8Array[] = [];
     if (content) for await (const chunk of engine.store.read(content)) chunks.push(chunk);
     const change = record.changes.find((each) => each.path === path);
+    const digest = createHash("sha256").update(Buffer.concat(chunks)).digest();
+    assert(!content || digest.equals(content.sha256), `I4: revision ${revision} of ${path} has the wrong digest`);
+    if (record.carrier && !history.some(({ carrier }) => carrier === record.carrier)) world.count("group committed");
     const isLink = Buffer.concat(chunks).toString().startsWith(LINK);
     assert.equal(content?.link !== undefined, isLink, `revision ${revision} of ${path} has the wrong type`);
     history.push({
@@ -136,6 +142,7 @@ async function historyOf(engine: Engine, path: string): Promise<Told[]> {
       baseOperation: change?.baseOperation ?? "",
       requestId: record.requestId,
       isCaptured,
+      carrier: record.carrier,
     });
   }
   return history;

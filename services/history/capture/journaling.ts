@@ -3,7 +3,7 @@ import type { Content, ObjectBody } from "../../model/content.js";
 import { eachOf } from "../../model/each.js";
 import { NO_OPERATION } from "../../model/operation.js";
 import type { Operation } from "../../model/operation-request.js";
-import { type OperationRecord, onlyPath, type PathChange } from "../../model/record.js";
+import { byTime, type OperationRecord, onlyPath, type PathChange } from "../../model/record.js";
 import { isFinished } from "../../storage/protocol/baton.js";
 import { appendWithHoles } from "../../volume/holes.js";
 import { isUnchanged } from "../../volume/scan/scanner.js";
@@ -164,7 +164,7 @@ export class Journaling {
           continue;
         }
         const head = await this.dependencies.heads.lastOf(path, last, true);
-        for (const each of await stages.backup.chainNotIndexed(path, head, locked, known))
+        for (const each of await stages.backup.chainNotIndexed(path, head, plan, known))
           notIndexed.push(onlyPath(each, path));
         item.head &&= { ...item.head, revision: head?.change.revision ?? 0 };
         changes.push(changeOf(item, epoch, await this.contentOf(item, locked, changes.length)));
@@ -172,7 +172,7 @@ export class Journaling {
       locked.assertHeld();
       if (changes.length === 0) return await attempt.stop("nothing to capture").then(() => outdated);
       const record = recordOf(attempt.operation, this.request, await clock.nowMs(), items, changes);
-      notIndexed.sort((left, right) => left.timeMs - right.timeMs);
+      notIndexed.sort(byTime);
       locked.announcement = announcer.begin([...notIndexed, record]);
       locked.announcement.journaled(await attempt.journal(record));
       await attempt.commit(undefined);

@@ -6,6 +6,9 @@ import type { PathLease } from "./path-queues.js";
 import type { Quorum } from "./quorum.js";
 import type { Waiter } from "./waiter.js";
 
+/** For this long after a grant, a replica's queue may go before an earlier request at another replica. */
+export const TURN_MS = 100;
+
 /**
  * A lease that the lock servers have granted to this replica. One operation after the other may use it.
  *
@@ -18,6 +21,7 @@ export class GrantedLease implements PathLease {
   private timer: NodeJS.Timeout | undefined;
   private renewing: Promise<void> | undefined;
   private isOver = false;
+  private readonly grantedMs = performance.now();
   /** The last change of the path that was committed under this lease. This replica tells the index of it. */
   lastOperation: OperationId | undefined;
   private hasFailed = false;
@@ -97,8 +101,10 @@ export class GrantedLease implements PathLease {
     return this.remainingMs > 0 && this.wantedRank === Number.POSITIVE_INFINITY;
   }
 
-  mayPassTo({ entry }: Waiter): boolean {
-    return this.remainingMs > 0 && this.wantedRank >= entry.rank;
+  /** A handover to another replica costs more than a small change, so those that waited for this grant go first. */
+  mayPassTo({ entry, isShortLived, sinceMs }: Waiter): boolean {
+    const isInTurn = isShortLived && sinceMs <= this.grantedMs && performance.now() < this.grantedMs + TURN_MS;
+    return this.remainingMs > 0 && (this.wantedRank >= entry.rank || isInTurn);
   }
 
   /** Stops renewing it, since a client renews it from here on. Resolves when no renewal is under way. */

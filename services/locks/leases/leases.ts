@@ -382,6 +382,11 @@ export class Leases {
     }
   }
 
+  /** The first `count` requests that wait here for `path` alone, in their order. */
+  waitingFor(path: FilePath, count: number): readonly Pick<Waiting, "entry" | "fail">[] {
+    return this.queues.first(path, count);
+  }
+
   /** Gives back kept leases, then waits until all leases are released and the servers know, or until `signal`. */
   async quiet(signal: AbortSignal): Promise<void> {
     this.queues.clear();

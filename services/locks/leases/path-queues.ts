@@ -16,7 +16,7 @@ export interface PathLease {
   user: Owner | undefined;
   /** Whether to keep it, unused, for the next operation. */
   readonly mayBeKept: boolean;
-  /** Whether no request at another replica comes before `waiter`. */
+  /** Whether `waiter` goes before all requests at other replicas. */
   mayPassTo(waiter: Waiter): boolean;
   release(): Promise<boolean>;
   leave(): Promise<void>;
@@ -77,6 +77,11 @@ export class PathQueues {
    */
   isAskedFor(path: FilePath, waiter: Waiter): boolean {
     return this.queues.get(path)?.waiters.some((other) => other !== waiter && other.hasAsked) ?? false;
+  }
+
+  /** The first `count` waiters for `path`, by rank. */
+  first(path: FilePath, count: number): Waiter[] {
+    return this.queues.get(path)?.waiters.slice(0, count) ?? [];
   }
 
   /** Takes `waiter` out of the queue. `held` is the lease that it got, if it got one. */

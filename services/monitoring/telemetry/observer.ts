@@ -9,7 +9,7 @@ import { BOUNDARIES_SECONDS } from "./boundaries.js";
 import { nowMs } from "./clock.js";
 import { granted, grantedIn, refused } from "./locks.js";
 import { recovered } from "./operations.js";
-import { reasonOf } from "./reason.js";
+import { NOT_GROUPED, reasonOf } from "./reason.js";
 import { spanBudget } from "./span-budget.js";
 
 const tracer = trace.getTracer("safefile");
@@ -85,7 +85,11 @@ function outcomeOf(record: OperationRecord | undefined, { intents }: Operation):
   if (record === undefined) return {};
   const [first] = intents;
   const revision = first && changeOf(record, first.path)?.revision;
-  return { "safefile.outcome": "COMMITTED", ...(revision !== undefined && { "safefile.revision": revision }) };
+  return {
+    "safefile.outcome": "COMMITTED",
+    ...(revision !== undefined && { "safefile.revision": revision }),
+    ...(record.carrier && { "safefile.group.carrier": record.carrier }),
+  };
 }
 
 function describe(span: Span, error: unknown, stage: StageName, operation: Operation): void {
@@ -95,6 +99,7 @@ function describe(span: Span, error: unknown, stage: StageName, operation: Opera
     span.setAttributes({ "safefile.replayed": true, ...outcomeOf(recordIn(error), operation) });
     return;
   }
+  if (reason === NOT_GROUPED) return void span.setAttribute("safefile.group.left", true);
   // The error's message names the path, so only the reason leaves the process (I15).
   span.setStatus({ code: SpanStatusCode.ERROR, message: reason });
   span.setAttribute("error.type", reason);

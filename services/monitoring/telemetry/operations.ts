@@ -15,6 +15,10 @@ const written = meter.createCounter("safefile.operation.written", {
   unit: "By",
   description: "The size of the contents that operations committed.",
 });
+const carried = meter.createCounter("safefile.operation.carried", {
+  unit: "{operation}",
+  description: "Writes and appends that shared the flush and the publication of a later change of their file.",
+});
 const recoveries = meter.createCounter("safefile.recoveries", {
   unit: "{operation}",
   description: "Operations that met a fault after they had their lease, by what became of them.",
@@ -38,6 +42,7 @@ export const measuring =
           record.large?.sizeBytes ?? record.changes.reduce((sum, { content }) => sum + (content?.sizeBytes ?? 0), 0);
         figures.add("writtenBytes", bytes);
         written.add(bytes);
+        if (record.carrier && record.carrier !== record.operation) carried.add(1);
       }
       return finished;
     } catch (error) {

@@ -1,5 +1,8 @@
 import { OverloadedError, SafeOperationError } from "../../errors/index.js";
 
+/** A stage ends with this when its change leaves a group. The change begins again, so no call does. */
+export const NOT_GROUPED = "NOT_GROUPED";
+
 /**
  * The reason by which spans and metrics name an error. Its message is never used: it may name paths (I15), and each one
  * would begin a new time series. "OK" means that an earlier call made the change, which a stage reports by throwing.
@@ -8,6 +11,7 @@ export function reasonOf(error: unknown): string {
   if (error instanceof SafeOperationError) return error.reason;
   // Compared by name, because telemetry may not import the protocol, which defines the class.
   if (error instanceof Error && error.name === "EarlierOutcome") return "OK";
+  if (error instanceof Error && error.name === "NotGroupedError") return NOT_GROUPED;
   return error instanceof DOMException && error.name === "AbortError" ? "CANCELLED" : "INTERNAL";
 }
 

@@ -76,24 +76,36 @@ export class Journals {
     });
   }
 
-  /** Resolves when the record is durable. Rejects as JournalWriter.append does. */
-  async append(record: OperationRecord): Promise<Appended> {
+  /**
+   * Resolves when the records are durable, with the place of the first. They share a flush, so all are written or none.
+   * Rejects as JournalWriter.append does.
+   */
+  async append(...records: readonly OperationRecord[]): Promise<Appended> {
     // If the instant was struck meanwhile, this look notes the end of the journal first (H17).
     if (this.packed.isInstantAhead) await this.packed.refresh();
-    const appended = await this.writer.append(FrameType.operation, encodeInPieces(record));
-    this.own.set(partsOf(record.operation).sequence, appended);
-    this.cache.set(record.operation, withOwnBytes(record));
-    return appended;
+    const payloads = records.map(encodeInPieces);
+    const places = await Promise.all(payloads.map((payload) => this.writer.append(FrameType.operation, payload)));
+    for (const [at, record] of records.entries()) {
+      this.own.set(partsOf(record.operation).sequence, places[at] as Appended);
+      this.cache.set(record.operation, withOwnBytes(record));
+    }
+    return places[0] as Appended;
   }
 
-  /** Resolves when the abort of `operation` is durable: from then on no replay can bring the operation back. */
-  async abort(operation: OperationId, reason: string): Promise<void> {
+  /**
+   * Resolves when the abort of `operation` is durable: from then on no replay can bring the operation back. Of a group,
+   * `operation` is the carrier, and `riders` are the others in their order.
+   */
+  async abort(operation: OperationId, reason: string, riders: readonly OperationId[] = []): Promise<void> {
+    // The newest first: if a power cut tears the aborts, no record is left without its base.
+    const all = [operation, ...riders.toReversed()];
     // Noted before the abort is durable, so that no checkpoint can leave the abort record behind without naming it. The
     // operation is fenced already, so this is true from now on.
-    const isForeign = partsOf(operation).incarnation !== this.incarnation;
-    if (isForeign) this.aborts.add(operation);
-    if (isForeign) await this.assertKnown();
-    await this.writer.append(FrameType.abort, encodeAbort(operation, reason), "reserve");
+    if (partsOf(operation).incarnation !== this.incarnation) {
+      for (const each of all) this.aborts.add(each);
+      await this.assertKnown();
+    }
+    await Promise.all(all.map((each) => this.writer.append(FrameType.abort, encodeAbort(each, reason), "reserve")));
   }
 
   /**

@@ -257,6 +257,7 @@ export const encodeOperation = (record: OperationRecord): Uint8Array =>
     traceId: Buffer.from(record.traceId, "hex"),
     changes: record.changes.map(encodeChange),
     large: record.large && encodePart(record.large),
+    carrierOperationId: record.carrier ?? "",
   });
 
 /** Throws RangeError for a value that only a newer version of Safefile knows. */
@@ -272,6 +273,7 @@ export function decodeOperation(payload: Uint8Array): OperationRecord {
     labels: record.labels,
     traceId: Buffer.from(record.traceId).toString("hex"),
     ...(record.large && { large: decodePart(record.large) }),
+    ...(record.carrierOperationId && { carrier: record.carrierOperationId as OperationId }),
   };
 }
 

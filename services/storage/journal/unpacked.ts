@@ -8,6 +8,8 @@ import { JOURNAL_START, type Mark } from "./position.js";
 export interface UnpackedChange extends Pick<PathChange, "epoch" | "revision" | "baseOperation" | "baseRevision"> {
   readonly operation: OperationId;
   readonly timeMs: number;
+  /** The operation whose staged name decides: this one, or the carrier of its group. */
+  readonly decider: OperationId;
 }
 
 interface Survey {
@@ -83,10 +85,10 @@ export class Unpacked {
         aborted.add(scanned.operation);
         continue;
       }
-      const { operation, timeMs, changes } = scanned.record;
+      const { operation, timeMs, changes, carrier: decider = operation } = scanned.record;
       for (const { path, epoch, revision, baseOperation, baseRevision } of changes) {
         const known = paths.get(path) ?? [];
-        known.push({ operation, timeMs, epoch, revision, baseOperation, baseRevision });
+        known.push({ operation, decider, timeMs, epoch, revision, baseOperation, baseRevision });
         paths.set(path, known);
       }
     }

@@ -74,6 +74,8 @@ export class Attempt implements AsyncDisposable {
   /** How far its names have come. `published`: every live path is changed, and no name of the operation is left. */
   private reached: "new" | "staged" | "committed" | "published" = "new";
   private journaled: OperationRecord | undefined;
+  /** The records of the other changes of its group, which commit with it or not at all. */
+  riders: readonly OperationRecord[] = [];
   /** Open staged files, by index of the part; none where no file is made. */
   private readonly files: (Handle | undefined)[] = [];
   /** Attributes of those files right after they were published, as far as they were read. */
@@ -210,11 +212,11 @@ export class Attempt implements AsyncDisposable {
     return new LockFencedError({ path: this.parts[0]?.path ?? "", operationId: this.operation });
   }
 
-  /** Makes the record durable (I1). */
-  async journal(record: OperationRecord): ReturnType<Journals["append"]> {
-    this.journaled = record;
+  /** Makes the record durable (I1), behind those of its riders. */
+  async journal(record: OperationRecord, riders: readonly OperationRecord[] = []): ReturnType<Journals["append"]> {
+    [this.journaled, this.riders] = [record, riders];
     try {
-      return await this.shared.journals.append(record);
+      return await this.shared.journals.append(...riders, record);
     } catch (error) {
       // Only a failed flush may leave the record on the disk. After any other failure, such as a full volume, nothing
       // of it is there, so the operation needs no abort record.
@@ -380,7 +382,8 @@ export class Attempt implements AsyncDisposable {
     // It committed by link before it was fenced. The fenced name would later make it look like a stopped operation.
     if (found === "COMMITTED") await succeeded(this.volume.unlink(fenced), ["ENOENT"]);
     if (this.record && found !== "STOPPED") return found === "COMMITTED" ? "COMMITTED" : "UNKNOWN";
-    if (this.record) await this.shared.journals.abort(this.operation, reason);
+    const riders = this.riders.map(({ operation }) => operation);
+    if (this.record) await this.shared.journals.abort(this.operation, reason, riders);
     // The fenced name must stay until this incarnation is closed. Its content need not.
     for (const file of this.files) await file?.truncate(0);
     for (const baton of this.owned.values()) await this.shared.batons.move(baton, passedBack(baton));

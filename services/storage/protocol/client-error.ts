@@ -11,6 +11,7 @@ import {
 import { codeOf, DurabilityError, NotPlainError, XattrRefusedError } from "../../volume/volume.js";
 import { EarlierOutcome } from "./earlier-outcome.js";
 import { isDamage } from "./heads.js";
+import { NotGroupedError } from "./not-grouped.js";
 import { UnpublishedError } from "./unpublished.js";
 
 /** Maps a failure of the volume or of the journal to the error for clients; undefined for any other failure. */
@@ -29,6 +30,7 @@ const isOfSocket = ({ syscall, code, message }: NodeJS.ErrnoException): boolean 
 /** Maps an internal error to the client error for an operation that changed nothing. */
 export function toClientError(failure: unknown): unknown {
   if (failure instanceof SafeOperationError || failure instanceof EarlierOutcome) return failure;
+  if (failure instanceof NotGroupedError) return failure;
   if (failure instanceof UnpublishedError) return toClientError(failure.cause);
   if (failure instanceof NotPlainError) return new PathNotPlainError({ path: failure.path, what: failure.what });
   if (failure instanceof XattrRefusedError)

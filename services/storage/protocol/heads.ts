@@ -163,10 +163,13 @@ export class Heads {
   /** Whether a look that found `stats`, or nothing, found what was there before `head`, as a cache may show it. */
   async isFromBefore({ record, change }: Head, stats: Stat | undefined): Promise<boolean> {
     if (record.timeMs + CACHED_MS_MAX < Date.now()) return false;
-    const before = await this.headAt(change.path, change.baseOperation).catch(ignoreDamage);
+    const baseOf = (of: PathChange) => this.headAt(of.path, of.baseOperation).catch(ignoreDamage);
+    let before = await baseOf(change);
+    // The riders of a group never were live files.
+    while (before !== undefined && before.record.carrier === record.operation) before = await baseOf(before.change);
     const content = before?.change.content;
     if (!stats || !content) return !stats && !content;
-    return before.change.inode === stats.inode && before.change.mtimeNs === stats.mtimeNs;
+    return before?.change.inode === stats.inode && before.change.mtimeNs === stats.mtimeNs;
   }
 
   /** Remembers how the file of `operation` looked right after it was published. */

@@ -1,6 +1,6 @@
 import { NO_OPERATION, type OperationId, UNKNOWN_OPERATION } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
-import { changeOf, type OperationRecord, type PathChange } from "../../model/record.js";
+import { byEpoch, changeOf, type OperationRecord, type PathChange } from "../../model/record.js";
 import type { Volume } from "../../volume/volume.js";
 import type { Journals } from "../journal/journals.js";
 import { HistoryDamagedError, type PackedHead } from "../journal/packed.js";
@@ -75,8 +75,8 @@ export class LostChanges {
     const floor = below.revision;
     // As in a replay, a record counts as committed unless something speaks against it, and a later epoch wins.
     const between = unpacked.filter((each) => each.baseRevision >= floor && each.revision < revision);
-    for (const each of between.sort((left, right) => right.epoch - left.epoch))
-      if (!(await this.isUncommitted(each.operation))) return { below: each, covered };
+    for (const each of between.sort(byEpoch).reverse())
+      if (!(await this.isUncommitted(each.decider))) return { below: each, covered };
     return { below, covered };
   }
 

@@ -1,5 +1,6 @@
 import { NO_OPERATION, type OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
+import { byEpoch } from "../../model/record.js";
 
 /** What the history has to know of a durable record. */
 export interface Recorded {
@@ -8,6 +9,8 @@ export interface Recorded {
     readonly path: FilePath;
     readonly epoch: number;
     readonly baseOperation: OperationId;
+    /** Orders the changes of a group, which share an epoch. */
+    readonly baseRevision?: number;
   }[];
   /** A checkpoint vouches that it committed. It was read only for what it proves about others. */
   readonly isResolved?: boolean;
@@ -56,6 +59,7 @@ interface Step {
   readonly operation: OperationId;
   readonly epoch: number;
   readonly base: OperationId;
+  readonly baseRevision?: number;
 }
 
 /**
@@ -71,9 +75,9 @@ export function historyOf(
 ): CommitHistory {
   const steps = new Map<FilePath, Step[]>();
   for (const { operation, changes } of records) {
-    for (const { path, epoch, baseOperation } of changes) {
+    for (const { path, epoch, baseOperation, baseRevision = 0 } of changes) {
       const list = steps.get(path) ?? [];
-      list.push({ operation, epoch, base: baseOperation });
+      list.push({ operation, epoch, base: baseOperation, baseRevision });
       steps.set(path, list);
     }
   }
@@ -97,7 +101,7 @@ export function historyOf(
 const highest = (list: readonly Step[]): number => list.reduce((most, { epoch }) => Math.max(most, epoch), 0);
 
 /** The record of the lowest epoch. Its base is the head if none of the records that were read has committed. */
-const oldest = (list: readonly Step[]): Step => list.reduce((left, right) => (right.epoch < left.epoch ? right : left));
+const oldest = (list: readonly Step[]): Step => list.reduce((left, right) => (byEpoch(right, left) < 0 ? right : left));
 
 /** The operations on a path that a record of a later epoch is not built on. */
 function leftOutOf(list: Step[], witness: Witness | undefined): OperationId[] {
@@ -108,7 +112,7 @@ function leftOutOf(list: Step[], witness: Witness | undefined): OperationId[] {
   const out: OperationId[] = [];
   // From the newest epoch down. `allowed` are the operations on which all records above are built.
   let allowed: Set<OperationId> | undefined;
-  for (const step of all.toSorted((left, right) => right.epoch - left.epoch)) {
+  for (const step of all.toSorted((left, right) => byEpoch(right, left))) {
     const isWitness = step.operation === NO_OPERATION;
     if (allowed && !allowed.has(step.operation) && !isWitness) out.push(step.operation);
     // An allowed step proves nothing new: all records above are built on it, and so on what it is built on.
@@ -135,7 +139,7 @@ function intersection(
 
 function chainOf(path: FilePath, list: Step[], out: ReadonlySet<OperationId>, known: Evidence): OperationId[] {
   const chain: OperationId[] = [];
-  for (const step of list.toSorted((left, right) => left.epoch - right.epoch)) {
+  for (const step of list.toSorted(byEpoch)) {
     if (out.has(step.operation)) continue;
     // The oldest record that was read may be built on one before a checkpoint, which was not read.
     const isOn =

@@ -1,6 +1,7 @@
 import { eachOf } from "../../model/each.js";
 import type { OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
+import { byEpoch } from "../../model/record.js";
 import type { Volume } from "../../volume/volume.js";
 import type { Journals } from "../journal/journals.js";
 import type { UnpackedChange } from "../journal/unpacked.js";
@@ -74,21 +75,27 @@ export class LostBatons {
     throw new Error(`a lost baton could not be made in ${ATTEMPTS_MAX} attempts`);
   }
 
-  /** The base of the newest record has committed, whatever became of that record itself. */
+  /** The base of the newest record or group has committed, whatever became of that itself. */
   private async claimFor(path: FilePath) {
-    const newest = await this.newest(path);
+    const changes = await this.changesOf(path);
+    const newest = changes.at(-1);
     if (!newest) return undefined;
-    const isStopped = (await this.resolver.resolve(newest.operation, path)) === "STOPPED";
+    const first = changes.find(({ decider }) => decider === newest.decider) ?? newest;
+    const isStopped = (await this.resolver.resolve(newest.decider, path)) === "STOPPED";
     // Read again after the names: an incarnation is closed, and its names go, only when its aborts are durable.
     if ((await this.newest(path))?.operation !== newest.operation) return undefined;
     const packed = await this.journals.packed.headOf(path);
-    const own = isStopped ? { operation: newest.baseOperation, revision: newest.baseRevision } : newest;
+    const own = isStopped ? { operation: first.baseOperation, revision: first.baseRevision } : newest;
     const { operation: last } = packed && packed.revision >= own.revision ? packed : own;
     return { owner: last, last, aboveEpoch: newest.epoch + EPOCH_MARGIN };
   }
 
   private async newest(path: FilePath): Promise<UnpackedChange | undefined> {
-    return (await this.journals.unpacked.changesOf(path)).sort((left, right) => right.epoch - left.epoch)[0];
+    return (await this.changesOf(path)).at(-1);
+  }
+
+  private async changesOf(path: FilePath): Promise<UnpackedChange[]> {
+    return (await this.journals.unpacked.changesOf(path)).sort(byEpoch);
   }
 
   private async isHot(path: FilePath): Promise<boolean> {

@@ -9,7 +9,7 @@ import {
   UNKNOWN_OPERATION,
 } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
-import { bare, changeOf, type Left, type PathChange } from "../../model/record.js";
+import { bare, byEpoch, changeOf, type Left, type OperationRecord, type PathChange } from "../../model/record.js";
 import type { Checkpoints } from "../checkpoint/checkpoints.js";
 import type { Journals } from "../journal/journals.js";
 import { JOURNAL_START, type Mark } from "../journal/position.js";
@@ -30,9 +30,17 @@ interface Reading {
 }
 
 /** What is kept of a change: not its content, because journals hold more contents than fit into memory (I14). */
-type Change = Recorded["changes"][number] & { readonly wave: Wave; readonly baseRevision: number };
+type Change = Recorded["changes"][number] & {
+  readonly wave: Wave;
+  readonly baseRevision: number;
+  readonly carrier?: OperationId | undefined;
+};
 
-const essenceOf = ({ path, epoch, baseOperation, baseRevision, kind, content }: PathChange): Change => ({
+const essenceOf = (
+  { path, epoch, baseOperation, baseRevision, kind, content }: PathChange,
+  carrier: OperationId | undefined,
+): Change => ({
+  carrier,
   path,
   epoch,
   baseOperation,
@@ -144,7 +152,7 @@ export class Past {
     for await (const scanned of this.journals.scan(incarnation, from)) {
       reading.at = scanned.next;
       if (scanned.type === "abort") this.noteAbort(incarnation, reading, scanned.operation);
-      else this.note(scanned.record.operation, scanned.record.changes);
+      else this.note(scanned.record);
     }
   }
 
@@ -153,13 +161,14 @@ export class Past {
     if (partsOf(operation).incarnation !== incarnation) reading.foreignAborts.add(operation);
   }
 
-  private note(operation: OperationId, changes: readonly PathChange[]): void {
-    const essence = changes.map(essenceOf);
+  private note({ operation, changes, carrier }: OperationRecord): void {
+    const essence = changes.map((change) => essenceOf(change, carrier));
     this.records.set(operation, { operation, changes: essence });
     for (const change of essence) this.stepsOf(change.path).set(operation, change);
     for (const change of changes) {
       const { path, epoch } = change;
-      if (epoch > (this.newest.get(path)?.epoch ?? -1))
+      // The records of a group stand in their order.
+      if (epoch >= (this.newest.get(path)?.epoch ?? -1))
         this.newest.set(path, { operation, epoch, left: leftBy(change) });
     }
   }
@@ -188,8 +197,8 @@ export class Past {
     const lowest = Math.min(...[...read.values()].map(({ epoch }) => epoch));
     // Every committed revision up to the last removed one is packed. A record from there did not commit (H11).
     const removed = (await this.journals.packed.gapsOf(path, "known")).at(-1)?.last ?? -1;
-    const later = [...read.values()].filter(({ epoch, baseRevision }) => epoch > lowest && baseRevision > removed);
-    for (const { baseOperation, epoch } of later.sort((left, right) => left.epoch - right.epoch))
+    const [, ...others] = [...read.values()].sort(byEpoch);
+    for (const { baseOperation, epoch } of others.filter(({ baseRevision }) => baseRevision > removed))
       await this.readBack(path, baseOperation, epoch, lowest, removed);
     // Most likely the baton is where the owner of the newest record left it.
     const { epoch, operation } = this.newest.get(path) as Newest;
@@ -216,7 +225,7 @@ export class Past {
       if (!change) return this.noteLost(path, at, below, lowest);
       if (change.epoch < lowest) return;
       // Only its change of this path is added: if it proves anything on its other paths, it is read for those as well.
-      const step = essenceOf(change);
+      const step = essenceOf(change, record?.carrier);
       const known = this.records.get(at)?.changes ?? [];
       this.records.set(at, { operation: at, changes: [...known, step], isResolved: true });
       steps.set(at, step);
@@ -232,14 +241,20 @@ export class Past {
   private noteLost(path: FilePath, operation: OperationId, above: number, lowest: number): void {
     this.journals.onDamage(new MissingRecordError(operation));
     const steps = this.stepsOf(path);
-    let epoch = above - 1;
-    for (const step of steps.values()) if (step.baseOperation === operation) epoch = Math.min(epoch, step.epoch - 1);
+    const successors = [...steps.values()].filter(({ baseOperation }) => baseOperation === operation);
+    // The changes of a group share an epoch, so that of a successor in a group may be the lost one's, too.
+    const [next] = successors.sort(byEpoch);
+    const epoch = next?.carrier ? next.epoch : Math.min(above, next?.epoch ?? above) - 1;
     if (epoch < lowest) return;
-    let base = { operation: UNKNOWN_OPERATION, epoch: -1 };
-    for (const [earlier, step] of steps)
-      if (step.epoch < epoch && step.epoch > base.epoch && !this.aborted.has(earlier))
-        base = { operation: earlier, epoch: step.epoch };
-    const step: Change = { path, epoch, baseOperation: base.operation, baseRevision: 0, wave: "files" };
+    const isEarlier = (step: Change): boolean =>
+      step.epoch < epoch || step.carrier === operation || (next?.carrier !== undefined && byEpoch(step, next) < 0);
+    const [baseOperation = UNKNOWN_OPERATION, base] =
+      [...steps]
+        .filter(([earlier, step]) => isEarlier(step) && !this.aborted.has(earlier))
+        .sort(([, left], [, right]) => byEpoch(left, right))
+        .at(-1) ?? [];
+    const baseRevision = base?.epoch === epoch ? base.baseRevision + 1 : 0;
+    const step: Change = { path, epoch, baseOperation, baseRevision, wave: "files" };
     this.records.set(operation, { operation, changes: [...(this.records.get(operation)?.changes ?? []), step] });
     steps.set(operation, step);
   }

@@ -178,7 +178,8 @@ export class Survivor {
     const from = last && last.at.sequence <= indexed ? last : undefined;
     const foreignAborts = new Set(last?.foreignAborts);
     let at = last?.at ?? JOURNAL_START;
-    const journaled = new Set<OperationId>();
+    /** The records without an abort. Each has the operation whose staged name decides: itself, or its carrier. */
+    const journaled = new Map<OperationId, OperationId>();
     const paths = new Map<FilePath, { readonly recorded: OperationId; readonly isOpen: boolean }>();
     for await (const scanned of this.journals.scan(incarnation, from)) {
       // Never back: a final checkpoint before a damaged record would let compaction remove that unnoticed.
@@ -187,14 +188,17 @@ export class Survivor {
         journaled.delete(scanned.operation);
         if (partsOf(scanned.operation).incarnation !== incarnation) foreignAborts.add(scanned.operation);
       } else {
-        journaled.add(scanned.record.operation);
+        journaled.set(scanned.record.operation, scanned.record.carrier ?? scanned.record.operation);
         for (const { path } of scanned.record.changes)
           paths.set(path, { recorded: scanned.record.operation, isOpen: scanned.sequence > indexed });
       }
     }
+    // A kill may have torn a group, so that its riders have records and its carrier has none.
+    const decided = Map.groupBy(journaled.keys(), (operation) => journaled.get(operation));
     for (const operation of await this.fencedOf(incarnation)) {
-      if (journaled.has(operation) && (await this.resolver.fence(operation)) === "STOPPED")
-        await this.journals.abort(operation, "its incarnation died");
+      const riders = decided.get(operation)?.filter((each) => each !== operation);
+      if (riders && (await this.resolver.fence(operation)) === "STOPPED")
+        await this.journals.abort(operation, "its incarnation died", riders);
     }
     for (const [path, { recorded, isOpen }] of paths) {
       await this.passOn(path, recorded);

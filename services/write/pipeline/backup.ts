@@ -9,6 +9,7 @@ import { type Check, type Intent, makesLink } from "../../model/operation-reques
 import { isSameRequest } from "../../model/owned-id.js";
 import type { FilePath } from "../../model/path.js";
 import {
+  byTime,
   type ExternalChange,
   leavesNothing,
   type OperationRecord,
@@ -28,9 +29,11 @@ import {
   outsideEtagOf,
   outsideSinceMs,
 } from "../../storage/protocol/heads.js";
+import { NotGroupedError } from "../../storage/protocol/not-grouped.js";
 import { type LiveName, NotPlainError, type Stat, unless, type Volume } from "../../volume/volume.js";
 import type { Base, PathBase } from "./base.js";
 import { type Captured, capture } from "./capture.js";
+import type { Rider } from "./group.js";
 import { LinkMetError } from "./link-met.js";
 import type { LockedOperation } from "./locked-operation.js";
 import type { Plan } from "./plan.js";
@@ -109,19 +112,32 @@ export class Backup {
       const head = await this.heads.lastOf(path, locked.attempt.batonOf(path).last, true);
       heads.set(path, head && alone(head));
       // Only this path of the record: the others may have earlier changes that must be indexed first.
-      for (const record of await this.chainNotIndexed(path, head, locked, known))
+      for (const record of await this.chainNotIndexed(path, head, plan, known))
         notIndexed.set(`${record.operation} ${path}`, onlyPath(record, path));
+      await locked.group?.keep((rider) => this.isNew(rider, path, head));
     });
     await eachOf(checks, PARALLEL, (check) => this.check(check, heads.get(check.path), locked));
     const paths: PathBase[] = [];
     await eachOf(intents, PARALLEL, async (intent, part) => {
       paths[part] = await this.base(intent, part, heads.get(intent.path), locked, prepared);
     });
-    return { paths, notIndexed: [...notIndexed.values()].sort((left, right) => left.timeMs - right.timeMs) };
+    return { paths, notIndexed: [...notIndexed.values()].sort(byTime) };
+  }
+
+  /** A repeated request leaves its group, and gets its first outcome alone (I5). */
+  private async isNew(rider: Rider, path: FilePath, head: Head | undefined): Promise<boolean> {
+    const known = await rider.known;
+    try {
+      await this.chainNotIndexed(path, head, rider, known);
+      return known.earlier === undefined;
+    } catch (error) {
+      if (error instanceof EarlierOutcome) return false;
+      throw error;
+    }
   }
 
   /** What to throw for a request that the index knows as `operation`. */
-  private async outcomeOf(operation: OperationId, plan: Plan): Promise<unknown> {
+  private async outcomeOf(operation: OperationId, plan: Pick<Plan, "operation">): Promise<unknown> {
     const earlier = await this.journals.find(operation);
     if (earlier && isSameRequest(earlier, plan.operation)) return new EarlierOutcome(earlier);
     return new IndexUnavailableError(new Error(`the index names ${operation} for a request it did not serve`));
@@ -134,16 +150,16 @@ export class Backup {
   async chainNotIndexed(
     path: FilePath,
     head: Head | undefined,
-    locked: LockedOperation,
+    plan: Pick<Plan, "operation">,
     known: Known,
   ): Promise<OperationRecord[]> {
     const indexed = known.heads.get(path) ?? NO_OPERATION;
     const chain: OperationRecord[] = [];
     for (let at = head; at && at.record.operation !== indexed; ) {
-      const end = await this.coverage.endAt(at, locked.plan.operation, known);
-      if (end?.earlier) throw await this.outcomeOf(end.earlier, locked.plan);
+      const end = await this.coverage.endAt(at, plan.operation, known);
+      if (end?.earlier) throw await this.outcomeOf(end.earlier, plan);
       if (end) break;
-      if (isSameRequest(at.record, locked.plan.operation)) {
+      if (isSameRequest(at.record, plan.operation)) {
         const earlier = await this.journals.receiptOf(at.record.operation);
         if (earlier !== "expired") throw new EarlierOutcome(earlier ?? at.record);
       }
@@ -242,6 +258,8 @@ export class Backup {
     const isStored = stats.isHead && (!content || (await this.store.holds(content).catch(ignoreDamage)) === true);
     const revision = (head?.change.revision ?? 0) + (isStored ? 0 : 1);
     if (!isStored) {
+      // The record that has a change from outside must be that of the operation whose name its object has (H10).
+      if (locked.group) throw new NotGroupedError();
       const { id, intents } = locked.plan.operation;
       const options = {
         operation: id,

@@ -11,6 +11,7 @@ import type { Heads } from "../../storage/protocol/heads.js";
 import type { VolumeKind } from "../../volume/kind.js";
 import { codeOf, type Stat } from "../../volume/volume.js";
 import type { Base, PathBase } from "./base.js";
+import { recordsOf } from "./group-records.js";
 import { HiddenFileError } from "./hidden-file.js";
 import type { LockedOperation } from "./locked-operation.js";
 import type { Plan } from "./plan.js";
@@ -36,18 +37,20 @@ export class Commit {
   async run(plan: Plan, locked: LockedOperation, base: Base, verified: Verified): Promise<Receipt> {
     const { operation } = plan;
     const { attempt } = locked;
-    const record = this.record(plan, locked, base, verified, await this.clock.nowMs());
+    const whole = this.record(plan, locked, base, verified, await this.clock.nowMs());
+    const riders = locked.group ? recordsOf(locked.group, whole, verified.files[0]?.prefixes ?? []) : [];
+    const record = riders.pop() ?? whole;
     for (const { content, revision } of base.paths)
       assert(content === undefined || revision > 0, "I4: the base is not a revision that can be restored");
     locked.assertHeld();
 
-    const announcement = this.announcer.begin([...base.notIndexed, record]);
+    const announcement = this.announcer.begin([...base.notIndexed, ...riders, record]);
     locked.announcement = announcement;
     // BreakLock would report the owner of a kept baton.
     const keepsBaton = operation.underLock === undefined && this.keepsBaton(locked, base, record);
     this.journaling += 1;
     try {
-      announcement.journaled(await attempt.journal(record));
+      announcement.journaled(await attempt.journal(record, riders));
     } catch (error) {
       if (error instanceof RangeError) throw new LimitExceededError({ field: "operations", limit: error.message });
       throw error;

@@ -7,7 +7,7 @@ import { ContentCorruptError, readHandle, type Store } from "../../storage/objec
 import { uploadName } from "../../storage/protocol/names.js";
 import { codeOf, type Handle, type Volume } from "../../volume/volume.js";
 import type { ContentRules } from "../content-rules/content-rules.js";
-import type { PathRules } from "../content-rules/path-rules.js";
+import type { Candidate, PathRules } from "../content-rules/path-rules.js";
 import { edited } from "./given.js";
 import { expectedLink } from "./link-rule.js";
 import type { StagedFile } from "./staged.js";
@@ -65,23 +65,27 @@ export class Contents {
     if (!source || source.from === "bytes" || source.from === "upload") return;
     const ofLink = this.rulesOf(intent, true);
     if (ofLink && (await expectedLink(this.volume, intent))) return ofLink.checkLink();
-    const rules = this.admitted(intent);
-    if (!rules) return;
-    const read = () => this.read(path, source);
-    const digest = createHash("sha256");
-    let sizeBytes = 0;
     try {
-      for await (const chunk of read()) {
-        signal.throwIfAborted();
-        sizeBytes += chunk.length;
-        rules.checkSize(sizeBytes);
-        digest.update(chunk);
-      }
-      await rules.check({ sha256: digest.digest(), sizeBytes, isStable: source.from === "revision", read }, signal);
+      await this.checkMade(intent, () => this.read(path, source), source.from === "revision", signal);
     } catch (error) {
       if (!(error instanceof ContentCorruptError && "revision" in source)) throw error;
       throw new RevisionCorruptError({ path: source.path, revision: source.revision, where: error.where }, error);
     }
+  }
+
+  /** Checks a content that no file has. `isStable` says that `read` gives the same bytes each time. */
+  async checkMade(intent: Intent, read: Candidate["read"], isStable: boolean, signal: AbortSignal): Promise<void> {
+    const rules = this.admitted(intent);
+    if (!rules) return;
+    const digest = createHash("sha256");
+    let sizeBytes = 0;
+    for await (const chunk of read()) {
+      signal.throwIfAborted();
+      sizeBytes += chunk.length;
+      rules.checkSize(sizeBytes);
+      digest.update(chunk);
+    }
+    await rules.check({ sha256: digest.digest(), sizeBytes, isStable, read }, signal);
   }
 
   /** The rules for a change, once it is certain that its request has the digest that they ask for. */

@@ -1,6 +1,6 @@
 import { hasEntries } from "../../model/acl.js";
 import type { Content } from "../../model/content.js";
-import type { Intent, Operation } from "../../model/operation-request.js";
+import type { Intent } from "../../model/operation-request.js";
 import { pathHash } from "../../model/path.js";
 import type { Batons } from "../../storage/protocol/batons.js";
 import { type Heads, ignoreDamage } from "../../storage/protocol/heads.js";
@@ -33,7 +33,7 @@ export class Drafts {
     private readonly inlineBytesMax: number,
   ) {}
 
-  async of({ intents }: Operation, timeMs: number): Promise<(Draft | undefined)[]> {
+  async of(intents: readonly Intent[], timeMs: number): Promise<(Draft | undefined)[]> {
     // On a network volume each call is a trip anyway.
     if (this.volume.kind === "network" || intents.length > LANE_PATHS_MAX) return [];
     const drafts: (Draft | undefined)[] = [];

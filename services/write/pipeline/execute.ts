@@ -1,4 +1,3 @@
-import { createHash } from "node:crypto";
 import { ChecksumMismatchError, LimitExceededError, RevisionCorruptError } from "../../errors/index.js";
 import { type Content, sameBytes, specialBitsIn } from "../../model/content.js";
 import { allOf, eachOf } from "../../model/each.js";
@@ -10,8 +9,10 @@ import type { Handle, Volume } from "../../volume/volume.js";
 import { inlineBytesOf } from "./backup.js";
 import type { Base, PathBase } from "./base.js";
 import type { Contents } from "./contents.js";
+import { Digests } from "./digests.js";
 import type { Drafted } from "./drafted.js";
 import { type Filling, type Given, give, replacedFile } from "./given.js";
+import { type Group, intentOf } from "./group.js";
 import { Lending, replacedBy } from "./lending.js";
 import { LinkMetError } from "./link-met.js";
 import type { LockedOperation } from "./locked-operation.js";
@@ -33,6 +34,7 @@ interface Written {
   readonly attributes: Given["attributes"];
   /** A small content, whole. It is not in the file yet: one call writes it together with the attributes. */
   readonly held: Uint8Array | undefined;
+  readonly prefixes?: StagedFile["prefixes"];
   /** Set when the bytes were made of a revision, which has just read back right from the store. */
   readonly from?: Pick<Given, "known">;
 }
@@ -63,15 +65,35 @@ export class Execute {
     const timeMs = Math.max(locked.timeMs, ...base.paths.map(({ head }) => (head?.record.timeMs ?? 0) + 1));
     const directories: (NewDirectory | undefined)[] = [];
     const files: (StagedFile | undefined)[] = [];
-    await eachOf(base.paths, PARALLEL, async (path, part) => {
+    const paths = locked.group ? [await this.admit(locked.group, base.paths[0] as PathBase)] : base.paths;
+    await eachOf(paths, PARALLEL, async (path, part) => {
       const { source, kind } = path.intent;
       if (kind === "MAKE_DIRECTORY") directories[part] = await this.makeDirectory(locked, path.intent, part);
       if (kind === "REMOVE_DIRECTORY") directories[part] = await this.removed(path.intent);
       const own = prepared.paths[part] as PreparedPath;
-      files[part] = source && (await this.fill(plan, locked, own, path, base.paths, part, source, timeMs));
+      files[part] = source && (await this.fill(plan, locked, own, path, paths, part, source, timeMs));
       locked.assertHeld();
     });
     return { files, directories };
+  }
+
+  /** Applies the content rules to each revision that a rider would make. Returns `base` with the intent of those that pass. */
+  private async admit(group: Group, base: PathBase): Promise<PathBase> {
+    const { contents, store } = this;
+    await group.keep(async ({ operation }, before) => {
+      const intent = intentOf(operation);
+      if (!contents?.rulesOf(intent)) return true;
+      const { source } = group.intentAfter(before, operation);
+      const read = async function* () {
+        yield* (await give(source as Filling, base, [base], store)).chunks;
+      };
+      // Alone, the change meets the same failure and reports it.
+      return await contents.checkMade(intent, read, true, operation.signal).then(
+        () => true,
+        () => false,
+      );
+    });
+    return { ...base, intent: group.intent };
   }
 
   /** The rights of a directory that is removed. The record keeps them for a restore. */
@@ -134,7 +156,7 @@ export class Execute {
       };
       written = { ...written, body: body || undefined };
     }
-    const { sha256, sizeBytes, attributes, held } = written;
+    const { sha256, sizeBytes, attributes, held, prefixes } = written;
     // An append keeps the mode of an existing file. The requested one is for a file that the append creates.
     const modeWanted = source.from === "append" && base.content ? undefined : intent.mode;
     const rights = await this.rights.ofFile(intent, attributes, modeWanted, look?.inheritsNothing);
@@ -165,7 +187,7 @@ export class Execute {
       xattrs,
       body,
     };
-    return { base, live, handle, content, inode: stats.inode, mtimeNs: stats.mtimeNs, inspected };
+    return { base, live, handle, content, prefixes, inode: stats.inode, mtimeNs: stats.mtimeNs, inspected };
   }
 
   private mtimeOf({ intent, mtimeNs }: PathBase, bases: readonly PathBase[], timeMs: number): bigint {
@@ -249,10 +271,15 @@ export class Execute {
   }
 
   /** Writes the chunks into the staged file. A small content is only gathered, for the record and `Handle.fill`. */
-  private async pour({ chunks, known, attributes }: Given, draft: Drafted, inlineBytesMax: number, intent: Intent) {
+  private async pour(
+    { chunks, ends, known, attributes }: Given,
+    draft: Drafted,
+    inlineBytesMax: number,
+    intent: Intent,
+  ) {
     const { handle } = draft;
     const rules = this.contents?.rulesOf(intent);
-    const digest = createHash("sha256");
+    const digest = new Digests(ends);
     let small: Uint8Array[] | undefined = [];
     let sizeBytes = 0;
     try {
@@ -279,7 +306,8 @@ export class Execute {
     const inline = held && { inline: held };
     // A repeated content that is in another record is used again only if it also fits into this one.
     const body = inline ?? (known && "object" in known.content.body ? known.content.body : undefined);
-    return { sha256: known?.content.sha256 ?? digest.digest(), sizeBytes, body, attributes, held };
+    const sha256 = known?.content.sha256 ?? digest.digest();
+    return { sha256, prefixes: digest.prefixes, sizeBytes, body, attributes, held };
   }
 
   /**

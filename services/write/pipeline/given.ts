@@ -8,6 +8,8 @@ import type { PathBase } from "./base.js";
 /** The bytes for a new file, and the attributes that it takes over from its source. */
 export interface Given {
   readonly chunks: AsyncIterable<Uint8Array>;
+  /** For the appends of a group: how long the content is after each rider's. */
+  readonly ends?: readonly number[];
   /** Set when the bytes are exactly those of a revision that the store has. */
   readonly known: { readonly content: Content; readonly path: FilePath; readonly revision: number } | undefined;
   /** What the request does not set comes from here; undefined when the file has no source to take it from. */
@@ -41,8 +43,11 @@ export async function give(
       return repeat(await source.find(), source.revision);
     case "base":
       return repeat(before as Content, base.revision);
-    case "append":
-      return { chunks: joined(bytesOf(before), one(source.bytes)), known: undefined, attributes: before };
+    case "append": {
+      const ends: number[] = [];
+      for (const length of source.parts ?? []) ends.push((ends.at(-1) ?? before?.sizeBytes ?? 0) + length);
+      return { chunks: joined(bytesOf(before), one(source.bytes)), ends, known: undefined, attributes: before };
+    }
     case "patch":
       checkEdits(source.edits, before?.sizeBytes ?? 0);
       return { chunks: edited(bytesOf(before), source.edits), known: undefined, attributes: before };

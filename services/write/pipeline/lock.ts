@@ -9,6 +9,8 @@ import { isShortLived, type Lease, type Operation } from "../../model/operation-
 import { ownedId } from "../../model/owned-id.js";
 import { acrossMove } from "../../redis/moves.js";
 import type { Attempt } from "../../storage/protocol/attempt.js";
+import { Rider } from "./group.js";
+import type { Grouping, Turn } from "./grouping.js";
 import { LockedOperation, type OperationLease } from "./locked-operation.js";
 import type { Plan } from "./plan.js";
 
@@ -20,20 +22,31 @@ export class Lock {
     private readonly announcer: Announcer,
     private readonly begin: (operation: Operation) => Attempt,
     private readonly clientLocks: ClientLocks,
+    private readonly grouping: Grouping,
   ) {}
 
+  /** For an operation that is in no group. */
   run(plan: Plan): Promise<LockedOperation> {
+    return this.runOrJoin({ ...plan, operation: { ...plan.operation, isAlone: true } }) as Promise<LockedOperation>;
+  }
+
+  /** A change that waits may join a group instead, as a rider or as its carrier. */
+  runOrJoin(plan: Plan): Promise<LockedOperation | Rider> {
     // The wait for the index holds no lease, which could not be renewed meanwhile.
     return acrossMove(plan.operation.lockWaitMs, plan.operation.signal, (waitMs) => this.attempt(plan, waitMs));
   }
 
-  private async attempt(plan: Plan, waitMs: number): Promise<LockedOperation> {
+  private async attempt(plan: Plan, waitMs: number): Promise<LockedOperation | Rider> {
     const { operation } = plan;
     let early: Promise<Known> | undefined;
     const onAsking = (): void => {
       early = this.ask(operation);
     };
-    const lease = operation.standing ? borrowed(operation.standing) : await this.acquire(operation, waitMs, onAsking);
+    const turn = operation.standing
+      ? { lease: borrowed(operation.standing) }
+      : await this.grouping.turnOf(operation, this.acquire(operation, waitMs, onAsking), this.lookUp.bind(this));
+    if (turn instanceof Rider) return turn;
+    const { lease, group }: Turn = turn;
     try {
       // The early answer lacks operations that committed before the lease was granted. The stage `backup` finds those
       // by the batons, with their request ids. After a wait there may be too many of them, so the index is asked again.
@@ -41,9 +54,10 @@ export class Lock {
       // A missing index refuses the change before it touches the volume. Only with a kept lease, which takes no round
       // trip, the change goes on while Redis answers, unless the last look-up failed.
       const known = lease.isKept && !this.index.isInDoubt ? undefined : await looking;
-      return new LockedOperation(plan, lease, this.begin(operation), looking, known?.earlier !== undefined);
+      return new LockedOperation(plan, lease, this.begin(operation), looking, known?.earlier !== undefined, group);
     } catch (error) {
       lease.release();
+      group?.failed(error);
       throw error;
     }
   }

@@ -4,6 +4,7 @@ import type { HeldLease } from "../../locks/leases/leases.js";
 import type { LeaseWait } from "../../model/lease-wait.js";
 import type { Lease } from "../../model/operation-request.js";
 import type { Attempt } from "../../storage/protocol/attempt.js";
+import type { Group } from "./group.js";
 import type { Plan } from "./plan.js";
 
 /** The lease of one operation: acquired for it, or lent by its caller. */
@@ -30,6 +31,8 @@ export class LockedOperation implements AsyncDisposable {
     readonly known: Promise<Known>,
     /** Whether that answer has come, and names an earlier operation. */
     readonly isRepeated: boolean,
+    /** Set when the operation carries other changes of its path. */
+    readonly group?: Group,
   ) {}
 
   /** Throws LOCK_LOST when the lease has run out, or the signal's reason when the caller is gone or out of time. */
@@ -42,6 +45,7 @@ export class LockedOperation implements AsyncDisposable {
   throwIfAborted(): void {
     this.lease.lost.throwIfAborted();
     this.plan.operation.signal.throwIfAborted();
+    this.group?.throwIfAborted();
   }
 
   /** Notes this operation as the last one on its path, so that the next one need not ask the index. */

@@ -5,6 +5,7 @@ import type { Receipt, StageName, StageTiming } from "../../model/receipt.js";
 import { toClientError } from "../../storage/protocol/client-error.js";
 import { EarlierOutcome } from "../../storage/protocol/earlier-outcome.js";
 import type { Base } from "./base.js";
+import { Rider } from "./group.js";
 import type { LockedOperation } from "./locked-operation.js";
 import type { Plan } from "./plan.js";
 import type { Prepared } from "./prepare.js";
@@ -14,7 +15,7 @@ import type { Verified } from "./verify.js";
 /** The stages. Each takes the results of the stages before it, so that none of them can be left out. */
 export interface Stages {
   validate(operation: Operation): Promise<Plan>;
-  lock(plan: Plan): Promise<LockedOperation>;
+  lock(plan: Plan): Promise<LockedOperation | Rider>;
   prepare(plan: Plan, locked: LockedOperation): Promise<Prepared>;
   backup(plan: Plan, locked: LockedOperation, prepared: Prepared): Promise<Base>;
   execute(plan: Plan, locked: LockedOperation, prepared: Prepared, base: Base): Promise<Staged>;
@@ -27,11 +28,17 @@ export interface Stages {
  * The life of one operation. The order of the stages stands here alone: no stage knows the next one. A small write goes
  * to the volume in `prepare` and in `commit`; docs/internals/architecture.md follows it step by step.
  */
-async function run(operation: Operation, on: Stages): Promise<Receipt> {
+async function run(operation: Operation, on: Observed): Promise<Receipt> {
   const plan = await on.validate(operation);
   if (operation.validateOnly)
     return { operation: operation.id, requestId: operation.requestId, record: undefined, replayed: false };
-  await using locked = await on.lock(plan);
+  const turn = await on.lock(plan);
+  if (turn instanceof Rider) return await on.ride(turn);
+  await using locked = turn;
+  return await (locked.group ? locked.group.carriedBy(change(plan, locked, on), locked) : change(plan, locked, on));
+}
+
+async function change(plan: Plan, locked: LockedOperation, on: Stages): Promise<Receipt> {
   try {
     const prepared = await on.prepare(plan, locked);
     const base = await on.backup(plan, locked, prepared);
@@ -108,8 +115,13 @@ class Observed implements Stages {
     return this.at("validate", () => this.stages.validate(operation).catch(untouched));
   }
 
-  lock(plan: Plan): Promise<LockedOperation> {
+  lock(plan: Plan): Promise<LockedOperation | Rider> {
     return this.at("lock", () => this.stages.lock(plan).catch(untouched));
+  }
+
+  /** To a rider, all stages of its carrier are its stage `commit`. */
+  ride(rider: Rider): Promise<Receipt> {
+    return this.at("commit", () => rider.receipt);
   }
 
   prepare(plan: Plan, locked: LockedOperation): Promise<Prepared> {

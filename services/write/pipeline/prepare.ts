@@ -40,7 +40,7 @@ export class Prepare {
     // The stage `backup` answers a repeated request with its first outcome, which needs nothing on the volume.
     if (locked.isRepeated) return { paths: [], areLooksProven: false };
     const { underLock, intents, checks } = operation;
-    const drafts = await this.drafts.of(operation, locked.timeMs);
+    const drafts = await this.drafts.of(locked.group ? [locked.group.intent] : intents, locked.timeMs);
     // The stage `backup` reports a failure of the index.
     const indexed = (path: FilePath) =>
       locked.known.then(

@@ -13,6 +13,8 @@ export interface StagedFile {
   /** The target of a symbolic link, as it read back. */
   readonly readBack?: Uint8Array | undefined;
   readonly content: Content;
+  /** For the appends of a group: the digests of the file up to the end of each rider's. */
+  readonly prefixes?: readonly Uint8Array[] | undefined;
   readonly inode: bigint;
   readonly mtimeNs: bigint;
   /** What was read back after the last write; undefined if the stage `verify` has to read it. */

@@ -5,6 +5,7 @@ import type { LeaseId, OperationId } from "../../model/operation.js";
 import type { Check, Intent, Lease, LinkRights, Operation } from "../../model/operation-request.js";
 import { isRefusedByMove } from "../../redis/moves.js";
 import type { Incarnation } from "../../storage/protocol/incarnation.js";
+import { NotGroupedError } from "../../storage/protocol/not-grouped.js";
 import type { Resolver } from "../../storage/protocol/resolver.js";
 import { HiddenFileError } from "./hidden-file.js";
 import type { Finished, Pipeline } from "./pipeline.js";
@@ -48,15 +49,19 @@ const ATTEMPTS_MAX = 3;
 export const submitTo =
   (pipeline: Pipeline, incarnation: Incarnation, resolver: Resolver): Submit =>
   async (wanted, onBegin) => {
-    for (let attempt = 1; ; attempt++) {
-      const operation = toOperation(wanted, incarnation.nextOperation());
+    for (let attempt = 1, isAlone = false; ; ) {
+      const operation = toOperation(wanted, incarnation.nextOperation(), isAlone);
       onBegin?.(operation);
       try {
         const finished = await pipeline.run(operation);
         return finished.receipt.replayed ? await withPublication(finished, resolver) : finished;
       } catch (error) {
+        if (error instanceof NotGroupedError) {
+          isAlone = true;
+          continue;
+        }
         // The bytes of an upload were moved into the operation that has ended.
-        const isOver = attempt === ATTEMPTS_MAX || wanted.intents.some(({ source }) => source?.from === "upload");
+        const isOver = attempt++ === ATTEMPTS_MAX || wanted.intents.some(({ source }) => source?.from === "upload");
         if (isOver || !(error instanceof HiddenFileError || hasMetMove(error))) throw error;
       }
     }
@@ -74,12 +79,13 @@ async function withPublication({ receipt, timings }: Finished, resolver: Resolve
 }
 
 /** Adds ids, sorts the paths, and computes the digest that tells a repeated request from a reused request id (I5). */
-function toOperation({ asked, ...wanted }: Submission, id: OperationId): Operation {
+function toOperation({ asked, ...wanted }: Submission, id: OperationId, isAlone: boolean): Operation {
   const intents = wanted.intents.toSorted(byPath);
   const checks = (wanted.checks ?? []).toSorted(byPath);
   return {
     ...wanted,
     id,
+    isAlone,
     requestId: wanted.requestId || randomUUID(),
     isRepeatable: wanted.requestId !== "",
     requestSha256: requestSha256(intents, checks, asked),

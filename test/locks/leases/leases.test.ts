@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { setTimeout as sleep, setImmediate as turn } from "node:timers/promises";
+import { TURN_MS } from "../../../services/locks/leases/granted-lease.js";
 import { queueMs } from "../../../services/locks/leases/lease-limits.js";
 import type { HeldLease, LeaseRequest, Leases } from "../../../services/locks/leases/leases.js";
 import { pathTarget, subtreeTarget, type Target } from "../../../services/locks/leases/target.js";
@@ -96,6 +97,42 @@ test("64 requests that wait at two replicas are granted in the order of their ra
   assert.deepEqual(ranks, inOrder(ranks));
   await replicas.empty();
 });
+
+for (const [name, heldMs, expected] of [
+  ["a replica finishes the changes that waited for its lease, and no later ones, before it hands over", 0, "abXc"],
+  ["a replica whose turn is over hands over by rank", TURN_MS, "aXbc"],
+] as const)
+  test(name, async (t) => {
+    const replicas = await three(t, 3, { volumeLeaseAfterMs: 3_600_000 });
+    const [left, right, third] = replicas.all as [Leases, Leases, Leases];
+    const first = await third.acquire(wish("a"));
+    let order = "";
+    const change = async (at: Leases, name: string, work?: () => Promise<unknown>) => {
+      const hold = await at.acquire(wish("a", { isShortLived: true }));
+      order += name;
+      await work?.();
+      hold.release();
+    };
+    // The clock stands still during the turn, so a slow machine does not end it.
+    let nowMs: number | undefined;
+    const now = performance.now.bind(performance);
+    t.mock.method(performance, "now", () => nowMs ?? now());
+    const all = [
+      change(left, "a", async () => {
+        nowMs = (nowMs as number) + 1 + heldMs;
+        all.push(change(left, "c"));
+      }),
+    ];
+    await replicas.waiting(1);
+    all.push(change(right, "X"));
+    await replicas.waiting(2);
+    all.push(change(left, "b"));
+    nowMs = now();
+    first.release();
+    await all[0];
+    await Promise.all(all);
+    assert.equal(order, expected);
+  });
 
 test("a request of low priority is granted during an endless stream of high priority", async (t) => {
   const replicas = await three(t, 2, { agingMs: 1 });

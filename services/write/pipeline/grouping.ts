@@ -1,0 +1,116 @@
+import type { Known } from "../../index/redis/index.js";
+import type { Leases } from "../../locks/leases/leases.js";
+import type { OperationId } from "../../model/operation.js";
+import { isCreateOnly, type Operation } from "../../model/operation-request.js";
+import { isSameRequest } from "../../model/owned-id.js";
+import { bytesOf, Group, intentOf, Rider } from "./group.js";
+import type { OperationLease } from "./locked-operation.js";
+
+export interface GroupLimits {
+  readonly groupChangesMax: number;
+  readonly inlineBytesMax: number;
+}
+
+/** It is a change's turn: it has the lease, for itself or as the carrier of a group. */
+export interface Turn {
+  readonly lease: OperationLease;
+  readonly group?: Group;
+}
+
+/** A change that waits for its lease, and may join the group of one before it. */
+interface Candidate {
+  readonly operation: Operation;
+  readonly sinceMs: number;
+  place: Turn | Rider | undefined;
+}
+
+/** Ends the wait of a change that has joined a group. Nothing reports it. */
+const JOINED = new Error("the change has joined a group");
+
+/**
+ * Forms groups. Each change waits for the lease as any other does, with its own rank and deadline. The one that gets it
+ * takes along those that wait right behind it at this replica.
+ */
+export class Grouping {
+  private readonly waiting = new Map<OperationId | string, Candidate>();
+
+  constructor(
+    private readonly leases: Pick<Leases, "waitingFor">,
+    /** Versions that know only format 2 would take a rider of a stopped group for committed. */
+    private readonly format: { readonly isFormat3: boolean },
+    private readonly limits: GroupLimits,
+  ) {}
+
+  /** `acquiring` is the change's request for its lease. `lookUp` asks the index about a rider. */
+  async turnOf(
+    operation: Operation,
+    acquiring: Promise<OperationLease>,
+    lookUp: (rider: Operation, lease: OperationLease) => Promise<Known>,
+  ): Promise<Turn | Rider> {
+    if (!this.mayShare(operation)) return { lease: await acquiring };
+    const own: Candidate = { operation, sinceMs: performance.now(), place: undefined };
+    this.waiting.set(operation.id, own);
+    const [got] = await Promise.allSettled([acquiring]);
+    this.waiting.delete(operation.id);
+    if (own.place) {
+      // The lock servers have granted a second lease, because that of the group has run out.
+      if (got.status === "fulfilled") got.value.release();
+      return own.place;
+    }
+    if (got.status === "rejected") throw got.reason;
+    const lease = got.value;
+    const members = this.gather(own);
+    const carrier = members.pop() as Candidate;
+    if (carrier === own) return { lease };
+    const waitOf = ({ sinceMs }: Candidate) => ({ waitedMs: performance.now() - sinceMs, hasWaited: true });
+    const riders = members.map((member) => {
+      const { waitedMs, hasWaited } = member === own ? lease : waitOf(member);
+      const wait = { waitedMs, hasWaited, isKept: lease.isKept, holder: lease.waitedFor };
+      member.place = new Rider(member.operation, lookUp(member.operation, lease), wait);
+      return member.place;
+    });
+    carrier.place = { lease: Object.assign(lease, waitOf(carrier)), group: new Group(riders, carrier.operation) };
+    return riders[0] as Rider;
+  }
+
+  /**
+   * A change with a precondition is none: of those that queue for one revision, only the first can succeed. Nor is one
+   * under a client's lock, whose holder has its own queue.
+   */
+  private mayShare({ intents, checks, isAlone, under, underLock, standing }: Operation): boolean {
+    const [intent] = intents;
+    if (!intent || intents.length + checks.length > 1 || isAlone || under || underLock || standing) return false;
+    const { source, kind, precondition, mtimeNs, xattrs, owner } = intent;
+    if (source?.from !== "bytes" && source?.from !== "append") return false;
+    const isPlain = (kind === "WRITE" || kind === "APPEND") && mtimeNs === undefined && !xattrs && !owner;
+    const isFree = precondition.etag === undefined && precondition.ifRevision === undefined && !isCreateOnly(intent);
+    return isPlain && isFree && source.bytes.length <= this.limits.inlineBytesMax && this.format.isFormat3;
+  }
+
+  /** `first`, and the changes behind it up to the first that does not fit. Their waits end. */
+  private gather(first: Candidate): Candidate[] {
+    const members = [first];
+    let sizeBytes = bytesOf(first.operation).length;
+    for (const waiting of this.leases.waitingFor(intentOf(first.operation).path, this.limits.groupChangesMax - 1)) {
+      const next = this.waiting.get(waiting.entry.owner.operation);
+      if (!next || next.place || !fits(next.operation, members)) break;
+      sizeBytes += bytesOf(next.operation).length;
+      if (sizeBytes > GROUP_BYTES_MAX) break;
+      members.push(next);
+      waiting.fail(JOINED);
+    }
+    return members;
+  }
+}
+
+/** The bytes of a group fit into the room that the smallest `recordBytesMax` leaves for a loan. */
+const GROUP_BYTES_MAX = 480 * 1024;
+
+/** All changes of a group give the file the same attributes. A request that comes twice must find its first run (I5). */
+function fits(operation: Operation, members: readonly Candidate[]): boolean {
+  const first = (members[0] as Candidate).operation;
+  const [one, other] = [intentOf(first), intentOf(operation)];
+  const isAlike = one.kind === other.kind && one.mode === other.mode && one.replacesLink === other.replacesLink;
+  const isRepeated = members.some((member) => isSameRequest(member.operation, operation));
+  return isAlike && first.priority === operation.priority && !isRepeated;
+}

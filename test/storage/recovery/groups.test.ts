@@ -1,0 +1,52 @@
+/** What a power cut or a damaged journal leaves of a group. */
+import assert from "node:assert/strict";
+import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import path from "node:path";
+import { test } from "node:test";
+import { groupsOf, historyOf, LOG, queued, toAppend } from "../../write/pipeline/queued.js";
+import { beforeCut } from "./after-cut.js";
+
+const TAILS = ["<first>", "<second>", "<third>"];
+const live = (root: string): string => readFileSync(path.join(root, LOG), "utf8");
+
+/** Lets `change` damage the journal at the first place where it has `text`. */
+function damage(root: string, text: string, change: (journal: Buffer, at: number) => void): void {
+  const entries = readdirSync(path.join(root, ".safefile/journal"), { recursive: true, withFileTypes: true });
+  const files = entries.filter((each) => each.isFile()).map((each) => path.join(each.parentPath, each.name));
+  const file = files.find((each) => readFileSync(each).includes(text)) as string;
+  const journal = readFileSync(file);
+  change(journal, journal.indexOf(text));
+  writeFileSync(file, journal);
+}
+
+for (const [size, base] of Object.entries({ small: "0", large: "0".repeat(100_000) }))
+  for (const kept of [0, 1, 2, 3])
+    test(`I1/I2: a power cut that leaves ${kept} of 3 records of a group gives a ${size} file just those appends`, async (t) => {
+      const { core, disk, found } = await beforeCut(t);
+      await core.write(LOG, base);
+      disk.sync();
+      assert.deepEqual(groupsOf(await Promise.all(await queued(core, TAILS.map(toAppend)))), [3]);
+      const root = await disk.cut();
+      if (TAILS[kept]) damage(root, TAILS[kept], (journal, at) => journal.fill(0, at));
+      const next = await found(root);
+      await next.replay.runIfNeeded();
+      const expected = Array.from({ length: kept + 1 }, (_, count) => base + TAILS.slice(0, count).join(""));
+      assert.equal(live(root), expected.at(-1), "I1: the file is not its newest revision");
+      await next.changeAll([toAppend("<next>")]);
+      assert.deepEqual(await historyOf(next), [...expected, `${expected.at(-1)}<next>`]);
+    });
+
+for (const lost of TAILS)
+  test(`I18: with the record ${lost} of a group damaged, a replay keeps the change that follows the group`, async (t) => {
+    const { core, disk, found } = await beforeCut(t);
+    await core.write(LOG, "0");
+    disk.sync();
+    await Promise.all(await queued(core, TAILS.map(toAppend)));
+    await core.write(LOG, "last");
+    const root = await disk.cut();
+    damage(root, lost, (journal, at) => journal.fill(0, at, at + 1));
+    const next = await found(root);
+    assert.equal((await next.replay.runIfNeeded())?.leftOut, 0);
+    assert.equal(live(root), "last");
+    assert.equal((await next.write(LOG, "next")).record?.changes[0]?.revision, 6);
+  });
