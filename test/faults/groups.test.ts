@@ -31,7 +31,7 @@ class Crowd {
   ) {}
 
   private change(client: SafefileClient, line: string): Promise<unknown> {
-    const args = [this.file, Buffer.from(line), { requestId: `${this.file}${line}` }] as const;
+    const args = [this.file, Buffer.from(line), { requestId: `${this.file}-${LINES.indexOf(line)}` }] as const;
     return this.kind.isAppend ? client.append(...args) : client.write(...args);
   }
 
