@@ -75,13 +75,17 @@ export const PLANTS = {
     fault: "a fencing token is given before the raised baton is durable",
     foundIn: "a lock and a writer",
   },
-  "riders without aborts": {
-    fault: "only the carrier of a stopped group gets an abort record",
-    foundIn: "a group that gives up",
+  "the rest of a group counts": {
+    fault: "replay reads the records of a group that began before a final checkpoint",
+    foundIn: "a slow group that is declared dead",
   },
   "aborts oldest first": {
     fault: "the aborts of a group begin with its first change",
     foundIn: "a group that gives up",
+  },
+  "an abort holds for one record": {
+    fault: "replay keeps a rider whose carrier is aborted",
+    foundIn: "a slow group that is declared dead",
   },
   "no order within a group": {
     fault: "replay orders the changes of a path by their epochs alone",

@@ -80,8 +80,7 @@ export class Replica {
 
   /** Makes the aborts of a group, or of one operation, durable. They, too, may be torn. */
   private *abort(by: string, group: readonly Operation[]): Program {
-    const aborted = this.has("riders without aborts") ? group.slice(-1) : group;
-    for (const abort of this.has("aborts oldest first") ? aborted : aborted.toReversed())
+    for (const abort of this.has("aborts oldest first") ? group : group.toReversed())
       yield* call.journal({ by, abort });
   }
 
@@ -245,7 +244,8 @@ export class Replica {
     const { records, length } = yield* call.readJournal(dead);
     const deciderOf = ({ record, carrier }: RecordEntry) => carrier ?? record;
     for (const [decider, entries] of Map.groupBy(records, deciderOf)) {
-      const group = entries.map(({ record }) => record);
+      // The carrier gets an abort even if it has no record yet.
+      const group = [...new Set([...entries.map(({ record }) => record), decider])];
       const isStopped = (yield* this.fence(decider)) === "STOPPED";
       if (isStopped) yield* this.abort(by, group);
       for (const each of isStopped ? group : []) yield* call.answer(each, "NOT_COMMITTED");

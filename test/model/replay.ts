@@ -16,7 +16,7 @@ import {
 import { batonAt, Call, isFinished, live, setBaton } from "./calls.js";
 import type { Plant } from "./plants.js";
 import { Violation } from "./search.js";
-import { incarnationOf, NOTHING, type Operation, type Path, type State } from "./state.js";
+import { incarnationOf, NOTHING, type Operation, type Path, type RecordEntry, type State } from "./state.js";
 
 /** Collects what the journals have after their checkpoints, and what checkpoints and batons say about the rest. */
 function historyIn(state: State, plant: Plant | undefined): CommitHistory {
@@ -24,12 +24,15 @@ function historyIn(state: State, plant: Plant | undefined): CommitHistory {
   const aborted = new Set(named as OperationId[]);
   const read = new Map<Operation, Recorded>();
   const counts = new Map<string, number>();
+  const isCutOff = ({ carrier, changes }: RecordEntry): boolean =>
+    carrier !== undefined && changes.some(({ base }) => !read.has(base) && state.recordOf(base)?.carrier === carrier);
   for (const entry of state.journal) {
     const count = (counts.get(entry.by) ?? 0) + 1;
     counts.set(entry.by, count);
     if (count <= (state.checkpoints.get(entry.by)?.upTo ?? 0)) continue;
     if ("abort" in entry) aborted.add(entry.abort as OperationId);
-    else read.set(entry.record, recorded(state, entry.record, undefined, plant));
+    else if (plant === "the rest of a group counts" || !isCutOff(entry))
+      read.set(entry.record, recorded(state, entry.record, undefined, plant));
   }
   const witnesses = new Map<FilePath, Witness>();
   const lowest = new Map<Path, number>();
@@ -47,7 +50,9 @@ function recorded(state: State, operation: Operation, only?: Path, plant?: Plant
       ...{ path: path as FilePath, epoch, baseOperation: base as OperationId },
       baseRevision: plant === "no order within a group" ? 0 : place,
     }));
-  return { operation: operation as OperationId, changes, ...(only !== undefined && { isResolved: true }) };
+  const carrier = plant === "an abort holds for one record" ? undefined : state.recordOf(operation)?.carrier;
+  const known = { operation: operation as OperationId, carrier: carrier as OperationId | undefined, changes };
+  return { ...known, ...(only !== undefined && { isResolved: true }) };
 }
 
 /** Reads the records of a path that lie between those already read, starting from the baton and from their bases. */

@@ -49,4 +49,22 @@ export const GROUP_PLANTS: readonly Plant[] = [
     says: /I1: the file is not its newest revision|history/,
     by: { only: "leaves 3 of 3" },
   },
+  {
+    name: "a replay keeps a rider whose carrier is aborted",
+    file: "services/storage/recovery/history.js",
+    text: "carrier && aborted.has(carrier)",
+    planted: "false",
+    suite: "torn groups",
+    says: /is built on/,
+    by: { only: "has aborted the first" },
+  },
+  {
+    name: "a replay reads the rest of a group behind a final checkpoint",
+    file: "services/storage/recovery/past.js",
+    text: "!base || base.carrier === carrier",
+    planted: "false",
+    suite: "torn groups",
+    says: /I5: a refused change appears/,
+    by: { only: "has written the final" },
+  },
 ];

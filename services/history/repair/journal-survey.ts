@@ -41,6 +41,7 @@ export class JournalSurvey {
   static async read(volume: Volume, recordBytesMax: number): Promise<JournalSurvey> {
     const survey = new JournalSurvey();
     const scope = { volume, recordBytesMax, manifest: async () => EMPTY, read: async () => undefined };
+    const carriers = new Map<OperationId, OperationId>();
     for (const incarnation of await journalsOf(volume)) {
       const scan = new JournalScan(scope, incarnation);
       const entries: Entry[] = [];
@@ -49,13 +50,15 @@ export class JournalSurvey {
           survey.aborted.add(scanned.operation);
           entries.push({ next: scanned.next, changes: [], aborts: scanned.operation });
         } else {
-          const { operation, changes } = scanned.record;
+          const { operation, changes, carrier } = scanned.record;
+          if (carrier) carriers.set(operation, carrier);
           survey.operations.add(operation);
           const noted = changes.map((change) => survey.note(operation, scanned.sequence, change));
           entries.push({ next: scanned.next, changes: noted });
         }
       survey.journals.set(incarnation, { entries, holes: scan.holes });
     }
+    for (const [rider, carrier] of carriers) if (survey.aborted.has(carrier)) survey.aborted.add(rider);
     return survey;
   }
 

@@ -19,6 +19,9 @@ interface Survey {
   readonly aborted: Set<OperationId>;
 }
 
+const isAborted = ({ operation, decider }: UnpackedChange, aborted: ReadonlySet<OperationId>): boolean =>
+  aborted.has(operation) || aborted.has(decider);
+
 /**
  * Finds the records of a path in the journals. Usually each record leads to the one before it; this is for paths whose
  * chain is broken. It reads all that is not packed once, and then only what is appended.
@@ -35,7 +38,7 @@ export class Unpacked {
   /** The sound changes of `path` that are not packed and have no abort. Ask the packs afterwards (H6). */
   async changesOf(path: FilePath): Promise<UnpackedChange[]> {
     const { paths, aborted } = await this.current();
-    return (paths.get(path) ?? []).filter(({ operation }) => !aborted.has(operation));
+    return (paths.get(path) ?? []).filter((change) => !isAborted(change, aborted));
   }
 
   /** The paths that have a record which is not packed. */
@@ -49,7 +52,7 @@ export class Unpacked {
     const found = new Map<OperationId, number>();
     for (const [path, changes] of paths)
       if (selects(path))
-        for (const { operation, timeMs } of changes) if (!aborted.has(operation)) found.set(operation, timeMs);
+        for (const change of changes) if (!isAborted(change, aborted)) found.set(change.operation, change.timeMs);
     return found;
   }
 

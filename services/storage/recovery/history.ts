@@ -5,6 +5,8 @@ import { byEpoch } from "../../model/record.js";
 /** What the history has to know of a durable record. */
 export interface Recorded {
   readonly operation: OperationId;
+  /** The last operation of its group. An abort of that one holds for all. */
+  readonly carrier?: OperationId | undefined;
   readonly changes: readonly {
     readonly path: FilePath;
     readonly epoch: number;
@@ -64,8 +66,8 @@ interface Step {
 
 /**
  * Finds out which operations are committed after a power cut, when names may have gone back in time. A recorded
- * operation is committed unless an abort of it is durable in any journal, or a record of a later epoch on one of its
- * paths is not built on it: the later writer had resolved all operations before its own. A baton left from any time
+ * operation is committed unless an abort of it or of its carrier is durable in any journal, or a record of a later epoch
+ * on one of its paths is not built on it: the later writer had resolved all operations before its own. A baton left from any time
  * proves as much as a record of its owner would (docs/internals/recovery.md).
  */
 export function historyOf(
@@ -82,6 +84,8 @@ export function historyOf(
     }
   }
   const out = new Set<OperationId>(aborted);
+  // A slow replica may write further records of a group after a survivor has aborted those that it saw.
+  for (const { operation, carrier } of records) if (carrier && aborted.has(carrier)) out.add(operation);
   for (const [path, list] of steps)
     for (const operation of leftOutOf(list, known.witnesses.get(path))) out.add(operation);
   for (const { operation, isResolved } of records)

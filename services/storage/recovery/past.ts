@@ -152,8 +152,19 @@ export class Past {
     for await (const scanned of this.journals.scan(incarnation, from)) {
       reading.at = scanned.next;
       if (scanned.type === "abort") this.noteAbort(incarnation, reading, scanned.operation);
-      else this.note(scanned.record);
+      else if (!from?.isFinal || !(await this.isCutOff(scanned.record))) this.note(scanned.record);
     }
+  }
+
+  /**
+   * Whether a record behind a final checkpoint goes on with a group that began before it. A slow replica wrote it after
+   * it was fenced. Its base is aborted, or packed away as such, so it proves nothing.
+   */
+  private async isCutOff({ carrier, changes: [change] }: OperationRecord): Promise<boolean> {
+    if (!carrier || !change || change.baseOperation === NO_OPERATION || this.records.has(change.baseOperation))
+      return false;
+    const base = await this.journals.find(change.baseOperation, change.path).catch(ignoreDamage);
+    return !base || base.carrier === carrier;
   }
 
   private noteAbort(incarnation: IncarnationId, reading: Reading, operation: OperationId): void {
@@ -163,7 +174,7 @@ export class Past {
 
   private note({ operation, changes, carrier }: OperationRecord): void {
     const essence = changes.map((change) => essenceOf(change, carrier));
-    this.records.set(operation, { operation, changes: essence });
+    this.records.set(operation, { operation, carrier, changes: essence });
     for (const change of essence) this.stepsOf(change.path).set(operation, change);
     for (const change of changes) {
       const { path, epoch } = change;

@@ -50,3 +50,34 @@ for (const lost of TAILS)
     assert.equal(live(root), "last");
     assert.equal((await next.write(LOG, "next")).record?.changes[0]?.revision, 6);
   });
+
+for (const survivor of ["has aborted the first record", "has written the final checkpoint behind the first record"])
+  test(`I5: a replay leaves out the rest of a slow group whose survivor ${survivor}`, async (t) => {
+    let cut: Promise<string> | undefined;
+    let isArmed = false;
+    const { core, disk, found } = await beforeCut(t, {
+      tamper: {
+        rename: async (real, from, to) => {
+          if (isArmed && from.at.includes("/staging/")) cut ??= disk.cut();
+          await cut;
+          return await real.rename(from, to);
+        },
+      },
+    });
+    await core.write(LOG, "0");
+    disk.sync();
+    isArmed = true;
+    const [first, , carrier] = await Promise.all(await queued(core, TAILS.map(toAppend)));
+    assert.ok(first && carrier && cut);
+    const next = await found(await cut);
+    await next.incarnation.enter();
+    if (survivor.includes("aborted")) await next.journals.abort(carrier.operation, "slow", [first.operation]);
+    else
+      for await (const scanned of next.journals.scan(core.incarnation.id))
+        if (scanned.type === "operation" && scanned.record.operation === first.operation)
+          await next.checkpoints.write(core.incarnation.id, { at: scanned.next, isFinal: true, foreignAborts: [] });
+    await next.replay.runIfNeeded();
+    assert.equal(live(await cut), "0", "I5: a refused change appears");
+    await next.changeAll([toAppend("<next>")]);
+    assert.deepEqual(await historyOf(next), ["0", "0<next>"]);
+  });
