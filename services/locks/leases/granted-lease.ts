@@ -101,10 +101,13 @@ export class GrantedLease implements PathLease {
     return this.remainingMs > 0 && this.wantedRank === Number.POSITIVE_INFINITY;
   }
 
-  /** A handover to another replica costs more than a small change, so those that waited for this grant go first. */
-  mayPassTo({ entry, isShortLived, sinceMs }: Waiter): boolean {
-    const isInTurn = isShortLived && sinceMs <= this.grantedMs && performance.now() < this.grantedMs + TURN_MS;
-    return this.remainingMs > 0 && (this.wantedRank >= entry.rank || isInTurn);
+  get isInTurn(): boolean {
+    return this.remainingMs > 0 && performance.now() < this.grantedMs + TURN_MS;
+  }
+
+  /** A handover to another replica costs more than a small change, so during the turn such changes go first. */
+  mayPassTo({ entry, isShortLived }: Waiter): boolean {
+    return (isShortLived && this.isInTurn) || (this.remainingMs > 0 && this.wantedRank >= entry.rank);
   }
 
   /** Stops renewing it, since a client renews it from here on. Resolves when no renewal is under way. */

@@ -16,6 +16,8 @@ export interface PathLease {
   user: Owner | undefined;
   /** Whether to keep it, unused, for the next operation. */
   readonly mayBeKept: boolean;
+  /** Whether small changes here still go before all requests at other replicas. */
+  readonly isInTurn?: boolean;
   /** Whether `waiter` goes before all requests at other replicas. */
   mayPassTo(waiter: Waiter): boolean;
   release(): Promise<boolean>;
@@ -26,7 +28,13 @@ export interface PathLease {
 interface PathQueue {
   readonly waiters: Waiter[];
   held: PathLease | undefined;
+  /** Several operations have waited at once. */
+  isBusy?: boolean;
+  lingering?: NodeJS.Timeout | undefined;
 }
+
+/** How long a busy path waits for the callers that it has just answered, although another replica wants it. */
+const LINGER_MS = 5;
 
 /** The part of `keepMs` by which giving back may be late, so that one timer gives back many leases together. */
 const LATE_PART = 1 / 8;
@@ -38,6 +46,7 @@ const LATE_PART = 1 / 8;
  * - free: the first waiter asks the lock servers (`mayAsk`), and `leave` notes the lease that it got.
  * - used: other operations wait. `pass` hands the lease to the next one, unless another replica's request comes first.
  * - idle: no operation here wants the lease. It is kept for `keepMs`, then given back; `want` gives it back at once.
+ *   If another replica wants it already, only a busy path in its turn is kept, for `LINGER_MS`.
  */
 export class PathQueues {
   private readonly queues = new Map<FilePath, PathQueue>();
@@ -57,11 +66,12 @@ export class PathQueues {
   join(path: FilePath, waiter: Waiter): void {
     const queue = this.queues.get(path) ?? { waiters: [], held: undefined };
     this.queues.set(path, queue);
+    queue.isBusy ||= queue.waiters.length > 0;
     const at = queue.waiters.findIndex((other) => waiter.entry.rank < other.entry.rank);
     queue.waiters.splice(at === -1 ? queue.waiters.length : at, 0, waiter);
     if (!queue.held || !this.idle.has(path)) return;
     // After a pause of the process, the lease may have run out before its timer fires.
-    if (queue.held.remainingMs > 0) this.move(path, queue, queue.held);
+    if (queue.lingering ? queue.held.mayPassTo(waiter) : queue.held.remainingMs > 0) this.move(path, queue, queue.held);
     else this.drop(path, queue);
   }
 
@@ -102,13 +112,15 @@ export class PathQueues {
       return;
     }
     const [next] = queue.waiters;
-    const stays = next ? held.mayPassTo(next) : held.mayBeKept && this.idle.size < this.keptMax;
+    const lingers = !held.mayBeKept && queue.isBusy && held.isInTurn;
+    const stays = next ? held.mayPassTo(next) : (held.mayBeKept || lingers) && this.idle.size < this.keptMax;
     if (!stays || this.keepMs === 0) {
       queue.held = undefined;
       this.giveBack(held);
     } else if (!next) {
       this.idle.set(path, performance.now() + this.keepMs);
-      this.sweepIn(this.keepMs);
+      if (lingers) queue.lingering = setTimeout(() => this.drop(path, queue), LINGER_MS).unref();
+      else this.sweepIn(this.keepMs);
     }
     this.move(path, queue, held);
   }
@@ -117,7 +129,7 @@ export class PathQueues {
   private move(path: FilePath, queue: PathQueue, free?: PathLease): void {
     const [first] = queue.waiters;
     if (first && free && queue.held === free) {
-      this.idle.delete(path);
+      this.endIdle(path, queue);
       queue.waiters.shift();
       first.handed = free;
     }
@@ -142,10 +154,17 @@ export class PathQueues {
     }
   }
 
+  /** Returns whether the lease was idle. */
+  private endIdle(path: FilePath, queue: PathQueue): boolean {
+    clearTimeout(queue.lingering);
+    queue.lingering = undefined;
+    return this.idle.delete(path);
+  }
+
   /** Gives back the lease of a path if it is idle. */
   private drop(path: FilePath, queue: PathQueue): void {
     const { held } = queue;
-    if (!held || !this.idle.delete(path)) return;
+    if (!held || !this.endIdle(path, queue)) return;
     queue.held = undefined;
     this.giveBack(held);
     this.move(path, queue);

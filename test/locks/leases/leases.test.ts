@@ -99,8 +99,8 @@ test("64 requests that wait at two replicas are granted in the order of their ra
 });
 
 for (const [name, heldMs, expected] of [
-  ["a replica finishes the changes that waited for its lease, and no later ones, before it hands over", 0, "abXc"],
-  ["a replica whose turn is over hands over by rank", TURN_MS, "aXbc"],
+  ["in its turn a replica finishes its queue, and waits for the caller it has just answered", 0, "abcdX"],
+  ["a replica whose turn is over hands over by rank", TURN_MS, "aXbcd"],
 ] as const)
   test(name, async (t) => {
     const replicas = await three(t, 3, { volumeLeaseAfterMs: 3_600_000 });
@@ -120,7 +120,7 @@ for (const [name, heldMs, expected] of [
     const all = [
       change(left, "a", async () => {
         nowMs = (nowMs as number) + 1 + heldMs;
-        all.push(change(left, "c"));
+        all.push(change(left, "c").then(() => change(left, "d")));
       }),
     ];
     await replicas.waiting(1);
