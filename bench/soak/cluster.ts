@@ -1,13 +1,15 @@
 import { mkdir, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { pathToFileURL } from "node:url";
 import { SafefileClient } from "@safefile/client";
 import { Redis } from "ioredis";
 import type { Dice } from "../../test/locks/leases/dice.js";
 import type { Cleanup } from "../../test/support/cleanup.js";
 import { startRedis } from "../../test/support/redis.js";
-import { Member } from "./member.js";
+import { Member, type MemberOptions } from "./member.js";
 import type { Kill, Usage } from "./recording.js";
+import { environmentOf, type Settings } from "./settings.js";
 import { storeSizeOf } from "./store-size.js";
 
 /** Two replicas are killed again and again. The third one never is, so it shows whether memory stays flat. */
@@ -23,35 +25,53 @@ export class Cluster {
   readonly clients: readonly SafefileClient[];
   /** Rejects when a replica ends by itself. */
   readonly failed: Promise<never>;
+  readonly volume: string;
+  readonly mirrorUrl: string | undefined;
   private deaths = 0;
   private readonly dead: (readonly [name: string, logs: string])[] = [];
 
   private constructor(
     private readonly members: readonly Member[],
     private readonly redis: Redis,
-    readonly volume: string,
+    private readonly options: MemberOptions,
   ) {
+    this.volume = options.volume;
+    this.mirrorUrl = options.env.SAFEFILE_MIRROR_URL;
     this.clients = this.addresses.map((address) => new SafefileClient({ address }));
     this.failed = Promise.race(members.map((member) => member.failed));
     this.failed.catch(() => undefined);
   }
 
-  /** Keeps the volume and the data of Redis in `base`. */
-  static async start(cleanup: Cleanup, base: string, env: Readonly<Record<string, string>>): Promise<Cluster> {
+  /** Keeps the volume, the data of Redis and any mirror in `base`. */
+  static async start(cleanup: Cleanup, base: string, settings: Settings): Promise<Cluster> {
     const [volume, dir] = [path.join(base, "volume"), path.join(base, "redis")];
     for (const directory of [volume, dir]) await mkdir(directory);
+    const env = environmentOf(settings);
+    if (Number.isFinite(settings.mirrorMs)) {
+      await mkdir(path.join(base, "mirror"));
+      env.SAFEFILE_MIRROR_URL = pathToFileURL(path.join(base, "mirror")).href;
+    }
     const { url } = await startRedis({ cleanup, appendonly: true, dir });
     const redis = new Redis(url);
     cleanup.defer(() => redis.disconnect());
+    const options = { cleanup, volume, redis: url, env };
     const members: Member[] = [];
-    for (const name of MEMBERS) members.push(await Member.start(name, { cleanup, volume, redis: url, env }));
-    const cluster = new Cluster(members, redis, volume);
+    for (const name of MEMBERS) members.push(await Member.start(name, options));
+    const cluster = new Cluster(members, redis, options);
     cleanup.defer(() => cluster.clients.map((client) => client.close()));
     return cluster;
   }
 
   get addresses(): readonly string[] {
     return this.members.map(({ address }) => address);
+  }
+
+  /** Starts a replica with default settings for another volume. */
+  async serve(volume: string): Promise<SafefileClient> {
+    const { address } = await Member.start("rebuilt", { ...this.options, volume, env: {} });
+    const client = new SafefileClient({ address });
+    this.options.cleanup.defer(() => client.close());
+    return client;
   }
 
   async usage(atMs: number): Promise<Usage> {

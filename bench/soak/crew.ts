@@ -4,12 +4,14 @@ import { fileURLToPath } from "node:url";
 import { type Cleanup, endWithParent } from "../../test/support/cleanup.js";
 import type { Reading } from "./meter.js";
 import { Violation } from "./violation.js";
-import type { Due, Order, Said } from "./worker.js";
+import type { Due, Known, Order, Said } from "./worker.js";
 
 /** The processes that produce the load. */
 export class Crew {
   private readonly processes: ChildProcess[] = [];
   private readonly dues: Promise<readonly Due[]>[] = [];
+  /** For each process that was asked what it knows, who waits for the answer. */
+  private readonly asking = new Map<ChildProcess, (known: Known) => void>();
   private readonly failing = Promise.withResolvers<never>();
 
   /** Rejects with the first violation that a process finds, or with any other reason for its end. */
@@ -23,6 +25,18 @@ export class Crew {
     const crew = new Crew(heard);
     for (const order of orders) crew.add(cleanup, order);
     return crew;
+  }
+
+  /** The newest revision of each path that any worker knows to be committed. One call at a time. */
+  async known(): Promise<Map<string, number>> {
+    const answers = this.processes.map((child) => {
+      child.send("known");
+      return new Promise<Known>((resolve) => this.asking.set(child, resolve));
+    });
+    const newest = new Map<string, number>();
+    for (const [path, revision] of (await Promise.race([Promise.all(answers), this.failed])).flat())
+      newest.set(path, Math.max(revision, newest.get(path) ?? 0));
+    return newest;
   }
 
   /** Lets the processes finish their calls. Returns what they know about every path. */
@@ -43,6 +57,7 @@ export class Crew {
     child.on("message", (said: Said) => {
       if ("reading" in said) this.heard(said.reading, said.at);
       else if ("dues" in said) resolve(said.dues);
+      else if ("known" in said) this.asking.get(child)?.(said.known);
       else if ("violation" in said) this.failing.reject(new Violation(said.violation));
       else this.failing.reject(new Error(said.failure));
     });

@@ -14,9 +14,10 @@ import { Crew } from "./crew.js";
 import { describeEnd } from "./evidence.js";
 import { figureOf } from "./figure.js";
 import { KINDS } from "./meter.js";
+import { Protection } from "./protection.js";
 import { READING_MS, Recording } from "./recording.js";
 import { figureNameOf, sectionOf } from "./section.js";
-import { environmentOf, settingsFrom, workersOf } from "./settings.js";
+import { settingsFrom, workersOf } from "./settings.js";
 import { growthOf } from "./store-size.js";
 import { judge } from "./verdict.js";
 import { Watcher } from "./watcher.js";
@@ -53,7 +54,10 @@ async function run(cluster: Cluster): Promise<void> {
     return { name: `load-${at}`, workers, addresses, seed, books, startMs, readingMs: READING_MS, retentionMs, callMs };
   });
   const crew = Crew.start(cleanup, orders, (reading, at) => recording.hear(reading, at));
-  const failed = Promise.race([crew.failed, watcher.failed, cluster.failed]);
+  const protection = new Protection(settings, cluster, crew, watcher);
+  const protecting = protection.run(AbortSignal.timeout(Math.ceil(untilMs)));
+  const never = new Promise<never>(() => undefined);
+  const failed = Promise.race([crew.failed, watcher.failed, cluster.failed, protecting.then(() => never)]);
 
   const measureAll = async (): Promise<void> => {
     for (let at = 0; at * READING_MS <= untilMs; at++) {
@@ -66,15 +70,18 @@ async function run(cluster: Cluster): Promise<void> {
     recording.kills.push(kill),
   );
   await Promise.race([Promise.all([measureAll(), killing, sleep(untilMs)]), failed]);
-  const dues = await Promise.race([crew.stop(), failed]);
+  const [worked] = await Promise.race([Promise.all([crew.stop(), protecting]), failed]);
+  const dues = [...worked, ...(protection.outsider?.dues ?? [])];
+  const pictures = protection.photographer?.pictures ?? [];
   process.stderr.write(`${progress(now())}comparing ${dues.length} paths with their histories\n`);
   const judged = await Promise.race([
-    judge({ clients, volume, dues, watcher, dice: new Dice(seed), retentionMs }),
+    judge({ clients, volume, dues, pictures, watcher, dice: new Dice(seed), retentionMs }),
     failed,
   ]);
   process.stderr.write(`${(now() / 60_000).toFixed(1)} min: compared ${judged.revisions} revisions\n`);
+  await Promise.race([protection.judge(judged.heads), failed]);
   await writeFile(new URL(`../../../bench/${figureNameOf(settings)}`, import.meta.url), figureOf(recording));
-  await publish(await sectionOf(settings, recording, judged, watcher, volume));
+  await publish(await sectionOf(settings, recording, judged, watcher, protection, volume));
   if (hasRetention && !growthOf(recording.usages, retentionMs).every(({ isFlat }) => isFlat))
     throw new Error("the store has grown in spite of its retention");
 }
@@ -88,7 +95,7 @@ function progress(atMs: number): string {
 }
 
 try {
-  const cluster = await Cluster.start(cleanup, base, environmentOf(settings));
+  const cluster = await Cluster.start(cleanup, base, settings);
   // An hour leaves gigabytes behind, so they are removed even if the run is interrupted, after all processes have
   // ended. The data of a failed run stays.
   let isKept = false;

@@ -4,8 +4,9 @@ import { median } from "../load.js";
 import { machine } from "../results.js";
 import { MEMBERS } from "./cluster.js";
 import { KINDS } from "./meter.js";
+import type { Protection } from "./protection.js";
 import { READING_MS, type Recording, type Usage, WINDOW_CALLS_MIN } from "./recording.js";
-import { environmentOf, type Settings, workersOf } from "./settings.js";
+import { environmentOf, hasProtection, type Settings, workersOf } from "./settings.js";
 import { growthOf, growthTable } from "./store-size.js";
 import type { Judged } from "./verdict.js";
 import type { Watcher } from "./watcher.js";
@@ -34,8 +35,15 @@ export function slopeOf(usages: readonly Usage[], read: (usage: Usage) => number
   return over / points.reduce((sum, [hour]) => sum + (hour - hours) ** 2, 0);
 }
 
-export const figureNameOf = ({ retentionMs }: Settings): string =>
-  Number.isFinite(retentionMs) ? "soak-retention.svg" : "soak.svg";
+/** Each kind of run has its own section and figure. */
+function kindOf(settings: Settings): { readonly title: string; readonly figure: string } {
+  if (hasProtection(settings))
+    return { title: "A soak with captures, snapshots or a mirror", figure: "soak-protection.svg" };
+  if (!Number.isFinite(settings.retentionMs)) return { title: "A soak (`make soak`)", figure: "soak.svg" };
+  return { title: "A soak with retention (`make soak RETENTION_MINUTES=…`)", figure: "soak-retention.svg" };
+}
+
+export const figureNameOf = (settings: Settings): string => kindOf(settings).figure;
 
 /** The run's section for RESULTS.md. */
 export async function sectionOf(
@@ -43,6 +51,7 @@ export async function sectionOf(
   recording: Recording,
   judged: Judged,
   watcher: Watcher,
+  protection: Protection,
   volume: string,
 ): Promise<string> {
   const { minutes, killSeconds, seed, retentionMs, callsPerSecond } = settings;
@@ -56,7 +65,7 @@ export async function sectionOf(
   const { stdout } = await promisify(execFile)("du", ["-sm", volume]);
   const downs = kills.map(({ downMs }) => downMs);
   return [
-    hasRetention ? "## A soak with retention (`make soak RETENTION_MINUTES=…`)" : "## A soak (`make soak`)",
+    `## ${kindOf(settings).title}`,
     "",
     `${machine()}. Directory: ${process.env.SAFEFILE_BENCH_WHERE ?? "the system's own"}.`,
     `${minutes} minutes, SEED=${seed}${rate}. ${workersOf(settings)} workers in two processes call three replicas with ${changed.join(", ") || "default settings"} and one Redis`,
@@ -82,6 +91,7 @@ export async function sectionOf(
           ...growthTable(growthOf(usages, retentionMs)),
         ]
       : []),
+    ...(hasProtection(settings) ? ["", ...protectionLines(settings, protection, judged)] : []),
     "",
     "| latency, ms | calls | p50 | p99 | worst 10 s, p99 | longest |",
     "|---|---|---|---|---|---|",
@@ -113,6 +123,24 @@ export async function sectionOf(
     `![Latency, memory and store over time](${figureNameOf(settings)})`,
     "",
   ].join("\n");
+}
+
+function protectionLines(settings: Settings, protection: Protection, judged: Judged): string[] {
+  const { outsider, photographer, drill, patience } = protection;
+  const lines = [
+    outsider &&
+      `- CAPTURE_SECONDS=${settings.captureMs / 1_000}: each of ${number(outsider.changes)} changes from outside became one revision, in ` +
+        `${number(outsider.captures)} captures of the whole volume. ${outsider.takeovers} were taken over, and they left out ${outsider.leftOut} busy entries.`,
+    photographer &&
+      `- SNAPSHOT_SECONDS=${settings.snapshotMs / 1_000}: ${photographer.pictures.length} snapshots had all that was acknowledged before them, and no part ` +
+        `of a change. ${number(photographer.contents)} of their files were read completely, and ${photographer.deleted} snapshots were deleted. ` +
+        `The longest call took ${number(photographer.longestMs)} ms.`,
+    drill &&
+      `- MIRROR_SECONDS=${settings.mirrorMs / 1_000}: the longest lag was ${number(drill.lagMsMax / 1_000)} s. In the end, ${drill.states} states with ` +
+        `${number(drill.sizeBytes / 2 ** 20)} MiB were verified, and a rebuilt volume had the same heads of ${number(judged.heads.size)} paths.`,
+    `- Errors after which these calls were repeated: ${listed(patience.errors) || "none"}.`,
+  ];
+  return lines.filter((line) => line !== undefined);
 }
 
 function used(name: string, usages: readonly Usage[], read: (usage: Usage) => number | undefined, hasSlope: boolean) {

@@ -7,9 +7,16 @@ export interface Settings {
   readonly retentionMs: number;
   /** Of all workers together. Infinite for as many as their pauses allow. */
   readonly callsPerSecond: number;
+  /** How often files are changed from outside and captured. Infinite for never. */
+  readonly captureMs: number;
+  /** How often a snapshot is taken. Infinite for never. */
+  readonly snapshotMs: number;
+  /** The replicas' `mirrorMs`. Infinite for no mirror. */
+  readonly mirrorMs: number;
 }
 
-export function settingsFrom({ MINUTES, KILL_SECONDS, SEED, RETENTION_MINUTES, RATE }: NodeJS.ProcessEnv): Settings {
+export function settingsFrom(env: NodeJS.ProcessEnv): Settings {
+  const { MINUTES, KILL_SECONDS, SEED, RETENTION_MINUTES, RATE } = env;
   const minutes = positive("MINUTES", MINUTES, 60);
   const killSeconds = positive("KILL_SECONDS", KILL_SECONDS, 60);
   const seed = positive("SEED", SEED, 1 + Math.floor(Math.random() * 1_000_000));
@@ -17,8 +24,22 @@ export function settingsFrom({ MINUTES, KILL_SECONDS, SEED, RETENTION_MINUTES, R
   if (Number.isFinite(retention) && (retention < 1 || minutes < 4 * retention))
     throw new RangeError("RETENTION_MINUTES must be at least 1, and at most a quarter of MINUTES");
   const callsPerSecond = positive("RATE", RATE, Number.POSITIVE_INFINITY);
-  return { minutes, killSeconds, seed, retentionMs: Math.round(retention * 60) * 1_000, callsPerSecond };
+  const periodMs = (name: string): number => {
+    const seconds = positive(name, env[name], Number.POSITIVE_INFINITY);
+    if (Number.isFinite(seconds) && 4 * seconds > 60 * minutes)
+      throw new RangeError(`${name} must be at most a quarter of the run`);
+    return Math.round(seconds * 1_000);
+  };
+  return {
+    ...{ minutes, killSeconds, seed, retentionMs: Math.round(retention * 60) * 1_000, callsPerSecond },
+    captureMs: periodMs("CAPTURE_SECONDS"),
+    snapshotMs: periodMs("SNAPSHOT_SECONDS"),
+    mirrorMs: periodMs("MIRROR_SECONDS"),
+  };
 }
+
+export const hasProtection = ({ captureMs, snapshotMs, mirrorMs }: Settings): boolean =>
+  [captureMs, snapshotMs, mirrorMs].some(Number.isFinite);
 
 /**
  * A low rate has fewer workers, and so fewer paths. Retention keeps two revisions of each path, so the store grows until
@@ -26,10 +47,12 @@ export function settingsFrom({ MINUTES, KILL_SECONDS, SEED, RETENTION_MINUTES, R
  */
 export const workersOf = ({ callsPerSecond }: Settings): number => 2 * Math.min(8, Math.ceil(callsPerSecond / 8));
 
-/** The settings of the replicas. With a retention, compaction and request ids follow its scale. */
-export function environmentOf({ retentionMs }: Settings): Record<string, string> {
-  if (!Number.isFinite(retentionMs)) return {};
+/** The settings of the replicas. With a retention, compaction, request ids and the states of the mirror follow its scale. */
+export function environmentOf({ retentionMs, mirrorMs }: Settings): Record<string, string> {
+  const mirror = Number.isFinite(mirrorMs) ? { SAFEFILE_MIRROR_MS: `${mirrorMs}` } : undefined;
+  if (!Number.isFinite(retentionMs)) return { ...mirror };
   return {
+    ...(mirror && { ...mirror, SAFEFILE_MIRROR_KEEP_MS: `${retentionMs}` }),
     SAFEFILE_COMPACT_MS: `${retentionMs / 10}`,
     SAFEFILE_REQUEST_ID_KEEP_MS: "60000",
     SAFEFILE_VERIFY_MS: `${retentionMs}`,

@@ -4,6 +4,7 @@ import { snapshotTree } from "../../test/support/volume.js";
 import { piecesIn, sha256Of } from "./content.js";
 import { Fold } from "./fold.js";
 import { increment } from "./meter.js";
+import type { Picture } from "./picture.js";
 import { describe, hasExpired, type Told, toldBy } from "./told.js";
 import { Violation } from "./violation.js";
 import type { Watcher } from "./watcher.js";
@@ -31,19 +32,23 @@ export interface Judged {
   /** Changes with an unknown outcome that turned out to be committed. */
   openFound: number;
   readonly incidents: Map<string, number>;
+  /** The newest revision of each path. */
+  readonly heads: ReadonlyMap<string, Told>;
 }
 
 export interface Case {
   readonly clients: readonly SafefileClient[];
   readonly volume: string;
   readonly dues: readonly Due[];
+  readonly pictures: readonly Picture[];
   readonly watcher: Watcher;
   readonly dice: Dice;
   readonly retentionMs: number;
 }
 
 /** Compares the final state of the volume with all answers. Throws the first violation. */
-export async function judge({ clients, volume, dues, watcher, dice, retentionMs }: Case): Promise<Judged> {
+export async function judge({ clients, volume, dues, pictures, watcher, dice, retentionMs }: Case): Promise<Judged> {
+  const heads = new Map<string, Told>();
   const judged: Judged = {
     paths: 0,
     revisions: 0,
@@ -52,8 +57,8 @@ export async function judge({ clients, volume, dues, watcher, dice, retentionMs 
     liveFiles: 0,
     openFound: 0,
     incidents: new Map(),
+    heads,
   };
-  const heads = new Map<string, Told>();
   const queue = [...merged(dues)].entries();
   const work = async (): Promise<void> => {
     for (const [at, due] of queue) {
@@ -62,6 +67,8 @@ export async function judge({ clients, volume, dues, watcher, dice, retentionMs 
       const whole = withRemoved(history, watcher, retentionMs);
       judged.removed += whole.length - history.length;
       compare(due, whole, judged);
+      const told = whole.map(toldBy);
+      for (const picture of pictures) picture.compare(due.path, told);
       const newest = history.at(-1);
       if (!newest) continue;
       heads.set(due.path, toldBy(newest));
@@ -70,7 +77,10 @@ export async function judge({ clients, volume, dues, watcher, dice, retentionMs 
     }
   };
   await Promise.all(Array.from({ length: PARALLEL }, work));
-  await compareLive(clients, volume, heads, judged);
+  for (const { name, files } of pictures)
+    for (const path of files.keys())
+      if (!heads.has(path)) throw Violation.at(path, "nothing", `a file in snapshot ${name}`);
+  judged.liveFiles = await compareLive(clients, volume, heads);
   for await (const { event } of (clients[0] as SafefileClient).verifyStore({ dryRun: true }))
     if (event.case === "finding") throw Violation.at(event.value.path, "a sound store", event.value.message);
   for await (const { kind, message, path } of (clients[0] as SafefileClient).incidents()) {
@@ -142,7 +152,8 @@ function compare({ path, count, sum, head, open }: Due, history: readonly Revisi
     if (tokenNow < token)
       throw Violation.at(path, `token ${token} before`, `${describe(told)} under token ${tokenNow}`);
     token = tokenNow;
-    if (ids.has(told.id)) throw Violation.at(path, `${told.id} is there once (I5)`, describe(told));
+    // Captured revisions have no id.
+    if (told.id !== "" && ids.has(told.id)) throw Violation.at(path, `${told.id} is there once (I5)`, describe(told));
     ids.add(told.id);
     if (open.includes(told.id)) judged.openFound += 1;
     else found.add(told);
@@ -200,13 +211,13 @@ async function isWatched(watcher: Watcher, head: Told): Promise<void> {
 
 /**
  * The files on disk must agree with the newest revisions byte for byte, and so must the listing of each replica (I2).
+ * Returns their number.
  */
-async function compareLive(
+export async function compareLive(
   clients: readonly SafefileClient[],
   volume: string,
   heads: ReadonlyMap<string, Told>,
-  judged: Judged,
-): Promise<void> {
+): Promise<number> {
   const due = new Map([...heads].filter(([, { sha256 }]) => sha256 !== ""));
   const onDisk = await snapshotTree(volume, { ignore: [".safefile"] });
   for (const [path, { type, sha256 }] of onDisk) {
@@ -214,7 +225,6 @@ async function compareLive(
     const head = due.get(path);
     const live = `a ${type} on disk, SHA-256 ${sha256}`;
     if (sha256 !== head?.sha256) throw Violation.at(path, head ? describe(head) : "nothing", live);
-    judged.liveFiles += 1;
   }
   for (const [path, head] of due) if (!onDisk.has(path)) throw Violation.at(path, describe(head), "nothing on disk");
   for (const client of clients) {
@@ -232,4 +242,5 @@ async function compareLive(
     }
     for (const [path, head] of missing) throw Violation.at(path, describe(head), "nothing listed");
   }
+  return due.size;
 }

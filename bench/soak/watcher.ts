@@ -47,6 +47,13 @@ export class Watcher {
     return this.newest.get(path);
   }
 
+  /** Keeps a revision for the verdict, in case retention removes it. */
+  keep(revision: Revision): void {
+    if (!this.keepsRevisions) return;
+    const known = this.revisions.get(revision.path) ?? new Map<number, Revision>();
+    this.revisions.set(revision.path, known.set(Number(revision.revision), revision));
+  }
+
   end(): void {
     this.stop.abort();
     this.client.close();
@@ -68,10 +75,7 @@ export class Watcher {
       if (told.revision <= before) this.repeats += 1;
       this.changes += 1;
       this.newest.set(told.path, Math.max(before, told.revision));
-      if (this.keepsRevisions) {
-        const known = this.revisions.get(told.path) ?? new Map<number, Revision>();
-        this.revisions.set(told.path, known.set(told.revision, event.value.revision));
-      }
+      this.keep(event.value.revision);
     }
     throw new Error("the watch ended");
   }

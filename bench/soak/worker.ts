@@ -41,7 +41,11 @@ export interface Due extends Pick<Fold, "count" | "sum"> {
   readonly open: readonly string[];
 }
 
+/** The newest revisions that the workers of a process know to be committed. */
+export type Known = readonly (readonly [path: string, revision: number])[];
+
 export type Said =
+  | { readonly known: Known }
   | { readonly reading: Reading; readonly at: number }
   | { readonly violation: string }
   | { readonly failure: string }
@@ -58,10 +62,19 @@ type Mix = readonly (readonly [share: number, call: () => Promise<void>])[];
 
 const say = (said: Said): void => void process.send?.(said);
 
-async function work(name: string, order: Order, shared: SharedPaths, meter: Meter, book: Book, stop: AbortSignal) {
+const shared: SharedPaths = new Map();
+const owned: OwnPaths[] = [];
+
+const known = (): Known => [
+  ...owned.flatMap(({ accounts }) => accounts.map(({ path, revision }) => [path, revision] as const)),
+  ...[...shared.values()].map(({ path, seen }) => [path, seen] as const),
+];
+
+async function work(name: string, order: Order, meter: Meter, book: Book, stop: AbortSignal) {
   const dice = new Dice(order.seed + 7_919 * Number(name.slice(1)));
   const caller = new Caller(order.addresses, dice, meter);
   const own = new OwnPaths(name, caller, dice);
+  owned.push(own);
   const owner = new Owner(name, own, caller, dice, meter, book);
   const auditor = new Auditor(own, caller, dice, meter, order.retentionMs);
   const sharer = new Sharer(name, shared, caller, dice, meter, book);
@@ -103,13 +116,12 @@ function drawn(mix: Mix, dice: Dice): () => Promise<void> {
 async function run(order: Order, stop: AbortSignal): Promise<Due[]> {
   const meter = new Meter();
   const book = new Book(order.books, order.name);
-  const shared: SharedPaths = new Map();
   let at = 0;
   const tell = () => say({ reading: meter.take(), at: at++ });
   const timer = setInterval(() => {
     if (Date.now() >= order.startMs + (at + 1) * order.readingMs) tell();
   }, 50);
-  const working = order.workers.map((name) => work(name, order, shared, meter, book, stop));
+  const working = order.workers.map((name) => work(name, order, meter, book, stop));
   const accounts = (await Promise.all(working)).flat();
   clearInterval(timer);
   tell();
@@ -125,7 +137,8 @@ async function run(order: Order, stop: AbortSignal): Promise<Due[]> {
 }
 
 const stop = new AbortController();
-process.on("message", (message: Order | "stop") => {
+process.on("message", (message: Order | "known" | "stop") => {
+  if (message === "known") return say({ known: known() });
   if (message === "stop") return stop.abort();
   run(message, stop.signal).then(
     (dues) => say({ dues }),

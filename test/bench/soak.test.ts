@@ -4,6 +4,7 @@ import { Account, Change, type Effect } from "../../bench/soak/account.js";
 import { Content, piecesIn, sha256Of } from "../../bench/soak/content.js";
 import { Fold } from "../../bench/soak/fold.js";
 import { Latencies } from "../../bench/soak/latencies.js";
+import { Picture } from "../../bench/soak/picture.js";
 import { growthOf } from "../../bench/soak/store-size.js";
 import type { Told } from "../../bench/soak/told.js";
 import { Violation } from "../../bench/soak/violation.js";
@@ -125,4 +126,22 @@ test("a store counts as flat when it swings, and packs that grow are not hidden 
     growthOf(usages, 600_000).map(({ isFlat }) => isFlat),
     [true, false],
   );
+});
+
+test("the soak refuses a snapshot that is too old, too new, or has half of a transaction", () => {
+  const historyOf = (path: string): Told[] =>
+    [told(path, 1, `${path}1`), told(path, 2, "both"), told(path, 3, `${path}3`, ""), told(path, 4, `${path}4`)].map(
+      (each) => ({ ...each, timeMs: each.revision }),
+    );
+  const compare = (revisions: { a?: number; b?: number }, floor: number, madeMs: number): void => {
+    const files = new Map(Object.entries(revisions).map(([path, revision]) => [path, historyOf(path)[revision - 1]!]));
+    const picture = new Picture("s", files, new Map(Object.entries({ a: floor, b: floor })), madeMs);
+    for (const path of ["a", "b"]) picture.compare(path, historyOf(path));
+  };
+  compare({ a: 1, b: 1 }, 1, 4);
+  compare({ a: 2 }, 1, 4);
+  assert.throws(() => compare({ a: 1, b: 1 }, 2, 4), /one of the revisions 2 to 4/);
+  assert.throws(() => compare({ a: 4, b: 4 }, 1, 3), /one of the revisions 1 to 3/);
+  assert.throws(() => compare({ a: 2 }, 1, 2), /no file/);
+  assert.throws(() => compare({ a: 2, b: 1 }, 1, 4), /all of both or none/);
 });

@@ -1,0 +1,116 @@
+import { buffer } from "node:stream/consumers";
+import { isReason, type PathNote } from "@safefile/client";
+import type { Dice } from "../../test/locks/leases/dice.js";
+import { sha256Of } from "./content.js";
+import { OUTSIDE } from "./outsider.js";
+import type { Patience } from "./patience.js";
+import { type Listing, Picture } from "./picture.js";
+import { Violation } from "./violation.js";
+
+/** How many files of a snapshot are read completely each time. All others are compared by their hash. */
+const CONTENTS = 24;
+
+/** Takes snapshots of the whole volume under load, reads them back, and deletes the old ones. */
+export class Photographer {
+  readonly pictures: Picture[] = [];
+  deleted = 0;
+  contents = 0;
+  longestMs = 0;
+  /** For each snapshot, the trees that its capture has left out. */
+  private readonly uncaptured = new Map<string, readonly string[]>();
+
+  constructor(
+    private readonly patience: Patience,
+    private readonly dice: Dice,
+    private readonly keepMs: number,
+    /** The newest revision of each path that is acknowledged, or written from outside. */
+    private readonly known: () => Promise<Map<string, number>>,
+  ) {}
+
+  async round(): Promise<void> {
+    await this.take(`soak-${this.pictures.length + 1}`);
+    for (const picture of this.kept) if (picture.madeMs + this.keepMs < Date.now()) await this.delete(picture);
+  }
+
+  /** The volume that `patience` calls must have just the snapshots that were not deleted, each as it was at first. */
+  async compareKept(patience: Patience): Promise<void> {
+    const listed = await patience.call("", (client, signal) => client.snapshots.list("", { signal }));
+    const [due, found] = [this.kept, listed].map((all) => all.map(({ name }) => name).join(", "));
+    if (due !== found) throw Violation.at("", `the snapshots ${due}`, `${found}`);
+    for (const picture of this.kept) await this.compare(picture, patience);
+  }
+
+  private get kept(): Picture[] {
+    return this.pictures.slice(this.deleted);
+  }
+
+  private async take(name: string): Promise<void> {
+    const floors = await this.known();
+    const startMs = Date.now();
+    const { snapshot } = await this.patience.call(name, (client, signal) =>
+      client.snapshots.create("", name, { requestId: name, signal }),
+    );
+    const madeMs = Date.now();
+    this.longestMs = Math.max(this.longestMs, madeMs - startMs);
+    this.uncaptured.set(name, snapshot.uncapturedPaths);
+    // Where its capture says that it left a file out, the last change from outside may be missing.
+    for (const [path, revision] of floors)
+      if (path.startsWith(OUTSIDE) && this.isLeftOut(name, path)) floors.set(path, Math.max(0, revision - 1));
+    const picture = new Picture(name, await this.listingOf(name, this.patience), floors, madeMs);
+    this.pictures.push(picture);
+    await this.readSome(picture, this.patience);
+  }
+
+  private async delete(picture: Picture): Promise<void> {
+    const { name } = picture;
+    await this.compare(picture, this.patience);
+    await this.patience.call(name, (client, signal) =>
+      client.snapshots.delete(name, { signal }).catch((error: unknown) => {
+        // An attempt whose answer was lost has deleted it.
+        if (!isReason(error, "BACKUP_VERSION")) throw error;
+      }),
+    );
+    this.deleted += 1;
+    const listed = await this.patience.call(name, (client, signal) => client.snapshots.list("", { signal }));
+    if (listed.some((each) => each.name === name)) throw Violation.at(name, "it is deleted", "it is listed");
+  }
+
+  private async compare(picture: Picture, patience: Patience): Promise<void> {
+    const files = await this.listingOf(picture.name, patience);
+    for (const path of new Set([...picture.files.keys(), ...files.keys()])) {
+      const [due, found] = [picture.files, files].map((each) => JSON.stringify(each.get(path) ?? "no file"));
+      if (due !== found) throw Violation.at(path, `snapshot ${picture.name} had ${due}`, `${found}`);
+    }
+    await this.readSome(picture, patience);
+  }
+
+  private async readSome({ name, files }: Picture, patience: Patience): Promise<void> {
+    const all = [...files];
+    for (let left = Math.min(CONTENTS, all.length); left > 0; left--) {
+      const [path, { sha256 }] = this.dice.of(all);
+      const found = await patience.call(path, async (client, signal) =>
+        sha256Of(await buffer(await client.history.download(path, { snapshot: name }, { signal }))),
+      );
+      if (found !== sha256) throw Violation.at(path, `snapshot ${name} lists SHA-256 ${sha256}`, `SHA-256 ${found}`);
+      this.contents += 1;
+    }
+  }
+
+  private isLeftOut(snapshot: string, path: string): boolean {
+    return (this.uncaptured.get(snapshot) ?? []).some((tree) => tree === "" || `${path}/`.startsWith(`${tree}/`));
+  }
+
+  private listingOf(snapshot: string, patience: Patience): Promise<Listing> {
+    const onUnknown = ({ path, note }: PathNote): void => {
+      if (!this.isLeftOut(snapshot, path)) throw Violation.at(path, `snapshot ${snapshot} knows it`, note);
+    };
+    return patience.call(snapshot, async (client, signal) => {
+      const files = new Map<string, { revision: number; sha256: string }>();
+      const options = { recursive: true, signal, onUnknown };
+      for await (const { path, revision, sha256 } of client.history.list("", { snapshot }, options))
+        if (sha256.length > 0)
+          files.set(path, { revision: Number(revision), sha256: Buffer.from(sha256).toString("hex") });
+      return files;
+    });
+  }
+}
