@@ -3,9 +3,11 @@ import { existsSync } from "node:fs";
 import { readdir, readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { after, before, test } from "node:test";
+import { timestampMs } from "@bufbuild/protobuf/wkt";
 import { AdminService, ErrorReason, LockService, Outcome, type SafefileClient } from "@safefile/client";
 import { Cleanup } from "../../support/cleanup.js";
 import { jsonLines, safefile } from "../../support/cli.js";
+import { behindLock } from "../../support/queue.js";
 import type { Replica } from "../../support/replica.js";
 import { startWorld } from "../../support/world.js";
 import { Guarded } from "../../system/guarded.js";
@@ -26,7 +28,7 @@ let ops: SafefileClient;
 let web: SafefileClient;
 
 before(async () => {
-  guarded = await Guarded.prepare(cleanup, RULES, { web: [] });
+  guarded = await Guarded.prepare(cleanup, RULES, { web: [], stranger: [] });
   replica = await guarded.start(SETTINGS);
   [ops, web] = [clientOf(cleanup, replica), clientOf(cleanup, replica, "web")];
 });
@@ -194,4 +196,33 @@ test("a replica without callers and policies records nothing, and says so", asyn
   assert.equal((await client.call(AdminService.method.listAuditEvents, {})).recording, false);
   assert.equal((await safefile(["audit", "verify"], replica)).code, 3);
   assert(!existsSync(path.join(volume, ".safefile/audit")));
+});
+
+test("each change of a group has the entry and the rights of its own caller", async () => {
+  for (let attempt = 0; ; attempt++) {
+    assert.ok(attempt < 10, "no group was formed");
+    const file = `team/log-${attempt}`;
+    await ops.write(file, Buffer.from("0"));
+    const append = (client: SafefileClient) => client.append(file, DATA);
+    const stranger = clientOf(cleanup, replica, "stranger");
+    const outcomes = await behindLock(ops, file, () => [web, stranger, ops, web].map(append));
+    const results = outcomes.flatMap((each) => (each.status === "fulfilled" ? each.value.result : []));
+    if (new Set(results.map(({ revision }) => timestampMs(revision!.createTime!))).size > 1) continue;
+    const events = await eventsOf(ops, { path: file });
+    const callers = results.map((result) => [
+      result.revision?.identity,
+      events.filter(({ operationId }) => operationId === result.operationId).map(({ identity }) => identity),
+    ]);
+    const [ofWeb, ofOps] = [
+      ["token:web", ["token:web"]],
+      ["", [""]],
+    ];
+    assert.deepEqual(callers, [ofWeb, ofOps, ofWeb]);
+    const refused = events.filter(({ reason }) => reason === ErrorReason.PERMISSION_DENIED);
+    assert.deepEqual(
+      refused.map(({ identity }) => identity),
+      ["token:stranger"],
+    );
+    return assert.equal((await ops.stat(file)).sizeBytes, BigInt(1 + 3 * DATA.length));
+  }
 });
