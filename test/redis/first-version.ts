@@ -7,7 +7,7 @@ import { promisify } from "node:util";
 import type { Cleanup } from "../support/cleanup.js";
 
 /** The commits of the released versions. */
-const COMMITS = {
+export const COMMITS = {
   "0.1.0": "acdffccb71624204cb78c252dec7afe6e8ef3d6a",
   "0.2.0": "a3f2ff7a0b3eb484ba26b39f459695fb18013559",
 };

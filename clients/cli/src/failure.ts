@@ -1,4 +1,4 @@
-import { AddressError, CredentialError, type OutcomeName, SafefileError } from "@safefile/client";
+import { AddressError, CredentialError, type OutcomeName, ProfileError, SafefileError } from "@safefile/client";
 import { localReason } from "./local-reason.js";
 import { shellWord, shownName } from "./names.js";
 
@@ -58,6 +58,8 @@ export interface Failure {
   readonly traceId?: string;
   readonly retryAfterMs?: number;
   readonly details?: readonly string[];
+  /** A local file with work that was not written. */
+  readonly keptFile?: string;
   /** What the person should do next. */
   readonly advice?: string;
 }
@@ -87,7 +89,8 @@ export function failureOf(error: unknown, address: string): Failure {
       advice: "It comes from --address, SAFEFILE_ADDRESS or a profile.",
     };
   }
-  if (error instanceof CredentialError) return { message: error.message, exitCode: EXIT.usage };
+  if (error instanceof CredentialError || error instanceof ProfileError)
+    return { message: error.message, exitCode: EXIT.usage };
   const { code, message, path, dest } = error as NodeJS.ErrnoException & { readonly dest?: string };
   if (code === "ENOENT") return { message: `Not found on this machine: ${message}`, exitCode: EXIT.notFound };
   const reason = localReason(error);

@@ -1,9 +1,10 @@
-import { SafefileClient } from "@safefile/client";
+import { ADDRESS_DEFAULT, clientOptionsOf, SafefileClient } from "@safefile/client";
 import type { Command } from "commander";
-import { ADDRESS, accessOf, accessWords, clientOptions } from "./access.js";
+import { accessFor, accessWords } from "./access.js";
 import type { CommandContext } from "./command-context.js";
 import { EXIT } from "./failure.js";
 import { Output, type Streams } from "./output.js";
+import { withRealCause } from "./real-cause.js";
 import { Stdout } from "./stdout.js";
 
 interface GlobalOptions {
@@ -24,7 +25,7 @@ export interface Surroundings extends Streams {
 export class Invocation {
   exitCode: number = EXIT.ok;
   /** The address of the service, for messages. */
-  address = ADDRESS;
+  address = ADDRESS_DEFAULT;
   readonly stdout: Stdout;
 
   constructor(
@@ -46,15 +47,21 @@ export class Invocation {
   readonly connected =
     <A extends unknown[]>(action: (context: CommandContext, ...args: A) => Promise<void>) =>
     (...args: [...A, Command]): Promise<void> =>
-      this.withClient((context) => action(context, ...(args as unknown as A)));
+      this.withClient(async (context) => {
+        try {
+          await action(context, ...(args as unknown as A));
+        } catch (error) {
+          throw await withRealCause(error, context, args.at(-1) as Command);
+        }
+      });
 
   /** Opens a client for `work`, and closes it afterwards. */
   async withClient<T>(work: (context: CommandContext) => Promise<T>): Promise<T> {
     const { volume, timeout: timeoutMs, progress } = this.options;
     const { env, signal, now } = this.around;
-    const access = accessOf(this.program, env);
-    this.address = access.addresses?.join(", ") ?? ADDRESS;
-    const options = await clientOptions(access, signal);
+    const access = await accessFor(this.program, env);
+    this.address = access.addresses?.join(", ") ?? ADDRESS_DEFAULT;
+    const options = await clientOptionsOf(access, signal);
     const client = new SafefileClient({ ...options, volume, deadlineMs: timeoutMs, idleMs: timeoutMs });
     try {
       return await work({

@@ -46,7 +46,10 @@ export interface ChangeOptions extends CallOptions, Condition {
   readonly lockWaitMs?: number;
   /** The order among waiting operations: -100 to 100, higher first. */
   readonly priority?: number;
-  /** The client lock under which the change is made. The change fails with LOCK_LOST when the lock has ended. */
+  /**
+   * The client lock under which the change is made. The change fails with LOCK_LOST when the lock has ended. Default:
+   * that of the `locks.withLock` around the call, if it covers a path of the change.
+   */
   readonly lockId?: string;
   /** Stored with the revision, and readable by everyone who reads it: put no secrets here. */
   readonly labels?: Readonly<Record<string, string>>;

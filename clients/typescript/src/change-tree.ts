@@ -4,6 +4,7 @@ import { mutationOptions } from "./call-options.js";
 import { present } from "./change.js";
 import { cancelled, failed, isServiceError } from "./channel.js";
 import { chunksOf } from "./chunks.js";
+import type { Content } from "./content.js";
 import { deferred } from "./deferred.js";
 import { type MutationOptions, type MutationResult, Stage } from "./gen/safefile/v1/common_pb.js";
 import {
@@ -17,7 +18,15 @@ import {
 import type { ImportSettings } from "./import-tree.js";
 import { type OutcomeName, SafefileError } from "./safefile-error.js";
 import type { TransactionOptions } from "./transaction.js";
-import { type MeasuredStep, type MeasuredWrite, measured, operationOf, piecesOf, type TreeStep } from "./tree-steps.js";
+import {
+  inBytes,
+  type MeasuredStep,
+  type MeasuredWrite,
+  measured,
+  operationOf,
+  piecesOf,
+  type TreeStep,
+} from "./tree-steps.js";
 
 /** The most paths of one large transaction. */
 export const TREE_PATHS_MAX = 250_000;
@@ -46,7 +55,7 @@ export interface TreeChanged {
   readonly changedCount: number;
 }
 
-export type TreeSteps = Iterable<TreeStep> | AsyncIterable<TreeStep>;
+export type TreeSteps<Data extends Content = Uint8Array> = Iterable<TreeStep<Data>> | AsyncIterable<TreeStep<Data>>;
 
 type Part = NonNullable<MessageInitShape<typeof ChangeTreeRequestSchema>["part"]>;
 
@@ -64,13 +73,25 @@ export const changedOf = ({ result, changedCount }: TreeResult): TreeChanged => 
 
 /** Sends a large transaction, and resumes it while the service is UNAVAILABLE. */
 export async function changeTree(
-  source: TreeSteps,
+  source: TreeSteps<Content>,
+  options: TreeChangeOptions,
+  settings: ImportSettings,
+): Promise<TreeChanged> {
+  const given: TreeStep[] = [];
+  for await (const step of source) given.push(inBytes(step));
+  const paths = given.flatMap((step) =>
+    step.action === "move" || step.action === "copy" ? [step.path, step.target] : step.path,
+  );
+  const { channel, volume } = settings;
+  return channel.locks.under({ volume, paths }, options, (lockId) => send(given, { ...options, lockId }, settings));
+}
+
+async function send(
+  given: readonly TreeStep[],
   options: TreeChangeOptions,
   settings: ImportSettings,
 ): Promise<TreeChanged> {
   const carried = mutationOptions(options);
-  const given: TreeStep[] = [];
-  for await (const step of source) given.push(step);
   // The server refuses too many by their number alone, so their contents need not be read.
   const steps: MeasuredStep[] = [];
   for (const step of given.length > TREE_PATHS_MAX ? [] : given) {

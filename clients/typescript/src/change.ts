@@ -16,6 +16,23 @@ export type Change = <I extends DescMessage, O extends DescMessage>(
   request: (carried: Carried) => MessageInitShape<I>,
 ) => Promise<MessageShape<O>>;
 
+/** The fields by which the request for a change, or one of its operations, names paths. */
+interface Named {
+  readonly path?: string;
+  readonly targetPath?: string;
+  /** Of an entry that is adopted. */
+  readonly directory?: string;
+  readonly operations?: readonly Named[];
+  readonly action?: { readonly value?: Named };
+}
+
+/** The paths that the request for a change is about. */
+export function pathsIn(request: object): string[] {
+  const { path, targetPath, directory, operations = [], action } = request as Named;
+  const own = [path, targetPath, directory, action?.value?.targetPath].filter((each) => each !== undefined);
+  return [...own, ...operations.flatMap(pathsIn)];
+}
+
 /** The most content that WriteFile, AppendFile, PatchFile or a whole transaction may carry. */
 export const DATA_BYTES_MAX = 1024 * 1024;
 

@@ -14,6 +14,7 @@ import {
 import * as grpc from "@grpc/grpc-js";
 import { deferred } from "./deferred.js";
 import type { Endpoint } from "./endpoint.js";
+import { OwnLocks } from "./own-locks.js";
 import { Retry, type RetryPolicy } from "./retry.js";
 import { type OutcomeName, type ReasonName, SafefileError } from "./safefile-error.js";
 import type { Token } from "./token.js";
@@ -50,6 +51,7 @@ const OUTCOME_OPEN: ReadonlySet<string> = new Set<ReasonName>(["OUTCOME_UNKNOWN"
  */
 export class Channel {
   readonly idleMsMax: number;
+  readonly locks = new OwnLocks();
   readonly #client: grpc.Client;
   readonly #retry: RetryPolicy;
   readonly #token: Token | undefined;

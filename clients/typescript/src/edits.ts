@@ -2,6 +2,7 @@ import { createHash } from "node:crypto";
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import type { ChangeOptions } from "./call-options.js";
 import { type Change, checkSize, present } from "./change.js";
+import { bytesOf, type Content } from "./content.js";
 import type { MutationResult } from "./gen/safefile/v1/common_pb.js";
 import {
   type FileEdit,
@@ -25,13 +26,13 @@ export interface Appended {
 }
 
 /** Replaces `length` bytes at `offset` by `data`. */
-export interface Edit {
+export interface Edit<Data extends Content = Uint8Array> {
   /** Position in bytes, counted in the content before any edit. At most the size of the file. */
   readonly offset: number;
   /** How many bytes to remove. Default 0, which only inserts. */
   readonly length?: number;
   /** The bytes to insert. Default none, which only removes. */
-  readonly data?: Uint8Array;
+  readonly data?: Data;
 }
 
 export interface PatchOptions extends ChangeOptions {
@@ -56,9 +57,10 @@ export interface AttributeOptions extends ChangeOptions, Attributes {}
 export async function append(
   change: Change,
   path: string,
-  data: Uint8Array,
+  content: Content,
   options: AppendOptions,
 ): Promise<Appended> {
+  const data = bytesOf(content, path);
   const mode = options.mode === undefined ? {} : { mode: options.mode };
   const { result, offset } = await change(FileOpsService.method.appendFile, options, (carried) => {
     checkSize(data.length, "data", carried.options);
@@ -70,9 +72,10 @@ export async function append(
 export async function patch(
   change: Change,
   path: string,
-  edits: readonly Edit[],
+  given: readonly Edit<Content>[],
   options: PatchOptions,
 ): Promise<MutationResult> {
+  const edits = editsInBytes(given, path);
   const { result } = await change(FileOpsService.method.patchFile, options, (carried) => {
     checkSize(editsBytes(edits), "edits", carried.options);
     return { ...carried, ...patchOf(path, edits, options) };
@@ -104,6 +107,10 @@ export function attributesOf({ mode, modifiedTime, setXattrs, removeXattrs }: At
     setXattrs: { ...setXattrs },
     removeXattrs: [...(removeXattrs ?? [])],
   } satisfies MessageInitShape<typeof SetAttributesRequestSchema>;
+}
+
+export function editsInBytes(edits: readonly Edit<Content>[], path: string): Edit[] {
+  return edits.map(({ data, ...edit }) => (data === undefined ? edit : { ...edit, data: bytesOf(data, path) }));
 }
 
 export function editsBytes(edits: readonly Edit[]): number {

@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import type { DescMessage, DescMethodUnary, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import { timestampFromDate } from "@bufbuild/protobuf/wkt";
-import type { CallOptions, ChangeOptions } from "./call-options.js";
+import { type CallOptions, type ChangeOptions, mutationOptions } from "./call-options.js";
 import { type Change, present } from "./change.js";
 import type { UploadSource } from "./chunks.js";
 import type { Download } from "./download.js";
@@ -55,7 +55,7 @@ export abstract class HistoryCalls {
     options?: CallOptions,
   ): Promise<MessageShape<O>>;
 
-  protected abstract calling(options: CallOptions): Calling;
+  protected abstract calling(options: ChangeOptions): Calling;
 
   /** Describes one revision. Revision 0 is the newest. */
   async getRevision(path: string, revision: number | bigint, options: CallOptions = {}): Promise<Revision> {
@@ -99,8 +99,11 @@ export abstract class HistoryCalls {
   }
 
   async #pin(fields: { path: string; revision: bigint; pinned: boolean }, options: PinOptions): Promise<Revision> {
-    const { change } = this.calling(options);
-    return present((await change(methods().pinRevision, options, (carried) => ({ ...carried, ...fields }))).revision);
+    // Not by `change`: a pin needs no lock, and the service refuses one that names a lock.
+    const { channel, volume, answerMsMax: deadlineMs } = this.calling(options);
+    const request = { volume, options: mutationOptions(options), ...fields };
+    const context = { deadlineMs, signal: options.signal, requestId: request.options.requestId };
+    return present((await channel.unary(methods().pinRevision, request, context)).revision);
   }
 
   /** The retention policies of the volume, sorted by path. */
@@ -207,7 +210,8 @@ export abstract class HistoryCalls {
 
   async #start(path: string, point: Point, options: Omit<RestoreOptions, "asOf">): Promise<v1.StartRestoreResponse> {
     const { channel, volume, answerMsMax: deadlineMs } = this.calling(options);
-    const request = restoreRequest(path, volume, point, options);
+    const lockId = options.lockId ?? channel.locks.idFor({ volume, paths: [options.targetPath || path] });
+    const request = restoreRequest(path, volume, point, { ...options, lockId });
     const context = { deadlineMs, signal: options.signal, requestId: request.requestId };
     return channel.unary(methods().startRestore, request, context);
   }

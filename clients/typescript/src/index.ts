@@ -1,3 +1,4 @@
+export { ADDRESS_DEFAULT, accessOf, clientOptionsOf, type EnvironmentOptions, type GivenAccess } from "./access.js";
 export { AddressError } from "./address.js";
 export type { CallOptions, ChangeOptions, Condition } from "./call-options.js";
 export {
@@ -29,6 +30,7 @@ export type {
   Windows,
   WriteOptions,
 } from "./client-options.js";
+export type { Content } from "./content.js";
 export { crc32c } from "./crc32c.js";
 export { Download } from "./download.js";
 export type { Appended, AppendOptions, AttributeOptions, Attributes, Edit, PatchOptions } from "./edits.js";
@@ -60,6 +62,7 @@ export { type LockOptions, Locks, type LocksOptions, type LockWatchOptions, type
 export type { ModifiedTime } from "./modified-time.js";
 export type { AdoptOptions, CopyOptions, MakeDirectoryOptions, Moved, MoveOptions, TargetOptions } from "./moves.js";
 export type { AsOf } from "./point.js";
+export { type Access, type Environment, ProfileError } from "./profiles.js";
 export { newRequestId } from "./request-id.js";
 export type {
   RestoreOptions,
@@ -97,6 +100,7 @@ export {
   type TreeWork,
 } from "./tree-jobs.js";
 export type { TreeContent, TreeStep } from "./tree-steps.js";
+export type { Updated, UpdateOptions } from "./update.js";
 export type { UploadOptions } from "./upload.js";
-export type { FileWatchOptions } from "./watch.js";
+export type { ChangesOptions, FileWatchOptions, WatchedChange } from "./watch.js";
 export type { FileWrite, WriteAnswer, WriteManyOptions, WriteSource } from "./write-many.js";

@@ -101,8 +101,13 @@ export class Locks {
       labels: { ...labels },
     };
     const deadlineMs = options.deadlineMs ?? this.#deadlineMs + (lockWaitMs ?? 0);
-    const { lock } = await this.#call(LockService.method.acquireLock, request, { ...options, deadlineMs });
-    return present(lock);
+    try {
+      const { lock } = await this.#call(LockService.method.acquireLock, request, { ...options, deadlineMs });
+      return this.#channel.locks.add(present(lock));
+    } catch (error) {
+      const reach = { volume: request.volume, paths: request.targets.map(({ path }) => path) };
+      throw this.#channel.locks.explained(error, reach, undefined, "a second lock waits until that one is released.");
+    }
   }
 
   /** Extends a lock to `ttlMs` from now. Fails with LOCK_LOST when the lock has ended. */
@@ -110,11 +115,12 @@ export class Locks {
     const { ttlMs } = options;
     const request = { lockId, ...(ttlMs === undefined ? {} : { ttl: durationFromMs(ttlMs) }) };
     const { lock } = await this.#call(LockService.method.renewLock, request, options);
-    return present(lock);
+    return this.#channel.locks.add(present(lock));
   }
 
   /** Releases a lock. Returns false when it had ended before. */
   async release(lockId: string, options: CallOptions = {}): Promise<boolean> {
+    this.#channel.locks.remove(lockId);
     return (await this.#call(LockService.method.releaseLock, { lockId }, options)).released;
   }
 
@@ -144,6 +150,9 @@ export class Locks {
    * Runs `work` while holding the lock, and releases the lock afterwards. When the lock is lost meanwhile, its `signal`
    * is aborted and `withLock` fails even if `work` succeeds, since another holder may have made changes at the same
    * time.
+   *
+   * The changes that `work` makes through this client act under the lock, if it covers one of their paths. Other tasks
+   * that share the client wait for the lock as strangers do.
    */
   async withLock<T>(
     wishes: LockWish | readonly LockWish[],
@@ -151,7 +160,7 @@ export class Locks {
     options: LockOptions = {},
   ): Promise<T> {
     await using held = await this.hold(wishes, options);
-    const result = await work(held);
+    const result = await this.#channel.locks.within(held.lock, () => work(held));
     held.throwIfLost();
     return result;
   }

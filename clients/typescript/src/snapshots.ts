@@ -57,10 +57,11 @@ export class Snapshots {
    */
   async create(path: string, name: string, options: SnapshotOptions = {}): Promise<SnapshotMade> {
     const { lifetimeMs, exclude = [], skipCapture, signal, onProgress } = options;
+    const volume = this.#volumeOf(options);
     const request = {
-      ...{ volume: this.#volumeOf(options), path, name, exclude: [...exclude], skipCapture },
+      ...{ volume, path, name, exclude: [...exclude], skipCapture },
       lifetime: lifetimeMs === undefined ? undefined : durationFromMs(lifetimeMs),
-      lockId: guard("lock_id", options.lockId),
+      lockId: guard("lock_id", options.lockId) ?? this.#channel.locks.idFor({ volume, paths: [path] }),
       requestId: guard("request_id", options.requestId) ?? newRequestId(),
     };
     let interruptions = 0;

@@ -2,7 +2,8 @@ import { createHash } from "node:crypto";
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { type ChangeOptions, type Condition, conditionOf } from "./call-options.js";
 import { type Change, checkSize, present } from "./change.js";
-import { type Attributes, attributesOf, type Edit, editsBytes, patchOf } from "./edits.js";
+import { bytesOf, type Content } from "./content.js";
+import { type Attributes, attributesOf, type Edit, editsBytes, editsInBytes, patchOf } from "./edits.js";
 import type { FileInfo, MutationResult, Revision } from "./gen/safefile/v1/common_pb.js";
 import {
   FileOpsService,
@@ -16,10 +17,10 @@ import { copyOf, moveOf, type TargetOptions } from "./moves.js";
 /** Options of the whole transaction. Conditions belong to its steps. */
 export type TransactionOptions = Omit<ChangeOptions, keyof Condition>;
 
-type Action =
-  | ({ readonly action: "write"; readonly data: Uint8Array } & WriteSettings)
-  | { readonly action: "append"; readonly data: Uint8Array }
-  | { readonly action: "patch"; readonly edits: readonly Edit[]; readonly sha256?: Uint8Array }
+type Action<Data extends Content> =
+  | ({ readonly action: "write"; readonly data: Data } & WriteSettings)
+  | { readonly action: "append"; readonly data: Data }
+  | { readonly action: "patch"; readonly edits: readonly Edit<Data>[]; readonly sha256?: Uint8Array }
   | { readonly action: "remove" }
   | ({ readonly action: "move"; readonly target: string } & TargetOptions)
   | ({ readonly action: "copy"; readonly target: string; readonly revision?: number | bigint } & TargetOptions)
@@ -29,7 +30,7 @@ type Action =
   | { readonly action: "check" };
 
 /** One step of a transaction. Its condition is about `path` as it was before the transaction. */
-export type TransactionStep = { readonly path: string } & Condition & Action;
+export type TransactionStep<Data extends Content = Uint8Array> = { readonly path: string } & Condition & Action<Data>;
 
 /** What one step did. */
 export interface TransactionChange {
@@ -67,17 +68,17 @@ export class Transaction {
   }
 
   /** Creates or replaces a file. */
-  write(path: string, data: Uint8Array, options: Condition & WriteSettings = {}): this {
+  write(path: string, data: Content, options: Condition & WriteSettings = {}): this {
     return this.#add({ ...options, action: "write", path, data });
   }
 
   /** Adds bytes at the end of a file, and creates the file when it is missing. */
-  append(path: string, data: Uint8Array, options: Condition = {}): this {
+  append(path: string, data: Content, options: Condition = {}): this {
     return this.#add({ ...options, action: "append", path, data });
   }
 
   /** Replaces parts of a file, as `client.patch` does. */
-  patch(path: string, edits: readonly Edit[], options: Condition & PatchSettings = {}): this {
+  patch(path: string, edits: readonly Edit<Content>[], options: Condition & PatchSettings = {}): this {
     return this.#add({ ...options, action: "patch", path, edits });
   }
 
@@ -115,18 +116,21 @@ export class Transaction {
     return this.#add({ ...condition, action: "check", path });
   }
 
-  #add(step: TransactionStep): this {
-    this.#steps.push(step);
+  #add(step: TransactionStep<Content>): this {
+    this.#steps.push(inBytes(step));
     return this;
   }
 }
 
 /** The steps of a transaction: a filled `Transaction`, a list, or a function that fills a `Transaction`. */
-export type TransactionSource = Transaction | Iterable<TransactionStep> | ((tx: Transaction) => unknown);
+export type TransactionSource<Data extends Content = Uint8Array> =
+  | Transaction
+  | Iterable<TransactionStep<Data>>
+  | ((tx: Transaction) => unknown);
 
 export async function transaction(
   change: Change,
-  source: TransactionSource,
+  source: TransactionSource<Content>,
   options: TransactionOptions,
 ): Promise<Transacted> {
   const steps = stepsOf(source);
@@ -137,14 +141,19 @@ export async function transaction(
   return { result: present(result), items: changesOf(steps, items) };
 }
 
-function stepsOf(given: TransactionSource): readonly TransactionStep[] {
+function stepsOf(given: TransactionSource<Content>): readonly TransactionStep[] {
   if (given instanceof Transaction) return given.steps;
-  if (typeof given !== "function") return [...given];
+  if (typeof given !== "function") return [...given].map(inBytes);
   const transaction = new Transaction();
   const returned = given(transaction);
   // Steps added after an `await` would come too late: the transaction is sent as soon as the function returns.
   if (returned instanceof Promise) throw new TypeError("a transaction is built at once: await before it");
   return transaction.steps;
+}
+
+function inBytes(step: TransactionStep<Content>): TransactionStep {
+  if (step.action === "write" || step.action === "append") return { ...step, data: bytesOf(step.data, step.path) };
+  return step.action === "patch" ? { ...step, edits: editsInBytes(step.edits, step.path) } : step;
 }
 
 /** How many bytes of data all steps hold together. */

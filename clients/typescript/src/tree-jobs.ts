@@ -58,13 +58,15 @@ export class TreeJobs {
 
   /** Starts a job. Each of its batches is atomic; the whole is not. */
   async start(work: TreeWork, options: TreeJobOptions = {}): Promise<TreeJob> {
+    const volume = this.#volumeOf(options);
+    const paths = work.action === "remove" ? [work.path] : [work.path, work.target];
     const request = {
-      volume: this.#volumeOf(options),
+      volume,
       path: work.path,
       action: { move: TreeJobAction.MOVE, remove: TreeJobAction.DELETE, copy: TreeJobAction.COPY }[work.action],
       ...(work.action !== "remove" && { targetPath: work.target, merge: work.merge }),
       requestId: guard("request_id", options.requestId) ?? newRequestId(),
-      lockId: guard("lock_id", options.lockId),
+      lockId: guard("lock_id", options.lockId) ?? this.#channel.locks.idFor({ volume, paths }),
       priority: options.priority,
       labels: { ...options.labels },
     };

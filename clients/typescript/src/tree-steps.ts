@@ -2,6 +2,7 @@ import { createHash } from "node:crypto";
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { type Condition, conditionOf } from "./call-options.js";
 import type { Pieces } from "./chunks.js";
+import { bytesOf, type Content } from "./content.js";
 import { type Attributes, attributesOf } from "./edits.js";
 import { type TreeOperation, TreeOperationSchema } from "./gen/safefile/v1/tree_service_pb.js";
 import { type ModifiedTime, updateTimeOf } from "./modified-time.js";
@@ -15,9 +16,9 @@ interface Replacing {
   readonly replaceType?: boolean;
 }
 
-interface Write extends Replacing {
+interface Write<Data extends Content = Uint8Array> extends Replacing {
   readonly action: "write";
-  readonly data: TreeContent;
+  readonly data: Data | TreeContent;
   /** With both `sizeBytes` and `sha256`, the content is read only to send it. Otherwise it is read once more, before. */
   readonly sizeBytes?: number;
   readonly sha256?: Uint8Array;
@@ -25,8 +26,8 @@ interface Write extends Replacing {
   readonly modifiedTime?: ModifiedTime;
 }
 
-type Action =
-  | Write
+type Action<Data extends Content> =
+  | Write<Data>
   /** Without `recursive`, other steps must remove or move all entries of a directory. */
   | { readonly action: "remove"; readonly recursive?: boolean }
   /** Makes the directory unless it exists, and gives it the mode. */
@@ -51,13 +52,18 @@ type Action =
   | { readonly action: "check" };
 
 /** One step of a large transaction. Its condition is about `path` as it was before the transaction. */
-export type TreeStep = { readonly path: string } & Condition & Action;
+export type TreeStep<Data extends Content = Uint8Array> = { readonly path: string } & Condition & Action<Data>;
 
 /** A step whose content, if it has one, is measured. */
 export type MeasuredStep = Exclude<TreeStep, Write> | MeasuredWrite;
 export type MeasuredWrite = Extract<TreeStep, Write> & { readonly sizeBytes: number; readonly sha256: Uint8Array };
 
 export const piecesOf = (data: TreeContent): Pieces => (data instanceof Uint8Array ? [data] : data());
+
+export function inBytes(step: TreeStep<Content>): TreeStep {
+  if (step.action !== "write") return step;
+  return { ...step, data: typeof step.data === "function" ? step.data : bytesOf(step.data, step.path) };
+}
 
 export async function measured(step: TreeStep): Promise<MeasuredStep> {
   if (step.action !== "write") return step;

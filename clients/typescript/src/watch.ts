@@ -1,8 +1,11 @@
+import { status as Code } from "@grpc/grpc-js";
 import type { CallOptions } from "./call-options.js";
+import { present } from "./change.js";
 import type { Channel } from "./channel.js";
 import { follow } from "./follow.js";
+import type { Revision } from "./gen/safefile/v1/common_pb.js";
 import { FileOpsService, type WatchFilesResponse } from "./gen/safefile/v1/file_ops_service_pb.js";
-import type { SafefileError } from "./safefile-error.js";
+import { SafefileError } from "./safefile-error.js";
 
 export interface FileWatchOptions extends Pick<CallOptions, "signal" | "volume"> {
   /** Report changes at any depth below the path. Default: only the path itself and its direct entries. */
@@ -30,4 +33,38 @@ export function watchFiles(
     { method: FileOpsService.method.watchFiles, from, request, positionOf, isEndless: true, onInterrupted },
     signal,
   );
+}
+
+export interface ChangesOptions extends FileWatchOptions {
+  /**
+   * Called, and awaited, once the watch has begun: every change committed from then on is reported. This is the moment to
+   * list the files.
+   */
+  readonly onStarted?: () => unknown;
+}
+
+/** A committed change. */
+export interface WatchedChange {
+  /** The revision that the change made, with its path and kind. A deletion has one, too. */
+  readonly revision: Revision;
+  /** Give this as `resumeToken` to go on after this change. */
+  readonly resumeToken: string;
+}
+
+/** Yields only the changes among the messages of a watch. Where some may be missing, it throws. */
+export async function* changesIn(
+  messages: AsyncIterable<WatchFilesResponse>,
+  path: string,
+  { onStarted }: ChangesOptions,
+): AsyncGenerator<WatchedChange> {
+  let isFirst = true;
+  for await (const { event, resumeToken } of messages) {
+    if (event.case === "gap") {
+      const message = `Changes of ${path || "the volume"} may be missing here. Watch again, and list the files once that watch has begun.`;
+      throw new SafefileError(Code.DATA_LOSS, message, { metadata: { path, resume_token: resumeToken } });
+    }
+    if (isFirst) await onStarted?.();
+    isFirst = false;
+    if (event.case === "change") yield { revision: present(event.value.revision), resumeToken };
+  }
 }

@@ -5,9 +5,11 @@ import { status as Code } from "@grpc/grpc-js";
 import { type CallOptions, type ChangeOptions, mutationOptions } from "./call-options.js";
 import { checkSize } from "./change.js";
 import { type Channel, cancelled } from "./channel.js";
+import { bytesOf, type Content } from "./content.js";
 import { deferred } from "./deferred.js";
 import type { MutationOptions, MutationResult } from "./gen/safefile/v1/common_pb.js";
 import { WriteFileRequestSchema, type WriteFilesResponse } from "./gen/safefile/v1/file_ops_service_pb.js";
+import type { Lock } from "./gen/safefile/v1/lock_service_pb.js";
 import { type ModifiedTime, updateTimeOf } from "./modified-time.js";
 import { newRequestId } from "./request-id.js";
 import type { Retry } from "./retry.js";
@@ -15,10 +17,10 @@ import { SafefileError } from "./safefile-error.js";
 import { type Break, type PendingWrite, WriteStream } from "./write-stream.js";
 
 /** One write for `client.writeMany`. */
-export interface FileWrite extends Omit<ChangeOptions, keyof CallOptions> {
+export interface FileWrite<Data extends Content = Uint8Array> extends Omit<ChangeOptions, keyof CallOptions> {
   readonly path: string;
   /** The whole new content, at most 1 MiB. Leave the bytes unchanged until the answer: they may be sent again. */
-  readonly data: Uint8Array;
+  readonly data: Data;
   /** The permission bits, 0 to 0o777. Default: those of the file, or 0644 for a new one. */
   readonly mode?: number;
   /** The modification time to give the file, as `cp -p` does. Default: the time of the change. */
@@ -40,13 +42,13 @@ export type WriteAnswer = { readonly requestId: string; readonly path: string } 
   | { readonly result?: undefined; readonly error: SafefileError }
 );
 
-export type WriteSource = AsyncIterable<FileWrite> | Iterable<FileWrite>;
+export type WriteSource<Data extends Content = Uint8Array> = AsyncIterable<FileWrite<Data>> | Iterable<FileWrite<Data>>;
 
 export interface WriteManySettings {
   readonly channel: Channel;
   readonly volume: string;
   /** How long the answer to one write may take, its wait for a lock included. */
-  readonly answerMsMax: (write: FileWrite) => number;
+  readonly answerMsMax: (write: FileWrite<Content>) => number;
 }
 
 /** The server reads this many writes of a stream before it has answered the first. */
@@ -67,7 +69,9 @@ const HELD_BYTES_MAX = 16 * 1024 * 1024;
  */
 export class WriteMany {
   readonly #inFlightMax: number;
-  readonly #source: AsyncIterator<FileWrite> | Iterator<FileWrite>;
+  readonly #source: AsyncIterator<FileWrite<Content>> | Iterator<FileWrite<Content>>;
+  /** The caller's locks. The source is also read from events of the connection, which belong to no task. */
+  readonly #scope: readonly Lock[];
   readonly #retry: Retry;
   readonly #left = new AbortController();
   readonly #signal: AbortSignal;
@@ -89,7 +93,7 @@ export class WriteMany {
   #wake: () => void = () => undefined;
 
   constructor(
-    source: WriteSource,
+    source: WriteSource<Content>,
     private readonly options: WriteManyOptions,
     private readonly settings: WriteManySettings,
   ) {
@@ -98,6 +102,7 @@ export class WriteMany {
       throw new RangeError(`inFlight must be from 1 to ${IN_FLIGHT_MAX}`);
     }
     this.#source = Symbol.asyncIterator in source ? source[Symbol.asyncIterator]() : source[Symbol.iterator]();
+    this.#scope = settings.channel.locks.scope;
     this.#retry = settings.channel.retry();
     this.#signal =
       options.signal === undefined ? this.#left.signal : AbortSignal.any([this.#left.signal, options.signal]);
@@ -163,17 +168,19 @@ export class WriteMany {
     this.#changed();
   }
 
-  #take(write: FileWrite): void {
-    const { path, data, mode, modifiedTime } = write;
+  #take(write: FileWrite<Content>): void {
+    const { channel, volume } = this.settings;
+    const { path, mode, modifiedTime } = write;
     if (typeof path !== "string") throw new TypeError("the path of a write must be a string");
-    if (!(data instanceof Uint8Array)) throw new TypeError(`the data of ${path} must be a Uint8Array`);
+    const data = bytesOf(write.data, path);
+    const lockId = write.lockId ?? channel.locks.idFor({ volume, paths: [path] }, this.#scope);
     const requestId = write.requestId ?? newRequestId();
     // The service would end the stream for either mistake, and with it all other writes.
     if (requestId === "") throw new RangeError(`the request id of ${path} is empty`);
     if (this.#pending.has(requestId)) throw new RangeError(`the request id ${requestId} is in flight already`);
     let options: MutationOptions;
     try {
-      options = mutationOptions({ ...write, requestId });
+      options = mutationOptions({ ...write, requestId, lockId });
       checkSize(data.length, "data", options);
       if (this.#failure !== undefined) {
         throw this.#failure.with({ outcome: "NOT_COMMITTED", metadata: { request_id: requestId } });
@@ -185,7 +192,7 @@ export class WriteMany {
     }
     const sha256 = createHash("sha256").update(data).digest();
     const request = create(WriteFileRequestSchema, {
-      volume: this.settings.volume,
+      volume,
       path,
       options,
       data,
@@ -193,7 +200,7 @@ export class WriteMany {
       ...(mode === undefined ? {} : { mode }),
       ...updateTimeOf(modifiedTime),
     });
-    const retry = this.settings.channel.retry();
+    const retry = channel.retry();
     const answerMsMax = this.settings.answerMsMax(write);
     const pending = { requestId, path, request, sizeBytes: data.length, answerMsMax, retry };
     this.#waiting.push({ ...pending, stream: undefined, lost: false });
@@ -220,7 +227,9 @@ export class WriteMany {
   #answered(stream: WriteStream, write: PendingWrite, { case: kind, value }: WriteFilesResponse["answer"]): void {
     if (kind === "result") this.#settle(write, { result: value });
     else if (kind === "error") {
-      const said = SafefileError.fromStatus(value);
+      const { channel, volume } = this.settings;
+      const reach = { volume, paths: [write.path] };
+      const said = channel.locks.explained(SafefileError.fromStatus(value), reach, write.request.options?.lockId);
       const error = said.with({ outcome: said.outcome ?? "UNKNOWN", metadata: { request_id: write.requestId } });
       const isRepeatable = error.code === Code.UNAVAILABLE || error.code === Code.UNAUTHENTICATED;
       if (isRepeatable) void this.#repeat(stream, write, error);

@@ -1,6 +1,6 @@
 import { FileType } from "@safefile/client";
 import type { Command, Option } from "commander";
-import { accessOf } from "../access.js";
+import { accessFor } from "../access.js";
 import { baseName, volumePath } from "../command-context.js";
 import type { Invocation } from "../invocation.js";
 import { shownName } from "../names.js";
@@ -65,7 +65,9 @@ function slotOf(program: Command, { words, current }: TypedLine): Slot {
   }
   if (command?.commands.length && ["", "help"].includes(operands.join()))
     return { choices: command.commands.map((each) => each.name()) };
-  const expected = command?.registeredArguments ?? [];
+  // `put --run` has no local operand.
+  const isProduced = command?.name() === "put" && words.some((word) => /^--run(=|$)/.test(word));
+  const expected = command?.registeredArguments.slice(isProduced ? 1 : 0) ?? [];
   const argument = expected[operands.length] ?? expected.find(({ variadic }) => variadic);
   return { name: argument?.name(), choices: argument?.argChoices };
 }
@@ -74,7 +76,7 @@ const valueSlot = ({ flags, argChoices }: Option): Slot => ({ name: /<(.*)>/.exe
 
 /** The entries of the directory that `typed` lies in, at the service that the line names. */
 async function pathsOf(program: Command, invocation: Invocation, words: readonly string[], typed: string) {
-  if (!mayCall(program, invocation, words)) return [];
+  if (!(await mayCall(program, invocation, words))) return [];
   const directory = typed.slice(0, typed.lastIndexOf("/") + 1);
   return await invocation.withClient(async ({ client, timeoutMs = LIST_MS_MAX }) => {
     const paths: string[] = [];
@@ -86,14 +88,14 @@ async function pathsOf(program: Command, invocation: Invocation, words: readonly
 }
 
 async function snapshotsOf(program: Command, invocation: Invocation, words: readonly string[]) {
-  if (!mayCall(program, invocation, words)) return [];
+  if (!(await mayCall(program, invocation, words))) return [];
   return await invocation.withClient(async ({ client, timeoutMs = LIST_MS_MAX }) =>
     (await client.snapshots.list("", { signal: AbortSignal.timeout(timeoutMs) })).map(({ name }) => name),
   );
 }
 
 /** Takes over the options of the line. The Tab key must not start a login. */
-function mayCall(program: Command, invocation: Invocation, words: readonly string[]): boolean {
+async function mayCall(program: Command, invocation: Invocation, words: readonly string[]): Promise<boolean> {
   program.parseOptions(words.filter((word) => word !== "--version" && word !== "-V"));
-  return accessOf(program, invocation.around.env).tokenCommand === undefined;
+  return (await accessFor(program, invocation.around.env)).tokenCommand === undefined;
 }

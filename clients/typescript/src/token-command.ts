@@ -1,15 +1,14 @@
 import { spawn } from "node:child_process";
 import { text } from "node:stream/consumers";
-import { CliError } from "./failure.js";
 
 /** Gets tokens from a program, such as the login of a company. A token is kept until the service refuses it. */
 export class TokenCommand {
   readonly #command: readonly string[];
-  readonly #signal: AbortSignal;
+  readonly #signal: AbortSignal | undefined;
   #token: Promise<string> | undefined;
   #isRunning = false;
 
-  constructor(command: readonly string[], signal: AbortSignal) {
+  constructor(command: readonly string[], signal: AbortSignal | undefined) {
     this.#command = command;
     this.#signal = signal;
   }
@@ -31,7 +30,7 @@ export class TokenCommand {
       if (code === 0) return printed.trim();
       throw new Error(code === null ? "it was ended by a signal" : `it ended with code ${code}`);
     } catch (cause) {
-      throw new CliError(`The tokenCommand ${program} gave no token: ${(cause as Error).message}.`, 1, { cause });
+      throw new Error(`The tokenCommand ${program} gave no token: ${(cause as Error).message}.`, { cause });
     } finally {
       this.#isRunning = false;
     }

@@ -1,10 +1,21 @@
 import { readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import path from "node:path";
-import { CliError, EXIT } from "./failure.js";
-import { yaml } from "./late-packages.js";
-import { shownName } from "./names.js";
-import { textOf } from "./text.js";
+import { TextError, textOf } from "./saved-text.js";
+
+/** A mistake in the profiles, or in the variables that choose a replica. Nothing was sent. */
+export class ProfileError extends Error {
+  override readonly name = "ProfileError";
+}
+
+/** Decodes a file in UTF-8 or UTF-16, with any line ends. `name` is for the error. */
+export function savedTextOf(bytes: Uint8Array, name: string): string {
+  try {
+    return textOf(bytes);
+  } catch (error) {
+    throw error instanceof TextError ? new ProfileError(`${name}: ${error.placed}`) : error;
+  }
+}
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
@@ -31,6 +42,11 @@ const SETTINGS: Readonly<Record<keyof Access, "text" | "file" | "list">> = {
   tokenCommand: "list",
 };
 
+interface Configuration {
+  readonly profile: string | undefined;
+  readonly profiles: Readonly<Record<string, unknown>>;
+}
+
 /** The profiles in `config.yaml`. The file is read when a profile is asked for. */
 export class Profiles {
   readonly #file: string;
@@ -40,28 +56,30 @@ export class Profiles {
     this.#file = path.join(base, "safefile", "config.yaml");
   }
 
-  named(name: string): Access {
-    const { profiles } = this.#read() ?? this.#refuse("does not exist, so there are no profiles");
-    const found = profiles[name];
-    if (found !== undefined) return this.#access(name, found);
+  async named(name: string): Promise<Access> {
+    const { profiles } = (await this.#read()) ?? this.#refuse("does not exist, so there are no profiles");
+    if (Object.hasOwn(profiles, name)) return this.#access(name, profiles[name]);
     return this.#refuse(`has no profile ${JSON.stringify(name)}, only: ${Object.keys(profiles).join(", ") || "none"}`);
   }
 
   /** The profile that the file itself names. Empty when it names none, or when there is no file. */
-  get usual(): Access {
-    const name = this.#read()?.profile;
+  async usual(): Promise<Access> {
+    const name = (await this.#read())?.profile;
     return name === undefined ? {} : this.named(name);
   }
 
-  #read(): { readonly profile: string | undefined; readonly profiles: Readonly<Record<string, unknown>> } | undefined {
+  async #read(): Promise<Configuration | undefined> {
     let document: unknown;
     try {
-      const text = textOf(readFileSync(this.#file), "the file");
-      document = yaml().parse(text);
+      const text = savedTextOf(readFileSync(this.#file), "the file");
+      // Loaded here, so that a program without profiles starts without the parser.
+      document = (await import("yaml")).parse(text);
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === "ENOENT") return undefined;
       const [line] = (error as Error).message.split("\n");
-      return this.#refuse(error instanceof yaml().YAMLError ? `is no YAML: ${line}` : `cannot be read: ${line}`);
+      return this.#refuse(
+        (error as Error).name === "YAMLParseError" ? `is no YAML: ${line}` : `cannot be read: ${line}`,
+      );
     }
     const { profile, profiles = {}, ...others } = isMap(document) ? document : this.#refuse("must hold `profiles`");
     const [other] = Object.keys(others);
@@ -84,14 +102,14 @@ export class Profiles {
       const isRight = kind === "list" ? isTexts(value) : isText(value);
       if (!isRight)
         this.#refuse(`must have ${kind === "list" ? "a list of texts" : "a text"} as ${setting} of ${where}`);
-      // Names of files are relative to the folder of the configuration, wherever the command runs.
+      // Names of files are relative to the folder of the configuration, wherever the program runs.
       return [setting, kind === "file" ? path.resolve(path.dirname(this.#file), value as string) : value];
     });
     return Object.fromEntries(read) as Access;
   }
 
   #refuse(problem: string): never {
-    throw new CliError(`${shownName(this.#file)} ${problem}.`, EXIT.usage);
+    throw new ProfileError(`${this.#file} ${problem}.`);
   }
 }
 

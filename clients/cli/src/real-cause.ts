@@ -1,0 +1,112 @@
+/**
+ * The service refuses a call by what the call lacks, such as a revision. For a command about one file, a look at the path
+ * often finds what a person needs to hear: that it is a directory, has no history, or is not there.
+ */
+import { type FileInfo, FileType, isReason, SafefileError } from "@safefile/client";
+import type { Command } from "commander";
+import { type CommandContext, volumePath } from "./command-context.js";
+import { CliError, failureOf } from "./failure.js";
+import { shownName } from "./names.js";
+import type { Output } from "./output.js";
+
+/** The look must not hold up the error for long. */
+const LOOK_MS_MAX = 2_000;
+
+type Advice = (output: Output, path: string, isTarget: boolean) => string;
+
+const list: Advice = (output, path) => `Name a file in it: ${output.proposal`ls ${path}`} lists them.`;
+const into: Advice = (_, path) => `To put something into it, write ${shownName(`${path}/`)} or name the new file.`;
+const keep: Advice = (output, path) => `${output.proposal`snapshot create ${path} NAME`} keeps the state of a tree.`;
+
+/** The commands about one file, each with what to do about a directory. */
+const FOR_DIRECTORY: Readonly<Record<string, Advice>> = {
+  cat: list,
+  edit: list,
+  append: list,
+  patch: list,
+  chmod: list,
+  attr: list,
+  get: () => "Add -r to copy it with all that is in it.",
+  rm: () => "Add -r to delete it with all that is in it.",
+  put: into,
+  mv: (output, path, isTarget) =>
+    isTarget ? into(output, path, true) : "Move it without a condition on its revision.",
+  cp: (output, path, isTarget) => (isTarget ? into(output, path, true) : "Add -r to copy it with all that is in it."),
+  diff: () => "Say with --from since when to compare it.",
+  rollback: (output, path) => `${output.proposal`restore ${path} --tree --as-of TIME`} brings a tree back.`,
+  undelete: (output, path) => `${output.proposal`ls ${path} --deleted`} lists what is gone from it.`,
+  pin: keep,
+  unpin: (output, path) => `${output.proposal`snapshot list ${path}`} shows what keeps states of it.`,
+  purge: () => "Add -r for the files below it.",
+};
+
+interface Cause {
+  readonly sentence: string;
+  readonly advice: string;
+}
+
+/** Returns the error in better words if there are any. Reason and exit code stay those of the service. */
+export async function withRealCause(error: unknown, context: CommandContext, command: Command): Promise<unknown> {
+  if (!(error instanceof SafefileError) || !Object.hasOwn(FOR_DIRECTORY, command.name())) return error;
+  // Under an unknown outcome nothing may say that nothing was changed.
+  if (error.outcome === "UNKNOWN" || error.outcome === "COMMITTED" || command.opts().recursive) return error;
+  const cause = await causeOf(error, context, command).catch(() => undefined);
+  if (cause === undefined) return error;
+  const message = `${cause.sentence} Nothing was changed.`;
+  const failure = { ...failureOf(error, context.address), message, advice: cause.advice };
+  return new CliError(message, failure.exitCode, { cause: error, failure });
+}
+
+async function causeOf(error: SafefileError, context: CommandContext, command: Command): Promise<Cause | undefined> {
+  const { output } = context;
+  const { reason, metadata } = error;
+  const operand = (...names: string[]): string | undefined => {
+    const typed = command.args[command.registeredArguments.findIndex((each) => names.includes(each.name()))];
+    return typed && volumePath(typed);
+  };
+  const path = metadata.path ?? operand("path", "source");
+  const wantsRevision =
+    reason === "BACKUP_VERSION" ||
+    (reason === "ARGUMENT_INVALID" && /\bhas no (content|revisions)\b/.test(metadata.problem ?? "")) ||
+    (reason === "PRECONDITION_FAILED" && metadata.condition === "if_revision");
+  const isObstacle = reason === "PATH_INVALID" && metadata.what !== undefined;
+  if (!path || !(wantsRevision || isObstacle || reason === "ALREADY_EXISTS")) return undefined;
+  const signal = AbortSignal.any([context.signal, AbortSignal.timeout(LOOK_MS_MAX)]);
+  const file = await context.client.stat(path, { signal }).catch((failure: unknown) => {
+    if (!isReason(failure, "PATH_NOT_FOUND")) throw failure;
+  });
+  if (!file) {
+    if (reason !== "BACKUP_VERSION" || (await hasRevisions(context, path, signal))) return undefined;
+    const advice = "Check the path. What other programs delete can come back only if it was captured before.";
+    return { sentence: `Nothing is at ${path}, and it has no history.`, advice };
+  }
+  if (file.type === FileType.DIRECTORY) {
+    const advice = FOR_DIRECTORY[command.name()]!(output, path, path === operand("target"));
+    return { sentence: `${path} is a directory.`, advice };
+  }
+  if (isObstacle && file.type === FileType.SYMLINK) {
+    const sentence = `${path} is a symbolic link to ${shownName(file.linkTarget)}, and the service follows no link.`;
+    return { sentence, advice: "Name the file that it leads to." };
+  }
+  return wantsRevision ? noRevision(file, reason === "PRECONDITION_FAILED", output) : undefined;
+}
+
+function noRevision({ path, type, revision, externallyChanged }: FileInfo, isCondition: boolean, output: Output) {
+  if (revision > 0n || type !== FileType.FILE || (externallyChanged && !isCondition)) return undefined;
+  const sentence = externallyChanged
+    ? `${path} is at no revision: another program has changed it since its last one.`
+    : `${path} has no history: another program wrote it, and it has not been captured.`;
+  const advice = isCondition
+    ? `Read it again, and give --etag from ${output.proposal`stat ${path}`}.`
+    : `${output.proposal`capture ${path}`} protects it from now on. Its earlier contents are not known.`;
+  return { sentence, advice };
+}
+
+const hasRevisions = ({ client }: CommandContext, path: string, signal: AbortSignal): Promise<boolean> =>
+  client
+    .revisions(path, { pageSize: 1, signal })
+    .next()
+    .then(
+      ({ done }) => !done,
+      (error: unknown) => !isReason(error, "PATH_NOT_FOUND"),
+    );

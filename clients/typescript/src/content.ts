@@ -1,0 +1,22 @@
+import { isUtf8 } from "node:buffer";
+
+/** Bytes, or a text that is written in UTF-8. */
+export type Content = Uint8Array | string;
+
+/** The bytes of a content for `path`. Node would write U+FFFD for half of a surrogate pair, so that is refused. */
+export function bytesOf(content: Content, path: string): Uint8Array {
+  if (content instanceof Uint8Array) return content;
+  if (typeof content !== "string") throw new TypeError(`the data of ${path} must be a Uint8Array or a string`);
+  if (content.isWellFormed()) return Buffer.from(content);
+  throw new TypeError(
+    `The text for ${path} has half of a surrogate pair, which UTF-8 cannot hold. Nothing was changed.`,
+  );
+}
+
+/** The text of a file. It keeps a byte-order mark and its line ends, so that writing it gives the same bytes. */
+export function textIn(bytes: Uint8Array, path: string): string {
+  if (isUtf8(bytes)) return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString();
+  throw new TypeError(
+    `${path} is not text in UTF-8. Nothing was changed; use read() or update(), which take any bytes.`,
+  );
+}

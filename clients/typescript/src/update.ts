@@ -1,0 +1,139 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { status as Code } from "@grpc/grpc-js";
+import type { Condition } from "./call-options.js";
+import type { WholeReadOptions, WriteOptions } from "./client-options.js";
+import { bytesOf, type Content } from "./content.js";
+import type { FileInfo, MutationResult } from "./gen/safefile/v1/common_pb.js";
+import { refusal } from "./refusal.js";
+import { isReason, SafefileError } from "./safefile-error.js";
+
+/** Each round has its own condition and request id. `deadlineMs` is for all rounds; without it, each call has its own. */
+export interface UpdateOptions
+  extends Omit<WriteOptions, keyof Condition | "requestId">,
+    Pick<WholeReadOptions, "bytesMax"> {
+  /** What the function gets when there is no file. Its result then creates one. Default: fail with PATH_NOT_FOUND. */
+  readonly initial?: Content;
+  /** How often the function may run. After as many conflicts, the last one is thrown. Default 20. */
+  readonly attempts?: number;
+}
+
+/** What an update did. */
+export interface Updated {
+  /** False when the function returned what the file held. Nothing was written then. */
+  readonly changed: boolean;
+  /** What the function returned last. */
+  readonly bytes: Uint8Array;
+  /** The file with these bytes. Undefined for a write with `validateOnly`. */
+  readonly file: FileInfo | undefined;
+  /** The write. Undefined when there was none. */
+  readonly result: MutationResult | undefined;
+}
+
+interface Files {
+  read(path: string, options: WholeReadOptions): Promise<{ bytes: Uint8Array; file: FileInfo }>;
+  write(path: string, content: Content, options: WriteOptions): Promise<MutationResult>;
+}
+
+type Transform = (bytes: Uint8Array) => Content | Promise<Content>;
+
+const ATTEMPTS = 20;
+/** The pause after a conflict is a random part of a time that doubles, so that rivals spread out. */
+const BACKOFF_MS_MIN = 10;
+const BACKOFF_MS_MAX = 1_000;
+/** A longer timer of Node fires at once. */
+const TIMER_MS_MAX = 2 ** 31 - 1;
+const CONFLICTS: ReadonlySet<string | undefined> = new Set(["PRECONDITION_FAILED", "ALREADY_EXISTS", "PATH_NOT_FOUND"]);
+
+/** Reads, transforms and writes a file, and begins again when another change came between. */
+export async function update(
+  files: Files,
+  path: string,
+  transform: Transform,
+  options: UpdateOptions,
+): Promise<Updated> {
+  const { attempts = ATTEMPTS, initial, deadlineMs } = options;
+  if (!(Number.isInteger(attempts) && attempts >= 1)) throw new RangeError("attempts must be a whole number from 1");
+  for (const name of ["etag", "ifRevision", "requestId"] as const)
+    if ((options as WriteOptions)[name] !== undefined) throw refusal(name, "is no option of an update, which sets it");
+  const missing = initial === undefined ? undefined : bytesOf(initial, path);
+  using end = new End(path, options.signal, deadlineMs);
+  const { signal } = end;
+  for (let attempt = 1; ; attempt++) {
+    const before = await files
+      .read(path, { volume: options.volume, bytesMax: options.bytesMax, signal })
+      .catch((error) => {
+        if (missing && isReason(error, "PATH_NOT_FOUND")) return { bytes: missing, file: undefined };
+        throw end.named(error instanceof SafefileError ? error.with({ outcome: "NOT_COMMITTED" }) : error);
+      });
+    // The function gets a copy, because it may change the bytes in place and return them.
+    const bytes = bytesOf(await end.unlessReached(() => transform(Buffer.from(before.bytes))), path);
+    if (before.file && Buffer.compare(bytes, before.bytes) === 0)
+      return { changed: false, bytes, file: before.file, result: undefined };
+    // Unlike a revision, the etag also fits a file that another program wrote.
+    const condition = before.file ? { etag: before.file.etag } : { ifRevision: 0 };
+    try {
+      const result = await files.write(path, bytes, { ...options, ...condition, signal });
+      return { changed: true, bytes, file: result.file, result };
+    } catch (error) {
+      // After any other outcome the file may hold this result, and another round would apply the function twice.
+      const isConflict =
+        error instanceof SafefileError && error.outcome === "NOT_COMMITTED" && CONFLICTS.has(error.reason);
+      if (!isConflict || attempt >= attempts) throw end.named(error);
+    }
+    const pauseMs = Math.random() * Math.min(BACKOFF_MS_MAX, BACKOFF_MS_MIN * 2 ** (attempt - 1));
+    await end.unlessReached(() => sleep(pauseMs, undefined, { signal }));
+  }
+}
+
+/** Ends an update at the caller's signal or at the deadline. */
+class End implements Disposable {
+  readonly #ending = new AbortController();
+  readonly signal = this.#ending.signal;
+  readonly #timer: NodeJS.Timeout | undefined;
+  readonly #cancel = (): void => this.#ending.abort(this.given?.reason);
+  #isLate = false;
+
+  constructor(
+    private readonly path: string,
+    private readonly given: AbortSignal | undefined,
+    deadlineMs: number | undefined,
+  ) {
+    const expire = (): void => {
+      this.#isLate = !this.signal.aborted;
+      this.#ending.abort();
+    };
+    if (deadlineMs !== undefined) this.#timer = setTimeout(expire, Math.min(deadlineMs, TIMER_MS_MAX));
+    if (given?.aborted) this.#cancel();
+    given?.addEventListener("abort", this.#cancel, { once: true });
+  }
+
+  /** Waits for a step during which no write is under way. */
+  async unlessReached<T>(step: () => T | Promise<T>): Promise<T> {
+    const { signal, path } = this;
+    let leave = (): void => undefined;
+    try {
+      return await new Promise<T>((resolve, reject) => {
+        leave = () => {
+          const facts = { outcome: "NOT_COMMITTED", cause: signal.reason, metadata: { path } } as const;
+          reject(this.named(new SafefileError(Code.CANCELLED, "The call was cancelled.", facts)));
+        };
+        if (signal.aborted) return leave();
+        signal.addEventListener("abort", leave, { once: true });
+        Promise.resolve(step()).then(resolve, reject);
+      });
+    } finally {
+      signal.removeEventListener("abort", leave);
+    }
+  }
+
+  /** A call that the deadline has cancelled is reported as late, with its outcome. */
+  named(error: unknown): unknown {
+    if (!this.#isLate || !(error instanceof SafefileError) || error.code !== Code.CANCELLED) return error;
+    return new SafefileError(Code.DEADLINE_EXCEEDED, `The update of ${this.path} passed its deadline.`, error);
+  }
+
+  [Symbol.dispose](): void {
+    clearTimeout(this.#timer);
+    this.given?.removeEventListener("abort", this.#cancel);
+  }
+}
