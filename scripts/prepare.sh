@@ -20,7 +20,13 @@ fi
 
 # The options undo those of the calling npm, which arrive as variables.
 if [[ ! -x node_modules/.bin/tsc ]]; then
-  npm ci --prefix "$PWD" --global=false --dry-run=false --workspaces --include-workspace-root \
+  parts=(--workspaces --include-workspace-root)
+  if [[ $1 == client ]]; then
+    # The client needs a fraction of the server's dependencies. They go again, or `make` would take them for all.
+    parts=(--workspace clients/typescript)
+    trap 'rm -rf node_modules' EXIT
+  fi
+  npm ci --prefix "$PWD" --global=false --dry-run=false "${parts[@]}" \
     --include=dev --include=optional --ignore-scripts --loglevel=error
 fi
 PATH=$PWD/node_modules/.bin:$PATH

@@ -96,18 +96,19 @@ test("a new user installs", SLOW, async (t) => {
   for (const [source, words] of Object.entries({ package: "$PACKAGES", ...(REBUILDS && { git: "$REPOSITORY" }) }))
     await t.test(`the TypeScript client from ${source}`, SLOW, async (t) => {
       const user = await install(t, Cleanup.of(t), `typescript client, from ${source}`, codeOf(CLIENT_README, words));
+      user.env.SAFEFILE_ADDRESS = address;
       const save = (file: string, page: string) =>
-        writeFile(path.join(user.cwd, file), codeOf(page, "new SafefileClient").replace("127.0.0.1:7420", address));
+        writeFile(path.join(user.cwd, file), codeOf(page, "SafefileClient").replace("127.0.0.1:7420", address));
       await save("main.mjs", CLIENT_README);
-      assert.equal(await shell("node main.mjs", user), "first\n");
+      assert.equal(await shell("node main.mjs", user), source === "package" ? "1\n" : "2\n");
       const before = await notesOf(host);
       await save("try.mjs", "README.md");
       await shell("node try.mjs", user);
       assert.equal(await notesOf(host), `${before}third\n`);
       await save("typed.mts", CLIENT_README);
       await shell('"$1/node_modules/.bin/tsc" --noEmit --strict --module nodenext --types node typed.mts', user, ROOT);
-      // In a project, npm puts Node beside the package and not into it.
-      if (source === "git") assert.equal(await shell("node_modules/.bin/safefile-server -V", user), `${VERSION}\n`);
+      const sizeMiB = Number.parseInt(await shell("du -sm .", user), 10);
+      assert.ok(sizeMiB < 50, `${sizeMiB} MiB: the client must not bring the server`);
     });
 });
 
