@@ -10,6 +10,8 @@ const INTRODUCTION = `# The command
 \`\`\`sh
 safefile put -r ./docs team/docs                          # uploads a tree; --links takes its symbolic links, too
 safefile sync ./site www --delete                         # makes a tree equal to a local one, all or nothing
+safefile put --run 'pg_dump shop' backups/shop.sql        # writes the output only if the command succeeds
+safefile edit team/notes.txt                              # opens $EDITOR, and overwrites no change of others
 safefile mv team/draft team/final
 safefile tx release.json --dry-run                        # makes several changes, or none of them; see tx below
 safefile lock reports --tree --run ./nightly.sh           # locks a tree while the script runs

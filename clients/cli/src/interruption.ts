@@ -1,4 +1,5 @@
 import { setMaxListeners } from "node:events";
+import { setImmediate as nextTurn } from "node:timers/promises";
 
 /** The signals that end a Unix program. At SIGUSR1, Node would open a port for its debugger instead. */
 const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT", "SIGALRM", "SIGUSR1", "SIGUSR2"] as const;
@@ -56,6 +57,13 @@ function dieLater(name: NodeJS.Signals): void {
 function dieOf(name: NodeJS.Signals): void {
   process.removeAllListeners(name);
   process.kill(process.pid, name);
+}
+
+/** Throws if a signal has come. Ctrl-C also ends other programs, and Node may see their end before the signal. */
+export async function signalsSeen(signal: AbortSignal): Promise<void> {
+  await nextTurn();
+  await nextTurn();
+  signal.throwIfAborted();
 }
 
 /** Waits for something that cannot be cancelled, but no longer than until the signal: then it throws the reason. */

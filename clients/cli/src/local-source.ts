@@ -1,10 +1,9 @@
 import { createReadStream, fstatSync, open } from "node:fs";
 import { Socket } from "node:net";
 import { addAbortSignal, type Readable } from "node:stream";
-import { setImmediate as nextTurn } from "node:timers/promises";
 import { promisify } from "node:util";
 import { CliError, EXIT } from "./failure.js";
-import { unlessInterrupted } from "./interruption.js";
+import { signalsSeen, unlessInterrupted } from "./interruption.js";
 import { shownName } from "./names.js";
 
 /** Far below the service's `uploadIdleMs` and the idle times of proxies. An empty chunk costs a few bytes. */
@@ -38,10 +37,7 @@ export async function withSource<T>(
 
 async function* piecesOf(source: Readable, signal: AbortSignal): AsyncGenerator<Uint8Array, void, void> {
   yield* source;
-  // Ctrl-C also ends the program that fills the pipe, and Node may see the end of the pipe before the signal.
-  await nextTurn();
-  await nextTurn();
-  signal.throwIfAborted();
+  await signalsSeen(signal);
 }
 
 function streamOf(fd: number): Readable {

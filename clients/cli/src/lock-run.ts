@@ -15,7 +15,7 @@ export async function runUnder(held: HeldLock, command: string, { output, signal
   signal.throwIfAborted();
   held.throwIfLost();
   const env = { ...process.env, SAFEFILE_LOCK_ID: held.lockId, SAFEFILE_FENCING_TOKEN: String(held.fencingToken) };
-  const group = new ProcessGroup(command, env, `SAFEFILE_LOCK_ID=${held.lockId}`);
+  const group = new ProcessGroup(["/bin/sh", "-c", command], env, `SAFEFILE_LOCK_ID=${held.lockId}`);
   let killing: NodeJS.Timeout | undefined;
   let received: NodeJS.Signals | undefined;
   const onLost = (): void => {

@@ -2,6 +2,7 @@ import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { closeSync, existsSync, openSync, readdirSync, readFileSync } from "node:fs";
 import { constants } from "node:os";
+import type { Readable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
 
 const POLL_MS = 250;
@@ -37,19 +38,25 @@ export class ProcessGroup {
   /** The group that the command shares with this process, if it does. */
   readonly #shared: number | undefined;
 
-  /** `mark` is an entry of `env`, as NAME=VALUE, that no other process has. */
+  /** `words` start the shell. `mark` is an entry of `env`, as NAME=VALUE, that no other process has. */
   constructor(
-    command: string,
+    [shell, ...args]: readonly string[],
     env: NodeJS.ProcessEnv,
     private readonly mark: string,
+    stdout: "inherit" | "pipe" = "inherit",
   ) {
     this.#watchdog.on("error", () => undefined).unref();
     this.#watchdog.stdin.on("error", () => undefined);
     const isShared = hasTerminal();
     if (isShared) this.#shared = processesOf((pid) => pid === process.pid).all[0]?.group;
-    this.#shell = spawn("/bin/sh", ["-c", command], { stdio: "inherit", env, detached: !isShared });
+    this.#shell = spawn(shell!, args, { stdio: ["inherit", stdout, "inherit"], env, detached: !isShared });
     this.#exited = once(this.#shell, "exit");
     if (this.#shell.pid !== undefined) this.#keep(new Set([this.#shell.pid]));
+  }
+
+  /** The output of the command, if it goes to a pipe. */
+  get stdout(): Readable | null {
+    return this.#shell.stdout;
   }
 
   /** Waits until the shell and all other members have ended. Returns the exit code of the shell. */

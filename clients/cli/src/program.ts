@@ -6,6 +6,7 @@ import { addArchives } from "./commands/archives.js";
 import { addCapture } from "./commands/capture.js";
 import { addChanges } from "./commands/changes.js";
 import { checkCommandLine } from "./commands/command-line.js";
+import { groupHelp } from "./commands/help.js";
 import { addHistory } from "./commands/history.js";
 import { addLocks } from "./commands/locks.js";
 import { addMirror } from "./commands/mirror.js";
@@ -102,6 +103,7 @@ export function programOf(around: Surroundings, isUsageJson = false) {
     addSetup,
   ])
     add(command, invocation);
+  groupHelp(command);
   return { command, invocation };
 }
 

@@ -7,6 +7,7 @@ import { baseName, type CommandContext, filePath, volumePath } from "./command-c
 import { CliError, EXIT } from "./failure.js";
 import { sourceName, withPulse, withSource } from "./local-source.js";
 import { fileOf } from "./local-tree.js";
+import { withProducer } from "./producer.js";
 import { counted, Progress } from "./progress.js";
 import { type PutOptions, type SentFile, send, WRITE_BYTES_MAX } from "./put-file.js";
 import { putTree } from "./put-tree.js";
@@ -40,12 +41,34 @@ export async function put(context: CommandContext, local: string, target: string
   return putFile(context, fileOf(local, filePath(into), found), options);
 }
 
-/** Writes what comes from stdin, a named pipe or a device, however long that takes. */
+/** `put --run COMMAND PATH` */
+export function putOutput(
+  context: CommandContext,
+  command: string,
+  target: string,
+  options: PutOptions,
+): Promise<void> {
+  if (target.endsWith("/")) throw new CliError(`the output has no name: add one to ${target}`, EXIT.usage);
+  const path = filePath(target);
+  return withProducer(command, path, context.signal, (source) => putPieces(context, source, path, options));
+}
+
+/** Writes what comes from stdin, a named pipe or a device. */
 async function putPiped(context: CommandContext, local: string, path: string, options: PutOptions): Promise<void> {
-  const { client, output, signal } = context;
   if (options.keepTimes)
     throw new CliError(`--keep-times works only on a file: ${sourceName(local)} has no time to keep`, EXIT.usage);
-  if (options.ifChanged) return withSource(local, signal, (source) => putSpooled(context, source, path, options));
+  return withSource(local, context.signal, (source) => putPieces(context, source, path, options));
+}
+
+/** Writes a source that can be read once, however long that takes. If the source fails, nothing is written. */
+async function putPieces(
+  context: CommandContext,
+  source: AsyncIterable<Uint8Array>,
+  path: string,
+  options: PutOptions,
+): Promise<void> {
+  const { client, output, signal } = context;
+  if (options.ifChanged) return putSpooled(context, source, path, options);
   const change = {
     ...changeOptions(options),
     requestId: options.requestId ?? randomUUID(),
@@ -54,9 +77,7 @@ async function putPiped(context: CommandContext, local: string, path: string, op
   };
   // A bar would get between the lines that a person types, and those of the program before the pipe.
   const quiet = { output, progress: context.progress ?? false };
-  const result = await withSource(local, signal, (source) =>
-    client.upload(path, withPulse(counted(quiet, baseName(path), source, 0)), change),
-  );
+  const result = await client.upload(path, withPulse(counted(quiet, baseName(path), source, 0)), change);
   await output.result(resultDocument(result), changedLine(path, result));
 }
 

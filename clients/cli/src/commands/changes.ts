@@ -2,10 +2,13 @@ import { type Command, Option } from "commander";
 import { adopt } from "../adopt.js";
 import * as change from "../change.js";
 import * as edit from "../edit.js";
+import { editFile } from "../editing.js";
+import { CliError, EXIT } from "../failure.js";
 import type { Invocation } from "../invocation.js";
 import { ln } from "../link.js";
 import * as move from "../move.js";
-import { put } from "../put.js";
+import { put, putOutput } from "../put.js";
+import type { PutOptions } from "../put-file.js";
 import { parseRevisionName } from "../revision-name.js";
 import { tx } from "../tx.js";
 import { parseWhen } from "../when.js";
@@ -14,6 +17,7 @@ import {
   edited,
   excluding,
   identified,
+  labelled,
   octal,
   pair,
   parallelOption,
@@ -30,6 +34,15 @@ Actions: write, append (content as "text", "base64" or "file", a local one), pat
 \`safefile patch\`), remove, move and copy ("target", "overwrite", "targetPrecondition"; copy also
 "revision"), rollback ("revision"), attributes ("mode", "modifiedTime", "setXattrs", "removeXattrs"),
 check. Any of them takes "ifRevision" and "etag"; write takes "mode".`;
+
+const PUT_HELP = `
+With --run, give only the path:
+  safefile put --run 'pg_dump shop | gzip' backups/shop.sql.gz
+The file is written only if every program of a pipeline ends with code 0.`;
+
+const EDIT_HELP = `
+The editor is $VISUAL, $EDITOR or vi. It must wait until you close the file, as \`code --wait\` does.
+If the file has changed meanwhile, nothing is written: your version is kept, and the message says how to merge it.`;
 
 const batched = (command: Command): Command =>
   command
@@ -49,8 +62,16 @@ const merging = (command: Command): Command =>
 
 /** Adds the commands that change files. */
 export function addChanges(program: Command, { connected, around }: Invocation): void {
-  excluding(changing(program.command("put <local> <path>")))
+  excluding(changing(program.command("put <local> [path]")))
+    // With --run, the path is the only operand.
+    .usage("[options] <local> <path>")
     .description("write a file, a pipe, a device, stdin (-) or, with -r, a directory with all that is in it")
+    .addOption(
+      new Option(
+        "--run <command>",
+        "in place of <local>: the output of this shell command, only if it succeeds",
+      ).conflicts(["recursive", "keepTimes"]),
+    )
     .option(
       "-r, --recursive",
       "write all files and directories below a directory, in one transaction; what cannot be read is passed over and reported",
@@ -64,7 +85,26 @@ export function addChanges(program: Command, { connected, around }: Invocation):
     .option("--mode <octal>", "permission bits of files instead of the local ones", octal)
     .option("-t, --keep-times", "give files their local modification times")
     .addOption(parallelOption(", where they go one by one; by default 16, or 64 of many small ones"))
-    .action(connected(put));
+    .addHelpText("after", PUT_HELP)
+    .hook("preAction", (command) => {
+      const hasRun = command.opts().run !== undefined;
+      if (!hasRun && command.args.length < 2) command.error("error: missing required argument 'path'");
+      if (hasRun && command.args.length > 1)
+        throw new CliError("With --run, give only the path to write. Nothing was done.", EXIT.usage);
+    })
+    .action(
+      connected((context, first: string, path: string | undefined, options: PutOptions & { run?: string }) =>
+        options.run === undefined
+          ? put(context, first, path!, options)
+          : putOutput(context, options.run, first, options),
+      ),
+    );
+  labelled(program.command("edit <path>"))
+    .description("change or create a file in your editor; never overwrites a change that was made meanwhile")
+    .addHelpText("after", EDIT_HELP)
+    .action(
+      connected((context, path: string, flags: change.ChangeFlags) => editFile(context, path, flags, around.env)),
+    );
   batched(changing(program.command("rm <path>")))
     .description("delete a file; its content stays as a revision")
     .option("-r, --recursive", "delete a directory with everything below it")

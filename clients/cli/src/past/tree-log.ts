@@ -31,6 +31,10 @@ export async function logAny(
   });
   // For a path that nothing is known of, this reports that it is not found.
   if (shown === undefined || (shown === 0 && type === "unknown")) await log(context, typed, options);
+  else if (shown === 0) {
+    const { output } = context;
+    output.note(`${path || "The volume"} has no history. ${output.proposal`capture ${path}`} protects what is in it.`);
+  }
 }
 
 /** What the path is, or was last. The log of a file reports any failure. */

@@ -1,0 +1,60 @@
+import { spawnSync } from "node:child_process";
+import { randomUUID } from "node:crypto";
+import { addAbortSignal } from "node:stream";
+import { CliError } from "./failure.js";
+import { signalsSeen, unlessInterrupted } from "./interruption.js";
+import { ProcessGroup } from "./process-group.js";
+
+/** Without --norc, bash may run a startup file, whose output would become content. */
+const SHELLS = [["/bin/sh"], ["bash", "--norc"]] as const;
+/**
+ * Without pipefail, `dump | gzip` would succeed with half a dump. `cat` gives the command a real pipe: that of Node is a
+ * socket, which cannot be opened as /dev/stdout.
+ */
+const SCRIPT = 'set -o pipefail; (eval "set --; $1") | cat';
+/** How long a command may take to end once its output is no longer wanted. */
+const END_MS_MAX = 2_000;
+
+/**
+ * Gives `work` the output of a shell command, which starts at the first read. The pieces end without an error only if
+ * the command has succeeded. Nothing that it has started outlives `work`. `path` is for the error.
+ */
+export async function withProducer<T>(
+  command: string,
+  path: string,
+  signal: AbortSignal,
+  work: (pieces: AsyncIterable<Uint8Array>) => Promise<T>,
+): Promise<T> {
+  const shell = SHELLS.find(([name, ...args]) => spawnSync(name, [...args, "-c", "set -o pipefail"]).status === 0);
+  if (shell === undefined) throw new CliError("--run needs bash, or a /bin/sh with pipefail. Nothing was done.");
+  const words = [...shell, "-c", SCRIPT, "sh", command];
+  let running: { readonly group: ProcessGroup; readonly ended: Promise<number> } | undefined;
+  async function* pieces(): AsyncGenerator<Uint8Array, void, void> {
+    signal.throwIfAborted();
+    const id = randomUUID();
+    const group = new ProcessGroup(words, { ...process.env, SAFEFILE_RUN_ID: id }, `SAFEFILE_RUN_ID=${id}`, "pipe");
+    const ended = group.ended();
+    running = { group, ended };
+    // It is awaited only after the output.
+    ended.catch(() => undefined);
+    yield* addAbortSignal(signal, group.stdout!);
+    const code = await unlessInterrupted(ended, signal);
+    running = undefined;
+    if (code !== 0)
+      throw new CliError(`The command ended with code ${code}, so ${path} was not written. Nothing was changed.`);
+    // A command may answer Ctrl-C by ending early, with 0.
+    await signalsSeen(signal);
+  }
+  try {
+    return await work(pieces());
+  } finally {
+    if (running) {
+      const { group, ended } = running;
+      group.signal("SIGTERM");
+      group.stdout?.destroy();
+      const killing = setInterval(() => group.signal("SIGKILL"), END_MS_MAX);
+      await ended.catch(() => undefined);
+      clearInterval(killing);
+    }
+  }
+}
