@@ -78,6 +78,8 @@ for (const [code, status, reason, outcome] of [
 ] as const) {
   test(`${reason} with ${outcome ?? "no outcome"} exits ${code}, for people and for programs`, async (t) => {
     const { fake, run } = await start(t);
+    // For a path that is not there, the command has words of its own.
+    fake.put("a", "1");
     const metadata = { path: "a", ...(outcome === undefined ? {} : { outcome }) };
     // This is longer than the client goes on repeating.
     const says = fault(status, reason, "It did not work.", { metadata, retryAfterMs: 60_000 });

@@ -73,7 +73,6 @@ exceptions:
       - ExecuteTransactionRequest.volume
       - RollbackFileRequest.volume
       - UndeleteFileRequest.volume
-      - PinRevisionRequest.volume
 
 # Where a client fills in a message without naming it: a piece of text from each such paragraph.
 builders:
