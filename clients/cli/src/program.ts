@@ -13,6 +13,7 @@ import { addReads } from "./commands/reads.js";
 import { addRestores } from "./commands/restores.js";
 import { addSetup } from "./commands/setup.js";
 import { addSnapshots } from "./commands/snapshots.js";
+import { addTokens } from "./commands/tokens.js";
 import { addTrees } from "./commands/trees.js";
 import { addVerify } from "./commands/verify.js";
 import { complete } from "./completion/complete.js";
@@ -100,6 +101,7 @@ export function programOf(around: Surroundings, isUsageJson = false) {
     addMirror,
     addAdministration,
     addSetup,
+    addTokens,
   ])
     add(command, invocation);
   return { command, invocation };

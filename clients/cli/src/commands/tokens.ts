@@ -1,0 +1,63 @@
+import { type Command, InvalidArgumentError, Option } from "commander";
+import { UNIT_MS } from "#services/model/when.js";
+import { CliError, EXIT } from "../failure.js";
+import type { Invocation } from "../invocation.js";
+import type { CreateFlags, RevokeFlags, TokenFlags } from "../tokens/tokens.js";
+import { repeated } from "./options.js";
+
+/** Where docs/production.md has `safefile-server init` write it. */
+const IDENTITY_FILE = "/etc/safefile/identities.yaml";
+/** Whoever types one of these expects the command to act on a replica, or to write that file. */
+const WITHOUT_EFFECT = ["--address", "--profile", "--token-file"];
+
+/** Adds `token` and its commands. */
+export function addTokens(program: Command, invocation: Invocation): void {
+  // Loaded late, because the schema of the file takes long to build.
+  const tokens = () => import("../tokens/tokens.js");
+  const token = program
+    .command("token")
+    .description("create, list and revoke the tokens in an identity file on this machine; needs no server")
+    .hook("preAction", () => {
+      const typed = (flag: string) => program.getOptionValueSource(new Option(flag).attributeName()) === "cli";
+      const flag = WITHOUT_EFFECT.find(typed);
+      if (flag === undefined) return;
+      const instead = "this command edits the local file that --identity-file names";
+      throw new CliError(`${flag} has no effect: ${instead}. Nothing was done.`, EXIT.usage);
+    });
+  const add = (usage: string): Command =>
+    token
+      .command(usage)
+      .addOption(
+        new Option("--identity-file <file>", "the identityFile of the replicas")
+          .env("SAFEFILE_IDENTITY_FILE")
+          .default(IDENTITY_FILE),
+      );
+  add("create <name>")
+    .description("make a token for the identity token:NAME and print it, once; the file gets only its hash")
+    .option("--group <name>", "a group that policies name, such as readers or writers; may be repeated", repeated)
+    .option("--expires <when>", "when it ends: after 12h or 90d, or at 2030-01-31 (UTC); otherwise never", (text) =>
+      expiry(text, invocation.around.now()),
+    )
+    .option("-o, --output <file>", "write it to this new file, which only you can read, and do not print it")
+    .option("--another", "the name has a token already: add this one beside it, to replace it without a pause")
+    .action(async (name: string, flags: CreateFlags, command: Command) => {
+      const mayBeNew = command.getOptionValueSource("identityFile") !== "default";
+      await (await tokens()).createToken(invocation, name, flags, mayBeNew);
+    });
+  add("list")
+    .description("list the tokens with their ids, ends and groups")
+    .action(async (flags: TokenFlags) => await (await tokens()).listTokens(invocation, flags));
+  add("revoke <name>")
+    .description("take all tokens of this name out; running replicas refuse them within 10 seconds")
+    .option("--id <id>", "only the token with this id, from `token list`")
+    .action(async (name: string, flags: RevokeFlags) => await (await tokens()).revokeToken(invocation, name, flags));
+}
+
+/** Returns a time as the identity file has it. The file's own schema refuses a day that does not exist. */
+function expiry(text: string, now: Date): string {
+  const [, count, unit] = /^(\d{1,4})([mhdw])$/.exec(text) ?? [];
+  const isDate = /^\d{4}-\d\d-\d\d(T.+(Z|[+-]\d\d:\d\d))?$/.test(text);
+  const endMs = unit ? now.getTime() + Number(count) * UNIT_MS[unit]! : isDate ? Date.parse(text) : Number.NaN;
+  if (endMs > now.getTime()) return unit ? new Date(endMs).toISOString().replace(/\.\d+Z$/, "Z") : text;
+  throw new InvalidArgumentError("Give a time in the future, as 12h, 90d, 2030-01-31 or 2030-01-31T12:00:00Z.");
+}

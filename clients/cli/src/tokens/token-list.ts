@@ -1,0 +1,166 @@
+import { type FileHandle, lstat, open, readFile, realpath, rename, rm, stat } from "node:fs/promises";
+import path from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { isDeepStrictEqual } from "node:util";
+import { type Document, isSeq, parseDocument, type YAMLSeq } from "yaml";
+import { type IdentityFile, parseIdentityFile, type TokenEntry } from "#services/access/identity-file.js";
+import { NamedFileError } from "#services/config/named-files.js";
+import { CliError, EXIT } from "../failure.js";
+import { shownName } from "../names.js";
+import { textOf } from "../text.js";
+
+/** Another command holds the lock for a few flushes. */
+const LOCK_WAIT_MS_MAX = 10_000;
+const LOCK_POLL_MS = 25;
+/** The file holds no secret, and the replicas' user is not known here. */
+const NEW_MODE = 0o644;
+
+interface NewToken {
+  readonly name: string;
+  readonly sha256: string;
+  readonly groups: readonly string[] | undefined;
+  readonly expires: string | undefined;
+}
+
+/** The tokens of an identity file. A change keeps the rest of the file, with its comments. */
+export class TokenList {
+  /** What a replica reads from the file. */
+  content: IdentityFile;
+  readonly #document: Document;
+
+  private constructor(
+    private readonly file: string,
+    text: string,
+    readonly isNew = false,
+  ) {
+    this.content = parsed(file, text, "Replicas refuse this file and keep the tokens that they had. Correct it first");
+    this.#document = parseDocument(text);
+  }
+
+  static async read(file: string): Promise<TokenList> {
+    const bytes = await readFile(file).catch((error: NodeJS.ErrnoException) => {
+      throw error.code === "ENOENT" ? missing(file) : error;
+    });
+    return new TokenList(file, textOf(bytes, file));
+  }
+
+  /**
+   * Replaces the file by one rename, with its mode, owner and group. The new file is also the lock: without one, a
+   * `create` could write back a token that a `revoke` has just taken out.
+   */
+  static async change(
+    file: string,
+    edit: (list: TokenList) => void,
+    signal: AbortSignal,
+    mayBeNew = false,
+  ): Promise<TokenList> {
+    const target = await realpath(file).catch(async (error: NodeJS.ErrnoException) => {
+      if (error.code !== "ENOENT") throw error;
+      // A link that leads nowhere is not replaced.
+      if (!mayBeNew || (await lstat(file).catch(() => undefined))) throw missing(file);
+      return file;
+    });
+    const lockFile = `${target}.lock`;
+    const next = await lock(lockFile, signal);
+    let list: TokenList;
+    try {
+      const old = await stat(target).catch((error: NodeJS.ErrnoException) => {
+        if (error.code !== "ENOENT" || !mayBeNew) throw error;
+      });
+      list = old ? await TokenList.read(target) : new TokenList(target, "", true);
+      if (old && old.nlink > 1) throw refusal(file, "has hard links, which would keep the old tokens. Edit it by hand");
+      edit(list);
+      await next.writeFile(list.#text);
+      if (old)
+        await next.chown(old.uid, old.gid).catch(() => {
+          throw refusal(file, "would lose its owner or group, so replicas might not read it. Run this as root");
+        });
+      await next.chmod(old ? old.mode & 0o777 : NEW_MODE);
+      await next.sync();
+      await rename(lockFile, target);
+    } catch (error) {
+      await rm(lockFile, { force: true });
+      throw error;
+    } finally {
+      await next.close();
+    }
+    // A revoked token must not come back after a power cut.
+    const directory = await open(path.dirname(target));
+    await directory.sync().finally(() => directory.close());
+    return list;
+  }
+
+  add(token: NewToken): void {
+    this.#tokens.add(this.#document.createNode(token, { flow: true }));
+    this.#expect((tokens) => [...this.content.tokens, tokens.find(({ sha256 }) => sha256 === token.sha256)]);
+  }
+
+  /** Returns the tokens that it has taken out. */
+  remove(isMeant: (token: TokenEntry) => boolean): TokenEntry[] {
+    const before = this.content.tokens;
+    const list = this.#tokens;
+    list.items = list.items.filter((_, at) => !isMeant(before[at]!));
+    this.#expect(() => before.filter((each) => !isMeant(each)));
+    return before.filter(isMeant);
+  }
+
+  get #tokens(): YAMLSeq {
+    const found = this.#document.get("tokens");
+    if (isSeq(found)) {
+      // An empty list is written as `[]`, and would then grow in one line.
+      if (found.items.length === 0) found.flow = false;
+      return found;
+    }
+    const list = this.#document.createNode([]);
+    // A file that holds only comments has no map yet.
+    if (this.#document.toJS() === null) this.#document.contents = this.#document.createNode({});
+    this.#document.set("tokens", list);
+    return list;
+  }
+
+  get #text(): string {
+    try {
+      return this.#document.toString({ lineWidth: 0 });
+    } catch {
+      throw this.#tangled();
+    }
+  }
+
+  /** Reads the changed text as a replica would. Through an alias of YAML, an edit could change more than was meant. */
+  #expect(wanted: (tokens: readonly TokenEntry[]) => readonly (TokenEntry | undefined)[]): void {
+    const after = parsed(this.file, this.#text, "Replicas would refuse the changed file");
+    if (!isDeepStrictEqual(after, { ...this.content, tokens: wanted(after.tokens) })) throw this.#tangled();
+    this.content = after;
+  }
+
+  #tangled(): CliError {
+    return refusal(this.file, "has an anchor or alias that this change would break. Edit it by hand");
+  }
+}
+
+function parsed(file: string, text: string, consequence: string): IdentityFile {
+  try {
+    return parseIdentityFile(shownName(file), Buffer.from(text));
+  } catch (error) {
+    if (!(error instanceof NamedFileError)) throw error;
+    throw new CliError(`${error.message}. ${consequence}. Nothing was changed.`);
+  }
+}
+
+async function lock(file: string, signal: AbortSignal): Promise<FileHandle> {
+  for (const endMs = performance.now() + LOCK_WAIT_MS_MAX; ; await sleep(LOCK_POLL_MS, undefined, { signal })) {
+    try {
+      return await open(file, "wx", 0o600);
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== "EEXIST") throw error;
+      if (performance.now() < endMs) continue;
+      throw refusal(file, "exists: another `safefile token` runs. If none does, remove that file", EXIT.conflict);
+    }
+  }
+}
+
+const refusal = (file: string, problem: string, code?: number): CliError =>
+  new CliError(`${shownName(file)} ${problem}. Nothing was changed.`, code);
+
+const missing = (file: string): CliError =>
+  refusal(file, "does not exist. Name the replicas' identityFile with --identity-file", EXIT.notFound);
