@@ -31,5 +31,9 @@ export const NODE_ARGUMENTS: readonly string[] = [
   here("./monitoring/telemetry/register.js").href,
 ];
 
+/** The variables that go with NODE_ARGUMENTS. Telemetry starts before the replica reads its file of settings. */
+export const telemetryVariables = ({ metricsListen }: { readonly metricsListen?: string | undefined }) =>
+  metricsListen === undefined ? {} : { SAFEFILE_METRICS_LISTEN: metricsListen };
+
 /** The module of a replica's process: the bundle of `main.ts`, which starts in half the time. */
 export const REPLICA_MAIN = fileURLToPath(here("../bundle/main.js"));

@@ -44,8 +44,7 @@ spec:
             - { name: SAFEFILE_POLICY_FILE, value: "/etc/safefile/policies.cedar" }
             # Two parsers of content rules run at once. When they pass the memory limit, the whole container is killed.
             - { name: SAFEFILE_PARSER_HEAP_BYTES_MAX, value: "536870912" }
-            - { name: OTEL_METRICS_EXPORTER, value: "prometheus" }
-            - { name: OTEL_EXPORTER_PROMETHEUS_HOST, value: "0.0.0.0" }
+            - { name: SAFEFILE_METRICS_LISTEN, value: "0.0.0.0:9464" }
             - { name: SAFEFILE_REDIS_USER, value: "safefile" }
             - { name: SAFEFILE_REDIS_PASSWORD_FILE, value: "/etc/safefile/redis-password" }
             - name: SAFEFILE_REDIS_URLS

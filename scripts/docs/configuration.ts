@@ -20,7 +20,7 @@ const SECTIONS: Readonly<Record<string, string>> = {
   changesKeptMax: "Watches",
   segmentBytesMax: "Journal, checkpoints and recovery",
   heartbeatMs: "Replicas",
-  incidentsMax: "Incidents, the report and the webhook",
+  metricsListen: "Metrics, incidents, the report and the webhook",
   restoresMax: "Restores and captures",
 };
 

@@ -10,6 +10,12 @@ const HOST_NAME = /^(?=.*[a-z])[a-z0-9](?:[a-z0-9.-]*[a-z0-9])?$/i;
 /** The file of a Unix socket; undefined for any other address. */
 export const socketFileOf = (address: string): string | undefined => UNIX.exec(address)?.[1];
 
+/** The parts of a well-formed `host:port`. An IPv6 address loses its brackets. */
+export function hostAndPortOf(address: string): { readonly host: string; readonly port: number } {
+  const colon = address.lastIndexOf(":");
+  return { host: address.slice(0, colon).replace(/^\[(.*)\]$/, "$1"), port: Number(address.slice(colon + 1)) };
+}
+
 /** What is wrong with an address to listen on; undefined when it is well-formed. */
 export function addressProblem(address: string): string | undefined {
   const socket = socketFileOf(address);

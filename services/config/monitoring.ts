@@ -1,8 +1,19 @@
-/** The settings for incidents, the report and the webhook. */
+/** The settings for metrics, incidents, the report and the webhook. */
 import { z } from "zod";
+import { addressProblem, hostAndPortOf } from "./address.js";
 import { file, number } from "./fields.js";
 
 export const monitoringSettings = {
+  metricsListen: z
+    .string()
+    .refine(
+      (address) => !addressProblem(address) && hostAndPortOf(address).port > 0 && !address.startsWith("unix:/"),
+      "must be host:port, with a port from 1 to 65535 and an IPv6 address in brackets",
+    )
+    .optional()
+    .describe(
+      "Where the replica serves [metrics](monitoring.md#metrics) for Prometheus, as `host:port`. They have no TLS and no authentication. Each replica of a host needs a port of its own.",
+    ),
   incidentsMax: number(
     1_000,
     10,

@@ -1,4 +1,5 @@
 import { type AddressInfo, createServer } from "node:net";
+import { hostAndPortOf } from "../config/address.js";
 import { StartError } from "./start-error.js";
 
 /** Finds out whether a port is free, by listening for a moment. Returns the port: for 0, one that is free. */
@@ -15,9 +16,9 @@ export function tryPort(host: string, port: number): Promise<number> {
 /** Throws StartError unless a replica could listen on all TCP addresses. `example` shows how to name another one. */
 export async function checkListen(addresses: readonly string[], example: string): Promise<void> {
   for (const address of addresses.filter((each) => !each.startsWith("unix:"))) {
-    const colon = address.lastIndexOf(":");
+    const { host, port } = hostAndPortOf(address);
     try {
-      await tryPort(address.slice(0, colon).replace(/^\[(.*)\]$/, "$1"), Number(address.slice(colon + 1)));
+      await tryPort(host, port);
     } catch (error) {
       const { code, message } = error as NodeJS.ErrnoException;
       throw new StartError(

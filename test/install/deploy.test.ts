@@ -49,10 +49,10 @@ test("the pods' metrics can be scraped, and their parsers fit into the memory li
     manifests().find((each) => each.kind === kind && each.metadata.name === "safefile").spec;
   const [{ env, ports, resources }] = its("Deployment").template.spec.containers;
   const set = Object.fromEntries(env.map(({ name, value }: Record<string, string>) => [name, value]));
-  assert.deepEqual([set.OTEL_METRICS_EXPORTER, set.OTEL_EXPORTER_PROMETHEUS_HOST], ["prometheus", "0.0.0.0"]);
   const { containerPort } = ports.find(({ name }: { name: string }) => name === "metrics");
   assert.deepEqual(its("NetworkPolicy").ingress[1].ports, [{ port: containerPort }]);
-  const { parsersMax, parserHeapBytesMax } = loadConfig({ ...set, SAFEFILE_VOLUME_ROOT: "/data" });
+  const { metricsListen, parsersMax, parserHeapBytesMax } = loadConfig({ ...set, SAFEFILE_VOLUME_ROOT: "/data" });
+  assert.equal(metricsListen, `0.0.0.0:${containerPort}`);
   assert(parsersMax * parserHeapBytesMax <= (Number.parseInt(resources.limits.memory, 10) * 2 ** 30) / 2);
 });
 

@@ -1,8 +1,9 @@
 /**
  * Starts OpenTelemetry before the service is loaded: `node --import ./dist/services/monitoring/telemetry/register.js main.js`.
  *
- * The standard variables (OTEL_TRACES_EXPORTER, OTEL_EXPORTER_OTLP_ENDPOINT, …) say what is exported. When they name no
- * exporter, the SDK is not loaded and no spans are made. Calls have a trace id all the same (`rpc.ts`).
+ * The standard variables (OTEL_TRACES_EXPORTER, OTEL_EXPORTER_OTLP_ENDPOINT, …) and the setting `metricsListen` say
+ * what is exported. When they name no exporter, the SDK is not loaded and no spans are made. Calls have a trace id all
+ * the same (`rpc.ts`).
  */
 import { register } from "node:module";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -47,7 +48,18 @@ function setDefault(name: string, value: string): void {
   if (!env[name]?.trim()) env[name] = value;
 }
 
+/** Turns `metricsListen` into OpenTelemetry's variables. Other exporters stay. The replica refuses a malformed value. */
+function addPrometheus(address: string | undefined): void {
+  const [, host, port] = /^\[?(.+?)\]?:(\d+)$/.exec(address?.trim() ?? "") ?? [];
+  if (host === undefined) return;
+  const others = exports("METRICS") ? (env.OTEL_METRICS_EXPORTER?.trim() || "otlp").split(",") : [];
+  env.OTEL_METRICS_EXPORTER = [...new Set([...others.map((name) => name.trim()), "prometheus"])].join(",");
+  env.OTEL_EXPORTER_PROMETHEUS_HOST = host;
+  env.OTEL_EXPORTER_PROMETHEUS_PORT = port;
+}
+
 async function start(): Promise<void> {
+  addPrometheus(env.SAFEFILE_METRICS_LISTEN);
   const onConsole = env.SAFEFILE_TRACE_CONSOLE === "1" || env.SAFEFILE_TRACE_CONSOLE === "only";
   const traces = onConsole || exports("TRACES");
   const metrics = exports("METRICS");
@@ -96,7 +108,7 @@ async function warnOfClosedPort(): Promise<void> {
   const error = (problem: unknown): void => {
     if (typeof problem === "string" && problem.includes("metrics export")) exportFailures.failed(problem);
     if (!(problem instanceof Error && "syscall" in problem && problem.syscall === "listen")) return;
-    const message = `Metrics are not served: ${problem.message}. Set OTEL_EXPORTER_PROMETHEUS_PORT or _HOST.`;
+    const message = `Metrics are not served: ${problem.message}. Choose another address with metricsListen.`;
     process.emitWarning(message);
     exportFailures.portClosed(message);
   };
