@@ -7,7 +7,7 @@ import { redisSettings } from "../config/redis.js";
 import { variableOf } from "../config/variables.js";
 import { EXIT_CONFIG } from "../model/exit-codes.js";
 import { VERSION } from "../model/version.js";
-import { HEAP_ARGUMENTS, NODE_ARGUMENTS, REPLICA_MAIN } from "../node-arguments.js";
+import { HEAP_ARGUMENTS, NODE_ARGUMENTS, REPLICA_MAIN, telemetryVariables } from "../node-arguments.js";
 import { StartError, stopWith } from "./start-error.js";
 
 interface Options {
@@ -67,6 +67,7 @@ const program: Command = new Command("safefile-server")
   .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : EXIT_CONFIG))
   .action(async (directory: string | undefined, options: Options) => {
     const config = settings(directory, options);
+    Object.assign(env, telemetryVariables(config));
     if (Object.keys(redisSettings).some(isGiven)) become(...NODE_ARGUMENTS, REPLICA_MAIN);
     const { serveEmbedded } = await import("./embedded.js");
     await serveEmbedded(config);
@@ -113,5 +114,51 @@ program
     readSettings(directory, program.opts());
     become(...HEAP_ARGUMENTS, REPLICA_MAIN, "rebuild", JSON.stringify(request));
   });
+
+/** Runs a command that writes or changes a set-up, and prints its lines. Serving loads none of their code. */
+async function setUp(command: (all: typeof import("./setup/commands.js")) => Promise<string[]>): Promise<void> {
+  if (program.opts<Options>().config) throw new StartError("--config has no effect here: the settings are in DIR.");
+  process.stdout.write(`${(await command(await import("./setup/commands.js"))).join("\n")}\n`);
+}
+
+const SETUP = "the directory that `init` has written";
+const HOST = "a name or IP address by which clients reach this host, for the certificate; repeatable";
+
+program
+  .command("init")
+  .description("write a set-up for production: settings, certificates, a token, policies, Redis and units of systemd")
+  .argument("<DIR>", "a missing or empty directory, such as /etc/safefile", exact)
+  .requiredOption("--data <DIR>", "the volume; it is made if its parent exists", exact)
+  .option("--mirror <URL>", "the second copy of the history: file:///DIRECTORY or s3://BUCKET/PREFIX", exact)
+  .option("--replicas <N>", "how many replicas run on this host", exact, "2")
+  .option("--host <NAME>", `${HOST} (default: its host name)`, listed)
+  .option("--user <NAME>", "who runs the replicas; made if missing (default: safefile; without root, you)", exact)
+  .option("--metrics <ADDRESS>", "where the first replica serves metrics", exact, "127.0.0.1:9464")
+  .addHelpText(
+    "after",
+    "\nHere --listen is the first replica's address, 0.0.0.0:7420 by default. Each further replica takes the next ports." +
+      "\nWithout --redis, the set-up has a Redis on loopback, at the port before the first replica's.",
+  )
+  .action((directory: string, flags) => setUp(({ init }) => init(directory, { ...flags, ...program.opts() })));
+
+program
+  .command("add-replica")
+  .description("write the unit of one more replica into a set-up, with the next ports")
+  .argument("<DIR>", SETUP, exact)
+  .hook("preAction", refuseGlobalOptions)
+  .action((directory: string) => setUp(({ addReplica }) => addReplica(directory)));
+
+program
+  .command("renew")
+  .description("give the replicas of a set-up a new certificate, which they take within 10 seconds")
+  .argument("<DIR>", SETUP, exact)
+  .option("--host <NAME>", `one more: ${HOST}`, listed)
+  .hook("preAction", refuseGlobalOptions)
+  .action((directory: string, { host }) => setUp(({ renew }) => renew(directory, host)));
+
+function refuseGlobalOptions(command: Command): void {
+  const [given] = Object.keys(program.opts());
+  if (given) throw new StartError(`--${given} has no effect on ${command.name()}. Nothing was changed.`);
+}
 
 await program.parseAsync().catch((error: unknown) => stopWith(error, EXIT_CONFIG));

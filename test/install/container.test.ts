@@ -11,6 +11,7 @@ import { tempVolume } from "../support/volume.js";
 import { type ContainerSpec, composeContainers, kubernetesContainers } from "./deployments.js";
 import { type Container, Images, whyNoTool } from "./image.js";
 import { builtPackages, codeOf, eventually, ROOT, report, run, SLOW } from "./machine.js";
+import { followProduction } from "./production.js";
 import { bootDebian } from "./systemd.js";
 
 test("the archive in containers", { ...SLOW, skip: whyNoTool("buildah", "mmdebstrap", "ip") }, async (t) => {
@@ -34,6 +35,35 @@ test("the archive in containers", { ...SLOW, skip: whyNoTool("buildah", "mmdebst
     { ...SLOW, skip: whyNoTool("systemd-nspawn") },
     (t) => underSystemd(Cleanup.of(t), images, packages),
   );
+});
+
+test("the production page under systemd", {
+  ...SLOW,
+  skip: whyNoTool("buildah", "mmdebstrap", "systemd-nspawn"),
+}, async (t) => {
+  const cleanup = Cleanup.of(t);
+  const booted = await bootDebian(cleanup, await Images.withBase(cleanup), await builtPackages(cleanup, ["archive"]));
+  const root = (script: string) => booted(`trap 'journalctl -n 50 -u "safefile*"' ERR\n${script}`);
+  const shown = (property: string, unit: string) => root(`systemctl show --value -p ${property} safefile-${unit}`);
+  await followProduction(root);
+  assert.equal(await root("systemd-analyze verify /etc/safefile/units/* 2>&1"), "");
+  assert.equal(await root("systemctl is-enabled safefile-{1,2,3,redis,renew.timer} | uniq"), "enabled");
+  assert.deepEqual([await shown("SubState", "renew.timer"), await shown("Result", "renew")], ["waiting", "success"]);
+
+  await root(`kill -KILL ${await shown("MainPID", "1")} ${await shown("MainPID", "redis")}`);
+  await eventually(async () => assert.equal(await shown("NRestarts", "1"), "1"));
+  await eventually(() => root("printf two | /opt/safefile/bin/safefile put - b"));
+  // As at a boot: the replica starts what it needs, and serves when the command returns.
+  await root("systemctl stop safefile-{1,2,3,redis,recover}; systemctl start safefile-2");
+  assert.equal(await shown("Result", "1"), "success");
+  assert.equal(await root("/opt/safefile/bin/safefile cat b"), "two");
+
+  const odd = `'/srv/my "données" 100% $x'`;
+  await root(`mkdir ${odd}; cd ${odd}; export PATH=/opt/safefile/bin:$PATH
+    safefile-server init "it's odd" --data data --listen 127.0.0.1:7520 --metrics 127.0.0.1:9564 --replicas 1
+    systemctl enable --now "$PWD/it's odd"/units/*
+    printf odd | XDG_CONFIG_HOME="$PWD/it's odd/admin" safefile put - a`);
+  assert.equal(await root(`cat ${odd}/data/a`), "odd");
 });
 
 async function alone(cleanup: Cleanup, images: Images): Promise<void> {
@@ -144,9 +174,8 @@ async function together(cleanup: Cleanup, images: Images, specs: readonly Contai
 async function underSystemd(cleanup: Cleanup, images: Images, packages: string): Promise<void> {
   const root = await bootDebian(cleanup, images, packages);
   const shown = (property: string) => root(`systemctl show --value -p ${property} safefile`);
-  await root(codeOf("docs/deployment.md", "useradd"));
+  await root(`trap 'journalctl -u "safefile*"' ERR\n${codeOf("docs/deployment.md", "useradd")}`);
   assert.equal(await root("systemd-analyze verify /etc/systemd/system/safefile*.service 2>&1"), "");
-  await root(`trap 'journalctl -u "safefile*"' ERR\n${codeOf("docs/deployment.md", "systemctl enable")}`);
   await root("printf one | safefile put - a");
   assert.equal(await root("stat -c %U /srv/data/a"), "safefile");
 

@@ -64,7 +64,8 @@ test("a start that cannot work names the cause, and leaves the directory as it w
 test("the history is whole whichever Redis served the volume before", async (t) => {
   const { cleanup, cwd, volume, start, connect } = await setUp(t);
   const { url } = await startRedis({ cleanup });
-  await writeFile(path.join(cwd, "a.yaml"), JSON.stringify({ volumeRoot: DIR, redisUrls: [url] }));
+  const metricsListen = `127.0.0.1:${await freePort()}`;
+  await writeFile(path.join(cwd, "a.yaml"), JSON.stringify({ volumeRoot: DIR, redisUrls: [url], metricsListen }));
   const expected: bigint[] = [];
   const round = async (...args: string[]) => {
     const server = start(args);
@@ -73,6 +74,9 @@ test("the history is whole whichever Redis served the volume before", async (t) 
     const revisions: bigint[] = [];
     for await (const { revision } of client.revisions("a")) revisions.push(revision);
     assert.deepEqual(revisions, expected);
+    // Telemetry starts before the replica reads its file, so the command has to hand this setting on.
+    if (args[0] === "--config")
+      assert.match(await (await fetch(`http://${metricsListen}/metrics`)).text(), /safefile_replica_serving/);
     server.signal("SIGTERM");
     assert.equal(await server.exited, 0, server.output());
     return server;

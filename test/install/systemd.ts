@@ -15,14 +15,14 @@ const MAKE_CGROUPS = `make() {
   make "$(findmnt -nfo TARGET -t cgroup2)" ""
   make "$(findmnt -nfo TARGET -t cgroup -O name=systemd)" name=systemd`;
 
-/** Boots Debian with systemd and the Redis program, but no Node and no network. Returns a shell of its root user. */
+/** Boots Debian with systemd, OpenSSL and the Redis program, but no Node and no network. Returns a shell of its root user. */
 export async function bootDebian(
   cleanup: Cleanup,
   images: Images,
   packages: string,
 ): Promise<(script: string) => Promise<string>> {
   const root = await images.shell(`name=$(buildah from --pull-never localhost/base)
-    buildah run "$name" -- sh -c 'apt-get update && apt-get install -y --no-install-recommends systemd redis-tools' >&2
+    buildah run "$name" -- sh -c 'apt-get update && apt-get install -y --no-install-recommends systemd redis-tools openssl' >&2
     buildah mount "$name"`);
   const cgroups = (await shell(MAKE_CGROUPS)).trim().split("\n");
   cleanup.defer(() => run(["find", ...cgroups, "-depth", "-type", "d", "-delete"]));
@@ -43,6 +43,6 @@ export async function bootDebian(
   ]);
   await machine.waitFor(/Reached target.*Multi-User/);
   const enter = ["nsenter", "--all", `--target=${descendantsOf(machine.pid)[0]}`];
-  const env = ["env", "-i", "PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "PACKAGES=/packages"];
+  const env = ["env", "-i", "HOME=/root", "PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "PACKAGES=/packages"];
   return async (script) => (await run([...enter, ...env, ...BASH, script])).trim();
 }

@@ -1,0 +1,156 @@
+/** `safefile-server init DIR` */
+import { randomBytes } from "node:crypto";
+import { chmodSync, chownSync, existsSync, mkdirSync, readdirSync, statSync, symlinkSync } from "node:fs";
+import { homedir, userInfo } from "node:os";
+import path from "node:path";
+import { StartError } from "../start-error.js";
+import { Account } from "./account.js";
+import { portWarnings } from "./addresses.js";
+import { newAuthority, newKey, newServerCertificate } from "./certificates.js";
+import { shellWord } from "./layout.js";
+import { NewFiles } from "./new-files.js";
+import { type InitFlags, type Plan, planOf } from "./plan.js";
+import * as texts from "./texts.js";
+import { HIDDEN, READ_ONLY, unitsOf } from "./units.js";
+
+const SECRET_BYTES = 32;
+const newSecret = (): string => randomBytes(SECRET_BYTES).toString("hex");
+
+/** Writes a whole set-up, or leaves no file of it. It starts nothing. */
+export async function init(directory: string, flags: InitFlags): Promise<string[]> {
+  const plan = planOf(directory, flags);
+  const { layout, volume, mirrorDirectory, mirrorUrl, replicas, redis, server, command } = plan;
+  const account = Account.of(flags.user);
+  const said = account.isNew ? [`Made the user ${account.name}.`] : [];
+  const files = new NewFiles();
+  try {
+    for (const program of [...server, ...command, ...(redis ? [redis.program] : [])]) checkReadable(account, program);
+    write(plan, account, files);
+    checkReadable(account, layout.at("settings"));
+    said.push(...prepare(volume, 0o755, account, files));
+    if (mirrorDirectory !== undefined) said.push(...prepare(mirrorDirectory, 0o700, account, files));
+    files.flush();
+  } catch (error) {
+    files.undo();
+    const user = account.isNew ? ` The new user ${account.name} stays.` : "";
+    throw new StartError(`${(error as Error).message}\nNo set-up was written.${user}`);
+  }
+  const profile = linkProfile(plan);
+  const ports = [...replicas.flatMap(Object.values), ...(redis ? [`127.0.0.1:${redis.port}`] : [])];
+  const safefile = [...profile.words, ...command.map(shellWord)].join(" ");
+  return [
+    ...said,
+    `Wrote ${layout.directory} for the volume ${volume}, with replicas at ${replicas.map(({ listen }) => listen).join(", ")}.`,
+    `Their certificate is for ${[...new Set(plan.hosts)].join(", ")}.`,
+    profile.said,
+    ...warnings(plan),
+    ...(await portWarnings(ports)),
+    "",
+    "Start it as root, and have it capture what other programs write:",
+    "",
+    `  systemctl enable --now ${shellWord(layout.at("units"))}/*`,
+    `  ${safefile} capture --every 10m`,
+    ...(mirrorUrl === undefined ? [] : ["", `\`${safefile} mirror wait\` then shows that the mirror works.`]),
+  ];
+}
+
+function write(plan: Plan, { name, gid }: Account, files: NewFiles): void {
+  const { layout, redis } = plan;
+  // The replicas' user can change none of its files, and cannot read the authority's key or the administrator's token.
+  const [forOwner, forReplicas, forAll] = [{ mode: 0o600 }, { mode: 0o640, gid }, { mode: 0o644 }];
+  if (existsSync(layout.directory)) chmodSync(layout.directory, 0o755);
+  else files.directory(layout.directory, { mode: 0o755 });
+
+  files.file(layout.at("authorityKey"), newKey(), forOwner);
+  const authority = newAuthority(layout);
+  files.file(layout.at("authority"), authority, forAll);
+  files.file(layout.at("key"), newKey(), forReplicas);
+  files.file(layout.at("certificate"), newServerCertificate(layout, plan.hosts), forAll);
+
+  const token = newSecret();
+  files.file(layout.at("identities"), texts.identitiesText(token), forReplicas);
+  files.file(layout.at("policies"), texts.POLICIES, forReplicas);
+  for (const each of ["admin", "profiles"] as const) files.directory(layout.at(each), { mode: 0o700 });
+  files.file(layout.at("adminToken"), `${token}\n`, forOwner);
+  files.file(layout.at("adminAuthority"), authority, forOwner);
+  files.file(layout.at("profile"), texts.profileText(plan), forOwner);
+
+  if (redis) {
+    const password = newSecret();
+    files.file(layout.at("redisPassword"), `${password}\n`, forReplicas);
+    files.file(layout.at("redisSettings"), texts.redisText(redis.port, password), forReplicas);
+  }
+  // systemd reads this one, before it becomes the replicas' user.
+  files.file(layout.at("environment"), texts.environmentText(texts.awsVariables(plan, process.env)), forOwner);
+  files.directory(layout.at("units"), { mode: 0o755 });
+  for (const [part, text] of unitsOf(plan, name, userInfo().username)) files.file(layout.unit(part), text, forAll);
+  // Last, so that no replica starts on what a killed `init` has left.
+  files.file(layout.at("settings"), texts.settingsText(plan), forReplicas);
+}
+
+function checkReadable(account: Account, file: string): void {
+  if (account.may("read", file)) return;
+  throw new StartError(
+    `The user ${account.name} cannot read ${file}. Choose a place that it can reach, or another --user.`,
+  );
+}
+
+/** Makes the directory of the volume or the mirror ready for the replicas. It never changes the owner of users' files. */
+function prepare(directory: string, mode: number, account: Account, files: NewFiles): string[] {
+  const { name, uid, gid } = account;
+  const mayUse = (): boolean => (["read", "write", "execute"] as const).every((right) => account.may(right, directory));
+  const isNewMount = (): boolean =>
+    statSync(directory).uid === 0 && readdirSync(directory).every((each) => each === "lost+found");
+  const said: string[] = [];
+  if (!existsSync(directory)) {
+    files.directory(directory, { mode, uid, gid });
+    said.push(`Made ${directory}.`);
+  } else if (!mayUse() && process.geteuid?.() === 0 && isNewMount()) {
+    chownSync(directory, uid, gid);
+    said.push(`Gave the empty ${directory} to ${name}.`);
+  }
+  const own = path.join(directory, ".safefile");
+  const closed = mayUse() ? existsSync(own) && !account.may("write", own) && own : directory;
+  if (!closed) return said;
+  throw new StartError(
+    `The user ${name} cannot write ${closed}. Name the owner of its files with --user, or give ${name} the right.`,
+  );
+}
+
+/** Lets the command of this user find the administrator's profile, unless the user has profiles already. */
+function linkProfile({ layout }: Plan): { readonly said: string; readonly words: readonly string[] } {
+  const { XDG_CONFIG_HOME: configured = "" } = process.env;
+  const link = path.join(path.isAbsolute(configured) ? configured : path.join(homedir(), ".config"), "safefile");
+  try {
+    mkdirSync(path.dirname(link), { recursive: true, mode: 0o700 });
+    symlinkSync(layout.at("profiles"), link);
+    return { said: `Linked ${link} to the administrator's profile.`, words: [] };
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    const why = code === "EEXIST" ? "exists, and was left as it is" : `cannot be made (${code})`;
+    return {
+      said: `${link} ${why}. The administrator's profile is ${layout.at("profile")}.`,
+      words: [`XDG_CONFIG_HOME=${shellWord(layout.at("admin"))}`],
+    };
+  }
+}
+
+function warnings(plan: Plan): string[] {
+  const { layout, volume, mirrorUrl, mirrorDirectory, server } = plan;
+  const found: string[] = [];
+  if (mirrorUrl === undefined)
+    found.push(
+      `There is no mirror, so the history is lost with the volume. Set mirrorUrl in ${layout.at("settings")}.`,
+    );
+  else if (mirrorDirectory === undefined) {
+    if (!texts.awsVariables(plan, process.env).some(([name]) => name === "AWS_SECRET_ACCESS_KEY"))
+      found.push(`No lasting AWS keys are set. Unless this host has a role, add them to ${layout.at("environment")}.`);
+  } else if (statSync(mirrorDirectory).dev === statSync(volume).dev)
+    found.push("The mirror is on the file system of the volume, so one broken disk takes both. Is a mount missing?");
+  const written = [volume, ...(mirrorDirectory === undefined ? [] : [mirrorDirectory])];
+  for (const each of [layout.directory, ...server, ...written].filter((place) => HIDDEN.test(place)))
+    found.push(`The units hide ${each} from the replicas. Take PrivateTmp out of them.`);
+  for (const each of written.filter((place) => READ_ONLY.test(place)))
+    found.push(`The units make ${each} read-only. Add it to them as ReadWritePaths.`);
+  return found.map((each) => `Warning: ${each}`);
+}

@@ -1,0 +1,47 @@
+import path from "node:path";
+
+/** Where the files of a set-up are. docs/production.md lists them. */
+export class Layout {
+  readonly directory: string;
+  /** The beginning of the names of its units. It follows the directory, so that a host can have several set-ups. */
+  readonly name: string;
+
+  constructor(directory: string) {
+    this.directory = path.resolve(directory);
+    const last = path.basename(this.directory).replace(/[^A-Za-z0-9]+/g, "-");
+    this.name = /^safefile(-|$)/.test(last) ? last : `safefile-${last}`;
+  }
+
+  at(file: keyof typeof FILES): string {
+    return path.join(this.directory, FILES[file]);
+  }
+
+  /** `part` is such as `1.service` or `renew.timer`. */
+  unit(part: string): string {
+    return path.join(this.at("units"), `${this.name}-${part}`);
+  }
+}
+
+const FILES = {
+  settings: "safefile.yaml",
+  identities: "identities.yaml",
+  policies: "policies.cedar",
+  authority: "ca.pem",
+  authorityKey: "ca.key",
+  certificate: "server.pem",
+  key: "server.key",
+  redisSettings: "redis.conf",
+  redisPassword: "redis-password",
+  environment: "environment",
+  units: "units",
+  /** It serves as XDG_CONFIG_HOME, below which the command looks for `safefile/config.yaml`. */
+  admin: "admin",
+  profiles: "admin/safefile",
+  profile: "admin/safefile/config.yaml",
+  adminToken: "admin/safefile/admin.token",
+  adminAuthority: "admin/safefile/ca.pem",
+} as const;
+
+/** A path as one word of a shell, for commands that people paste. */
+export const shellWord = (text: string): string =>
+  /^[\w/.:@+-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;

@@ -1,0 +1,68 @@
+import { randomBytes } from "node:crypto";
+import * as fs from "node:fs";
+import path from "node:path";
+
+export interface Rights {
+  readonly mode: number;
+  /** Without them, those of this process. */
+  readonly uid?: number;
+  readonly gid?: number;
+}
+
+/** Makes files and directories that do not exist yet, whatever the umask is, and can take them away again. */
+export class NewFiles {
+  readonly #made: string[] = [];
+
+  directory(directory: string, { mode, uid = -1, gid = -1 }: Rights): void {
+    fs.mkdirSync(directory, 0o700);
+    this.#made.push(directory);
+    fs.chownSync(directory, uid, gid);
+    fs.chmodSync(directory, mode);
+  }
+
+  /** Nobody else can open the file before it has its rights. */
+  file(file: string, text: string, { mode, uid = -1, gid = -1 }: Rights): void {
+    const handle = fs.openSync(file, "wx", 0o600);
+    this.#made.push(file);
+    try {
+      fs.writeFileSync(handle, text);
+      fs.fchownSync(handle, uid, gid);
+      fs.fchmodSync(handle, mode);
+      fs.fsyncSync(handle);
+    } finally {
+      fs.closeSync(handle);
+    }
+  }
+
+  /** Makes the names durable. */
+  flush(): void {
+    for (const directory of new Set(this.#made.map((each) => path.dirname(each)))) {
+      const handle = fs.openSync(directory, "r");
+      fs.fsyncSync(handle);
+      fs.closeSync(handle);
+    }
+  }
+
+  /** Removes what it has made. A directory stays if something else has come into it. */
+  undo(): void {
+    for (const each of this.#made.toReversed()) {
+      const found = fs.lstatSync(each, { throwIfNoEntry: false });
+      if (found?.isFile()) fs.unlinkSync(each);
+      else if (found && fs.readdirSync(each).length === 0) fs.rmdirSync(each);
+    }
+  }
+}
+
+/** Replaces a file by one rename, and keeps its mode, owner and group. */
+export function replaceFile(file: string, text: string): void {
+  const target = fs.realpathSync(file);
+  const { mode, uid, gid } = fs.statSync(target);
+  const [files, next] = [new NewFiles(), `${target}.${randomBytes(6).toString("hex")}`];
+  try {
+    files.file(next, text, { mode: mode & 0o777, uid, gid });
+    fs.renameSync(next, target);
+    files.flush();
+  } finally {
+    files.undo();
+  }
+}

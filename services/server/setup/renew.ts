@@ -1,0 +1,37 @@
+/** `safefile-server renew DIR` */
+import { X509Certificate } from "node:crypto";
+import { readFileSync } from "node:fs";
+import { StartError } from "../start-error.js";
+import { checkOpenssl, hostsIn, hostsOf, newServerCertificate } from "./certificates.js";
+import { Layout } from "./layout.js";
+import { replaceFile } from "./new-files.js";
+
+/** The key stays, so one rename does it, and no replica can read a certificate and a key that do not match. */
+export async function renew(directory: string, more: string | undefined): Promise<string[]> {
+  const layout = new Layout(directory);
+  const file = layout.at("certificate");
+  try {
+    checkOpenssl();
+    const [old, authority] = [read(file), read(layout.at("authority"))];
+    if (!old.verify(authority.publicKey))
+      throw new StartError(`It is not from the authority ${layout.at("authority")}. Renew it where it came from.`);
+    const text = newServerCertificate(layout, [...hostsOf(old), ...(more === undefined ? [] : hostsIn(more))]);
+    replaceFile(file, text);
+    const made = new X509Certificate(text);
+    return [
+      `${file} is valid until ${made.validToDate.toISOString()} for ${hostsOf(made).join(", ")}.`,
+      "Running replicas take it within 10 seconds. Clients need no change.",
+    ];
+  } catch (error) {
+    throw new StartError(`${file} was not renewed. ${(error as Error).message}`);
+  }
+}
+
+function read(file: string): X509Certificate {
+  const bytes = readFileSync(file);
+  try {
+    return new X509Certificate(bytes);
+  } catch {
+    throw new StartError(`${file} holds no certificate.`);
+  }
+}

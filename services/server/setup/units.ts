@@ -1,0 +1,128 @@
+/** The units of a set-up for systemd. */
+import type { ReplicaAddresses } from "./addresses.js";
+import type { Plan } from "./plan.js";
+
+/** As in deploy/systemd/safefile.service. */
+const SANDBOX = `NoNewPrivileges=yes
+ProtectSystem=full
+PrivateTmp=yes
+PrivateDevices=yes
+ProtectKernelTunables=yes
+ProtectKernelModules=yes
+ProtectControlGroups=yes
+RestrictNamespaces=yes
+LockPersonality=yes`;
+/** What a service in that sandbox cannot see, and what it cannot write. */
+export const HIDDEN = /^\/(tmp|var\/tmp)(\/|$)/;
+export const READ_ONLY = /^\/(usr|etc|boot|efi)(\/|$)/;
+
+const AT_BOOT = "[Install]\nWantedBy=multi-user.target\n";
+
+/** systemd reads % as a specifier everywhere, and $ as a variable in the arguments of a command. */
+const plain = (text: string): string => text.replaceAll("%", "%%");
+const word = (text: string): string =>
+  /^[\w/.:@%+-]+$/.test(text) ? plain(text) : `"${plain(text).replace(/["\\]/g, "\\$&")}"`;
+const line = (...words: string[]): string =>
+  words.map((each, at) => word(at === 0 ? each : each.replaceAll("$", () => "$$"))).join(" ");
+
+/** The units by the ends of their names. `user` runs the replicas, and `owner` may read the authority's key. */
+export function unitsOf(plan: Plan, user: string, owner: string): Map<string, string> {
+  const units = new Map(plan.replicas.map((each, at) => [`${at + 1}.service`, replica(plan, user, at + 1, each)]));
+  if (plan.redis) units.set("redis.service", redis(plan, user, plan.redis.program));
+  return units
+    .set("recover.service", recover(plan, user))
+    .set("renew.service", renew(plan, owner))
+    .set("renew.timer", RENEW_TIMER);
+}
+
+function replica(plan: Plan, user: string, number: number, { listen, metrics }: ReplicaAddresses): string {
+  const { layout, volume, server, command } = plan;
+  const before = ["network-online.target", `${layout.name}-recover.service`];
+  if (plan.redis) before.push(`${layout.name}-redis.service`);
+  return `[Unit]
+Description=Safefile replica ${number}
+# Without this, a replica could serve the empty mount point.
+RequiresMountsFor=${word(volume)}
+Wants=${before.join(" ")}
+After=${before.join(" ")}
+
+[Service]
+Type=exec
+User=${user}
+Environment=SAFEFILE_LISTEN=${listen}
+Environment=SAFEFILE_METRICS_LISTEN=${metrics}
+Environment=SAFEFILE_HEALTH_LISTEN=unix:/run/%N/health.sock
+EnvironmentFile=-${plain(layout.at("environment"))}
+ExecStart=${line(...server, "--config", layout.at("settings"))}
+# \`systemctl start\` returns when the replica serves. One that needs longer is not stopped for that.
+ExecStartPost=-${line(...command, "health", "--wait", "--timeout", "60s")} --address unix:/run/%N/health.sock
+Restart=on-failure
+RestartSec=1
+# A setting cannot be used: another start would fail in the same way.
+RestartPreventExitStatus=78
+KillMode=mixed
+TimeoutStopSec=90
+LimitNOFILE=65536
+RuntimeDirectory=%N
+RuntimeDirectoryMode=0750
+
+${SANDBOX}
+
+${AT_BOOT}`;
+}
+
+const redis = ({ layout }: Plan, user: string, program: string): string => `[Unit]
+Description=Redis of the Safefile replicas
+
+[Service]
+Type=exec
+User=${user}
+# Under the name redis-server, the program of Debian's redis-tools is a server.
+ExecStart=${line(`@${program}`, "redis-server", layout.at("redisSettings"))}
+StateDirectory=%N
+StateDirectoryMode=0700
+WorkingDirectory=/var/lib/%N
+Restart=always
+RestartSec=1
+LimitNOFILE=65536
+
+${SANDBOX}
+
+${AT_BOOT}`;
+
+const recover = ({ layout, volume, server }: Plan, user: string): string => `[Unit]
+Description=Recover the Safefile volume after a power cut
+# An empty mount point would count as nothing to recover.
+RequiresMountsFor=${word(volume)}
+
+[Service]
+Type=oneshot
+RemainAfterExit=yes
+User=${user}
+EnvironmentFile=-${plain(layout.at("environment"))}
+ExecStart=${line(...server, "recover", "--config", layout.at("settings"))}
+LimitNOFILE=65536
+NoNewPrivileges=yes
+ProtectSystem=full
+`;
+
+const renew = ({ layout, server }: Plan, owner: string): string => `[Unit]
+Description=Renew the certificate of the Safefile replicas
+
+[Service]
+Type=oneshot
+User=${owner}
+ExecStart=${line(...server, "renew", layout.directory)}
+NoNewPrivileges=yes
+`;
+
+const RENEW_TIMER = `[Unit]
+Description=Renew the certificate of the Safefile replicas each month
+
+[Timer]
+OnCalendar=monthly
+Persistent=yes
+
+[Install]
+WantedBy=timers.target
+`;

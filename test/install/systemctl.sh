@@ -1,0 +1,32 @@
+#!/bin/bash
+# Stands in for `systemctl enable --now UNIT...` in production.test.ts. It runs the commands of each service with its
+# user, variables and directories. It knows no sandbox, no timer, and no path that needs quotes.
+set -euo pipefail
+[[ "$1 $2" == "enable --now" ]]
+shift 2
+
+values() { sed -n "s/^$1=//p" "$unit" | sed "s/%N/$(basename "$unit" .service)/g"; }
+
+# Runs a command line of the unit. With @ before the program, the next word is its name.
+execute() {
+  local user directory words
+  user=$(values User) directory=$(values WorkingDirectory)
+  read -ra words <<<"${1#-}"
+  [[ ${words[0]} == @* ]] || words=("@${words[0]}" "${words[@]}")
+  cd "${directory:-/}"
+  # shellcheck disable=SC2046,SC2016
+  env -i PATH="$PATH" $(values Environment) setpriv --reuid "$user" --regid "$user" --init-groups \
+    bash --norc -c 'exec -a "$1" "${0#@}" "${@:2}"' "${words[@]}"
+}
+
+for unit; do
+  for each in $(values RuntimeDirectory); do install -d -o "$(values User)" "/run/$each"; done
+  for each in $(values StateDirectory); do install -d -o "$(values User)" "/var/lib/$each"; done
+  if [[ $(values Type) == oneshot ]]; then execute "$(values ExecStart)"; fi
+done
+for unit; do
+  if [[ $(values Type) == exec ]]; then (exec </dev/null >>/var/log/journal.txt 2>&1 && execute "$(values ExecStart)") & fi
+done
+for unit; do
+  if [[ $(values ExecStartPost) ]]; then execute "$(values ExecStartPost)" || { cat /var/log/journal.txt && exit 1; }; fi
+done
