@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds, checks and tests the Python client: dev.sh toolchain|generate DIR|build|wheel SOURCE OUT|check|test|driver|driver-aio|example
+# Builds, checks and tests the Python client: dev.sh toolchain|generate DIR|blocking|build|wheel SOURCE OUT|check|test|driver|driver-aio|example
 set -euo pipefail
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 root=$(cd "$here/../.." && pwd)
@@ -50,6 +50,10 @@ case "$verb" in
     cd "$root"
     PATH="$root/node_modules/.bin:$PATH" buf generate --template clients/python/buf.gen.yaml --output "${1:?a directory}"
     ;;
+  blocking)
+    ready
+    run generate/blocking.py
+    ;;
   build)
     ready
     "$python" -m compileall -q "$here/safefile" "$here/driver" "$here/example"
@@ -64,6 +68,7 @@ case "$verb" in
     cd "$here"
     "$python" -m ruff format --check .
     "$python" -m ruff check .
+    "$python" generate/blocking.py --check
     run -m mypy
     ;;
   test)
@@ -83,7 +88,7 @@ case "$verb" in
     run example/example.py "$@"
     ;;
   *)
-    echo "usage: dev.sh toolchain | generate DIR | build | wheel SOURCE OUT | check | test | driver | driver-aio | example" >&2
+    echo "usage: dev.sh toolchain | generate DIR | blocking | build | wheel SOURCE OUT | check | test | driver | driver-aio | example" >&2
     exit 2
     ;;
 esac

@@ -129,7 +129,9 @@ for (const { name, missing, cwd } of languages()) {
         const beginMs = performance.now();
         await shell(install!, project, env);
         for (const [language, file] of Object.entries(client.files)) {
-          await writeFile(path.join(project, file), blocksOf(readme, language)[0]!.replace("127.0.0.1:7420", address));
+          const blocks = blocksOf(readme, language);
+          const code = blocks.find((block) => block.includes("hello.txt")) ?? blocks[0]!;
+          await writeFile(path.join(project, file), code.replace("127.0.0.1:7420", address));
         }
         assert.match(await shell(run!, project, env), /first\n$/);
         const seconds = (performance.now() - beginMs) / 1_000;

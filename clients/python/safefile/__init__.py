@@ -5,8 +5,10 @@
 
 from safefile.cancellation import Cancellation
 from safefile.captures import Captures
+from safefile.changes import Changes
 from safefile.client import Client
 from safefile.download import Download
+from safefile.draft import Draft, TextDraft
 from safefile.errors import (
     ConditionViolation,
     FieldViolation,
@@ -22,6 +24,7 @@ from safefile.options import (
     CallOptions,
     CaptureOptions,
     ChangeOptions,
+    ClientOptions,
     ExportOptions,
     ImportOptions,
     LockOptions,
@@ -30,14 +33,17 @@ from safefile.options import (
     TransactionOptions,
     TreeJobOptions,
     TreeOptions,
+    UpdateOptions,
 )
 from safefile.past import Past
+from safefile.reader import Reader
 from safefile.retry import RetryPolicy
 from safefile.snapshots import Snapshots
 from safefile.source import UploadSource
 from safefile.transaction import Transaction
 from safefile.tree_jobs import TreeJobs
 from safefile.tree_transaction import TREE_PATHS_MAX, TreeTransaction
+from safefile.update_state import Updated
 from safefile.v1.common_pb2 import FileInfo, MutationResult, Point, Revision
 from safefile.v1.file_ops_service_pb2 import FileEdit
 from safefile.v1.lock_service_pb2 import LockTarget
@@ -50,9 +56,12 @@ __all__ = [
     "CaptureOptions",
     "Captures",
     "ChangeOptions",
+    "Changes",
     "Client",
+    "ClientOptions",
     "ConditionViolation",
     "Download",
+    "Draft",
     "ExportOptions",
     "FieldViolation",
     "FileEdit",
@@ -67,6 +76,7 @@ __all__ = [
     "Past",
     "Point",
     "QuotaViolation",
+    "Reader",
     "Resource",
     "RestoreOptions",
     "RetentionPolicy",
@@ -75,6 +85,7 @@ __all__ = [
     "SafefileError",
     "SnapshotOptions",
     "Snapshots",
+    "TextDraft",
     "Transaction",
     "TransactionOptions",
     "TreeJobOptions",
@@ -82,6 +93,8 @@ __all__ = [
     "TreeOptions",
     "TreeTransaction",
     "UndoSelector",
+    "UpdateOptions",
+    "Updated",
     "UploadSource",
     "Watch",
 ]

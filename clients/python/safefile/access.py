@@ -11,6 +11,7 @@ from pathlib import Path
 import grpc
 
 from safefile.errors import SafefileError
+from safefile.token_command import TokenCommand
 
 File = str | os.PathLike[str]
 Token = str | Callable[[], str]
@@ -47,6 +48,11 @@ class Access:
     def renews_token(self) -> bool:
         """Whether another token can be had when the service refused one."""
         return callable(self.token)
+
+    def refused(self, since: float) -> None:
+        """Notes that the service has refused a token that was in use at the monotonic time `since`, or later."""
+        if isinstance(self.token, TokenCommand):
+            self.token.forget(since)
 
     def read(self) -> grpc.ChannelCredentials:
         """Makes credentials of the files as they are. Raises ValueError when they cannot be used."""

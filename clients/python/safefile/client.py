@@ -1,10 +1,9 @@
-"""The synchronous client."""
+# Generated from aio/client.py by `dev.sh blocking`. Do not edit.
+"""The client."""
 
 from __future__ import annotations
 
 import datetime
-import functools
-import hashlib
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from types import TracebackType
 from typing import Self, TypeVar, Unpack
@@ -16,23 +15,22 @@ from safefile import requests
 from safefile.access import Access, File, Token
 from safefile.cancellation import Cancellation
 from safefile.captures import Captures
-from safefile.connection import Connection, Incoming
+from safefile.changes import Changes
+from safefile.connection import Connection, Incoming, metadata
 from safefile.content import Data
-from safefile.download import Download
+from safefile.environment import options_of
+from safefile.files import open_file
 from safefile.follow import Watch
 from safefile.locks import Locks
-from safefile.options import CallOptions, ChangeOptions, TransactionOptions, for_tree, plan_of
+from safefile.options import CallOptions, ChangeOptions, ClientOptions, TransactionOptions, for_tree, plan_of
 from safefile.past import Past
+from safefile.path import StrPath, path_of
 from safefile.retry import RetryPolicy
-from safefile.settings import PAGE_SIZE, WHOLE_BYTES_MAX, Settings
-from safefile.source import Source, UploadSource
-from safefile.trace_context import trace_metadata
+from safefile.settings import PAGE_SIZE, Settings
 from safefile.transaction import Transaction
 from safefile.tree_jobs import TreeJobs
-from safefile.trees import Trees
-from safefile.upload import upload
-from safefile.upload_state import UploadState
-from safefile.v1.common_pb2 import FileInfo, MutationResult, Revision
+from safefile.updates import Updates
+from safefile.v1.common_pb2 import FileInfo, MutationResult
 from safefile.v1.file_ops_service_pb2 import (
     AppendFileResponse,
     ExecuteTransactionResponse,
@@ -40,24 +38,24 @@ from safefile.v1.file_ops_service_pb2 import (
     LeftOutEntry,
     ListFilesRequest,
     MoveFileResponse,
-    ReadFileRequest,
     StatFileRequest,
     WatchFilesRequest,
     WatchFilesResponse,
-)
-from safefile.v1.recovery_service_pb2 import (
-    ReadRevisionRequest,
 )
 
 A = TypeVar("A")
 Q = TypeVar("Q")
 
 
-class Client(Trees):
-    """Safe file changes over gRPC. One client holds one connection and may be used by many threads at once.
+class Client(Updates):
+    """Safe file changes over gRPC, on one connection.
 
     with safefile.Client("127.0.0.1:7420") as client:
         client.write("notes.txt", b"hello")
+
+    The blocking client may be used by many threads at once. That for asyncio is made, used and closed in one event
+    loop. A task that is cancelled cancels its call, and nobody says what became of the file; a `cancel` given to it
+    does.
 
     All times are in seconds. What a method returns is the generated message.
     """
@@ -83,8 +81,9 @@ class Client(Trees):
         Renewed files are used without a restart. `server_name` is the name that the certificates of all replicas share.
 
         `token` names the caller: a text, or a function that is asked for each call. When the service refuses a token,
-        the function is asked once more, and the call is repeated once with its request id. A token is sent over TLS, or
-        to a loopback address or Unix socket; otherwise there is a ValueError.
+        the function is asked once more, and the call is repeated once with its request id. With asyncio it runs in the
+        event loop, so it must not block: log in elsewhere, and return what is there. A token is sent over TLS, or to a
+        loopback address or Unix socket; otherwise there is a ValueError.
 
         `timeout` is how long a call may take, repeats included; time given to wait for a lock is added. With
         the default, a move and a recursive remove get an hour.
@@ -101,6 +100,18 @@ class Client(Trees):
         """Moves, deletions and copies of any size, in batches."""
         self.history = Past(self._connection, self._resumable)
         """Files and trees as they were, what is gone, and what changed."""
+
+    @classmethod
+    def from_environment(cls, profile: str | None = None, **options: Unpack[ClientOptions]) -> Self:
+        """A client with the address and credentials that the command `safefile` would use.
+
+        `profile` stands for its option `--profile`. Then come SAFEFILE_ADDRESS, SAFEFILE_TOKEN_FILE and
+        SAFEFILE_PROFILE, then the profile that ~/.config/safefile/config.yaml names itself. Credentials never go to an
+        address that was given in a stronger place. A mistake in any of these raises ValueError.
+        """
+        return cls(**options_of(profile), **options)
+
+    open = open_file
 
     def close(self) -> None:
         """Closes the connection and ends the calls that use it."""
@@ -124,14 +135,14 @@ class Client(Trees):
         """
         return self._connection.unary(method, request, plan_of(self._settings, options))
 
-    def stat(self, path: str, **options: Unpack[CallOptions]) -> FileInfo:
+    def stat(self, path: StrPath, **options: Unpack[CallOptions]) -> FileInfo:
         """Describes the file or directory at a path; "" is the root."""
-        request = StatFileRequest(volume=self._volume(options), path=path)
+        request = StatFileRequest(volume=self._volume(options), path=path_of(path))
         return self.call(self._files.StatFile, request, **options).file
 
     def list(
         self,
-        path: str = "",
+        path: StrPath = "",
         *,
         recursive: bool = False,
         page_size: int = PAGE_SIZE,
@@ -142,107 +153,24 @@ class Client(Trees):
 
         `on_left_out` is called for each entry whose name the service does not take as a path.
         """
-        request = ListFilesRequest(volume=self._volume(options), path=path, recursive=recursive, page_size=page_size)
+        request = ListFilesRequest(
+            volume=self._volume(options), path=path_of(path), recursive=recursive, page_size=page_size
+        )
         for page in self._connection.pages(self._files.ListFiles, request, options):
             if on_left_out is not None:
                 for entry in page.left_out:
                     on_left_out(entry)
             yield from page.files
 
-    def read(
-        self,
-        path: str,
-        *,
-        offset: int = 0,
-        limit: int = 0,
-        bytes_max: int = WHOLE_BYTES_MAX,
-        **options: Unpack[CallOptions],
-    ) -> tuple[bytes, FileInfo]:
-        """Reads a small file, or at most `limit` bytes of it, into memory. More than `bytes_max` raises ValueError."""
-
-        def start() -> Download:
-            return self.download(path, offset=offset, limit=limit, **options)
-
-        data, download = self._whole(start, bytes_max, options)
-        return data, download.file
-
-    def download(self, path: str, *, offset: int = 0, limit: int = 0, **options: Unpack[CallOptions]) -> Download:
-        """Opens a file of any size as a stream. Its content is complete only once it has ended without an error."""
-        request = ReadFileRequest(volume=self._volume(options), path=path, offset=offset, limit=limit)
-        download = self._open(path, lambda: self._files.ReadFile(request, metadata=trace_metadata()), options)
-        return self._resumable(download, path, options)
-
-    def write(
-        self,
-        path: str,
-        data: Data,
-        *,
-        mode: int | None = None,
-        update_time: datetime.datetime | Timestamp | None = None,
-        **options: Unpack[ChangeOptions],
-    ) -> MutationResult:
-        """Creates or replaces a file. More than 1 MiB is sent as an upload. `update_time` is its modification time."""
-        if len(data) > requests.DATA_BYTES_MAX:
-            return self.upload(path, data, mode=mode, update_time=update_time, **options)
-        request = requests.write(self._volume(options), path, data, mode, update_time, options)
-        return self._connection.change(self._files.WriteFile, request, options).result
-
-    def upload(
-        self,
-        path: str,
-        source: UploadSource,
-        *,
-        mode: int | None = None,
-        update_time: datetime.datetime | Timestamp | None = None,
-        size_bytes: int | None = None,
-        sha256: bytes | None = None,
-        upload_id: str | None = None,
-        on_progress: Callable[[int], object] | None = None,
-        on_resumed: Callable[[int], object] | None = None,
-        **options: Unpack[ChangeOptions],
-    ) -> MutationResult:
-        """Creates or replaces a file of any size, from bytes, a path, a binary file, or a function that opens one.
-
-        No more of the source is read than the server takes. When the connection breaks it goes on from what the server
-        holds; an iterable or a file that cannot seek cannot be read again, and is sent once. With `size_bytes` and
-        `sha256` of the whole the server refuses anything else.
-
-        `upload_id` is the name under which the service keeps the bytes when the stream breaks: give one to go on with
-        an upload of an earlier process. `on_progress` is told how many bytes were sent, `on_resumed` from where the
-        upload goes on.
-        """
-        if isinstance(source, bytes | bytearray | memoryview):
-            size_bytes = memoryview(source).nbytes if size_bytes is None else size_bytes
-            sha256 = hashlib.sha256(source).digest() if sha256 is None else sha256
-        opened = Source(source)
-        header = requests.upload_header(self._volume(options), path, mode, update_time, size_bytes, sha256, options)
-        state = UploadState(
-            header,
-            can_repeat=opened.can_repeat,
-            upload_id=upload_id,
-            retry=self._connection.retry(),
-            on_progress=on_progress,
-            on_resumed=on_resumed,
-        )
-        plan = plan_of(self._settings, options, state.request_id, options.get("lock_wait"))
-        return upload(
-            self._files.UploadFile,
-            opened,
-            state,
-            cancel=plan.cancel,
-            idle_timeout=self._settings.idle_timeout,
-            answer_timeout=plan.timeout,
-        )
-
     def append(
-        self, path: str, data: Data, *, mode: int | None = None, **options: Unpack[ChangeOptions]
+        self, path: StrPath, data: Data, *, mode: int | None = None, **options: Unpack[ChangeOptions]
     ) -> AppendFileResponse:
         """Adds 1 byte to 1 MiB at the end of a file, which is created if missing. The answer has their offset."""
         request = requests.append(self._volume(options), path, data, mode, options)
         return self._connection.change(self._files.AppendFile, request, options)
 
     def patch(
-        self, path: str, edits: Iterable[FileEdit], *, sha256: bytes = b"", **options: Unpack[ChangeOptions]
+        self, path: StrPath, edits: Iterable[FileEdit], *, sha256: bytes = b"", **options: Unpack[ChangeOptions]
     ) -> MutationResult:
         """Replaces parts of a file that exists. Readers see all edits or none.
 
@@ -255,7 +183,7 @@ class Client(Trees):
 
     def set_attributes(
         self,
-        path: str,
+        path: StrPath,
         *,
         mode: int | None = None,
         update_time: datetime.datetime | Timestamp | None = None,
@@ -274,8 +202,8 @@ class Client(Trees):
 
     def move(
         self,
-        source: str,
-        target: str,
+        source: StrPath,
+        target: StrPath,
         *,
         overwrite: bool = False,
         target_etag: str | None = None,
@@ -294,8 +222,8 @@ class Client(Trees):
 
     def copy(
         self,
-        source: str,
-        target: str,
+        source: StrPath,
+        target: StrPath,
         *,
         revision: int = 0,
         overwrite: bool = False,
@@ -310,13 +238,13 @@ class Client(Trees):
         return self._connection.change(self._files.CopyFile, request, options).result
 
     def make_directory(
-        self, path: str, *, mode: int | None = None, allow_existing: bool = False, **options: Unpack[ChangeOptions]
+        self, path: StrPath, *, mode: int | None = None, allow_existing: bool = False, **options: Unpack[ChangeOptions]
     ) -> MutationResult:
         """Makes a directory and its missing parents."""
         request = requests.make_directory(self._volume(options), path, mode, allow_existing, options)
         return self._connection.change(self._files.MakeDirectory, request, options).result
 
-    def remove(self, path: str, *, recursive: bool = False, **options: Unpack[ChangeOptions]) -> MutationResult:
+    def remove(self, path: StrPath, *, recursive: bool = False, **options: Unpack[ChangeOptions]) -> MutationResult:
         """Deletes a file, or a directory with everything below it. Content stays as revision `backup_revision`."""
         if recursive:
             options = for_tree(self._settings, options)
@@ -335,7 +263,7 @@ class Client(Trees):
 
     def watch(
         self,
-        path: str = "",
+        path: StrPath = "",
         *,
         recursive: bool = False,
         resume_token: str = "",
@@ -348,47 +276,29 @@ class Client(Trees):
         watch resumes by itself. `resume_token` continues after the message that had it.
         """
         request = WatchFilesRequest(
-            volume=self._settings.volume if volume is None else volume, path=path, recursive=recursive
+            volume=self._settings.volume if volume is None else volume, path=path_of(path), recursive=recursive
         )
 
         def start(position: str) -> Incoming[WatchFilesResponse]:
             request.resume_token = position
-            return self._files.WatchFiles(request, metadata=trace_metadata())
+            return self._files.WatchFiles(request, metadata=metadata())
 
         return Watch(self._connection, start, lambda event: event.resume_token, resume_token, cancel, is_endless=True)
 
-    def read_revision(
+    def changes(
         self,
-        path: str,
-        revision: int,
+        path: StrPath = "",
         *,
-        offset: int = 0,
-        limit: int = 0,
-        bytes_max: int = WHOLE_BYTES_MAX,
-        **options: Unpack[CallOptions],
-    ) -> tuple[bytes, Revision]:
-        """Reads the content of a revision into memory. Revision 0 is the newest."""
+        recursive: bool = False,
+        resume_token: str = "",
+        volume: str | None = None,
+        cancel: Cancellation | None = None,
+    ) -> Changes:
+        """Like `watch`, but yields only changes. Where some may be missing, it raises DATA_LOSS.
 
-        def start() -> Download:
-            return self.download_revision(path, revision, offset=offset, limit=limit, **options)
-
-        data, download = self._whole(start, bytes_max, options)
-        return data, download.revision
-
-    def download_revision(
-        self, path: str, revision: int, *, offset: int = 0, limit: int = 0, **options: Unpack[CallOptions]
-    ) -> Download:
-        """Opens a revision of any size as a stream, also of a file that is deleted by now. Revision 0 is the newest."""
-        request = ReadRevisionRequest(
-            volume=self._volume(options), path=path, revision=revision, offset=offset, limit=limit
-        )
-        download = self._open(path, lambda: self._recovery.ReadRevision(request, metadata=trace_metadata()), options)
-        return self._resumable(download, path, options)
-
-    def _resumable(self, download: Download, path: str, options: CallOptions) -> Download:
-        return download.resuming_by(functools.partial(self._reopen, path, options))
-
-    def _reopen(self, path: str, options: CallOptions, revision: int, offset: int, limit: int) -> Download:
-        if revision == 0:
-            return self.download(path, offset=offset, limit=limit, **options)
-        return self.download_revision(path, revision, offset=offset, limit=limit, **options)
+        with client.changes("conf", recursive=True) as changes:
+            for change in changes:
+                print(change.revision.path)
+        """
+        events = self.watch(path, recursive=recursive, resume_token=resume_token, volume=volume, cancel=cancel)
+        return Changes(events, resume_token)

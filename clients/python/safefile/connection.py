@@ -13,6 +13,7 @@ from safefile.cancellation import Cancellation, ending
 from safefile.errors import SafefileError, cancelled, failed_change
 from safefile.idle_timer import Watchdog
 from safefile.options import CallOptions, Change, ChangeOptions, Page, PageRequest, Plan, TransactionOptions, plan_of
+from safefile.own_locks import OwnLocks
 from safefile.retry import Retry
 from safefile.secured_channel import SecuredChannel
 from safefile.settings import Settings, channel_options, server_name_of, target_of
@@ -40,7 +41,8 @@ class Connection:
     def __init__(self, address: str | Sequence[str], access: Access, settings: Settings) -> None:
         self.settings = settings
         self.watchdog = Watchdog()
-        self._renews_token = access.renews_token
+        self.own_locks = OwnLocks()
+        self._access = access
         target = target_of(address, encrypted=access.credentials is not None)
         options = channel_options(settings.retry, target, server_name_of(address, access, target))
 
@@ -57,7 +59,7 @@ class Connection:
         self.watchdog.close()
 
     def retry(self) -> Retry:
-        return Retry(self.settings.retry, renews_token=self._renews_token)
+        return Retry(self.settings.retry, renews_token=self._access.renews_token, on_refused=self._access.refused)
 
     def unary(self, method: grpc.UnaryUnaryMultiCallable[Q, A], request: Q, plan: Plan) -> A:
         """Makes a call with one answer, and repeats it while the service is UNAVAILABLE."""
@@ -76,7 +78,8 @@ class Connection:
     ) -> A:
         """Makes a unary call that changes a file. Its errors have an outcome."""
         plan = plan_of(self.settings, options, request.options.request_id, options.get("lock_wait"))
-        return self.unary(method, request, plan)
+        with self.own_locks.claim(request):
+            return self.unary(method, request, plan)
 
     def pages(self, method: grpc.UnaryUnaryMultiCallable[G, P], request: G, options: CallOptions) -> Iterator[P]:
         """Yields all pages of a listing."""
@@ -112,6 +115,11 @@ class Connection:
             raise cancelled(request_id, "UNKNOWN") from error
         except grpc.RpcError as error:
             raise failed_change(SafefileError.from_call(error), request_id) from error
+
+
+def metadata() -> tuple[tuple[str, str], ...]:
+    """The active trace as metadata."""
+    return tuple(trace_metadata())
 
 
 def wait(seconds: float, cancel: Cancellation | None) -> bool:

@@ -37,11 +37,15 @@ class Chunker:
     def feed(self, piece: Data) -> Iterator[bytes]:
         if not isinstance(piece, bytes | bytearray | memoryview):
             raise TypeError(f"an upload is made of bytes, not of {type(piece).__name__}")
+        if isinstance(piece, bytes) and len(piece) == self._chunk_bytes and not self._held:
+            # Files are read in pieces of this size, which need no copy.
+            yield piece
+            return
         rest = memoryview(piece).cast("B")
         while len(self._held) + len(rest) >= self._chunk_bytes:
             part = rest[: self._chunk_bytes - len(self._held)]
             rest = rest[len(part) :]
-            chunk = bytes(self._held) + bytes(part) if self._held else bytes(part)
+            chunk = b"".join((self._held, part))
             self._held.clear()
             yield chunk
         self._held += rest
@@ -119,7 +123,7 @@ class ReceivedContent:
         """The revision that holds this content. Raises ABORTED for a live file that is none."""
         if revision := self.header.file.revision or self.header.revision.revision:
             return revision
-        message = f"{self._path} was changed by another program while the connection was broken. Read it again."
+        message = f"{self._path} was changed by another program while it was read. Read it again."
         raise SafefileError(grpc.StatusCode.ABORTED, message, Details(metadata={"path": self._path}))
 
     def take(self, part: Part | None) -> bytes:

@@ -12,6 +12,7 @@ from safefile.cancellation import Cancellation
 from safefile.connection import Connection, Incoming, wait
 from safefile.content import Part, ReceivedContent
 from safefile.errors import Details, SafefileError, cancelled
+from safefile.path import StrPath, path_of
 from safefile.v1.common_pb2 import FileInfo, Revision
 
 
@@ -55,6 +56,13 @@ class Download(Iterator[bytes]):
         except BaseException:
             self.close()
             raise
+
+    @classmethod
+    def opened(
+        cls, connection: Connection, start: Callable[[], Incoming[Part]], path: StrPath, cancel: Cancellation | None
+    ) -> Self:
+        """Starts the call and waits for its header."""
+        return cls(connection, start, path_of(path), cancel)
 
     def resuming_by(self, reopen: Callable[[int, int, int], Download] | None) -> Self:
         """`reopen` opens the same path by revision, offset and limit. Revision 0 is the live file."""
@@ -168,16 +176,21 @@ class Download(Iterator[bytes]):
             else:
                 self._retry.reset()
                 return part
-            rest = self._open_rest(self._reopen)
+            rest = self.part(*self._content.resume())
             if self._ended:
                 rest.close()
                 raise was_closed(self._path)
             self._forget()
             self._call, self._idle, self._forget = rest._call, rest._idle, rest._forget
 
-    def _open_rest(self, reopen: Callable[[int, int, int], Download]) -> Download:
-        """Opens what is missing. The live file comes first, because the server reads a revision from its first byte."""
-        offset, limit = self._content.resume()
+    def part(self, offset: int, limit: int) -> Download:
+        """Opens a part of the same content, also when the file has been replaced since.
+
+        The live file comes first, because the server reads a revision from its first byte.
+        """
+        reopen = self._reopen
+        if reopen is None:
+            raise ValueError(f"this download of {self._path} has no parts")
         if self._content.header.HasField("file"):
             try:
                 live = reopen(0, offset, limit)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
+import errno
 import re
 from collections.abc import Iterable, Mapping
 from typing import Any, Literal, NamedTuple, TypeVar, cast
@@ -49,6 +50,23 @@ _ANSWERED_EARLY_MESSAGE = (
     "in nginx that is client_max_body_size."
 )
 _CODES = {code.value[0]: code for code in grpc.StatusCode}
+_ERRNO_OF_REASON = {
+    "PATH_NOT_FOUND": errno.ENOENT,
+    "BACKUP_VERSION": errno.ENOENT,
+    "ALREADY_EXISTS": errno.EEXIST,
+    "PERMISSION_DENIED": errno.EACCES,
+    "UNAUTHENTICATED": errno.EACCES,
+    "DIRECTORY_NOT_EMPTY": errno.ENOTEMPTY,
+    "VOLUME_FULL": errno.ENOSPC,
+    "VOLUME_READ_ONLY": errno.EROFS,
+}
+# By `what` in the metadata of PATH_INVALID. A link is ELOOP, as for O_NOFOLLOW.
+_ERRNO_OF_OBSTACLE = {
+    "directory": errno.EISDIR,
+    "file": errno.ENOTDIR,
+    "not-a-directory": errno.ENOTDIR,
+    "symlink": errno.ELOOP,
+}
 
 M = TypeVar("M", bound=Message)
 
@@ -97,7 +115,10 @@ class Details:
 
 
 class SafefileError(Exception):
-    """A failed call: why it failed, and what became of the file."""
+    """A failed call: why it failed, and what became of the file.
+
+    Where a local file would raise an OSError, such as FileNotFoundError, the error is one of those, too.
+    """
 
     def __init__(self, code: grpc.StatusCode, message: str, details: Details | None = None) -> None:
         super().__init__(message)
@@ -123,6 +144,10 @@ class SafefileError(Exception):
         self.retry_after = details.retry_after
         """How many seconds to wait before a repeat, when the server says so."""
 
+    def __str__(self) -> str:
+        # An OSError would show its errno and filename instead.
+        return Exception.__str__(self)
+
     def __reduce__(self) -> tuple[Any, ...]:
         return type(self), (self.code, self.message, self.details)
 
@@ -133,14 +158,14 @@ class SafefileError(Exception):
             outcome=outcome or self.outcome,
             metadata={**(metadata or {}), **self.metadata},
         )
-        same = SafefileError(self.code, self.message, details)
+        same = error_of(self.code, self.message, details)
         same.__cause__ = self.__cause__
         return same
 
     @classmethod
     def from_status(cls, status: Status) -> SafefileError:
         """Converts an error that came inside a message, as in RestoreItem."""
-        return cls(_CODES.get(status.code, grpc.StatusCode.UNKNOWN), status.message, _details_of(status))
+        return error_of(_CODES.get(status.code, grpc.StatusCode.UNKNOWN), status.message, _details_of(status))
 
     @classmethod
     def from_call(cls, call: grpc.RpcError) -> SafefileError:
@@ -159,9 +184,64 @@ class SafefileError(Exception):
         elif status is None and _STREAM_BROKE.search(message):
             # A proxy resets the stream when it has lost its replica.
             code = grpc.StatusCode.UNAVAILABLE
-        found = cls(code, message, details)
+        found = error_of(code, message, details)
         found.__cause__ = call
         return found
+
+
+class SafefileOSError(SafefileError, OSError):
+    """An error with `errno`, `strerror` and `filename`."""
+
+    def __init__(self, code: grpc.StatusCode, message: str, details: Details | None = None) -> None:
+        super().__init__(code, message, details)
+        self.errno = _errno_of(self.details)
+        self.strerror = message
+        self.filename = self.metadata.get("path")
+
+
+class SafefileFileNotFoundError(SafefileOSError, FileNotFoundError):
+    """There is no such file, revision or snapshot."""
+
+
+class SafefileFileExistsError(SafefileOSError, FileExistsError):
+    """Something is at a path that must be free."""
+
+
+class SafefilePermissionError(SafefileOSError, PermissionError):
+    """The caller is not known, or lacks a right."""
+
+
+class SafefileIsADirectoryError(SafefileOSError, IsADirectoryError):
+    """The call needs a file, and found a directory."""
+
+
+class SafefileNotADirectoryError(SafefileOSError, NotADirectoryError):
+    """The call needs a directory, and found something else."""
+
+
+_KINDS: Mapping[int, type[SafefileError]] = {
+    errno.ENOENT: SafefileFileNotFoundError,
+    errno.EEXIST: SafefileFileExistsError,
+    errno.EACCES: SafefilePermissionError,
+    errno.EISDIR: SafefileIsADirectoryError,
+    errno.ENOTDIR: SafefileNotADirectoryError,
+}
+
+
+def error_of(code: grpc.StatusCode, message: str, details: Details | None = None) -> SafefileError:
+    """Makes an error of the class that fits its reason."""
+    number = _errno_of(details or Details())
+    kind = SafefileError if number is None else _KINDS.get(number, SafefileOSError)
+    return kind(code, message, details)
+
+
+def _errno_of(details: Details) -> int | None:
+    # Code that catches an OSError takes it that nothing was changed.
+    if details.outcome in ("UNKNOWN", "COMMITTED"):
+        return None
+    if details.reason == "PATH_INVALID":
+        return _ERRNO_OF_OBSTACLE.get(details.metadata.get("what", ""))
+    return _ERRNO_OF_REASON.get(details.reason or "")
 
 
 def failed_change(error: SafefileError, request_id: str | None, unanswered: Outcome = "UNKNOWN") -> SafefileError:

@@ -10,6 +10,7 @@ from typing import Self
 
 from safefile.cancellation import Cancellation
 from safefile.errors import SafefileError
+from safefile.own_locks import OwnLocks, Scope
 from safefile.renewal import Renewal
 from safefile.v1.lock_service_pb2 import Lock
 
@@ -27,11 +28,13 @@ class HeldLock:
         renewal: Renewal,
         renew: Callable[[float, Cancellation], object],
         release: Callable[[], bool],
+        own_locks: OwnLocks | None = None,
     ) -> None:
         """`renew` is called with the seconds that it may take, and with a Cancellation that ends it."""
         self.lock = lock
         self.cancellation = Cancellation()
         """Cancelled when the lock is lost, or may be."""
+        self._scope = Scope(own_locks, lock)
         self._renewal = renewal
         self._renew_once = renew
         self._release = release
@@ -43,7 +46,7 @@ class HeldLock:
 
     @property
     def lock_id(self) -> str:
-        """Pass this as `lock_id` to the changes that are made under the lock."""
+        """Pass this as `lock_id` to the changes that are made under the lock, but outside its block."""
         return self.lock.lock_id
 
     @property
@@ -59,6 +62,7 @@ class HeldLock:
 
     def release(self) -> bool:
         """Releases the lock. Returns False when it had ended before."""
+        self._scope.end()
         if self._ending.cancelled:
             return False
         self._look()
@@ -67,6 +71,7 @@ class HeldLock:
         return self._release()
 
     def __enter__(self) -> Self:
+        self._scope.enter()
         return self
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, at: TracebackType | None) -> None:

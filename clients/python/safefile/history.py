@@ -1,4 +1,5 @@
-"""The calls of the synchronous client about revisions, retention, restore jobs and archives."""
+# Generated from aio/history.py by `dev.sh blocking`. Do not edit.
+"""The calls about revisions, retention, restore jobs and archives."""
 
 from __future__ import annotations
 
@@ -9,7 +10,7 @@ import grpc
 
 from safefile import past_requests, requests
 from safefile.cancellation import Cancellation
-from safefile.connection import Connection, Incoming
+from safefile.connection import Connection, Incoming, metadata
 from safefile.content import Part
 from safefile.download import Download
 from safefile.follow import Watch
@@ -23,10 +24,10 @@ from safefile.options import (
     mutation_options,
     plan_of,
 )
+from safefile.path import StrPath, path_of, paths_of
 from safefile.settings import PAGE_SIZE, Settings
 from safefile.snapshots import Snapshots
 from safefile.source import Source, UploadSource
-from safefile.trace_context import trace_metadata
 from safefile.upload import send
 from safefile.v1 import recovery_service_pb2 as v1
 from safefile.v1.common_pb2 import MutationResult, Revision
@@ -51,7 +52,7 @@ class History:
 
     def revisions(
         self,
-        path: str,
+        path: StrPath,
         *,
         recursive: bool = False,
         page_size: int = PAGE_SIZE,
@@ -66,24 +67,24 @@ class History:
         replica has not followed a move, as an older one does not. Without it, the listing fails.
         """
         request = v1.ListRevisionsRequest(
-            volume=self._volume(options), path=path, tree=recursive, page_size=page_size, follow=follow
+            volume=self._volume(options), path=path_of(path), tree=recursive, page_size=page_size, follow=follow
         )
         for page in self._connection.pages(self._recovery.ListRevisions, request, options):
             yield from past_requests.revisions_in(page, follow, on_not_followed)
 
-    def get_revision(self, path: str, revision: int = 0, **options: Unpack[CallOptions]) -> Revision:
+    def get_revision(self, path: StrPath, revision: int = 0, **options: Unpack[CallOptions]) -> Revision:
         """Describes one revision. Revision 0 is the newest."""
-        request = v1.GetRevisionRequest(volume=self._volume(options), path=path, revision=revision)
+        request = v1.GetRevisionRequest(volume=self._volume(options), path=path_of(path), revision=revision)
         return self._ask(self._recovery.GetRevision, request, options).revision
 
     def diff(
         self,
-        path: str,
+        path: StrPath,
         base: int = 0,
         target: int = 0,
         *,
         context_lines: int | None = None,
-        base_path: str = "",
+        base_path: StrPath = "",
         **options: Unpack[CallOptions],
     ) -> v1.DiffRevisionsResponse:
         """Compares two revisions, or `base` with the live file. With only a path it shows the last change.
@@ -92,37 +93,41 @@ class History:
         """
         request = v1.DiffRevisionsRequest(
             volume=self._volume(options),
-            path=path,
-            base_path=base_path,
+            path=path_of(path),
+            base_path=path_of(base_path),
             base_revision=base,
             target_revision=target,
             context_lines=context_lines,
         )
-        return past_requests.checked_diff(self._ask(self._recovery.DiffRevisions, request, options), base_path)
+        return past_requests.checked_diff(self._ask(self._recovery.DiffRevisions, request, options), request.base_path)
 
-    def rollback(self, path: str, revision: int, **options: Unpack[ChangeOptions]) -> MutationResult:
+    def rollback(self, path: StrPath, revision: int, **options: Unpack[ChangeOptions]) -> MutationResult:
         """Makes the content of an earlier revision the live file, as a new revision."""
         request = requests.rollback(self._volume(options), path, revision, options)
         return self._connection.change(self._recovery.RollbackFile, request, options).result
 
-    def undelete(self, path: str, revision: int = 0, **options: Unpack[ChangeOptions]) -> MutationResult:
+    def undelete(self, path: StrPath, revision: int = 0, **options: Unpack[ChangeOptions]) -> MutationResult:
         """Brings a deleted file back, and never replaces anything. Revision 0 is the newest with content."""
         request = v1.UndeleteFileRequest(
-            volume=self._volume(options), path=path, revision=revision, options=mutation_options(options)
+            volume=self._volume(options), path=path_of(path), revision=revision, options=mutation_options(options)
         )
         return self._connection.change(self._recovery.UndeleteFile, request, options).result
 
-    def pin(self, path: str, revision: int, **options: Unpack[ChangeOptions]) -> Revision:
+    def pin(self, path: StrPath, revision: int, **options: Unpack[ChangeOptions]) -> Revision:
         """Protects a revision from retention."""
         request = v1.PinRevisionRequest(
-            volume=self._volume(options), path=path, revision=revision, pinned=True, options=mutation_options(options)
+            volume=self._volume(options),
+            path=path_of(path),
+            revision=revision,
+            pinned=True,
+            options=mutation_options(options),
         )
         return self._connection.change(self._recovery.PinRevision, request, options).revision
 
-    def unpin(self, path: str, revision: int, **options: Unpack[ChangeOptions]) -> Revision:
+    def unpin(self, path: StrPath, revision: int, **options: Unpack[ChangeOptions]) -> Revision:
         """Leaves a pinned revision to retention again."""
         request = v1.PinRevisionRequest(
-            volume=self._volume(options), path=path, revision=revision, options=mutation_options(options)
+            volume=self._volume(options), path=path_of(path), revision=revision, options=mutation_options(options)
         )
         return self._connection.change(self._recovery.PinRevision, request, options).revision
 
@@ -135,18 +140,18 @@ class History:
         self,
         policies: Iterable[v1.RetentionPolicy] = (),
         *,
-        remove_paths: Iterable[str] = (),
+        remove_paths: Iterable[StrPath] = (),
         **options: Unpack[CallOptions],
     ) -> Sequence[v1.RetentionPolicy]:
         """Sets and removes the retention policies of some paths, and returns all policies."""
         request = v1.SetRetentionRequest(
-            volume=self._volume(options), policies=policies, remove_paths=requests.texts(remove_paths)
+            volume=self._volume(options), policies=policies, remove_paths=paths_of(remove_paths)
         )
         return self._ask(self._recovery.SetRetention, request, options).policies
 
     def apply_retention(
         self,
-        path: str = "",
+        path: StrPath = "",
         *,
         dry_run: bool = False,
         policies: Iterable[v1.RetentionPolicy] = (),
@@ -160,13 +165,17 @@ class History:
         """
         options.setdefault("timeout", _RETENTION_SECONDS)
         request = v1.ApplyRetentionRequest(
-            volume=self._volume(options), path=path, dry_run=dry_run, policies=policies, trust_clock=trust_clock
+            volume=self._volume(options),
+            path=path_of(path),
+            dry_run=dry_run,
+            policies=policies,
+            trust_clock=trust_clock,
         )
         return self._ask(self._recovery.ApplyRetention, request, options)
 
     def purge(
         self,
-        path: str,
+        path: StrPath,
         *,
         revision: int = 0,
         recursive: bool = False,
@@ -180,13 +189,13 @@ class History:
         """
         options.setdefault("timeout", _RETENTION_SECONDS)
         request = v1.PurgeRevisionsRequest(
-            volume=self._volume(options), path=path, revision=revision, recursive=recursive, dry_run=dry_run
+            volume=self._volume(options), path=path_of(path), revision=revision, recursive=recursive, dry_run=dry_run
         )
         return self._ask(self._recovery.PurgeRevisions, request, options)
 
     def verify_store(
         self,
-        path: str = "",
+        path: StrPath = "",
         *,
         dry_run: bool = False,
         resume: bool = False,
@@ -198,11 +207,15 @@ class History:
         It has no timeout. After a broken connection it fails; call again with `resume`.
         """
         request = v1.VerifyStoreRequest(
-            volume=self._volume(options), path=path, dry_run=dry_run, resume=resume, bytes_per_second=bytes_per_second
+            volume=self._volume(options),
+            path=path_of(path),
+            dry_run=dry_run,
+            resume=resume,
+            bytes_per_second=bytes_per_second,
         )
 
         def start(_: str) -> Incoming[v1.VerifyStoreResponse]:
-            return self._recovery.VerifyStore(request, metadata=trace_metadata())
+            return self._recovery.VerifyStore(request, metadata=metadata())
 
         return Watch(self._connection, start, lambda _: None, "", options.get("cancel"))
 
@@ -224,7 +237,7 @@ class History:
         request = v1.VerifyMirrorRequest(volume=self._volume(options), all_states=all_states, dry_run=dry_run)
 
         def start(_: str) -> Incoming[v1.VerifyMirrorResponse]:
-            return self._recovery.VerifyMirror(request, metadata=trace_metadata())
+            return self._recovery.VerifyMirror(request, metadata=metadata())
 
         return Watch(self._connection, start, lambda _: None, "", options.get("cancel"))
 
@@ -234,7 +247,7 @@ class History:
         request = v1.PruneMirrorRequest(volume=self._volume(options))
         return self._ask(self._recovery.PruneMirror, request, options)
 
-    def start_restore(self, path: str, **options: Unpack[RestoreOptions]) -> v1.StartRestoreResponse:
+    def start_restore(self, path: StrPath, **options: Unpack[RestoreOptions]) -> v1.StartRestoreResponse:
         """Starts a restore of a file, or with `tree` of everything at and below the path. Returns its id at once.
 
         Give the state to go back to: `as_of` is a time, `as_of_operation` the id of the operation right after which it
@@ -242,7 +255,9 @@ class History:
         """
         return self._start(requests.start_restore(self._volume(options), path, options), options)
 
-    def undo(self, path: str, changes: v1.UndoSelector, **options: Unpack[RestoreOptions]) -> v1.StartRestoreResponse:
+    def undo(
+        self, path: StrPath, changes: v1.UndoSelector, **options: Unpack[RestoreOptions]
+    ) -> v1.StartRestoreResponse:
         """Starts a job that takes back a restore, an import, an operation, or all changes with some labels.
 
         It works at and below the path; "" is the whole volume. Files that were changed afterwards are left alone.
@@ -266,7 +281,7 @@ class History:
 
         def start(position: str) -> Incoming[v1.WatchRestoreResponse]:
             request = v1.WatchRestoreRequest(restore_id=restore_id, cursor=position)
-            return self._recovery.WatchRestore(request, metadata=trace_metadata())
+            return self._recovery.WatchRestore(request, metadata=metadata())
 
         return Watch(self._connection, start, lambda event: event.cursor, cursor, cancel)
 
@@ -288,16 +303,18 @@ class History:
         request = v1.CancelRestoreRequest(restore_id=restore_id)
         return self._ask(self._recovery.CancelRestore, request, options).restore
 
-    def export_tree(self, path: str, **options: Unpack[ExportOptions]) -> Download:
+    def export_tree(self, path: StrPath, **options: Unpack[ExportOptions]) -> Download:
         """Opens a file or a tree as a tar archive. It is complete only once it has ended without an error."""
         request = requests.export_tree(self._volume(options), path, options)
         if request.HasField("as_of_snapshot"):
             # A replica that knows no snapshots would export the files as they are.
             timeout, cancel = options.get("timeout"), options.get("cancel")
             self.snapshots.get(request.as_of_snapshot, volume=request.volume, timeout=timeout, cancel=cancel)
-        return self._open(path, lambda: self._recovery.ExportTree(request, metadata=trace_metadata()), options)
+        return self._open(path, lambda: self._recovery.ExportTree(request, metadata=metadata()), options)
 
-    def import_tree(self, path: str, archive: UploadSource, **options: Unpack[ImportOptions]) -> v1.ImportTreeResponse:
+    def import_tree(
+        self, path: StrPath, archive: UploadSource, **options: Unpack[ImportOptions]
+    ) -> v1.ImportTreeResponse:
         """Sends a tar archive, to be unpacked in the directory `path`.
 
         Returns once the service has checked all of it and has started the job that writes the files; `watch_restore`
@@ -309,7 +326,8 @@ class History:
 
     def _start(self, request: v1.StartRestoreRequest, options: CallOptions) -> v1.StartRestoreResponse:
         plan = plan_of(self._settings, options, request.request_id)
-        return self._connection.unary(self._recovery.StartRestore, request, plan)
+        with self._connection.own_locks.naming(request.volume, [request.target_path or request.path], request.lock_id):
+            return self._connection.unary(self._recovery.StartRestore, request, plan)
 
     def _ask(self, method: grpc.UnaryUnaryMultiCallable[Q, A], request: Q, options: CallOptions) -> A:
         return self._connection.unary(method, request, plan_of(self._settings, options))
@@ -317,10 +335,10 @@ class History:
     def _volume(self, options: CallOptions) -> str:
         return options.get("volume", self._settings.volume)
 
-    def _open(self, path: str, start: Callable[[], Incoming[Part]], options: CallOptions) -> Download:
+    def _open(self, path: StrPath, start: Callable[[], Incoming[Part]], options: CallOptions) -> Download:
         """Repeats the attempt until the header has come: before that the caller has received nothing."""
         cancel = options.get("cancel")
-        return self._connection.repeated(lambda: Download(self._connection, start, path, cancel), cancel)
+        return self._connection.repeated(lambda: Download.opened(self._connection, start, path, cancel), cancel)
 
     def _whole(self, start: Callable[[], Download], bytes_max: int, options: CallOptions) -> tuple[bytes, Download]:
         def attempt() -> tuple[bytes, Download]:

@@ -1,3 +1,4 @@
+# Generated from aio/locks.py by `dev.sh blocking`. Do not edit.
 """Client locks, which last over several calls: `client.locks`."""
 
 from __future__ import annotations
@@ -9,13 +10,13 @@ from typing import Unpack
 
 from safefile import requests
 from safefile.cancellation import Cancellation
-from safefile.connection import Connection, Incoming
+from safefile.connection import Connection, Incoming, metadata
 from safefile.follow import Watch
 from safefile.held_lock import HeldLock
 from safefile.options import CallOptions, LockOptions, plan_of, request_id_of
+from safefile.path import StrPath, path_of
 from safefile.renewal import Renewal
 from safefile.settings import PAGE_SIZE
-from safefile.trace_context import trace_metadata
 from safefile.v1.lock_service_pb2 import (
     BreakLockRequest,
     BreakLockResponse,
@@ -38,60 +39,71 @@ class Locks:
     def __init__(self, connection: Connection) -> None:
         self._connection = connection
         self._settings = connection.settings
+        self._own = connection.own_locks
         self._stub = LockServiceStub(connection.channel)
 
     def acquire(
         self,
-        targets: str | LockTarget | Iterable[str | LockTarget],
+        targets: StrPath | LockTarget | Iterable[StrPath | LockTarget],
         **options: Unpack[LockOptions],
     ) -> Lock:
         """Locks all of the paths or none. The lock expires after `ttl` seconds unless it is renewed, as `hold` does."""
         request = requests.acquire(options.get("volume", self._settings.volume), targets, options)
         plan = plan_of(self._settings, options, lock_wait=options.get("lock_wait"))
-        return self._connection.unary(self._stub.AcquireLock, request, plan).lock
+        with self._own.naming(request.volume, [target.path for target in request.targets]):
+            return self._own.note(self._connection.unary(self._stub.AcquireLock, request, plan).lock)
 
     def renew(self, lock_id: str, *, ttl: float | None = None, **options: Unpack[CallOptions]) -> Lock:
         """Extends a lock to `ttl` seconds from now. Raises LOCK_LOST when the lock has ended."""
         plan = plan_of(self._settings, options)
-        return self._connection.unary(self._stub.RenewLock, requests.renew(lock_id, ttl), plan).lock
+        answer = self._connection.unary(self._stub.RenewLock, requests.renew(lock_id, ttl), plan)
+        return self._own.note(answer.lock)
 
     def release(self, lock_id: str, **options: Unpack[CallOptions]) -> bool:
         """Releases a lock. Returns False when it had ended before."""
+        self._own.forget(lock_id)
         plan = plan_of(self._settings, options)
         return self._connection.unary(self._stub.ReleaseLock, ReleaseLockRequest(lock_id=lock_id), plan).released
 
     def hold(
         self,
-        targets: str | LockTarget | Iterable[str | LockTarget],
+        targets: StrPath | LockTarget | Iterable[StrPath | LockTarget],
         **options: Unpack[LockOptions],
     ) -> HeldLock:
         """Locks, and renews the lock until the end of a `with` block, which releases it.
 
-        with client.locks.hold("reports") as held:
-            client.write("reports/a", data, lock_id=held.lock_id, cancel=held.cancellation)
+            with client.locks.hold("reports", subtree=True):
+                client.write("reports/a", data)
+
+        Changes that the block makes to the locked paths use the lock. Other threads and tasks do not get it, except
+        tasks that the block starts. Without a block, pass `lock_id` to each change, and call `release`.
         """
-        lock = self.acquire(targets, **options)
-        kept: CallOptions = {"timeout": options.get("timeout"), "cancel": options.get("cancel")}
-        seconds = lock.remaining.ToNanoseconds() / 1e9
-        # The answer does not say how long it was under way, so when the lock ends is not known. After a renewal it is:
-        # the lock lasts for `ttl` from the request on.
-        asked = time.monotonic()
-        try:
-            lock = self.renew(lock.lock_id, ttl=seconds, **kept)
-        except BaseException:
-            # No other code knows the id, so without this the lock would stay until it expires.
-            with contextlib.suppress(Exception):
-                self.release(lock.lock_id, timeout=options.get("timeout"))
-            raise
 
-        def renew(timeout: float, cancel: Cancellation) -> Lock:
-            return self.renew(lock.lock_id, ttl=seconds, timeout=timeout, cancel=cancel)
+        def hold() -> HeldLock:
+            lock = self.acquire(targets, **options)
+            kept: CallOptions = {"timeout": options.get("timeout"), "cancel": options.get("cancel")}
+            seconds = lock.remaining.ToNanoseconds() / 1e9
+            # The answer does not say how long it was under way, so when the lock ends is not known. After a renewal it
+            # is: the lock lasts for `ttl` from the request on.
+            asked = time.monotonic()
+            try:
+                lock = self.renew(lock.lock_id, ttl=seconds, **kept)
+            except BaseException:
+                # No other code knows the id, so without this the lock would stay until it expires.
+                with contextlib.suppress(Exception):
+                    self.release(lock.lock_id, timeout=options.get("timeout"))
+                raise
 
-        return HeldLock(lock, Renewal(seconds, asked), renew, lambda: self.release(lock.lock_id))
+            def renew(timeout: float, cancel: Cancellation | None = None) -> object:
+                return self.renew(lock.lock_id, ttl=seconds, timeout=timeout, cancel=cancel)
+
+            return HeldLock(lock, Renewal(seconds, asked), renew, lambda: self.release(lock.lock_id), self._own)
+
+        return hold()
 
     def list(
         self,
-        path: str = "",
+        path: StrPath = "",
         *,
         client_locks_only: bool = False,
         page_size: int = PAGE_SIZE,
@@ -100,7 +112,7 @@ class Locks:
         """Yields the locks at, above and below the path with those who wait for them, over all pages."""
         request = ListLocksRequest(
             volume=options.get("volume", self._settings.volume),
-            path=path,
+            path=path_of(path),
             client_locks_only=client_locks_only,
             page_size=page_size,
         )
@@ -121,7 +133,7 @@ class Locks:
 
     def watch(
         self,
-        path: str = "",
+        path: StrPath = "",
         *,
         client_locks_only: bool = False,
         resume_token: str = "",
@@ -132,11 +144,13 @@ class Locks:
         first.
         """
         request = WatchLocksRequest(
-            volume=self._settings.volume if volume is None else volume, path=path, client_locks_only=client_locks_only
+            volume=self._settings.volume if volume is None else volume,
+            path=path_of(path),
+            client_locks_only=client_locks_only,
         )
 
         def start(position: str) -> Incoming[WatchLocksResponse]:
             request.resume_token = position
-            return self._stub.WatchLocks(request, metadata=trace_metadata())
+            return self._stub.WatchLocks(request, metadata=metadata())
 
         return Watch(self._connection, start, lambda event: event.resume_token, resume_token, cancel, is_endless=True)

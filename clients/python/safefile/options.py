@@ -14,11 +14,22 @@ from google.protobuf.timestamp_pb2 import Timestamp
 
 from safefile.cancellation import Cancellation
 from safefile.errors import refused
+from safefile.path import StrPath
+from safefile.retry import RetryPolicy
 from safefile.settings import Settings
 from safefile.v1.common_pb2 import MutationOptions, Precondition
 from safefile.v1.tree_service_pb2 import TreeProgress
 
 _TREE_SECONDS = 3600.0
+
+
+class ClientOptions(TypedDict, total=False):
+    """The options of a client besides its address and credentials."""
+
+    volume: str
+    timeout: float
+    idle_timeout: float
+    retry: RetryPolicy | None
 
 
 class CallOptions(TypedDict, total=False):
@@ -44,7 +55,9 @@ class TransactionOptions(CallOptions, total=False):
     priority: int
     """The order among waiting operations: -100 to 100, higher first."""
     lock_id: str
-    """The client lock under which the change is made. The change fails with LOCK_LOST when the lock has ended."""
+    """The client lock under which the change is made. The change fails with LOCK_LOST when the lock has ended.
+    Default: the lock of a block of `locks.hold` around the call, if it covers the path.
+    """
     labels: Mapping[str, str]
     """Stored with the revision. No secrets."""
 
@@ -56,6 +69,20 @@ class ChangeOptions(TransactionOptions, total=False):
     """Change the file only if it has exactly this etag."""
     if_revision: int | None
     """Change the file only if it is at exactly this revision. 0 means that nothing is there, or else ALREADY_EXISTS."""
+
+
+class UpdateOptions(CallOptions, total=False):
+    """Options of an update. `timeout` is for all its rounds together; without it, each call has the client's."""
+
+    attempts: int
+    """The most rounds of reading and writing. Default: 20."""
+    bytes_max: int
+    """A larger file raises ValueError. Default: 64 MiB."""
+    mode: int | None
+    lock_wait: float | None
+    priority: int
+    lock_id: str
+    labels: Mapping[str, str]
 
 
 @dataclasses.dataclass(frozen=True)
@@ -92,7 +119,7 @@ class RestoreOptions(CallOptions, total=False):
     """Give the files the modification times that they had."""
     allow_writers: bool
     """Let other callers change the tree meanwhile. Files that they change are left alone and reported."""
-    target_path: str
+    target_path: StrPath
     """Restore to this path and leave the original one alone."""
     lock_id: str | None
     """A lock of the caller under which the job acts. The job fails if the lock ends before it does."""
@@ -208,6 +235,8 @@ class LockOptions(CallOptions, total=False):
 
 class Change(Protocol):
     """The request of a change."""
+
+    volume: str
 
     @property
     def options(self) -> MutationOptions: ...

@@ -1,3 +1,4 @@
+# Generated from aio/past.py by `dev.sh blocking`. Do not edit.
 """Reading the past."""
 
 from __future__ import annotations
@@ -6,14 +7,14 @@ from collections.abc import Callable, Iterator
 from typing import Unpack
 
 from safefile import past_requests
-from safefile.connection import Connection
+from safefile.connection import Connection, metadata
 from safefile.download import Download
 from safefile.follow import Watch
 from safefile.options import CallOptions
 from safefile.past_requests import At, point_of
+from safefile.path import StrPath, path_of
 from safefile.service import Service
 from safefile.settings import PAGE_SIZE
-from safefile.trace_context import trace_metadata
 from safefile.v1 import history_service_pb2 as v1
 from safefile.v1.common_pb2 import FileInfo
 from safefile.v1.history_service_pb2_grpc import HistoryServiceStub
@@ -25,20 +26,20 @@ class Past(Service):
     A point is a time, `Point(operation=id)` or `Point(snapshot=name)`.
     """
 
-    def __init__(self, connection: Connection, resumable: Callable[[Download, str, CallOptions], Download]) -> None:
+    def __init__(self, connection: Connection, resumable: Callable[[Download, StrPath, CallOptions], Download]) -> None:
         """`resumable` lets the download of a path go on after a broken connection."""
         super().__init__(connection)
         self._stub = HistoryServiceStub(connection.channel)
         self._resumable = resumable
 
-    def stat(self, path: str, at: At, **options: Unpack[CallOptions]) -> v1.StatPastResponse:
+    def stat(self, path: StrPath, at: At, **options: Unpack[CallOptions]) -> v1.StatPastResponse:
         """Describes what a path held. Fails with PATH_NOT_FOUND for nothing, and BACKUP_VERSION if unknown."""
-        request = v1.StatPastRequest(volume=self._volume(options), path=path, point=point_of(at))
+        request = v1.StatPastRequest(volume=self._volume(options), path=path_of(path), point=point_of(at))
         return self._ask(self._stub.StatPast, request, options)
 
     def list(
         self,
-        path: str,
+        path: StrPath,
         at: At,
         *,
         recursive: bool = False,
@@ -53,7 +54,11 @@ class Past(Service):
         the listing. `on_note` is called with a doubt about an entry.
         """
         request = v1.ListPastRequest(
-            volume=self._volume(options), path=path, point=point_of(at), recursive=recursive, page_size=page_size
+            volume=self._volume(options),
+            path=path_of(path),
+            point=point_of(at),
+            recursive=recursive,
+            page_size=page_size,
         )
         for page in self._connection.pages(self._stub.ListPast, request, options):
             for unknown in page.unknown:
@@ -63,34 +68,34 @@ class Past(Service):
             yield from page.files
 
     def download(
-        self, path: str, at: At, *, offset: int = 0, limit: int = 0, **options: Unpack[CallOptions]
+        self, path: StrPath, at: At, *, offset: int = 0, limit: int = 0, **options: Unpack[CallOptions]
     ) -> Download:
         """Opens the content that a file had. It is complete only once it has ended without an error."""
         request = v1.ReadPastRequest(
-            volume=self._volume(options), path=path, point=point_of(at), offset=offset, limit=limit
+            volume=self._volume(options), path=path_of(path), point=point_of(at), offset=offset, limit=limit
         )
         cancel = options.get("cancel")
 
         def attempt() -> Download:
-            return Download(
-                self._connection, lambda: self._stub.ReadPast(request, metadata=trace_metadata()), path, cancel
+            return Download.opened(
+                self._connection, lambda: self._stub.ReadPast(request, metadata=metadata()), path, cancel
             )
 
         return self._resumable(self._connection.repeated(attempt, cancel), path, options)
 
     def deleted(
-        self, path: str = "", *, recursive: bool = False, page_size: int = PAGE_SIZE, **options: Unpack[CallOptions]
+        self, path: StrPath = "", *, recursive: bool = False, page_size: int = PAGE_SIZE, **options: Unpack[CallOptions]
     ) -> Iterator[v1.DeletedEntry]:
         """Yields the paths that have a history and are gone, sorted, over all pages."""
         request = v1.ListDeletedRequest(
-            volume=self._volume(options), path=path, recursive=recursive, page_size=page_size
+            volume=self._volume(options), path=path_of(path), recursive=recursive, page_size=page_size
         )
         for page in self._connection.pages(self._stub.ListDeleted, request, options):
             yield from page.entries
 
     def operations(
         self,
-        path: str = "",
+        path: StrPath = "",
         *,
         page_size: int = 0,
         on_warning: Callable[[str], object] = past_requests.refuse_damage,
@@ -100,7 +105,7 @@ class Past(Service):
 
         `on_warning` is called when damage may have hidden operations. Without it, that fails the listing.
         """
-        request = v1.ListOperationsRequest(volume=self._volume(options), path=path, page_size=page_size)
+        request = v1.ListOperationsRequest(volume=self._volume(options), path=path_of(path), page_size=page_size)
         for page in self._connection.pages(self._stub.ListOperations, request, options):
             if page.warning:
                 on_warning(page.warning)
@@ -108,7 +113,7 @@ class Past(Service):
 
     def diff(
         self,
-        path: str,
+        path: StrPath,
         base: At | None = None,
         target: At | None = None,
         *,
@@ -122,7 +127,7 @@ class Past(Service):
         """
         request = v1.DiffTreeRequest(
             volume=self._volume(options),
-            path=path,
+            path=path_of(path),
             base=None if base is None else point_of(base),
             target=None if target is None else point_of(target),
             patch=patch,
@@ -131,13 +136,13 @@ class Past(Service):
         return self._stream(self._stub.DiffTree, request, options.get("cancel"))
 
     def usage(
-        self, path: str = "", *, depth: int = 0, all_entries: bool = False, **options: Unpack[CallOptions]
+        self, path: StrPath = "", *, depth: int = 0, all_entries: bool = False, **options: Unpack[CallOptions]
     ) -> v1.GetUsageResponse:
         """What live files and history take at and below a path. The first row is the path itself.
 
         Directories get rows down to `depth`; with `all_entries`, files and links do, too. There is no timeout.
         """
-        request = v1.GetUsageRequest(volume=self._volume(options), path=path, depth=depth, all=all_entries)
+        request = v1.GetUsageRequest(volume=self._volume(options), path=path_of(path), depth=depth, all=all_entries)
         whole = v1.GetUsageResponse()
         with self._stream(self._stub.GetUsage, request, options.get("cancel")) as parts:
             for part in parts:

@@ -12,6 +12,7 @@ from google.protobuf.timestamp_pb2 import Timestamp
 
 from safefile.errors import Details, SafefileError, refused
 from safefile.options import CaptureOptions, SnapshotOptions, duration_of, guard, request_id_of
+from safefile.path import StrPath, path_of
 from safefile.requests import texts
 from safefile.transaction import timestamp_of
 from safefile.v1.capture_service_pb2 import StartCaptureRequest
@@ -33,21 +34,21 @@ def point_of(at: At) -> Point:
     return at if isinstance(at, Point) else Point(time=timestamp_of(at))
 
 
-def start_capture(volume: str, path: str, options: CaptureOptions) -> StartCaptureRequest:
+def start_capture(volume: str, path: StrPath, options: CaptureOptions) -> StartCaptureRequest:
     return StartCaptureRequest(
         volume=volume,
-        path=path,
+        path=path_of(path),
         exclude=texts(options.get("exclude", ())),
         request_id=request_id_of(options.get("request_id")),
         labels=options.get("labels", {}),
     )
 
 
-def create_snapshot(volume: str, path: str, name: str, options: SnapshotOptions) -> CreateSnapshotRequest:
+def create_snapshot(volume: str, path: StrPath, name: str, options: SnapshotOptions) -> CreateSnapshotRequest:
     lifetime = options.get("lifetime")
     return CreateSnapshotRequest(
         volume=volume,
-        path=path,
+        path=path_of(path),
         name=name,
         lifetime=None if lifetime is None else duration_of(lifetime),
         exclude=texts(options.get("exclude", ())),

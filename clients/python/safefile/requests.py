@@ -26,6 +26,7 @@ from safefile.options import (
     mutation_options,
     request_id_of,
 )
+from safefile.path import StrPath, path_of
 from safefile.transaction import Transaction, edits_bytes, timestamp_of
 from safefile.v1 import tree_service_pb2 as trees
 from safefile.v1.file_ops_service_pb2 import (
@@ -64,7 +65,7 @@ DATA_BYTES_MAX = 1024 * 1024
 
 def write(
     volume: str,
-    path: str,
+    path: StrPath,
     data: Data,
     mode: int | None,
     update_time: datetime.datetime | Timestamp | None,
@@ -73,7 +74,7 @@ def write(
     content = bytes(data)
     return WriteFileRequest(
         volume=volume,
-        path=path,
+        path=path_of(path),
         options=mutation_options(options),
         data=content,
         mode=mode,
@@ -84,7 +85,7 @@ def write(
 
 def upload_header(
     volume: str,
-    path: str,
+    path: StrPath,
     mode: int | None,
     update_time: datetime.datetime | Timestamp | None,
     size_bytes: int | None,
@@ -93,7 +94,7 @@ def upload_header(
 ) -> UploadHeader:
     return UploadHeader(
         volume=volume,
-        path=path,
+        path=path_of(path),
         options=mutation_options(options),
         mode=mode,
         update_time=None if update_time is None else timestamp_of(update_time),
@@ -103,13 +104,13 @@ def upload_header(
     )
 
 
-def append(volume: str, path: str, data: Data, mode: int | None, options: ChangeOptions) -> AppendFileRequest:
+def append(volume: str, path: StrPath, data: Data, mode: int | None, options: ChangeOptions) -> AppendFileRequest:
     carried = mutation_options(options)
     check_size(len(data), "data", carried.request_id)
     content = bytes(data)
     return AppendFileRequest(
         volume=volume,
-        path=path,
+        path=path_of(path),
         options=carried,
         data=content,
         mode=mode,
@@ -117,16 +118,18 @@ def append(volume: str, path: str, data: Data, mode: int | None, options: Change
     )
 
 
-def patch(volume: str, path: str, edits: Iterable[FileEdit], sha256: bytes, options: ChangeOptions) -> PatchFileRequest:
+def patch(
+    volume: str, path: StrPath, edits: Iterable[FileEdit], sha256: bytes, options: ChangeOptions
+) -> PatchFileRequest:
     carried = mutation_options(options)
     listed = list(edits)
     check_size(edits_bytes(listed), "edits", carried.request_id)
-    return PatchFileRequest(volume=volume, path=path, options=carried, edits=listed, sha256=sha256)
+    return PatchFileRequest(volume=volume, path=path_of(path), options=carried, edits=listed, sha256=sha256)
 
 
 def set_attributes(
     volume: str,
-    path: str,
+    path: StrPath,
     mode: int | None,
     update_time: datetime.datetime | Timestamp | None,
     set_xattrs: Mapping[str, bytes] | None,
@@ -135,7 +138,7 @@ def set_attributes(
 ) -> SetAttributesRequest:
     return SetAttributesRequest(
         volume=volume,
-        path=path,
+        path=path_of(path),
         options=mutation_options(options),
         mode=mode,
         update_time=None if update_time is None else timestamp_of(update_time),
@@ -146,8 +149,8 @@ def set_attributes(
 
 def move(
     volume: str,
-    path: str,
-    target: str,
+    path: StrPath,
+    target: StrPath,
     overwrite: bool,
     target_etag: str | None,
     target_if_revision: int | None,
@@ -155,9 +158,9 @@ def move(
 ) -> MoveFileRequest:
     return MoveFileRequest(
         volume=volume,
-        path=path,
+        path=path_of(path),
         options=mutation_options(options),
-        target_path=target,
+        target_path=path_of(target),
         overwrite=overwrite,
         target_precondition=condition_of(target_etag, target_if_revision),
     )
@@ -165,8 +168,8 @@ def move(
 
 def copy(
     volume: str,
-    path: str,
-    target: str,
+    path: StrPath,
+    target: StrPath,
     revision: int,
     overwrite: bool,
     target_etag: str | None,
@@ -175,9 +178,9 @@ def copy(
 ) -> CopyFileRequest:
     return CopyFileRequest(
         volume=volume,
-        path=path,
+        path=path_of(path),
         options=mutation_options(options),
-        target_path=target,
+        target_path=path_of(target),
         overwrite=overwrite,
         target_precondition=condition_of(target_etag, target_if_revision),
         revision=revision,
@@ -185,24 +188,24 @@ def copy(
 
 
 def make_directory(
-    volume: str, path: str, mode: int | None, allow_existing: bool, options: ChangeOptions
+    volume: str, path: StrPath, mode: int | None, allow_existing: bool, options: ChangeOptions
 ) -> MakeDirectoryRequest:
     return MakeDirectoryRequest(
-        volume=volume, path=path, options=mutation_options(options), mode=mode, allow_existing=allow_existing
+        volume=volume, path=path_of(path), options=mutation_options(options), mode=mode, allow_existing=allow_existing
     )
 
 
 def link(
     volume: str,
-    path: str,
-    target: str | bytes,
+    path: StrPath,
+    target: StrPath | bytes,
     overwrite: bool,
     update_time: datetime.datetime | Timestamp | None,
     options: ChangeOptions,
 ) -> MakeLinkRequest:
     return MakeLinkRequest(
         volume=volume,
-        path=path,
+        path=path_of(path),
         options=mutation_options(options),
         target=os.fsencode(target),
         overwrite=overwrite,
@@ -210,12 +213,12 @@ def link(
     )
 
 
-def remove(volume: str, path: str, recursive: bool, options: ChangeOptions) -> DeleteFileRequest:
-    return DeleteFileRequest(volume=volume, path=path, options=mutation_options(options), recursive=recursive)
+def remove(volume: str, path: StrPath, recursive: bool, options: ChangeOptions) -> DeleteFileRequest:
+    return DeleteFileRequest(volume=volume, path=path_of(path), options=mutation_options(options), recursive=recursive)
 
 
-def rollback(volume: str, path: str, revision: int, options: ChangeOptions) -> RollbackFileRequest:
-    return RollbackFileRequest(volume=volume, path=path, options=mutation_options(options), revision=revision)
+def rollback(volume: str, path: StrPath, revision: int, options: ChangeOptions) -> RollbackFileRequest:
+    return RollbackFileRequest(volume=volume, path=path_of(path), options=mutation_options(options), revision=revision)
 
 
 def transaction(volume: str, steps: Transaction, options: TransactionOptions) -> ExecuteTransactionRequest:
@@ -224,11 +227,11 @@ def transaction(volume: str, steps: Transaction, options: TransactionOptions) ->
     return ExecuteTransactionRequest(volume=volume, options=carried, operations=steps.operations)
 
 
-def start_restore(volume: str, path: str, options: RestoreOptions) -> StartRestoreRequest:
+def start_restore(volume: str, path: StrPath, options: RestoreOptions) -> StartRestoreRequest:
     as_of = options.get("as_of")
     return StartRestoreRequest(
         volume=volume,
-        path=path,
+        path=path_of(path),
         tree=options.get("tree", False),
         as_of_time=None if as_of is None else timestamp_of(as_of),
         as_of_operation=options.get("as_of_operation"),
@@ -239,7 +242,7 @@ def start_restore(volume: str, path: str, options: RestoreOptions) -> StartResto
         include=texts(options.get("include", ())),
         exclude=texts(options.get("exclude", ())),
         delete_extra=options.get("delete_extra", False),
-        target_path=options.get("target_path", ""),
+        target_path=path_of(options.get("target_path", "")),
         lock_id=guard("lock_id", options.get("lock_id")),
         dry_run=options.get("dry_run", False),
         request_id=request_id_of(options.get("request_id")),
@@ -248,11 +251,11 @@ def start_restore(volume: str, path: str, options: RestoreOptions) -> StartResto
     )
 
 
-def export_tree(volume: str, path: str, options: ExportOptions) -> ExportTreeRequest:
+def export_tree(volume: str, path: StrPath, options: ExportOptions) -> ExportTreeRequest:
     as_of = options.get("as_of")
     return ExportTreeRequest(
         volume=volume,
-        path=path,
+        path=path_of(path),
         as_of_time=None if as_of is None else timestamp_of(as_of),
         as_of_operation=options.get("as_of_operation"),
         as_of_snapshot=_snapshot_of(options),
@@ -262,10 +265,10 @@ def export_tree(volume: str, path: str, options: ExportOptions) -> ExportTreeReq
     )
 
 
-def import_header(volume: str, path: str, options: ImportOptions) -> ImportHeader:
+def import_header(volume: str, path: StrPath, options: ImportOptions) -> ImportHeader:
     return ImportHeader(
         volume=volume,
-        path=path,
+        path=path_of(path),
         overwrite_policy=_policy_of(options.get("overwrite")),
         strip_components=options.get("strip_components", 0),
         keep_owners=options.get("keep_owners", False),
@@ -297,9 +300,9 @@ def _policy_of(overwrite: str | None) -> str:
 
 
 def acquire(
-    volume: str, targets: str | LockTarget | Iterable[str | LockTarget], options: LockOptions
+    volume: str, targets: StrPath | LockTarget | Iterable[StrPath | LockTarget], options: LockOptions
 ) -> AcquireLockRequest:
-    wishes = [targets] if isinstance(targets, str | LockTarget) else list(targets)
+    wishes = [targets] if isinstance(targets, str | os.PathLike | LockTarget) else list(targets)
     subtree, shared = options.get("subtree", False), options.get("shared", False)
     ttl, lock_wait = options.get("ttl"), options.get("lock_wait")
     return AcquireLockRequest(
@@ -325,9 +328,9 @@ def check_size(size_bytes: int, field: str, request_id: str) -> None:
         raise refused(field, f"must be at most {DATA_BYTES_MAX} bytes", request_id)
 
 
-def _target(path: str, subtree: bool, shared: bool) -> LockTarget:
+def _target(path: StrPath, subtree: bool, shared: bool) -> LockTarget:
     return LockTarget(
-        path=path,
+        path=path_of(path),
         scope=LOCK_SCOPE_SUBTREE if subtree else LOCK_SCOPE_PATH,
         mode=LOCK_MODE_SHARED if shared else LOCK_MODE_EXCLUSIVE,
     )
@@ -341,13 +344,13 @@ _TREE_JOB_ACTIONS = {
 
 
 def start_tree_job(
-    volume: str, action: TreeJobAction, path: str, target: str, options: TreeJobOptions
+    volume: str, action: TreeJobAction, path: StrPath, target: StrPath, options: TreeJobOptions
 ) -> trees.StartTreeJobRequest:
     return trees.StartTreeJobRequest(
         volume=volume,
-        path=path,
+        path=path_of(path),
         action=_TREE_JOB_ACTIONS.get(action, trees.TREE_JOB_ACTION_UNSPECIFIED),
-        target_path=target,
+        target_path=path_of(target),
         merge=options.get("merge", False),
         request_id=request_id_of(options.get("request_id")),
         lock_id=guard("lock_id", options.get("lock_id")),

@@ -47,7 +47,11 @@ class Retry:
         now: Callable[[], float] = time.monotonic,
         *,
         renews_token: bool = False,
+        on_refused: Callable[[float], object] = lambda _: None,
     ) -> None:
+        """`on_refused` is told that a token was refused, with the monotonic time of the call's last progress."""
+        self._on_refused = on_refused
+        self._progressed = time.monotonic()
         self._policy = policy
         self._chance = chance
         self._now = now
@@ -64,6 +68,7 @@ class Retry:
         refused = isinstance(error, SafefileError) and error.code is grpc.StatusCode.UNAUTHENTICATED
         if refused and self._renews_token and not self._has_new_token:
             self._has_new_token = True
+            self._on_refused(self._progressed)
             return 0.0
         if not isinstance(error, SafefileError) or error.code is not grpc.StatusCode.UNAVAILABLE:
             raise error
@@ -80,6 +85,7 @@ class Retry:
 
     def reset(self) -> None:
         """Counts from the first attempt again, because the call made progress."""
+        self._progressed = time.monotonic()
         self._attempts = 1
         self._failed = None
         self._has_new_token = False

@@ -1,3 +1,4 @@
+# Generated from aio/service.py by `dev.sh blocking`. Do not edit.
 """What the parts of a client for captures, snapshots and the past have in common."""
 
 from __future__ import annotations
@@ -7,10 +8,9 @@ from typing import TypeVar
 import grpc
 
 from safefile.cancellation import Cancellation
-from safefile.connection import Connection, Incoming
+from safefile.connection import Connection, Incoming, metadata
 from safefile.follow import Watch
 from safefile.options import CallOptions, plan_of
-from safefile.trace_context import trace_metadata
 
 A = TypeVar("A")
 Q = TypeVar("Q")
@@ -42,7 +42,7 @@ class Service:
         def start(_: str) -> Incoming[A]:
             nonlocal is_new
             is_new = True
-            return method(request, metadata=trace_metadata())
+            return method(request, metadata=metadata())
 
         def position_of(_: A) -> str | None:
             nonlocal begun, is_new

@@ -1,3 +1,4 @@
+# Generated from aio/snapshots.py by `dev.sh blocking`. Do not edit.
 """Named states of trees."""
 
 from __future__ import annotations
@@ -8,6 +9,7 @@ from typing import Unpack
 from safefile import past_requests
 from safefile.connection import Connection
 from safefile.options import CallOptions, SnapshotOptions
+from safefile.path import StrPath, path_of
 from safefile.service import Service
 from safefile.v1 import snapshot_service_pb2 as v1
 from safefile.v1.snapshot_service_pb2_grpc import SnapshotServiceStub
@@ -22,7 +24,7 @@ class Snapshots(Service):
 
     def create(
         self,
-        path: str,
+        path: StrPath,
         name: str,
         *,
         on_progress: Callable[[v1.SnapshotProgress], object] | None = None,
@@ -34,6 +36,7 @@ class Snapshots(Service):
         snapshot is made also if the capture has to leave entries out.
         """
         request = past_requests.create_snapshot(self._volume(options), path, name, options)
+        request.lock_id = request.lock_id or self._connection.own_locks.in_scope(request.volume, [request.path])
         breaks_max, made = past_requests.SNAPSHOT_BREAKS_MAX, None
         with self._stream(self._stub.CreateSnapshot, request, options.get("cancel"), breaks_max=breaks_max) as events:
             for event in events:
@@ -48,9 +51,9 @@ class Snapshots(Service):
         request = v1.GetSnapshotRequest(volume=self._volume(options), name=name)
         return self._ask(self._stub.GetSnapshot, request, options).snapshot
 
-    def list(self, path: str = "", **options: Unpack[CallOptions]) -> Sequence[v1.Snapshot]:
+    def list(self, path: StrPath = "", **options: Unpack[CallOptions]) -> Sequence[v1.Snapshot]:
         """The snapshots whose trees have `path` or lie below it, oldest first."""
-        request = v1.ListSnapshotsRequest(volume=self._volume(options), path=path)
+        request = v1.ListSnapshotsRequest(volume=self._volume(options), path=path_of(path))
         return self._ask(self._stub.ListSnapshots, request, options).snapshots
 
     def delete(self, name: str, **options: Unpack[CallOptions]) -> v1.Snapshot:

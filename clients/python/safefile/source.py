@@ -27,7 +27,10 @@ two.
 class Source:
     """A source, with whether it can be read again, and whether it can seek."""
 
-    def __init__(self, given: UploadSource) -> None:
+    def __init__(self, given: UploadSource, *, is_steady: bool = False) -> None:
+        """`is_steady`: a path that is opened again must hold the same file, because its pieces will be joined."""
+        self._is_steady = is_steady
+        self._stamp: tuple[int, int, int] | None = None
         self._given = given
         self._base = 0
         self.can_seek = False
@@ -46,6 +49,7 @@ class Source:
             yield memoryview(given).cast("B")[start:]
         elif isinstance(given, os.PathLike):
             with Path(given).open("rb") as file:
+                self._check_steady(file.name, os.fstat(file.fileno()))
                 file.seek(start)
                 yield from _read(file)
         elif isinstance(given, Readable):
@@ -56,6 +60,12 @@ class Source:
             yield from _opened(given())
         else:
             yield from given
+
+    def _check_steady(self, name: str, found: os.stat_result) -> None:
+        stamp = (found.st_ino, found.st_size, found.st_mtime_ns)
+        if self._is_steady and self._stamp not in (None, stamp):
+            raise OSError(f"{name} has changed since its upload began, so that cannot go on. Upload it again.")
+        self._stamp = stamp
 
 
 def _opened(opened: Any) -> Iterator[Data]:

@@ -11,6 +11,7 @@ from google.protobuf.timestamp_pb2 import Timestamp
 
 from safefile.content import Data
 from safefile.options import condition_of
+from safefile.path import StrPath, path_of
 from safefile.v1.common_pb2 import Precondition
 from safefile.v1.file_ops_service_pb2 import (
     FileEdit,
@@ -50,7 +51,7 @@ class Transaction:
 
     def write(
         self,
-        path: str,
+        path: StrPath,
         data: Data,
         *,
         mode: int | None = None,
@@ -66,15 +67,17 @@ class Transaction:
             update_time=None if update_time is None else timestamp_of(update_time),
             sha256=hashlib.sha256(content).digest(),
         )
-        return self._add(TransactionOperation(path=path, write=write), etag, if_revision)
+        return self._add(TransactionOperation(path=path_of(path), write=write), etag, if_revision)
 
-    def append(self, path: str, data: Data, *, etag: str | None = None, if_revision: int | None = None) -> Self:
+    def append(self, path: StrPath, data: Data, *, etag: str | None = None, if_revision: int | None = None) -> Self:
         """Adds bytes at the end of a file, and creates the file when it is missing."""
-        return self._add(TransactionOperation(path=path, append=TransactionAppend(data=bytes(data))), etag, if_revision)
+        return self._add(
+            TransactionOperation(path=path_of(path), append=TransactionAppend(data=bytes(data))), etag, if_revision
+        )
 
     def patch(
         self,
-        path: str,
+        path: StrPath,
         edits: Iterable[FileEdit],
         *,
         sha256: bytes = b"",
@@ -83,16 +86,16 @@ class Transaction:
     ) -> Self:
         """Replaces parts of a file, as `client.patch` does."""
         patch = TransactionPatch(edits=edits, sha256=sha256)
-        return self._add(TransactionOperation(path=path, patch=patch), etag, if_revision)
+        return self._add(TransactionOperation(path=path_of(path), patch=patch), etag, if_revision)
 
-    def remove(self, path: str, *, etag: str | None = None, if_revision: int | None = None) -> Self:
+    def remove(self, path: StrPath, *, etag: str | None = None, if_revision: int | None = None) -> Self:
         """Deletes a file."""
-        return self._add(TransactionOperation(path=path, delete=TransactionDelete()), etag, if_revision)
+        return self._add(TransactionOperation(path=path_of(path), delete=TransactionDelete()), etag, if_revision)
 
     def move(
         self,
-        path: str,
-        target: str,
+        path: StrPath,
+        target: StrPath,
         *,
         overwrite: bool = False,
         target_etag: str | None = None,
@@ -102,13 +105,13 @@ class Transaction:
     ) -> Self:
         """Moves a file. The target counts as a path of the transaction."""
         precondition = condition_of(target_etag, target_if_revision)
-        move = TransactionMove(target_path=target, overwrite=overwrite, target_precondition=precondition)
-        return self._add(TransactionOperation(path=path, move=move), etag, if_revision)
+        move = TransactionMove(target_path=path_of(target), overwrite=overwrite, target_precondition=precondition)
+        return self._add(TransactionOperation(path=path_of(path), move=move), etag, if_revision)
 
     def copy(
         self,
-        path: str,
-        target: str,
+        path: StrPath,
+        target: StrPath,
         *,
         revision: int = 0,
         overwrite: bool = False,
@@ -120,18 +123,20 @@ class Transaction:
         """Copies a file, or one of its revisions. The target counts as a path of the transaction."""
         precondition = condition_of(target_etag, target_if_revision)
         copy = TransactionCopy(
-            target_path=target, overwrite=overwrite, target_precondition=precondition, revision=revision
+            target_path=path_of(target), overwrite=overwrite, target_precondition=precondition, revision=revision
         )
-        return self._add(TransactionOperation(path=path, copy=copy), etag, if_revision)
+        return self._add(TransactionOperation(path=path_of(path), copy=copy), etag, if_revision)
 
-    def rollback(self, path: str, revision: int, *, etag: str | None = None, if_revision: int | None = None) -> Self:
+    def rollback(
+        self, path: StrPath, revision: int, *, etag: str | None = None, if_revision: int | None = None
+    ) -> Self:
         """Sets a file back to an earlier revision."""
         rollback = TransactionRollback(revision=revision)
-        return self._add(TransactionOperation(path=path, rollback=rollback), etag, if_revision)
+        return self._add(TransactionOperation(path=path_of(path), rollback=rollback), etag, if_revision)
 
     def attributes(
         self,
-        path: str,
+        path: StrPath,
         *,
         mode: int | None = None,
         update_time: datetime.datetime | Timestamp | None = None,
@@ -147,11 +152,11 @@ class Transaction:
             set_xattrs=set_xattrs or {},
             remove_xattrs=remove_xattrs,
         )
-        return self._add(TransactionOperation(path=path, attributes=attributes), etag, if_revision)
+        return self._add(TransactionOperation(path=path_of(path), attributes=attributes), etag, if_revision)
 
-    def check(self, path: str, *, etag: str | None = None, if_revision: int | None = None) -> Self:
+    def check(self, path: StrPath, *, etag: str | None = None, if_revision: int | None = None) -> Self:
         """Changes nothing. The transaction commits only if the condition holds."""
-        return self._add(TransactionOperation(path=path), etag, if_revision)
+        return self._add(TransactionOperation(path=path_of(path)), etag, if_revision)
 
     def _add(self, step: TransactionOperation, etag: str | None, if_revision: int | None) -> Self:
         condition: Precondition | None = condition_of(etag, if_revision)

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Self, TypedDict, Unpack
 from google.protobuf.timestamp_pb2 import Timestamp
 
 from safefile.options import condition_of
+from safefile.path import StrPath, path_of
 from safefile.transaction import timestamp_of
 from safefile.v1.file_ops_service_pb2 import TransactionAttributes, TransactionMove
 from safefile.v1.tree_service_pb2 import TreeCopy, TreeDelete, TreeDirectory, TreeLink, TreeOperation, TreeWrite
@@ -54,7 +55,7 @@ class TreeTransaction:
 
     def write(
         self,
-        path: str,
+        path: StrPath,
         content: UploadSource,
         *,
         mode: int | None = None,
@@ -73,23 +74,23 @@ class TreeTransaction:
         write = TreeWrite(
             size_bytes=size_bytes or 0, sha256=sha256 or b"", mode=mode, update_time=_time_of(update_time)
         )
-        return self._add(TreeOperation(path=path, write=write, replace_type=replace_type), condition, content)
+        return self._add(TreeOperation(path=path_of(path), write=write, replace_type=replace_type), condition, content)
 
-    def remove(self, path: str, *, recursive: bool = False, **condition: Unpack[Condition]) -> Self:
+    def remove(self, path: StrPath, *, recursive: bool = False, **condition: Unpack[Condition]) -> Self:
         """Deletes a file, link or directory. Without `recursive`, other steps must remove or move all its entries."""
-        return self._add(TreeOperation(path=path, delete=TreeDelete(recursive=recursive)), condition)
+        return self._add(TreeOperation(path=path_of(path), delete=TreeDelete(recursive=recursive)), condition)
 
     def make_directory(
-        self, path: str, *, mode: int | None = None, replace_type: bool = False, **condition: Unpack[Condition]
+        self, path: StrPath, *, mode: int | None = None, replace_type: bool = False, **condition: Unpack[Condition]
     ) -> Self:
         """Makes a directory unless it exists, and gives it the mode."""
-        step = TreeOperation(path=path, directory=TreeDirectory(mode=mode), replace_type=replace_type)
+        step = TreeOperation(path=path_of(path), directory=TreeDirectory(mode=mode), replace_type=replace_type)
         return self._add(step, condition)
 
     def link(
         self,
-        path: str,
-        target: str | bytes,
+        path: StrPath,
+        target: StrPath | bytes,
         *,
         update_time: datetime.datetime | Timestamp | None = None,
         replace_type: bool = False,
@@ -97,12 +98,12 @@ class TreeTransaction:
     ) -> Self:
         """Makes a symbolic link."""
         link = TreeLink(target=os.fsencode(target), update_time=_time_of(update_time))
-        return self._add(TreeOperation(path=path, link=link, replace_type=replace_type), condition)
+        return self._add(TreeOperation(path=path_of(path), link=link, replace_type=replace_type), condition)
 
     def move(
         self,
-        path: str,
-        target: str,
+        path: StrPath,
+        target: StrPath,
         *,
         overwrite: bool = False,
         target_etag: str | None = None,
@@ -111,13 +112,13 @@ class TreeTransaction:
     ) -> Self:
         """Moves a file, a link, or a directory with all that is in it."""
         precondition = condition_of(target_etag, target_if_revision)
-        move = TransactionMove(target_path=target, overwrite=overwrite, target_precondition=precondition)
-        return self._add(TreeOperation(path=path, move=move), condition)
+        move = TransactionMove(target_path=path_of(target), overwrite=overwrite, target_precondition=precondition)
+        return self._add(TreeOperation(path=path_of(path), move=move), condition)
 
     def copy(
         self,
-        path: str,
-        target: str,
+        path: StrPath,
+        target: StrPath,
         *,
         revision: int = 0,
         mode: int | None = None,
@@ -129,18 +130,18 @@ class TreeTransaction:
     ) -> Self:
         """Copies a file, a link, or a directory with all that is in it. Revision, mode and time are only for a file."""
         copy = TreeCopy(
-            target_path=target,
+            target_path=path_of(target),
             overwrite=overwrite,
             target_precondition=condition_of(target_etag, target_if_revision),
             revision=revision,
             mode=mode,
             update_time=_time_of(update_time),
         )
-        return self._add(TreeOperation(path=path, copy=copy), condition)
+        return self._add(TreeOperation(path=path_of(path), copy=copy), condition)
 
     def attributes(
         self,
-        path: str,
+        path: StrPath,
         *,
         mode: int | None = None,
         update_time: datetime.datetime | Timestamp | None = None,
@@ -152,11 +153,11 @@ class TreeTransaction:
         attributes = TransactionAttributes(
             mode=mode, update_time=_time_of(update_time), set_xattrs=set_xattrs or {}, remove_xattrs=remove_xattrs
         )
-        return self._add(TreeOperation(path=path, attributes=attributes), condition)
+        return self._add(TreeOperation(path=path_of(path), attributes=attributes), condition)
 
-    def check(self, path: str, **condition: Unpack[Condition]) -> Self:
+    def check(self, path: StrPath, **condition: Unpack[Condition]) -> Self:
         """Changes nothing. The transaction commits only if the condition holds."""
-        return self._add(TreeOperation(path=path), condition)
+        return self._add(TreeOperation(path=path_of(path)), condition)
 
     def _add(self, step: TreeOperation, condition: Condition, content: UploadSource | None = None) -> Self:
         # A misspelled condition raises TypeError here, so it cannot pass as none.

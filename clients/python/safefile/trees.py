@@ -1,4 +1,5 @@
-"""The calls of the synchronous client about links and whole trees."""
+# Generated from aio/trees.py by `dev.sh blocking`. Do not edit.
+"""The calls about links and whole trees."""
 
 from __future__ import annotations
 
@@ -12,6 +13,8 @@ from safefile.change_tree import change_tree
 from safefile.connection import Connection
 from safefile.history import History
 from safefile.options import ChangeOptions, TreeOptions
+from safefile.own_locks import changed_by
+from safefile.path import StrPath
 from safefile.settings import Settings
 from safefile.tree_transaction import TreeTransaction
 from safefile.v1.common_pb2 import MutationResult
@@ -28,8 +31,8 @@ class Trees(History):
 
     def link(
         self,
-        path: str,
-        target: str | bytes,
+        path: StrPath,
+        target: StrPath | bytes,
         *,
         overwrite: bool = False,
         update_time: datetime.datetime | Timestamp | None = None,
@@ -49,4 +52,9 @@ class Trees(History):
         `request_id` and steps resumes it, too, or returns the result of the first. There is no timeout: the call is
         repeated when the server has been silent for the client's `idle_timeout`.
         """
-        return change_tree(self._connection, self._volume(options), steps, options)
+        volume, own_locks = self._volume(options), self._connection.own_locks
+        paths = [path for step in steps.steps for path in changed_by(step.operation)]
+        if options.get("lock_id") is None and (lock_id := own_locks.in_scope(volume, paths)):
+            options["lock_id"] = lock_id
+        with own_locks.naming(volume, paths, options.get("lock_id", "")):
+            return change_tree(self._connection, volume, steps, options)

@@ -138,8 +138,11 @@ class UploadAttempt(Attempt[UploadFileRequest, UploadFileResponse, MutationResul
         if not rest:
             self.sent_bytes = max(self.sent_bytes, self._read_bytes)
             return None
-        at = offset + len(data) - len(rest)
-        return UploadFileRequest(chunk=ContentChunk(data=rest, offset=at, crc32c=crc32c(rest)))
+        # Filled in place: a chunk given to the constructor would be copied once more.
+        message = UploadFileRequest()
+        chunk: ContentChunk = message.chunk
+        chunk.data, chunk.offset, chunk.crc32c = rest, offset + len(data) - len(rest), crc32c(rest)
+        return message
 
     def sent(self) -> None:
         """Notes that the connection has taken the last message."""

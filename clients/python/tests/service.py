@@ -32,10 +32,15 @@ class Service(FileOpsServiceServicer):
 
     def __init__(self) -> None:
         self.failures = 0
+        self.failure_code = grpc.StatusCode.UNAVAILABLE
+        """How writes and reads fail."""
+        self.events: list[WatchFilesResponse] = []
         self.requests: list[Any] = []
         self.metadata: list[dict[str, str | bytes]] = []
         self.parts: list[ReadFileResponse] = []
         self.uploads: list[list[UploadFileRequest]] = []
+        self.upload_messages = 1
+        """After how many messages an upload fails."""
         self.waiting = threading.Semaphore(0)
         """Released by each call that has all its requests and gets no further answer."""
         self.left = threading.Event()
@@ -57,6 +62,7 @@ class Service(FileOpsServiceServicer):
     def WatchFiles(self, request: WatchFilesRequest, context: Any) -> Iterator[WatchFilesResponse]:
         self.requests.append(WatchFilesRequest.FromString(request.SerializeToString()))
         yield WatchFilesResponse(resume_token=f"{len(self.requests)}")
+        yield from self.events
         if len(self.requests) <= self.failures:
             context.abort(grpc.StatusCode.UNAVAILABLE, "drains")
         self._wait(context)
@@ -66,7 +72,7 @@ class Service(FileOpsServiceServicer):
         self.uploads.append(received)
         for request in request_iterator:
             received.append(request)
-            if len(self.uploads) <= self.failures:
+            if len(self.uploads) <= self.failures and len(received) >= self.upload_messages:
                 context.abort(grpc.StatusCode.UNAVAILABLE, "drains")
         if self.silent:
             self._wait(context)
@@ -77,7 +83,7 @@ class Service(FileOpsServiceServicer):
         self.metadata.append(dict(context.invocation_metadata()))
         if len(self.requests) <= self.failures:
             self.on_failure()
-            context.abort(grpc.StatusCode.UNAVAILABLE, "drains")
+            context.abort(self.failure_code, "drains")
         if self.silent and not self.parts:
             self._wait(context)
 

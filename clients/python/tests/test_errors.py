@@ -94,3 +94,8 @@ def test_outcome(code: grpc.StatusCode, message: str, reason: str | None, said: 
 def test_a_read_has_no_outcome() -> None:
     error = failed_change(SafefileError(grpc.StatusCode.UNAVAILABLE, "Socket closed"), None)
     assert (error.outcome, error.request_id) == (None, None)
+
+
+@pytest.mark.parametrize(("reason", "kind"), [("PERMISSION_DENIED", PermissionError), ("VOLUME_FULL", OSError)])
+def test_a_refusal_is_an_os_error(reason: str, kind: type[OSError]) -> None:
+    assert isinstance(failed_change(SafefileError.from_status(status_of(7, "m", info(reason))), "r"), kind)

@@ -1,6 +1,7 @@
 """The asynchronous client: as the synchronous one, with coroutines and asynchronous iterators."""
 
 from safefile.aio.captures import Captures
+from safefile.aio.changes import Changes
 from safefile.aio.client import Client
 from safefile.aio.download import Download
 from safefile.aio.follow import Watch
@@ -13,6 +14,7 @@ from safefile.aio.tree_jobs import TreeJobs
 
 __all__ = [
     "Captures",
+    "Changes",
     "Client",
     "Download",
     "HeldLock",

@@ -1,4 +1,4 @@
-"""Captures, their schedules, and what is not protected yet, for the asynchronous client."""
+"""Captures, their schedules, and what is not protected yet."""
 
 from __future__ import annotations
 
@@ -12,6 +12,7 @@ from safefile.aio.follow import Watch
 from safefile.aio.service import Service
 from safefile.cancellation import Cancellation
 from safefile.options import CallOptions, CaptureOptions, duration_of
+from safefile.path import StrPath, path_of
 from safefile.requests import texts
 from safefile.v1 import capture_service_pb2 as v1
 from safefile.v1.capture_service_pb2_grpc import CaptureServiceStub
@@ -24,13 +25,17 @@ class Captures(Service):
         super().__init__(connection)
         self._stub = CaptureServiceStub(connection.channel)
 
-    async def start(self, path: str, **options: Unpack[CaptureOptions]) -> v1.Capture:
+    async def start(self, path: StrPath, **options: Unpack[CaptureOptions]) -> v1.Capture:
         """Starts a job that gives a revision to everything at and below `path` that differs from its history."""
         request = past_requests.start_capture(self._volume(options), path, options)
         return (await self._ask(self._stub.StartCapture, request, options)).capture
 
     async def run(
-        self, path: str, *, on_progress: Callable[[v1.Capture], object] | None = None, **options: Unpack[CaptureOptions]
+        self,
+        path: StrPath,
+        *,
+        on_progress: Callable[[v1.Capture], object] | None = None,
+        **options: Unpack[CaptureOptions],
     ) -> v1.Capture:
         """Starts a capture and waits for its end. Only the state SUCCEEDED means that everything has a revision.
 
@@ -70,7 +75,7 @@ class Captures(Service):
 
     def status(
         self,
-        path: str = "",
+        path: StrPath = "",
         *,
         exclude: Iterable[str] = (),
         fold: bool = False,
@@ -83,22 +88,22 @@ class Captures(Service):
         limits the entries of each state. There is no timeout. After a broken connection it fails; call it again.
         """
         request = v1.GetStatusRequest(
-            volume=self._volume(options), path=path, exclude=texts(exclude), fold=fold, entries_max=entries_max
+            volume=self._volume(options), path=path_of(path), exclude=texts(exclude), fold=fold, entries_max=entries_max
         )
         return self._stream(self._stub.GetStatus, request, options.get("cancel"))
 
     async def schedule(
-        self, path: str, interval: float, *, exclude: Iterable[str] = (), **options: Unpack[CallOptions]
+        self, path: StrPath, interval: float, *, exclude: Iterable[str] = (), **options: Unpack[CallOptions]
     ) -> v1.CaptureSchedule:
         """Has `path` captured every `interval` seconds, in place of any earlier schedule for it."""
         request = v1.SetCaptureScheduleRequest(
-            volume=self._volume(options), path=path, exclude=texts(exclude), interval=duration_of(interval)
+            volume=self._volume(options), path=path_of(path), exclude=texts(exclude), interval=duration_of(interval)
         )
         return (await self._ask(self._stub.SetCaptureSchedule, request, options)).schedule
 
-    async def unschedule(self, path: str, **options: Unpack[CallOptions]) -> bool:
+    async def unschedule(self, path: StrPath, **options: Unpack[CallOptions]) -> bool:
         """Removes the schedule of `path`. Returns False when it had none."""
-        request = v1.DeleteCaptureScheduleRequest(volume=self._volume(options), path=path)
+        request = v1.DeleteCaptureScheduleRequest(volume=self._volume(options), path=path_of(path))
         return (await self._ask(self._stub.DeleteCaptureSchedule, request, options)).deleted
 
     async def schedules(self, **options: Unpack[CallOptions]) -> Sequence[v1.CaptureSchedule]:

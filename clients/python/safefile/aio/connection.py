@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import inspect
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
 from contextlib import contextmanager
@@ -16,6 +17,7 @@ from safefile.access import Access
 from safefile.cancellation import Cancellation, ending
 from safefile.errors import SafefileError, cancelled, failed_change
 from safefile.options import CallOptions, Change, ChangeOptions, Page, PageRequest, Plan, TransactionOptions, plan_of
+from safefile.own_locks import OwnLocks
 from safefile.retry import Retry
 from safefile.secured_channel import SecuredChannel
 from safefile.settings import Settings, channel_options, server_name_of, target_of
@@ -50,7 +52,8 @@ class Connection:
 
     def __init__(self, address: str | Sequence[str], access: Access, settings: Settings) -> None:
         self.settings = settings
-        self._renews_token = access.renews_token
+        self.own_locks = OwnLocks()
+        self._access = access
         target = target_of(address, encrypted=access.credentials is not None)
         options = channel_options(settings.retry, target, server_name_of(address, access, target))
 
@@ -68,7 +71,7 @@ class Connection:
         await self.channel.close()
 
     def retry(self) -> Retry:
-        return Retry(self.settings.retry, renews_token=self._renews_token)
+        return Retry(self.settings.retry, renews_token=self._access.renews_token, on_refused=self._access.refused)
 
     async def unary(self, method: grpc.aio.UnaryUnaryMultiCallable[Q, A], request: Q, plan: Plan) -> A:
         """Makes a call with one answer, and repeats it while the service is UNAVAILABLE."""
@@ -87,7 +90,8 @@ class Connection:
     ) -> A:
         """Makes a unary call that changes a file. Its errors have an outcome."""
         plan = plan_of(self.settings, options, request.options.request_id, options.get("lock_wait"))
-        return await self.unary(method, request, plan)
+        with self.own_locks.claim(request):
+            return await self.unary(method, request, plan)
 
     async def pages(
         self, method: grpc.aio.UnaryUnaryMultiCallable[G, P], request: G, options: CallOptions
@@ -130,6 +134,11 @@ class Connection:
 def metadata() -> grpc.aio.Metadata:
     """The active trace as metadata."""
     return grpc.aio.Metadata(*trace_metadata())
+
+
+async def awaited(made: A | Awaitable[A]) -> A:
+    """The result of a caller's function, which may be a coroutine function."""
+    return cast(A, await made) if inspect.isawaitable(made) else made
 
 
 async def wait(seconds: float, cancel: Cancellation | None) -> bool:

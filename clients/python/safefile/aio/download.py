@@ -16,6 +16,7 @@ from safefile.cancellation import Cancellation
 from safefile.content import Part, ReceivedContent
 from safefile.download import came_to_a_halt, too_large, was_closed
 from safefile.errors import SafefileError, cancelled
+from safefile.path import StrPath, path_of
 from safefile.v1.common_pb2 import FileInfo, Revision
 
 
@@ -61,6 +62,13 @@ class Download(AsyncIterator[bytes]):
             await self.close()
             raise
         return self
+
+    @classmethod
+    async def opened(
+        cls, connection: Connection, start: Callable[[], Incoming[Part]], path: StrPath, cancel: Cancellation | None
+    ) -> Self:
+        """Starts the call and waits for its header."""
+        return await cls(connection, start, path_of(path), cancel).open()
 
     def resuming_by(self, reopen: Callable[[int, int, int], Awaitable[Download]] | None) -> Self:
         """`reopen` opens the same path by revision, offset and limit. Revision 0 is the live file."""

@@ -10,6 +10,7 @@ from typing import Any, Self
 
 from safefile.cancellation import Cancellation
 from safefile.errors import SafefileError
+from safefile.own_locks import OwnLocks, Scope
 from safefile.renewal import Renewal
 from safefile.v1.lock_service_pb2 import Lock
 
@@ -27,11 +28,13 @@ class HeldLock:
         renewal: Renewal,
         renew: Callable[[float], Awaitable[object]],
         release: Callable[[], Awaitable[bool]],
+        own_locks: OwnLocks | None = None,
     ) -> None:
         """`renew` is called with the seconds that it may take."""
         self.lock = lock
         self.cancellation = Cancellation()
         """Cancelled when the lock is lost, or may be."""
+        self._scope = Scope(own_locks, lock)
         self._renewal = renewal
         self._renew_once = renew
         self._release = release
@@ -42,7 +45,7 @@ class HeldLock:
 
     @property
     def lock_id(self) -> str:
-        """Pass this as `lock_id` to the changes that are made under the lock."""
+        """Pass this as `lock_id` to the changes that are made under the lock, but outside its block."""
         return self.lock.lock_id
 
     @property
@@ -58,6 +61,7 @@ class HeldLock:
 
     async def release(self) -> bool:
         """Releases the lock. Returns False when it had ended before."""
+        self._scope.end()
         if self._released:
             return False
         self._look()
@@ -72,6 +76,7 @@ class HeldLock:
         return await self._release()
 
     async def __aenter__(self) -> Self:
+        self._scope.enter()
         return self
 
     async def __aexit__(
@@ -119,7 +124,7 @@ class Holding:
 
     async def __aenter__(self) -> HeldLock:
         self._held = await self._hold()
-        return self._held
+        return await self._held.__aenter__()
 
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, at: TracebackType | None

@@ -1,4 +1,4 @@
-"""Client locks of the asynchronous client: `client.locks`."""
+"""Client locks, which last over several calls: `client.locks`."""
 
 from __future__ import annotations
 
@@ -13,6 +13,7 @@ from safefile.aio.follow import Watch
 from safefile.aio.held_lock import HeldLock, Holding
 from safefile.cancellation import Cancellation
 from safefile.options import CallOptions, LockOptions, plan_of, request_id_of
+from safefile.path import StrPath, path_of
 from safefile.renewal import Renewal
 from safefile.settings import PAGE_SIZE
 from safefile.v1.lock_service_pb2 import (
@@ -37,25 +38,29 @@ class Locks:
     def __init__(self, connection: Connection) -> None:
         self._connection = connection
         self._settings = connection.settings
+        self._own = connection.own_locks
         self._stub = LockServiceStub(connection.channel)
 
     async def acquire(
         self,
-        targets: str | LockTarget | Iterable[str | LockTarget],
+        targets: StrPath | LockTarget | Iterable[StrPath | LockTarget],
         **options: Unpack[LockOptions],
     ) -> Lock:
         """Locks all of the paths or none. The lock expires after `ttl` seconds unless it is renewed, as `hold` does."""
         request = requests.acquire(options.get("volume", self._settings.volume), targets, options)
         plan = plan_of(self._settings, options, lock_wait=options.get("lock_wait"))
-        return (await self._connection.unary(self._stub.AcquireLock, request, plan)).lock
+        with self._own.naming(request.volume, [target.path for target in request.targets]):
+            return self._own.note((await self._connection.unary(self._stub.AcquireLock, request, plan)).lock)
 
     async def renew(self, lock_id: str, *, ttl: float | None = None, **options: Unpack[CallOptions]) -> Lock:
         """Extends a lock to `ttl` seconds from now. Raises LOCK_LOST when the lock has ended."""
         plan = plan_of(self._settings, options)
-        return (await self._connection.unary(self._stub.RenewLock, requests.renew(lock_id, ttl), plan)).lock
+        answer = await self._connection.unary(self._stub.RenewLock, requests.renew(lock_id, ttl), plan)
+        return self._own.note(answer.lock)
 
     async def release(self, lock_id: str, **options: Unpack[CallOptions]) -> bool:
         """Releases a lock. Returns False when it had ended before."""
+        self._own.forget(lock_id)
         plan = plan_of(self._settings, options)
         return (
             await self._connection.unary(self._stub.ReleaseLock, ReleaseLockRequest(lock_id=lock_id), plan)
@@ -63,13 +68,16 @@ class Locks:
 
     def hold(
         self,
-        targets: str | LockTarget | Iterable[str | LockTarget],
+        targets: StrPath | LockTarget | Iterable[StrPath | LockTarget],
         **options: Unpack[LockOptions],
     ) -> Holding:
-        """Locks, and renews the lock until the end of an `async with` block, which releases it; or `await` it.
+        """Locks, and renews the lock until the end of an `async with` block, which releases it.
 
-        async with client.locks.hold("reports") as held:
-            await client.write("reports/a", data, lock_id=held.lock_id, cancel=held.cancellation)
+            async with client.locks.hold("reports", subtree=True):
+                await client.write("reports/a", data)
+
+        Changes that the block makes to the locked paths use the lock. Other threads and tasks do not get it, except
+        tasks that the block starts. Without a block, pass `lock_id` to each change, and call `release`.
         """
 
         async def hold() -> HeldLock:
@@ -87,16 +95,16 @@ class Locks:
                     await self.release(lock.lock_id, timeout=options.get("timeout"))
                 raise
 
-            def renew(timeout: float) -> Awaitable[object]:
-                return self.renew(lock.lock_id, ttl=seconds, timeout=timeout)
+            def renew(timeout: float, cancel: Cancellation | None = None) -> Awaitable[object]:
+                return self.renew(lock.lock_id, ttl=seconds, timeout=timeout, cancel=cancel)
 
-            return HeldLock(lock, Renewal(seconds, asked), renew, lambda: self.release(lock.lock_id))
+            return HeldLock(lock, Renewal(seconds, asked), renew, lambda: self.release(lock.lock_id), self._own)
 
         return Holding(hold)
 
     async def list(
         self,
-        path: str = "",
+        path: StrPath = "",
         *,
         client_locks_only: bool = False,
         page_size: int = PAGE_SIZE,
@@ -105,7 +113,7 @@ class Locks:
         """Yields the locks at, above and below the path with those who wait for them, over all pages."""
         request = ListLocksRequest(
             volume=options.get("volume", self._settings.volume),
-            path=path,
+            path=path_of(path),
             client_locks_only=client_locks_only,
             page_size=page_size,
         )
@@ -127,7 +135,7 @@ class Locks:
 
     def watch(
         self,
-        path: str = "",
+        path: StrPath = "",
         *,
         client_locks_only: bool = False,
         resume_token: str = "",
@@ -138,7 +146,9 @@ class Locks:
         first.
         """
         request = WatchLocksRequest(
-            volume=self._settings.volume if volume is None else volume, path=path, client_locks_only=client_locks_only
+            volume=self._settings.volume if volume is None else volume,
+            path=path_of(path),
+            client_locks_only=client_locks_only,
         )
 
         def start(position: str) -> Incoming[WatchLocksResponse]:

@@ -1,4 +1,4 @@
-"""Reading the past, for the asynchronous client."""
+"""Reading the past."""
 
 from __future__ import annotations
 
@@ -12,6 +12,7 @@ from safefile.aio.follow import Watch
 from safefile.aio.service import Service
 from safefile.options import CallOptions
 from safefile.past_requests import At, point_of
+from safefile.path import StrPath, path_of
 from safefile.settings import PAGE_SIZE
 from safefile.v1 import history_service_pb2 as v1
 from safefile.v1.common_pb2 import FileInfo
@@ -24,20 +25,20 @@ class Past(Service):
     A point is a time, `Point(operation=id)` or `Point(snapshot=name)`.
     """
 
-    def __init__(self, connection: Connection, resumable: Callable[[Download, str, CallOptions], Download]) -> None:
+    def __init__(self, connection: Connection, resumable: Callable[[Download, StrPath, CallOptions], Download]) -> None:
         """`resumable` lets the download of a path go on after a broken connection."""
         super().__init__(connection)
         self._stub = HistoryServiceStub(connection.channel)
         self._resumable = resumable
 
-    async def stat(self, path: str, at: At, **options: Unpack[CallOptions]) -> v1.StatPastResponse:
+    async def stat(self, path: StrPath, at: At, **options: Unpack[CallOptions]) -> v1.StatPastResponse:
         """Describes what a path held. Fails with PATH_NOT_FOUND for nothing, and BACKUP_VERSION if unknown."""
-        request = v1.StatPastRequest(volume=self._volume(options), path=path, point=point_of(at))
+        request = v1.StatPastRequest(volume=self._volume(options), path=path_of(path), point=point_of(at))
         return await self._ask(self._stub.StatPast, request, options)
 
     async def list(
         self,
-        path: str,
+        path: StrPath,
         at: At,
         *,
         recursive: bool = False,
@@ -52,7 +53,11 @@ class Past(Service):
         the listing. `on_note` is called with a doubt about an entry.
         """
         request = v1.ListPastRequest(
-            volume=self._volume(options), path=path, point=point_of(at), recursive=recursive, page_size=page_size
+            volume=self._volume(options),
+            path=path_of(path),
+            point=point_of(at),
+            recursive=recursive,
+            page_size=page_size,
         )
         async for page in self._connection.pages(self._stub.ListPast, request, options):
             for unknown in page.unknown:
@@ -63,27 +68,27 @@ class Past(Service):
                 yield each
 
     async def download(
-        self, path: str, at: At, *, offset: int = 0, limit: int = 0, **options: Unpack[CallOptions]
+        self, path: StrPath, at: At, *, offset: int = 0, limit: int = 0, **options: Unpack[CallOptions]
     ) -> Download:
         """Opens the content that a file had. It is complete only once it has ended without an error."""
         request = v1.ReadPastRequest(
-            volume=self._volume(options), path=path, point=point_of(at), offset=offset, limit=limit
+            volume=self._volume(options), path=path_of(path), point=point_of(at), offset=offset, limit=limit
         )
         cancel = options.get("cancel")
 
         async def attempt() -> Download:
-            return await Download(
+            return await Download.opened(
                 self._connection, lambda: self._stub.ReadPast(request, metadata=metadata()), path, cancel
-            ).open()
+            )
 
         return self._resumable(await self._connection.repeated(attempt, cancel), path, options)
 
     async def deleted(
-        self, path: str = "", *, recursive: bool = False, page_size: int = PAGE_SIZE, **options: Unpack[CallOptions]
+        self, path: StrPath = "", *, recursive: bool = False, page_size: int = PAGE_SIZE, **options: Unpack[CallOptions]
     ) -> AsyncIterator[v1.DeletedEntry]:
         """Yields the paths that have a history and are gone, sorted, over all pages."""
         request = v1.ListDeletedRequest(
-            volume=self._volume(options), path=path, recursive=recursive, page_size=page_size
+            volume=self._volume(options), path=path_of(path), recursive=recursive, page_size=page_size
         )
         async for page in self._connection.pages(self._stub.ListDeleted, request, options):
             for each in page.entries:
@@ -91,7 +96,7 @@ class Past(Service):
 
     async def operations(
         self,
-        path: str = "",
+        path: StrPath = "",
         *,
         page_size: int = 0,
         on_warning: Callable[[str], object] = past_requests.refuse_damage,
@@ -101,7 +106,7 @@ class Past(Service):
 
         `on_warning` is called when damage may have hidden operations. Without it, that fails the listing.
         """
-        request = v1.ListOperationsRequest(volume=self._volume(options), path=path, page_size=page_size)
+        request = v1.ListOperationsRequest(volume=self._volume(options), path=path_of(path), page_size=page_size)
         async for page in self._connection.pages(self._stub.ListOperations, request, options):
             if page.warning:
                 on_warning(page.warning)
@@ -110,7 +115,7 @@ class Past(Service):
 
     def diff(
         self,
-        path: str,
+        path: StrPath,
         base: At | None = None,
         target: At | None = None,
         *,
@@ -124,7 +129,7 @@ class Past(Service):
         """
         request = v1.DiffTreeRequest(
             volume=self._volume(options),
-            path=path,
+            path=path_of(path),
             base=None if base is None else point_of(base),
             target=None if target is None else point_of(target),
             patch=patch,
@@ -133,13 +138,13 @@ class Past(Service):
         return self._stream(self._stub.DiffTree, request, options.get("cancel"))
 
     async def usage(
-        self, path: str = "", *, depth: int = 0, all_entries: bool = False, **options: Unpack[CallOptions]
+        self, path: StrPath = "", *, depth: int = 0, all_entries: bool = False, **options: Unpack[CallOptions]
     ) -> v1.GetUsageResponse:
         """What live files and history take at and below a path. The first row is the path itself.
 
         Directories get rows down to `depth`; with `all_entries`, files and links do, too. There is no timeout.
         """
-        request = v1.GetUsageRequest(volume=self._volume(options), path=path, depth=depth, all=all_entries)
+        request = v1.GetUsageRequest(volume=self._volume(options), path=path_of(path), depth=depth, all=all_entries)
         whole = v1.GetUsageResponse()
         async with self._stream(self._stub.GetUsage, request, options.get("cancel")) as parts:
             async for part in parts:

@@ -1,4 +1,4 @@
-"""What the parts of the asynchronous client for captures, snapshots and the past have in common."""
+"""What the parts of a client for captures, snapshots and the past have in common."""
 
 from __future__ import annotations
 

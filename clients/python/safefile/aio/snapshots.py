@@ -1,4 +1,4 @@
-"""Named states of trees, for the asynchronous client."""
+"""Named states of trees."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from safefile import past_requests
 from safefile.aio.connection import Connection
 from safefile.aio.service import Service
 from safefile.options import CallOptions, SnapshotOptions
+from safefile.path import StrPath, path_of
 from safefile.v1 import snapshot_service_pb2 as v1
 from safefile.v1.snapshot_service_pb2_grpc import SnapshotServiceStub
 
@@ -22,7 +23,7 @@ class Snapshots(Service):
 
     async def create(
         self,
-        path: str,
+        path: StrPath,
         name: str,
         *,
         on_progress: Callable[[v1.SnapshotProgress], object] | None = None,
@@ -34,6 +35,7 @@ class Snapshots(Service):
         snapshot is made also if the capture has to leave entries out.
         """
         request = past_requests.create_snapshot(self._volume(options), path, name, options)
+        request.lock_id = request.lock_id or self._connection.own_locks.in_scope(request.volume, [request.path])
         breaks_max, made = past_requests.SNAPSHOT_BREAKS_MAX, None
         async with self._stream(
             self._stub.CreateSnapshot, request, options.get("cancel"), breaks_max=breaks_max
@@ -50,9 +52,9 @@ class Snapshots(Service):
         request = v1.GetSnapshotRequest(volume=self._volume(options), name=name)
         return (await self._ask(self._stub.GetSnapshot, request, options)).snapshot
 
-    async def list(self, path: str = "", **options: Unpack[CallOptions]) -> Sequence[v1.Snapshot]:
+    async def list(self, path: StrPath = "", **options: Unpack[CallOptions]) -> Sequence[v1.Snapshot]:
         """The snapshots whose trees have `path` or lie below it, oldest first."""
-        request = v1.ListSnapshotsRequest(volume=self._volume(options), path=path)
+        request = v1.ListSnapshotsRequest(volume=self._volume(options), path=path_of(path))
         return (await self._ask(self._stub.ListSnapshots, request, options)).snapshots
 
     async def delete(self, name: str, **options: Unpack[CallOptions]) -> v1.Snapshot:

@@ -33,10 +33,11 @@ UploadSource: TypeAlias = (
 class AsyncSource:
     """A source, with whether it can be read again. A blocking source is read in a thread."""
 
-    def __init__(self, given: UploadSource) -> None:
+    def __init__(self, given: UploadSource, *, is_steady: bool = False) -> None:
         self._given: Any = given
         self._opens = callable(given) and not isinstance(given, Readable)
-        self._blocking = None if self._opens or _is_async(given) else Source(cast(BlockingSource, given))
+        is_blocking = not (self._opens or _is_async(given))
+        self._blocking = Source(cast(BlockingSource, given), is_steady=is_steady) if is_blocking else None
         self.can_seek = self._blocking is not None and self._blocking.can_seek
         self.can_repeat = self._opens or (self._blocking is not None and self._blocking.can_repeat)
 

@@ -1,4 +1,4 @@
-"""Jobs that move, delete and copy trees in batches, for the asynchronous client."""
+"""Jobs that move, delete and copy trees in batches."""
 
 from __future__ import annotations
 
@@ -11,6 +11,8 @@ from safefile.aio.connection import Connection
 from safefile.aio.service import Service
 from safefile.cancellation import Cancellation
 from safefile.options import CallOptions, TreeJobAction, TreeJobOptions, plan_of
+from safefile.own_locks import changed_by
+from safefile.path import StrPath
 from safefile.v1 import tree_service_pb2 as v1
 from safefile.v1.tree_service_pb2_grpc import TreeServiceStub
 
@@ -23,18 +25,19 @@ class TreeJobs(Service):
         self._stub = TreeServiceStub(connection.channel)
 
     async def start(
-        self, action: TreeJobAction, path: str, target: str = "", **options: Unpack[TreeJobOptions]
+        self, action: TreeJobAction, path: StrPath, target: StrPath = "", **options: Unpack[TreeJobOptions]
     ) -> v1.TreeJob:
         """Starts a job. Each of its batches is atomic; the whole is not. A move and a copy need `target`."""
         request = requests.start_tree_job(self._volume(options), action, path, target, options)
         plan = plan_of(self._connection.settings, options, request.request_id)
-        return (await self._connection.unary(self._stub.StartTreeJob, request, plan)).job
+        with self._connection.own_locks.naming(request.volume, changed_by(request), request.lock_id):
+            return (await self._connection.unary(self._stub.StartTreeJob, request, plan)).job
 
     async def run(
         self,
         action: TreeJobAction,
-        path: str,
-        target: str = "",
+        path: StrPath,
+        target: StrPath = "",
         *,
         on_progress: Callable[[v1.TreeJob], object] | None = None,
         **options: Unpack[TreeJobOptions],
@@ -43,6 +46,9 @@ class TreeJobs(Service):
 
         `on_progress` is called with each state of the job.
         """
+        if options.get("lock_id") is None:
+            paths = changed_by(requests.start_tree_job("", action, path, target, options))
+            options["lock_id"] = self._connection.own_locks.in_scope(self._volume(options), paths) or None
         job = await self.start(action, path, target, **options)
         async for job in self.watch(job.job_id, cancel=options.get("cancel")):  # noqa: B020 - the last one counts
             if on_progress is not None:

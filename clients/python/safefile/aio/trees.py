@@ -1,4 +1,4 @@
-"""The calls of the asynchronous client about links and whole trees."""
+"""The calls about links and whole trees."""
 
 from __future__ import annotations
 
@@ -12,6 +12,8 @@ from safefile.aio.change_tree import change_tree
 from safefile.aio.connection import Connection
 from safefile.aio.history import History
 from safefile.options import ChangeOptions, TreeOptions
+from safefile.own_locks import changed_by
+from safefile.path import StrPath
 from safefile.settings import Settings
 from safefile.tree_transaction import TreeTransaction
 from safefile.v1.common_pb2 import MutationResult
@@ -28,8 +30,8 @@ class Trees(History):
 
     async def link(
         self,
-        path: str,
-        target: str | bytes,
+        path: StrPath,
+        target: StrPath | bytes,
         *,
         overwrite: bool = False,
         update_time: datetime.datetime | Timestamp | None = None,
@@ -49,4 +51,9 @@ class Trees(History):
         `request_id` and steps resumes it, too, or returns the result of the first. There is no timeout: the call is
         repeated when the server has been silent for the client's `idle_timeout`.
         """
-        return await change_tree(self._connection, self._volume(options), steps, options)
+        volume, own_locks = self._volume(options), self._connection.own_locks
+        paths = [path for step in steps.steps for path in changed_by(step.operation)]
+        if options.get("lock_id") is None and (lock_id := own_locks.in_scope(volume, paths)):
+            options["lock_id"] = lock_id
+        with own_locks.naming(volume, paths, options.get("lock_id", "")):
+            return await change_tree(self._connection, volume, steps, options)

@@ -1,0 +1,368 @@
+"""A volume as a file system of fsspec."""
+
+from __future__ import annotations
+
+import contextlib
+import datetime
+import os
+import re
+import shutil
+import tempfile
+from collections.abc import Sequence
+from glob import has_magic
+from pathlib import Path
+from typing import IO, Any, cast
+
+from fsspec import AbstractFileSystem
+from fsspec.callbacks import DEFAULT_CALLBACK
+from fsspec.compression import compr
+from fsspec.core import get_compression
+
+from safefile.client import Client
+from safefile.draft import Draft
+from safefile.files import Write, binary_mode_of, draft_of, reader_of, refusal, text_of, write_whole
+from safefile.fsspec.entries import Entry, entry_of, version_of, warn_of
+from safefile.fsspec.transaction import SafefileTransaction, lineage_of
+from safefile.options import ChangeOptions
+from safefile.path import path_of
+from safefile.tree_transaction import TreeTransaction
+from safefile.v1.common_pb2 import MutationResult
+
+_VERSIONED = re.compile(r"(.+)\?version_id=([0-9]+)", re.DOTALL)
+_MISSING = (FileNotFoundError, NotADirectoryError)
+# fsspec and its users hand these to every file system. Nothing is cached here, so they have no effect.
+_CACHE_OPTIONS = ("use_listings_cache", "listings_expiry_time", "max_paths")
+
+
+class SafefileFileSystem(AbstractFileSystem):  # type: ignore[misc]
+    """The files of one volume, as `safefile://reports/a.csv`. Revisions are its versions.
+
+    Only a missing path counts as missing: `exists`, `isdir`, `walk` and their kin raise all other errors.
+    """
+
+    protocol = "safefile"
+    transaction_type = SafefileTransaction
+
+    def __init__(
+        self,
+        address: str | Sequence[str] | None = None,
+        *,
+        profile: str | None = None,
+        version_aware: bool = False,
+        **options: Any,
+    ) -> None:
+        """`options` are those of `Client`. Without `address`, it is `Client.from_environment(profile)`.
+
+        With `version_aware`, a path that ends in `?version_id=3` names that revision.
+        """
+        super().__init__()
+        if address is not None and profile is not None:
+            raise ValueError("give an address or a profile, not both")
+        options = {name: value for name, value in options.items() if name not in _CACHE_OPTIONS}
+        self.version_aware = version_aware
+        self.client = Client.from_environment(profile, **options) if address is None else Client(address, **options)
+        """For all other calls, such as `update` and `locks.hold`."""
+
+    @classmethod
+    def _strip_protocol(cls, path: Any) -> Any:
+        if isinstance(path, list):
+            return [cls._strip_protocol(each) for each in path]
+        return super()._strip_protocol(path_of(path)).lstrip("/")
+
+    def info(self, path: str, version_id: int | str | None = None, **_: Any) -> Entry:
+        path, revision = self._split(path, version_id)
+        if not revision:
+            return entry_of(self.client.stat(path))
+        found = self.client.get_revision(path, revision)
+        if not found.etag:
+            raise refusal(path, "BACKUP_VERSION", f"was no file at revision {revision}")
+        return version_of(found)
+
+    def versions(self, path: str) -> list[Entry]:
+        """The revisions at which the path was a file or a link, newest first. Each has its `version_id`."""
+        return [version_of(each) for each in self.client.revisions(self._strip_protocol(path)) if each.etag]
+
+    def exists(self, path: str, **options: Any) -> bool:
+        return self._type_of(path, **options) is not None
+
+    def isdir(self, path: str) -> bool:
+        return self._type_of(path) == "directory"
+
+    def isfile(self, path: str) -> bool:
+        return self._type_of(path) == "file"
+
+    def modified(self, path: str) -> datetime.datetime:
+        return datetime.datetime.fromtimestamp(self.info(path)["mtime"], datetime.UTC)
+
+    def ls(self, path: str, detail: bool = True, **_: Any) -> list[Any]:
+        entries = self._list(path, recursive=False)
+        return entries if detail else [entry["name"] for entry in entries]
+
+    def walk(
+        self, path: str, maxdepth: int | None = None, topdown: bool = True, on_error: Any = None, **options: Any
+    ) -> Any:
+        return super().walk(path, maxdepth, topdown, on_error or _raise_unless_missing, **options)
+
+    def find(
+        self, path: str, maxdepth: int | None = None, withdirs: bool = False, detail: bool = False, **options: Any
+    ) -> Any:
+        if maxdepth is not None:
+            return super().find(path, maxdepth, withdirs, detail, **options)
+        path, found = self._strip_protocol(path), {}
+        with contextlib.suppress(*_MISSING):
+            entries = self._list(path, recursive=True)
+            if withdirs and path and not self._is_versioned(path):
+                entries.append(self.info(path))
+            found = {entry["name"]: entry for entry in entries if withdirs or entry["type"] != "directory"}
+        return {name: found[name] for name in sorted(found)} if detail else sorted(found)
+
+    def glob(self, path: str, maxdepth: int | None = None, **options: Any) -> Any:
+        if not self._is_versioned(path):
+            return super().glob(path, maxdepth, **options)
+        return self.find(path, detail=options.get("detail", False))
+
+    def open(
+        self,
+        path: str,
+        mode: str = "rb",
+        block_size: int | None = None,
+        cache_options: object = None,
+        compression: str | None = None,
+        **options: Any,
+    ) -> Any:
+        """Opens a file as `Client.open` does. It takes `version_id` to read, and `etag` or `if_revision` to write."""
+        text = tuple(options.pop(name, None) for name in ("encoding", "errors", "newline"))
+        binary = binary_mode_of(mode, () if "b" in mode else text)
+        file = self._open(self._strip_protocol(path), binary, compression=compression, **options)
+        return file if "b" in mode else text_of(file, *text)
+
+    def _open(
+        self,
+        path: str,
+        mode: str = "rb",
+        *,
+        autocommit: bool | None = None,
+        compression: str | None = None,
+        version_id: int | str | None = None,
+        block_size: object = None,
+        cache_type: object = None,
+        cache_options: object = None,
+        **options: Any,
+    ) -> Any:
+        path, revision = self._split(path, version_id)
+        compression = get_compression(path, compression)
+        if mode == "rb":
+            reader = reader_of(self.client, path, revision, cast(Any, options))
+            return reader if compression is None else compr[compression](reader, mode="r")
+        if revision:
+            raise ValueError("a version can only be read")
+        return self._draft(path, mode, autocommit, compression, cast(ChangeOptions, options))
+
+    def cat_file(self, path: str, start: int | None = None, end: int | None = None, **options: Any) -> bytes:
+        with self.open(path, "rb", **options) as file:
+            start, end, _ = slice(start, end).indices(file.size)
+            file.seek(start)
+            return cast(bytes, file.read(max(0, end - start)))
+
+    def pipe_file(self, path: str, value: bytes, mode: str = "overwrite", **options: Any) -> None:
+        with self.open(path, "xb" if mode == "create" else "wb", **options) as file:
+            file.write(value)
+
+    def put_file(
+        self, lpath: str, rpath: str, callback: Any = DEFAULT_CALLBACK, mode: str = "overwrite", **options: Any
+    ) -> None:
+        if os.path.isdir(lpath):
+            self.makedirs(rpath, exist_ok=True)
+            return
+        if mode == "create":
+            options["if_revision"] = 0
+        path, size_bytes = self._live(rpath), os.path.getsize(lpath)
+        callback.set_size(size_bytes)
+        if self._intrans:
+            with open(lpath, "rb") as content:
+                self.transaction.write(path, content, options)
+            callback.absolute_update(size_bytes)
+        else:
+            self.client.upload(
+                path, Path(lpath), size_bytes=size_bytes, on_progress=callback.absolute_update, **options
+            )
+
+    def touch(self, path: str, truncate: bool = True, **options: Any) -> None:
+        path, now = self._live(path), datetime.datetime.now(datetime.UTC)
+        if truncate or not self.exists(path):
+            self.pipe_file(path, b"", "overwrite" if truncate else "create", **options)
+        elif self._intrans:
+            self.transaction.check_untouched(path)
+            self.transaction.add(path, lambda steps: steps.attributes(path, update_time=now))
+        else:
+            self.client.set_attributes(path, update_time=now)
+
+    def mkdir(self, path: str, create_parents: bool = True, **_: Any) -> None:
+        parent = self._parent(path)
+        if not create_parents and not (self._intrans and self.transaction.makes(parent)):
+            self.info(parent)
+        self.makedirs(path)
+
+    def makedirs(self, path: str, exist_ok: bool = False) -> None:
+        # fsspec makes the parent of each file that it writes. Looking first needs neither a lock nor a right there.
+        path = self._live(path)
+        found = None if self._intrans and self.transaction.removes(path) else self._type_of(path)
+        if found == "directory" and exist_ok:
+            return
+        if found is not None:
+            raise refusal(path, "ALREADY_EXISTS", "exists already")
+        if self._intrans:
+            self.transaction.add(path, lambda steps: steps.make_directory(path), "directory")
+        else:
+            self.client.make_directory(path, allow_existing=exist_ok)
+
+    def rmdir(self, path: str) -> None:
+        path = self._live(path)
+        if self.info(path)["type"] != "directory":
+            raise refusal(path, "PATH_INVALID", "is no directory", what="not-a-directory")
+        if self._intrans:
+            self.transaction.remove(path, recursive=False)
+        else:
+            # Only a large transaction removes a directory on the condition that it is empty.
+            self.client.change_tree(TreeTransaction().remove(path), keep_format=True)
+
+    def rm_file(self, path: str) -> None:
+        self._remove(self._live(path), recursive=False)
+
+    def rm(self, path: Any, recursive: bool = False, maxdepth: int | None = None) -> None:
+        """A directory goes with all that is in it as one change, unless `maxdepth` is given."""
+        if recursive and maxdepth is not None:
+            for each in reversed(self.expand_path(path, recursive=True, maxdepth=maxdepth)):
+                (self.rmdir if self.isdir(each) else self.rm_file)(each)
+            return
+        removed: set[str] = set()
+        for each in self.expand_path(path):
+            if removed.isdisjoint(lineage_of(each)):
+                self._remove(self._live(each), recursive)
+                removed.add(each)
+
+    def cp_file(self, path1: str, path2: str, version_id: int | str | None = None, **_: Any) -> None:
+        (source, revision), target = self._split(path1, version_id), self._live(path2)
+        if self._intrans and not revision:
+            self.transaction.check_untouched(source)
+        if not revision and self.info(source)["type"] == "directory":
+            self.makedirs(target, exist_ok=True)
+        elif self._intrans:
+            self.transaction.add(target, lambda steps: steps.copy(source, target, revision=revision, overwrite=True))
+        else:
+            self.client.copy(source, target, revision=revision, overwrite=True)
+
+    def mv(self, path1: Any, path2: Any, recursive: bool = False, maxdepth: int | None = None, **_: Any) -> None:
+        """Moves each file or directory atomically, with its history. A directory is never merged into another."""
+        if maxdepth is not None:
+            raise NotImplementedError("a directory moves with all that is in it, so mv takes no maxdepth")
+        if isinstance(path1, list) and isinstance(path2, list):
+            for source, target in list(zip(path1, path2, strict=True)):
+                self._move(self._live(source), self._live(target))
+            return
+        target = self._live(path2)
+        is_many = isinstance(path1, list) or has_magic(path_of(path1))
+        is_into = is_many or path_of(path2).endswith("/") or self.isdir(target)
+        sources = [self._live(each) for each in self.expand_path(path1)]
+        if sources == [target]:
+            return
+        targets = [f"{target}/{each.rpartition('/')[2]}".lstrip("/") if is_into else target for each in sources]
+        if len(set(targets)) < len(targets):
+            raise ValueError(f"several of the files would get the same name in {target}. Nothing was changed.")
+        self.mv(sources, targets)
+
+    def _move(self, source: str, target: str) -> None:
+        if source == target:
+            return
+        if self._intrans:
+            self.transaction.move(source, target)
+        else:
+            self.client.move(source, target, overwrite=True)
+
+    def _remove(self, path: str, recursive: bool) -> None:
+        if not self._intrans:
+            self.client.remove(path, recursive=recursive)
+        elif not recursive and self.isdir(path):
+            raise refusal(path, "PATH_INVALID", "is a directory", what="directory")
+        else:
+            self.transaction.remove(path, recursive)
+
+    def _draft(
+        self, path: str, mode: str, autocommit: bool | None, compression: str | None, options: ChangeOptions
+    ) -> Draft:
+        if autocommit is False and not self._intrans:
+            raise ValueError("to commit a file later, write it inside `with fs.transaction:`")
+        if compression is not None and mode not in ("wb", "xb"):
+            raise ValueError("a compressed file can only be read, or written anew")
+        transaction = self.transaction if self._intrans and not autocommit else None
+        if transaction is not None and mode not in ("wb", "w+b"):
+            transaction.check_untouched(path)
+
+        def write(content: IO[bytes], options: ChangeOptions) -> MutationResult | None:
+            if transaction is None:
+                return write_whole(self.client, path, content, options)
+            transaction.write(path, content, options)
+            return None
+
+        own = write if transaction is not None else None
+        draft = draft_of(self.client, path, mode, options, _compressing(write, compression) if compression else own)
+        if transaction is not None:
+            transaction.files.append(draft)
+        return draft
+
+    def _list(self, path: str, recursive: bool) -> list[Entry]:
+        """The entries of a directory. Anything else is its own only entry."""
+        path = self._strip_protocol(path)
+        if self._is_versioned(path):
+            return [self.info(path) | {"name": path}]
+        try:
+            return [entry_of(file) for file in self.client.list(path, recursive=recursive, on_left_out=warn_of)]
+        except OSError as error:
+            if getattr(error, "reason", None) != "PATH_INVALID" or (entry := self.info(path))["type"] == "directory":
+                raise
+            return [entry]
+
+    def _type_of(self, path: str, **options: Any) -> str | None:
+        try:
+            return cast(str, self.info(path, **options)["type"])
+        except _MISSING:
+            return None
+
+    def _is_versioned(self, path: str) -> bool:
+        return self.version_aware and _VERSIONED.fullmatch(self._strip_protocol(path)) is not None
+
+    def _split(self, path: str, version_id: int | str | None = None) -> tuple[str, int]:
+        """The path and the revision that it names. 0 is the live file."""
+        path = self._strip_protocol(path)
+        if self.version_aware and (found := _VERSIONED.fullmatch(path)):
+            if version_id is not None and int(version_id) != int(found[2]):
+                raise ValueError(f"{path} names another version than version_id={version_id}")
+            path, version_id = found[1], found[2]
+        if version_id is not None and int(version_id) < 1:
+            raise ValueError("a version_id is the number of a revision, from 1 on")
+        return path, int(version_id or 0)
+
+    def _live(self, path: str) -> str:
+        path, revision = self._split(path)
+        if revision:
+            raise ValueError("a version can only be read")
+        return path
+
+
+def _compressing(write: Write, compression: str) -> Write:
+    """Compresses at the commit. A compressor around the draft would hide whether that is closed cleanly."""
+
+    def compress(content: IO[bytes], options: ChangeOptions) -> MutationResult | None:
+        with tempfile.TemporaryFile() as packed:
+            # Some compressors close the file that they are given, and others do not.
+            with open(packed.fileno(), "wb", closefd=False) as given, compr[compression](given, mode="w") as target:
+                shutil.copyfileobj(content, target)
+            packed.seek(0)
+            return write(packed, options)
+
+    return compress
+
+
+def _raise_unless_missing(error: OSError) -> None:
+    if not isinstance(error, _MISSING):
+        raise error
