@@ -120,7 +120,7 @@ def test_directories_links_and_odd_names(fs: Any, replica: Replica, folder: str)
     fs.mv(f"{folder}/from", f"{folder}/to", recursive=True)
     fs.mv(f"{folder}/to/from/*", folder)
     assert contents(fs, folder) == {"a": b"a"}
-    with pytest.raises(OSError, match="not empty") as raised:
+    with pytest.raises(OSError, match="directory with entries") as raised:
         fs.rmdir(f"{folder}/to")
     assert raised.value.errno == errno.ENOTEMPTY
     with pytest.raises(IsADirectoryError):
