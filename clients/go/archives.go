@@ -38,7 +38,7 @@ func (c *Client) ExportTree(ctx context.Context, request *safefilev1.ExportTreeR
 func (c *Client) ImportTree(
 	ctx context.Context, header *safefilev1.ImportHeader, archive io.Reader,
 ) (*safefilev1.ImportTreeResponse, error) {
-	header = inVolume(c, header)
+	header = underHeldLock(ctx, c.conn.locks, inVolume(c, header))
 	header.RequestId = cmp.Or(header.RequestId, newID())
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -87,9 +87,9 @@ func (s *importSender) sendAll(header *safefilev1.ImportHeader, archive io.Reade
 	if err := s.send(&request{Part: &safefilev1.ImportTreeRequest_Header{Header: header}}); err != nil {
 		return err
 	}
-	digest := sha256.New()
-	for offset := int64(0); ; {
-		data, last, err := readPiece(archive, chunkBytes, header.GetPath())
+	digest, buffer := sha256.New(), make([]byte, chunkBytes)
+	for offset := int64(0); ; buffer = s.conn.reusable(buffer) {
+		data, last, err := fill(archive, buffer, header.GetPath())
 		if err != nil {
 			return err
 		}

@@ -123,9 +123,10 @@ func (a *attempt) sendSource(start int64) (end int64, err error) {
 		return start, &sourceError{a.path, err}
 	}
 	defer reader.Close()
+	buffer := make([]byte, chunkBytes)
 	// Bytes that the server holds are read only to complete the digest.
 	for at < start {
-		data, last, err := readPiece(reader, min(chunkBytes, start-at), a.path)
+		data, last, err := fill(reader, buffer[:min(chunkBytes, start-at)], a.path)
 		if err != nil {
 			return start, err
 		}
@@ -139,7 +140,7 @@ func (a *attempt) sendSource(start int64) (end int64, err error) {
 	end = start
 	for last := false; !last; {
 		var data []byte
-		if data, last, err = readPiece(reader, chunkBytes, a.path); err != nil {
+		if data, last, err = fill(reader, buffer, a.path); err != nil {
 			return end, err
 		}
 		if len(data) == 0 {
@@ -155,14 +156,11 @@ func (a *attempt) sendSource(start int64) (end int64, err error) {
 		if a.told.onProgress != nil {
 			a.told.onProgress(end)
 		}
+		if !last {
+			buffer = a.conn.reusable(buffer)
+		}
 	}
 	return end, nil
-}
-
-// readPiece reads size bytes, or fewer at the end of the source. Each piece has a buffer of its own, because gRPC may
-// use a message after SendMsg has returned.
-func readPiece(reader io.Reader, size int64, path string) (data []byte, last bool, err error) {
-	return fill(reader, make([]byte, size), path)
 }
 
 // fill reads until data is full, or to the end of the source.

@@ -36,7 +36,13 @@ func (c *Client) ChangeTree(
 			return nil, err
 		}
 	}
-	return change.run(ctx)
+	steps := make([]proto.Message, len(tx.steps))
+	for at, step := range tx.steps {
+		steps[at] = step.operation
+	}
+	change.header = underHeldLock(ctx, c.conn.locks, change.header, steps...)
+	result, err := change.run(ctx)
+	return result, c.conn.locks.explain(err, change.header, steps...)
 }
 
 // treeChange is a large transaction with all its attempts.

@@ -3,6 +3,7 @@ package safefile
 import (
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"iter"
 	"time"
@@ -67,10 +68,20 @@ type clientSettings struct {
 	credentials credentials.TransportCredentials
 	token       tokenSource
 	fixedToken  bool
+	onRefused   func()
+	profile     *string
 	dial        []grpc.DialOption
 }
 
-// ClientOption is an option of [New].
+func clientSettingsOf(options []ClientOption) clientSettings {
+	settings := clientSettings{deadline: deadlineDefault, idle: idleDefault}
+	for _, option := range options {
+		option(&settings)
+	}
+	return settings
+}
+
+// ClientOption is an option of [New] and [FromEnvironment].
 type ClientOption func(*clientSettings)
 
 // WithVolume names the volume of all calls. Default: the replica's only volume.
@@ -125,12 +136,20 @@ func WithDialOptions(options ...grpc.DialOption) ClientOption {
 
 // New makes a client of the service at address: host:port, or several separated by commas. The client uses the first
 // that answers, and the next one when that is gone. It connects at the first call. One dns:///host:port, whose name has
-// an address for each replica, does the same; unix:path is a socket.
+// an address for each replica, does the same; unix:path is a socket. New reads no profile; [FromEnvironment] does.
 func New(address string, options ...ClientOption) (*Client, error) {
-	settings := clientSettings{deadline: deadlineDefault, idle: idleDefault, credentials: insecure.NewCredentials()}
-	for _, option := range options {
-		option(&settings)
+	settings := clientSettingsOf(options)
+	if settings.profile != nil {
+		return nil, errors.New("safefile: New reads no profile: give WithProfile to FromEnvironment")
 	}
+	return connect(address, settings)
+}
+
+func connect(address string, settings clientSettings) (*Client, error) {
+	if settings.credentials == nil {
+		settings.credentials = insecure.NewCredentials()
+	}
+	hasOwnDialOptions := len(settings.dial) > 0
 	found, err := endpointOf(address)
 	if err != nil {
 		return nil, err
@@ -173,7 +192,8 @@ func New(address string, options ...ClientOption) (*Client, error) {
 	}
 	shared := &conn{
 		grpc: connection, retry: retry, deadline: settings.deadline, idle: settings.idle,
-		renews: settings.token != nil && !settings.fixedToken,
+		renews: settings.token != nil && !settings.fixedToken, onRefused: settings.onRefused,
+		locks: &ownLocks{byID: map[string]ownLock{}}, mayKeepMessages: hasOwnDialOptions,
 	}
 	client := &Client{
 		grpc:     connection,
@@ -253,14 +273,17 @@ func (c *Client) List(
 func (c *Client) Write(
 	ctx context.Context, path string, data []byte, options ...WriteOption,
 ) (*safefilev1.MutationResult, error) {
-	s := settingsOf(c, options)
+	return c.write(ctx, path, data, settingsOf(c, options))
+}
+
+func (c *Client) write(ctx context.Context, path string, data []byte, s *settings) (*safefilev1.MutationResult, error) {
 	if err := s.checkGuards(); err != nil {
 		return nil, err
 	}
-	sum := sha256.Sum256(data)
 	if len(data) > dataBytesMax {
 		return c.upload(ctx, path, inMemory(data), s)
 	}
+	sum := sha256.Sum256(data)
 	request := &safefilev1.WriteFileRequest{
 		Volume: s.volume, Path: path, Options: s.mutation(), Data: data, Mode: s.mode, Sha256: sum[:],
 		UpdateTime: timestampOf(s.updateTime),
@@ -286,7 +309,7 @@ func (c *Client) Remove(
 
 // Watch yields the changes of a file or tree as they are committed, in order for each path, until ctx ends. The first
 // message comes at once: every change committed after it is reported. After a broken connection the watch resumes by
-// itself.
+// itself. [Client.Changes] yields the changes alone, without heartbeats.
 func (c *Client) Watch(
 	ctx context.Context, path string, options ...WatchOption,
 ) iter.Seq2[*safefilev1.WatchFilesResponse, error] {

@@ -28,17 +28,40 @@ type conn struct {
 	idle     time.Duration
 	// Whether another token can be had when one was refused.
 	renews bool
+	// Called before that. May be nil.
+	onRefused func()
+	locks     *ownLocks
+	// Whether the caller's dial options may have added an interceptor, a stats handler or a codec.
+	mayKeepMessages bool
+}
+
+// reusable returns a buffer like one whose message SendMsg has taken. gRPC has encoded the message by then, so the same
+// buffer will do, unless tracing or the caller's own handlers may still look at it.
+func (c *conn) reusable(sent []byte) []byte {
+	if c.mayKeepMessages || grpc.EnableTracing {
+		return make([]byte, len(sent), cap(sent))
+	}
+	return sent
 }
 
 // newRetry counts the attempts of a call.
 func (c *conn) newRetry() *retry {
 	found := newRetry(c.retry)
-	found.renews = c.renews
+	found.renews, found.onRefused = c.renews, c.onRefused
 	return found
 }
 
 // Invoke makes a unary call, and repeats it while the service is UNAVAILABLE.
 func (c *conn) Invoke(ctx context.Context, method string, request, answer any, options ...grpc.CallOption) error {
+	message, ok := request.(proto.Message)
+	if !ok {
+		return c.invoke(ctx, method, request, answer, options)
+	}
+	message = underHeldLock(ctx, c.locks, message)
+	return c.locks.explain(c.invoke(ctx, method, message, answer, options), message)
+}
+
+func (c *conn) invoke(ctx context.Context, method string, request, answer any, options []grpc.CallOption) error {
 	request, requestID := withRequestID(request)
 	if _, ok := ctx.Deadline(); !ok {
 		var cancel context.CancelFunc

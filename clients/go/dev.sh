@@ -5,7 +5,7 @@
 #   dev.sh generate DIR   generates the stubs into DIR, the repository's root or an empty directory
 #   dev.sh build          builds library, driver and example
 #   dev.sh check          gofmt and go vet, also of the benchmark's generator
-#   dev.sh test           the client's own tests; no server needed
+#   dev.sh test           the client's own tests; some need SAFEFILE_TEST_ADDRESS and SAFEFILE_TEST_VOLUME of a replica
 #   dev.sh driver         runs the driver of the conformance suite
 #   dev.sh example        runs the sample program
 set -euo pipefail

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"regexp"
 	"strings"
@@ -105,8 +106,22 @@ func (e *Error) Status() string {
 	return strings.ToUpper(name.String())
 }
 
-// Is lets [IsReason] find an Error that another one wraps, as in the joined errors of [Locks.With].
+// Is makes [errors.Is] work with [fs.ErrNotExist], [fs.ErrExist], [fs.ErrPermission], [fs.ErrInvalid] and
+// [errors.ErrUnsupported]. Only a missing path is fs.ErrNotExist: an unknown volume, revision or snapshot is not. Is also
+// lets [IsReason] find an Error that another one wraps, as in the joined errors of [Locks.With].
 func (e *Error) Is(target error) bool {
+	switch target {
+	case fs.ErrNotExist:
+		return e.Reason == "PATH_NOT_FOUND"
+	case fs.ErrExist:
+		return e.Reason == "ALREADY_EXISTS" || e.Reason == "DIRECTORY_NOT_EMPTY"
+	case fs.ErrPermission:
+		return e.Code == codes.PermissionDenied || e.Code == codes.Unauthenticated
+	case fs.ErrInvalid:
+		return e.Reason == "PATH_INVALID" || e.Reason == "ARGUMENT_INVALID"
+	case errors.ErrUnsupported:
+		return e.Code == codes.Unimplemented
+	}
 	reason, ok := target.(reasonError)
 	return ok && e.Reason == string(reason)
 }

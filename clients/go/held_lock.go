@@ -56,6 +56,18 @@ func newHeldLock(locks *Locks, lock *safefilev1.Lock, ttl time.Duration, asked t
 // ID is the argument of [UnderLock].
 func (h *HeldLock) ID() string { return h.lock.GetLockId() }
 
+// Context returns a context that ends when the lock is lost. Until the lock is released, a change of this client with
+// that context uses the lock if it would otherwise wait for it. So does a restore, an import or a tree job whose path the
+// lock covers; such a job fails if the lock ends first. A shared lock is never used. Call cancel when the work is done.
+func (h *HeldLock) Context(parent context.Context) (ctx context.Context, cancel context.CancelFunc) {
+	ctx, end := context.WithCancelCause(h.locks.client.conn.locks.carry(parent, h))
+	stop := context.AfterFunc(h.lost, func() { end(h.Err()) })
+	return ctx, func() {
+		stop()
+		end(nil)
+	}
+}
+
 // Lock is the lock as it was acquired.
 func (h *HeldLock) Lock() *safefilev1.Lock { return h.lock }
 

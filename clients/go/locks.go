@@ -51,7 +51,7 @@ func (l *Locks) Acquire(
 		request.Targets = append(request.Targets, target.message())
 	}
 	answer, err := l.stub.AcquireLock(ctx, request)
-	return lockOf(answer, err)
+	return l.lockOf(answer, err)
 }
 
 // Renew extends a lock to its [TTL] from now. It fails with LOCK_LOST when the lock has ended.
@@ -59,12 +59,15 @@ func (l *Locks) Renew(ctx context.Context, lockID string, options ...RenewOption
 	s := settingsOf(l.client, options)
 	request := &safefilev1.RenewLockRequest{LockId: lockID, Ttl: durationOf(s.lock.ttl)}
 	answer, err := l.stub.RenewLock(ctx, request)
-	return lockOf(answer, err)
+	return l.lockOf(answer, err)
 }
 
 // Release releases a lock. It returns false when the lock had ended before.
 func (l *Locks) Release(ctx context.Context, lockID string) (bool, error) {
 	answer, err := l.stub.ReleaseLock(ctx, &safefilev1.ReleaseLockRequest{LockId: lockID})
+	if err == nil {
+		l.client.conn.locks.forget(lockID)
+	}
 	return answer.GetReleased(), err
 }
 
@@ -89,10 +92,15 @@ func (l *Locks) Break(
 		return nil, err
 	}
 	request := &safefilev1.BreakLockRequest{LockId: lockID, Reason: reason, RequestId: s.mutation().GetRequestId()}
-	return l.stub.BreakLock(ctx, request)
+	answer, err := l.stub.BreakLock(ctx, request)
+	if err == nil {
+		l.client.conn.locks.forget(lockID)
+	}
+	return answer, err
 }
 
-// Hold acquires a lock and renews it until it is released. ctx limits only the acquiring.
+// Hold acquires a lock and renews it until it is released. ctx limits only the acquiring. Changes use
+// the lock through [HeldLock.Context] or [UnderLock].
 func (l *Locks) Hold(ctx context.Context, targets []LockTarget, options ...LockOption) (*HeldLock, error) {
 	acquired, err := l.Acquire(ctx, targets, options...)
 	if err != nil {
@@ -110,9 +118,10 @@ func (l *Locks) Hold(ctx context.Context, targets []LockTarget, options ...LockO
 	return holdFrom(l, lock, ttl, asked), nil
 }
 
-// With runs work while holding the lock, and releases the lock afterwards. When the lock is lost, the context of work
-// ends and With fails even if work succeeds, since another holder may have made changes at the same time. If both fail,
-// it returns both errors, that of work first.
+// With runs work while holding the lock, and releases the lock afterwards. Changes that are made with the context of
+// work use the lock; see [HeldLock.Context]. When the lock is lost, that context ends and With fails even if work
+// succeeds, since another holder may have made changes at the same time. If both fail, it returns both errors, that of
+// work first.
 func (l *Locks) With(
 	ctx context.Context, targets []LockTarget, work func(context.Context, *HeldLock) error, options ...LockOption,
 ) error {
@@ -121,9 +130,8 @@ func (l *Locks) With(
 		return err
 	}
 	defer held.leave(ctx)
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	defer context.AfterFunc(held.lost, func() { cancel(held.Err()) })()
+	ctx, cancel := held.Context(ctx)
+	defer cancel()
 	err = work(ctx, held)
 	lost := held.Err()
 	switch {
@@ -157,11 +165,12 @@ func (t LockTarget) message() *safefilev1.LockTarget {
 	return found
 }
 
-func lockOf(answer interface{ GetLock() *safefilev1.Lock }, err error) (*safefilev1.Lock, error) {
+func (l *Locks) lockOf(answer interface{ GetLock() *safefilev1.Lock }, err error) (*safefilev1.Lock, error) {
 	if err != nil {
 		return nil, err
 	}
 	if lock := answer.GetLock(); lock != nil {
+		l.client.conn.locks.note(lock)
 		return lock, nil
 	}
 	return nil, lacking("the lock", "")

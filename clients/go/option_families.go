@@ -39,7 +39,7 @@ type ReadOption interface {
 	isRead()
 }
 
-// WatchOption is taken by [Client.Watch]: [InVolume], [Recursive], [ResumeAfter].
+// WatchOption is taken by [Client.Watch] and [Client.Changes]: [InVolume], [Recursive], [ResumeAfter].
 type WatchOption interface {
 	apply(*settings)
 	isWatch()

@@ -22,6 +22,8 @@ type VolumeOption struct {
 	inPastList
 	inDeleted
 	inOperations
+	inUpdate
+	inFS
 }
 
 // InVolume names the volume. Default: that of the client.
@@ -55,6 +57,7 @@ type WholeChangeOption struct {
 	inChanges
 	inTransaction
 	inChangeTree
+	inUpdate
 }
 
 // ValidateOnly checks everything and changes nothing.
@@ -65,7 +68,8 @@ func ValidateOnly() WholeChangeOption {
 	}}
 }
 
-// UnderLock makes the change under a client lock. It fails with LOCK_LOST when the lock has ended.
+// UnderLock makes the change under a client lock. It fails with LOCK_LOST when the lock has ended. A change with
+// the context of [Locks.With] or [HeldLock.Context] needs no such option.
 func UnderLock(lockID string) WholeChangeOption {
 	return WholeChangeOption{option: func(s *settings) {
 		s.lockID = s.guard("lock_id", lockID)
@@ -80,6 +84,7 @@ type WaitOption struct {
 	inTransaction
 	inLock
 	inChangeTree
+	inUpdate
 }
 
 // LockWait is how long to wait while another operation holds the path. 0 does not wait. Default: the server's own.
@@ -98,6 +103,7 @@ type WorkOption struct {
 	inRestore
 	inLock
 	inChangeTree
+	inUpdate
 }
 
 // Priority is the order among waiting operations: -100 to 100, higher first.
@@ -189,6 +195,7 @@ type ModeOption struct {
 	inTreeWrite
 	inTreeDirectory
 	inTreeCopy
+	inUpdate
 }
 
 // Mode sets the permission bits, 0 to 0o777. Default: those of the file, or 0644 for a new file and 0755 for a

@@ -55,10 +55,11 @@ func OnNotFollowed(tell func()) FollowOption {
 	return FollowOption{option: func(s *settings) { s.past.onNotFollowed = tell }}
 }
 
-// NoteOption is taken by [History.List].
+// NoteOption is taken by [History.List] and [History.FS].
 type NoteOption struct {
 	option
 	inPastList
+	inFS
 }
 
 // OnUnknown is called for each path of which history cannot tell what it held. Without it, such a path fails the

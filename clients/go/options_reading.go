@@ -38,10 +38,11 @@ func PageSize(entries int32) PageOption {
 	return PageOption{option: func(s *settings) { s.pageSize = entries }}
 }
 
-// LeftOutOption is taken by the listing of files.
+// LeftOutOption is taken by [Client.List] and [Client.FS].
 type LeftOutOption struct {
 	option
 	inList
+	inFS
 }
 
 // OnLeftOut is called for each entry whose name the service does not take as a path. [Client.List] yields all other
@@ -66,10 +67,11 @@ func Limit(bytes int64) RangeOption {
 	return RangeOption{option: func(s *settings) { s.limit = bytes }}
 }
 
-// MaxBytesOption is taken by reads.
+// MaxBytesOption is taken by reads and updates.
 type MaxBytesOption struct {
 	option
 	inRead
+	inUpdate
 }
 
 // MaxBytes limits how much a read takes into memory. Larger content fails with [ErrTooLarge]. Default 64 MiB.

@@ -1,12 +1,15 @@
 package safefile
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"github.com/safefile/safefile/clients/go/safefilev1"
 )
 
 // resumption is what a download needs to go on after its stream broke.
@@ -48,7 +51,7 @@ func (d *Download) nextOfAnyStream() (contentPart, error) {
 	}
 }
 
-// openRest opens what is missing. The live file comes first, because the server reads a revision from its first byte.
+// openRest opens what is missing.
 func (r *resumption) openRest(d *Download) (*Download, error) {
 	s := r.settings
 	s.offset, s.limit = d.at, d.Offset()+d.Size()-d.at
@@ -56,25 +59,39 @@ func (r *resumption) openRest(d *Download) (*Download, error) {
 		// A limit of zero means all the rest, so an offset behind every file asks for the trailer alone.
 		s.offset = sizeUnknown
 	}
-	revision := d.Revision().GetRevision()
-	if file := d.File(); file != nil {
-		live, err := r.client.openFile(r.ctx, d.path, &s)
+	revision := cmp.Or(d.File().GetRevision(), d.Revision().GetRevision())
+	return r.client.openSame(r.ctx, d.path, d.File(), revision, &s)
+}
+
+// openSame opens the content that was seen as a live file, as a revision, or as both. The live file comes first, because
+// the server reads a revision from its first byte.
+func (c *Client) openSame(
+	ctx context.Context, path string, file *safefilev1.FileInfo, revision int64, s *settings,
+) (*Download, error) {
+	if file != nil {
+		live, err := c.openFile(ctx, path, s)
+		// A link or a directory may have replaced the file.
+		isReplaced := revision != 0 && IsReason(err, safefilev1.ErrorReason_ERROR_REASON_PATH_INVALID)
 		switch {
 		case err == nil && live.File().GetEtag() == file.GetEtag():
 			return live, nil
 		case err == nil:
 			live.cancel()
-		case status.Code(err) != codes.NotFound:
+		case status.Code(err) != codes.NotFound && !isReplaced:
 			return nil, err
 		}
-		revision = file.GetRevision()
 	}
 	if revision == 0 {
-		return nil, &Error{
-			Code:     codes.Aborted,
-			Message:  d.path + " was changed by another program while the connection was broken. Read it again.",
-			Metadata: map[string]string{"path": d.path},
-		}
+		return nil, overtaken(path)
 	}
-	return r.client.openRevision(r.ctx, d.path, revision, &s)
+	return c.openRevision(ctx, path, revision, s)
+}
+
+// overtaken is the error of a read whose content is gone, because it was no revision.
+func overtaken(path string) *Error {
+	return &Error{
+		Code:     codes.Aborted,
+		Message:  path + " was changed by another program after it was opened. Read it again.",
+		Metadata: map[string]string{"path": path},
+	}
 }

@@ -57,6 +57,8 @@ type retry struct {
 	// Whether another token can be had when one was refused, which is done once.
 	renews  bool
 	renewed bool
+	// Called before another token is asked for. May be nil.
+	onRefused func()
 }
 
 func newRetry(policy RetryPolicy) *retry {
@@ -68,6 +70,9 @@ func (r *retry) after(ctx context.Context, failure *Error, requestID string) err
 	failure = r.note(failure)
 	if failure.Code == codes.Unauthenticated && r.renews && !r.renewed && ctx.Err() == nil {
 		r.renewed = true
+		if r.onRefused != nil {
+			r.onRefused()
+		}
 		return nil
 	}
 	pause, ok := r.pause(ctx, failure)
@@ -75,14 +80,22 @@ func (r *retry) after(ctx context.Context, failure *Error, requestID string) err
 		return failure
 	}
 	r.attempts++
+	if sleep(ctx, pause) {
+		return nil
+	}
+	// No attempt is running, so only the earlier ones can leave the outcome open.
+	return r.note(endedBy(ctx).settle(requestID, false, NotCommitted))
+}
+
+// sleep returns false when ctx ends first.
+func sleep(ctx context.Context, pause time.Duration) bool {
 	timer := time.NewTimer(pause)
 	defer timer.Stop()
 	select {
 	case <-timer.C:
-		return nil
+		return true
 	case <-ctx.Done():
-		// No attempt is running, so only the earlier ones can leave the outcome open.
-		return r.note(endedBy(ctx).settle(requestID, false, NotCommitted))
+		return false
 	}
 }
 

@@ -47,6 +47,7 @@ type settings struct {
 	resumeToken string
 	onLeftOut   func(*safefilev1.LeftOutEntry)
 
+	update  updateSettings
 	upload  uploadSettings
 	restore restoreSettings
 	lock    lockSettings
@@ -85,6 +86,7 @@ type lockSettings struct {
 // settingsOf applies options of any family over the settings of the client.
 func settingsOf[O interface{ apply(*settings) }](c *Client, options []O) *settings {
 	found := &settings{volume: c.volume, bytesMax: wholeBytesMax, pageSize: pageSizeDefault}
+	found.update.attempts = updateAttemptsDefault
 	for _, option := range options {
 		option.apply(found)
 	}

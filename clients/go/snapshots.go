@@ -27,7 +27,7 @@ func (s *Snapshots) Create(
 	ctx context.Context, request *safefilev1.CreateSnapshotRequest, onProgress func(*safefilev1.SnapshotProgress),
 ) (*safefilev1.CreateSnapshotResponse, error) {
 	type event = safefilev1.CreateSnapshotResponse
-	request = inVolume(s.client, request)
+	request = underHeldLock(ctx, s.client.conn.locks, inVolume(s.client, request))
 	request.RequestId = cmp.Or(request.RequestId, newID())
 	start := func(ctx context.Context, _ string) (grpc.ServerStreamingClient[event], error) {
 		return s.stub.CreateSnapshot(ctx, request)

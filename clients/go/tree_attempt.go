@@ -112,7 +112,8 @@ func (a *treeAttempt) sendContents() error {
 				return resized(step)
 			}
 			if len(chunk)+len(data) > chunkBytes {
-				err, chunk = a.sendChunk(chunk), nil
+				err = a.sendChunk(chunk)
+				chunk = a.client.conn.reusable(chunk)[:0]
 			}
 			chunk = append(chunk, data...)
 			return err

@@ -57,6 +57,7 @@ func (c *Client) upload(
 			ExplicitEnd: true,
 		},
 	}
+	u.header = underHeldLock(ctx, c.conn.locks, u.header)
 	u.requestID = s.requestID
 	if u.answerMax <= 0 {
 		u.answerMax = c.conn.deadlineOf(u.header)
@@ -79,7 +80,8 @@ func (c *Client) upload(
 	}
 	u.header.Sha256 = digest
 	u.content = sentContent{declared: len(digest) > 0, hash: sha256.New()}
-	return u.run(ctx)
+	result, err := u.run(ctx)
+	return result, c.conn.locks.explain(err, u.header)
 }
 
 func digestOf(from source) ([]byte, error) {

@@ -1,0 +1,70 @@
+package safefile
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"time"
+
+	"google.golang.org/grpc/codes"
+
+	"github.com/safefile/safefile/clients/go/safefilev1"
+)
+
+// ErrGap is the cause of the error of [Client.Changes] when changes may be missing. The metadata of that [*Error] has a
+// resume_token for the changes behind the gap.
+var ErrGap = errors.New("safefile: changes may be missing")
+
+// Change is a committed change.
+type Change struct {
+	// Revision has the path and the kind of the change. Deletes have one, too.
+	Revision *safefilev1.Revision
+	// Time is when the server noticed the change.
+	Time time.Time
+	// ResumeToken is the argument of [ResumeAfter] for the changes behind this one.
+	ResumeToken string
+}
+
+// Changes is [Client.Watch] without heartbeats. It yields every change that is committed after Changes has returned: at
+// least once, and in order for each path. So call it, then read the files, then begin the loop. A gap ends the loop
+// with [ErrGap].
+func (c *Client) Changes(ctx context.Context, path string, options ...WatchOption) iter.Seq2[*Change, error] {
+	var first *safefilev1.WatchFilesResponse
+	var failure error
+	if settingsOf(c, options).resumeToken == "" {
+		// The loop may begin late or never, so only the position is kept until then, and no stream.
+		for first, failure = range c.Watch(ctx, path, options...) {
+			break
+		}
+		options = append(slices.Clip(options), ResumeAfter(first.GetResumeToken()))
+	}
+	return func(yield func(*Change, error) bool) {
+		take := func(event *safefilev1.WatchFilesResponse, err error) bool {
+			if event.GetGap() != nil {
+				err = gap(path, event.GetResumeToken())
+			}
+			if err != nil {
+				yield(nil, err)
+				return false
+			}
+			change := event.GetChange()
+			return change == nil ||
+				yield(&Change{change.GetRevision(), change.GetEventTime().AsTime(), event.GetResumeToken()}, nil)
+		}
+		if take(first, failure) {
+			c.Watch(ctx, path, options...)(take)
+		}
+	}
+}
+
+func gap(path, resumeToken string) *Error {
+	return &Error{
+		Code: codes.DataLoss,
+		Message: fmt.Sprintf("Changes of %q may be missing, because the token was too old or the reader too slow. "+
+			"Read the files again, then resume after the resume_token of this error.", path),
+		Metadata: map[string]string{"path": path, "resume_token": resumeToken},
+		cause:    ErrGap,
+	}
+}
