@@ -26,6 +26,7 @@
     <protobuf.version>4.36.1</protobuf.version>
     <common-protos.version>2.81.0</common-protos.version>
     <opentelemetry.version>1.68.0</opentelemetry.version>
+    <snakeyaml-engine.version>3.2</snakeyaml-engine.version>
     <gson.version>2.14.0</gson.version>
     <junit.version>5.14.4</junit.version>
     <palantir.version>2.50.0</palantir.version>
@@ -93,6 +94,12 @@
       <groupId>io.opentelemetry</groupId>
       <artifactId>opentelemetry-api</artifactId>
       <version>${opentelemetry.version}</version>
+    </dependency>
+    <!-- The profiles of the command, which are YAML 1.2. -->
+    <dependency>
+      <groupId>org.snakeyaml</groupId>
+      <artifactId>snakeyaml-engine</artifactId>
+      <version>${snakeyaml-engine.version}</version>
     </dependency>
 
     <dependency>

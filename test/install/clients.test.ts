@@ -48,6 +48,7 @@ const CLIENTS: Readonly<Record<string, Client>> = {
     files: { xml: "pom.xml", java: "Main.java" },
     metadata: "jar -xf *.jar META-INF && cat META-INF/LICENSE *.pom",
     supported: /<maven.compiler.release>\d+</,
+    adds: "hello\n",
   },
   go: {
     packaged: "safefile-go-*",

@@ -60,7 +60,10 @@ public abstract class AbstractChangeOptions<O extends AbstractChangeOptions<O>> 
         return self();
     }
 
-    /** The client lock under which the change is made. The change fails with LOCK_LOST when the lock has ended. */
+    /**
+     * The client lock under which the change is made. The change fails with LOCK_LOST when the lock has ended. Default:
+     * a {@link HeldLock} of the caller that covers the path.
+     */
     public O lockId(String id) {
         lockId = Failures.guard("lock_id", id);
         return self();

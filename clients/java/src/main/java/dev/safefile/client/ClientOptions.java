@@ -18,6 +18,9 @@ public final class ClientOptions {
     String serverName;
     Supplier<String> token;
     boolean renewsToken;
+    /** Called before another token is asked for. */
+    Runnable onRefused = () -> {};
+
     Duration deadline = Calls.DEADLINE;
     Duration idle = Duration.ofSeconds(60);
     String volume = "";

@@ -3,6 +3,7 @@ package dev.safefile.client;
 import io.grpc.CallOptions;
 import io.grpc.Channel;
 import io.grpc.ConnectivityState;
+import io.grpc.Context;
 import io.grpc.ManagedChannel;
 import io.grpc.MethodDescriptor;
 import io.grpc.NameResolverRegistry;
@@ -41,9 +42,12 @@ final class Connection implements AutoCloseable {
         NameResolverRegistry.getDefaultRegistry().register(new AddressList());
     }
 
+    final OwnLocks locks = new OwnLocks();
+
     private final ManagedChannel channel;
     private final RetryPolicy retry;
     private final boolean renewsToken;
+    private final Runnable onRefused;
     private final ScheduledExecutorService reconnecting;
     private final AtomicInteger skipped = new AtomicInteger();
     private long reconnectNanos;
@@ -53,6 +57,7 @@ final class Connection implements AutoCloseable {
     Connection(ClientOptions options) {
         retry = options.retry;
         renewsToken = options.renewsToken;
+        onRefused = options.onRefused;
         channel = builder(options)
                 .setNameResolverArg(AddressList.SKIPPED, skipped)
                 .intercept(new TraceContext())
@@ -98,7 +103,22 @@ final class Connection implements AutoCloseable {
     }
 
     Retry retry() {
-        return new Retry(retry, channel::resetConnectBackoff).renewingToken(renewsToken);
+        return new Retry(retry, channel::resetConnectBackoff)
+                .renewingToken(renewsToken)
+                .onRefused(onRefused);
+    }
+
+    boolean isClosed() {
+        return channel.isShutdown();
+    }
+
+    /** The current context with a deadline. The caller cancels it. */
+    Context.CancellableContext limitedTo(Duration deadline) {
+        try {
+            return Context.current().withDeadlineAfter(deadline.toNanos(), TimeUnit.NANOSECONDS, reconnecting);
+        } catch (RejectedExecutionException closed) {
+            throw Failures.own(Status.Code.CANCELLED, "The client was closed.", Map.of(), Outcome.NOT_COMMITTED);
+        }
     }
 
     /**
@@ -108,11 +128,12 @@ final class Connection implements AutoCloseable {
     <Q, A> A unary(MethodDescriptor<Q, A> method, Q request, Duration deadline, String requestId) {
         Deadline end = Deadline.in(deadline);
         Retry attempts = retry();
+        Q sent = locks.underHeld(request);
         while (true) {
             try {
-                return once(method, request, end, requestId);
+                return once(method, sent, end, requestId);
             } catch (SafefileException failure) {
-                attempts.after(failure, end);
+                attempts.after(locks.explained(failure, sent), end);
             }
         }
     }
@@ -133,7 +154,10 @@ final class Connection implements AutoCloseable {
     /** Starts a call that sends or receives several messages. */
     <Q, A> MessageCall<Q, A> messages(MethodDescriptor<Q, A> method, CallOptions options, int prefetched) {
         Sent sent = new Sent();
-        return new MessageCall<>(channel.newCall(method, options.withStreamTracerFactory(sent)), sent, prefetched);
+        var requests = new CountingMarshaller<>(method.getRequestMarshaller());
+        var counted = method.toBuilder(requests, method.getResponseMarshaller()).build();
+        return new MessageCall<>(
+                channel.newCall(counted, options.withStreamTracerFactory(sent)), sent, requests, prefetched);
     }
 
     /** Opens a stream that can resume after a message. `idleMax` is null unless it has heartbeats. */

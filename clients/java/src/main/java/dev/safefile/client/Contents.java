@@ -12,6 +12,7 @@ import io.grpc.CallOptions;
 import io.grpc.Context;
 import io.grpc.MethodDescriptor;
 import java.io.IOException;
+import java.io.InputStream;
 import java.util.UUID;
 import java.util.function.Function;
 import java.util.function.Supplier;
@@ -88,6 +89,24 @@ final class Contents {
 
     MutationResult upload(String path, String volume, UploadSource source, MutationOptions change, UploadOptions given)
             throws IOException {
+        Upload upload = uploadOf(path, volume, source, change, given);
+        try {
+            return upload.run();
+        } catch (SafefileException failure) {
+            throw connection.locks.explained(failure, upload.header());
+        }
+    }
+
+    /** The stream keeps the lock under which it was opened. */
+    UploadStream stream(String path, String volume, MutationOptions change, UploadOptions given) {
+        Upload upload = uploadOf(path, volume, UploadSource.once(InputStream.nullInputStream()), change, given);
+        MutationOptions locked = upload.header().getOptions();
+        return new UploadStream(upload, content -> uploadOf(path, volume, UploadSource.of(content), locked, given)
+                .run());
+    }
+
+    private Upload uploadOf(
+            String path, String volume, UploadSource source, MutationOptions change, UploadOptions given) {
         String uploadId = given.uploadId != null
                 ? given.uploadId
                 : source.isReplayable() ? UUID.randomUUID().toString() : "";
@@ -105,10 +124,10 @@ final class Contents {
         else if (whole != null) header.setSizeBytes(whole.length);
         if (given.sha256 != null) header.setSha256(ByteString.copyFrom(given.sha256));
         else if (whole != null) header.setSha256(Protos.sha256(whole));
-        Upload upload = new Upload(
+        return new Upload(
                 connection,
                 source,
-                header.build(),
+                connection.locks.underHeld(header.build()),
                 given.uploadId != null,
                 given.crc32c,
                 options.chunkBytes,
@@ -116,6 +135,5 @@ final class Contents {
                 given.deadline,
                 given.onProgress,
                 given.onResumed);
-        return upload.run();
     }
 }

@@ -8,7 +8,14 @@ import java.util.Optional;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 
-/** A client lock that a thread renews until it is closed, which releases it. */
+/**
+ * A client lock that a thread renews until it is closed, which releases it.
+ *
+ * <p>Until then, a change that would otherwise wait for the lock uses it, if it is made by the thread that called
+ * `hold` or in {@link #context}. So does a restore, an import or a tree job whose path the lock covers; such a job
+ * fails if the lock ends first. A shared lock is never used. A thread of a pool must close the lock before it takes
+ * another task.
+ */
 public final class HeldLock implements AutoCloseable {
     /** The pause after a failed renewal. Renewals are repeated until the lock expires. */
     private static final long RETRY_NANOS = TimeUnit.MILLISECONDS.toNanos(200);
@@ -17,7 +24,7 @@ public final class HeldLock implements AutoCloseable {
     private final Clock clock;
     private final Lock lock;
     private final Duration ttl;
-    private final Context.CancellableContext context = Context.current().withCancellation();
+    private final Context.CancellableContext context = LockScopes.carrying(this).withCancellation();
     private final CountDownLatch ending = new CountDownLatch(1);
     private final Thread renewing;
     private volatile long endNanos;
@@ -41,7 +48,7 @@ public final class HeldLock implements AutoCloseable {
         return lock;
     }
 
-    /** Pass this as `lockId` to the changes that are made under the lock. */
+    /** The option `lockId`, for a change of another thread or client. */
     public String lockId() {
         return lock.getLockId();
     }
@@ -65,8 +72,8 @@ public final class HeldLock implements AutoCloseable {
     }
 
     /**
-     * A context that is cancelled when the lock is lost. Calls in it, as by `context().run(…)`, then end with
-     * CANCELLED.
+     * A context that gives the lock to any thread, as by `context().run(…)`. It is cancelled when the lock is lost, and
+     * calls in it then end with CANCELLED.
      */
     public Context context() {
         return context;
@@ -82,6 +89,7 @@ public final class HeldLock implements AutoCloseable {
         Context before = Context.ROOT.attach();
         try {
             ending.countDown();
+            LockScopes.prune();
             renewing.interrupt();
             renewing.join();
             return locks.release(lockId());
@@ -103,6 +111,14 @@ public final class HeldLock implements AutoCloseable {
         } catch (RuntimeException unreleased) {
             // The lock expires by itself.
         }
+    }
+
+    boolean isReleased() {
+        return ending.getCount() == 0;
+    }
+
+    boolean isOf(OwnLocks client) {
+        return locks.own() == client;
     }
 
     private void renew() {

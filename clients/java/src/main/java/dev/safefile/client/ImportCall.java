@@ -34,10 +34,14 @@ final class ImportCall {
             send(ImportTreeRequest.newBuilder().setHeader(header));
             MessageDigest digest = Protos.sha256();
             long offset = 0;
-            for (byte[] data; (data = archive.readNBytes(options.chunkBytes)).length > 0; offset += data.length) {
-                digest.update(data);
-                var chunk = ContentChunk.newBuilder().setData(Protos.view(data)).setOffset(offset);
+            byte[] data = new byte[options.chunkBytes];
+            for (int length; (length = archive.readNBytes(data, 0, data.length)) > 0; offset += length) {
+                digest.update(data, 0, length);
+                var chunk = ContentChunk.newBuilder()
+                        .setData(Protos.view(data).substring(0, length))
+                        .setOffset(offset);
                 send(ImportTreeRequest.newBuilder().setChunk(chunk));
+                data = call.reusable(data);
             }
             var trailer = ContentTrailer.newBuilder()
                     .setSha256(Protos.view(digest.digest()))

@@ -47,9 +47,9 @@ public final class Locks {
         if (given.ttl != null) request.setTtl(Protos.duration(given.ttl));
         if (given.lockWait != null) request.setLockWait(Protos.duration(given.lockWait));
         Duration deadline = client.deadline(given, given.lockWait);
-        return client.connection
+        return own().note(client.connection
                 .unary(LockServiceGrpc.getAcquireLockMethod(), request.build(), deadline, null)
-                .getLock();
+                .getLock());
     }
 
     /** Extends a lock to `ttl` from now. Null means the server's default. */
@@ -61,8 +61,8 @@ public final class Locks {
     public Lock renew(String lockId, Duration ttl, Consumer<CallOptions> options) {
         RenewLockRequest.Builder request = RenewLockRequest.newBuilder().setLockId(lockId);
         if (ttl != null) request.setTtl(Protos.duration(ttl));
-        return client.call(LockServiceGrpc.getRenewLockMethod(), request.build(), options)
-                .getLock();
+        return own().note(client.call(LockServiceGrpc.getRenewLockMethod(), request.build(), options)
+                .getLock());
     }
 
     /** Releases a lock. Returns false when it had ended before. */
@@ -74,8 +74,10 @@ public final class Locks {
     public boolean release(String lockId, Consumer<CallOptions> options) {
         ReleaseLockRequest request =
                 ReleaseLockRequest.newBuilder().setLockId(lockId).build();
-        return client.call(LockServiceGrpc.getReleaseLockMethod(), request, options)
+        boolean released = client.call(LockServiceGrpc.getReleaseLockMethod(), request, options)
                 .getReleased();
+        own().forget(lockId);
+        return released;
     }
 
     /** Locks a path exclusively, and renews the lock until it is closed. */
@@ -85,7 +87,7 @@ public final class Locks {
 
     /**
      * Acquires a lock and renews it until it is closed, which releases it: {@code try (var held =
-     * client.locks().hold("reports")) { … options.lockId(held.lockId()) … }}.
+     * client.locks().hold("reports")) { … }}. See {@link HeldLock} for the calls that use it.
      */
     public HeldLock hold(Collection<LockWish> wishes, Consumer<LockOptions> options) {
         Lock acquired = acquire(wishes, options);
@@ -94,7 +96,9 @@ public final class Locks {
         // the lock lasts for `ttl` from the request on.
         Clock clock = client.options.clock;
         long askedNanos = clock.nanos();
-        return new HeldLock(this, clock, firstRenewal(acquired.getLockId(), ttl), ttl, askedNanos);
+        HeldLock held = new HeldLock(this, clock, firstRenewal(acquired.getLockId(), ttl), ttl, askedNanos);
+        LockScopes.take(held);
+        return held;
     }
 
     private Lock firstRenewal(String lockId, Duration ttl) {
@@ -158,6 +162,12 @@ public final class Locks {
                 .setReason(reason)
                 .setRequestId(UUID.randomUUID().toString())
                 .build();
-        return client.call(LockServiceGrpc.getBreakLockMethod(), request, options);
+        BreakLockResponse broken = client.call(LockServiceGrpc.getBreakLockMethod(), request, options);
+        own().forget(lockId);
+        return broken;
+    }
+
+    OwnLocks own() {
+        return client.connection.locks;
     }
 }

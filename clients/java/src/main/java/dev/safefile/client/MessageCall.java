@@ -14,17 +14,20 @@ import java.util.function.BooleanSupplier;
 final class MessageCall<Q, A> {
     private final ClientCall<Q, A> call;
     private final Sent sent;
+    private final CountingMarshaller<Q> requests;
     private final ReentrantLock lock = new ReentrantLock();
     private final Condition changed = lock.newCondition();
     private final Deque<A> messages = new ArrayDeque<>();
+    private long requestCount;
     private Status status;
     private Metadata trailers;
     private boolean stalled;
     private Throwable interrupt;
 
-    MessageCall(ClientCall<Q, A> call, Sent sent, int prefetched) {
+    MessageCall(ClientCall<Q, A> call, Sent sent, CountingMarshaller<Q> requests, int prefetched) {
         this.call = call;
         this.sent = sent;
+        this.requests = requests;
         call.start(new Listener(), new Metadata());
         call.request(prefetched);
     }
@@ -35,7 +38,13 @@ final class MessageCall<Q, A> {
     }
 
     void send(Q message) {
+        requestCount++;
         call.sendMessage(message);
+    }
+
+    /** The buffer of a message that was sent, if gRPC is done with it. Otherwise a new one of that size. */
+    byte[] reusable(byte[] buffer) {
+        return requests.done() == requestCount ? buffer : new byte[buffer.length];
     }
 
     /** Ends the requests. */

@@ -12,6 +12,8 @@ import dev.safefile.v1.RevisionKind;
 import dev.safefile.v1.StatFileRequest;
 import dev.safefile.v1.WatchFilesRequest;
 import dev.safefile.v1.WatchFilesResponse;
+import java.io.IOException;
+import java.io.InputStream;
 import java.util.function.Consumer;
 
 /** The calls that change nothing. */
@@ -84,6 +86,19 @@ abstract class Reads extends Calls {
         return contents.resumable(path, volume(given), contents.open(() -> contents.file(path, volume(given), given)));
     }
 
+    /** The same as `download`, but all failures are IOExceptions; see {@link SafefileException#toIOException}. */
+    public InputStream newInputStream(String path) throws IOException {
+        return newInputStream(path, given -> {});
+    }
+
+    public InputStream newInputStream(String path, Consumer<ReadOptions> fill) throws IOException {
+        try {
+            return new DownloadStream(download(path, fill));
+        } catch (SafefileException failure) {
+            throw failure.toIOException();
+        }
+    }
+
     /**
      * Yields the changes of a file or tree as they are committed, in order for each path, until the watch is closed.
      * The first message comes at once: every change committed after it is reported. After a broken connection the watch
@@ -105,6 +120,18 @@ abstract class Reads extends Calls {
                 WatchFilesResponse::getResumeToken,
                 given.resumeToken,
                 options.idle);
+    }
+
+    /**
+     * A watch that yields only changes: each one that is committed after this call has returned, at least once. So call
+     * it, then read the files, then begin the loop.
+     */
+    public ChangeWatch changes(String path) {
+        return changes(path, given -> {});
+    }
+
+    public ChangeWatch changes(String path, Consumer<WatchOptions> fill) {
+        return new ChangeWatch(watch(path, fill), path);
     }
 
     /** Lists the revisions of a path, newest first, over all pages. */

@@ -26,6 +26,7 @@ final class Retry {
     private Long failedNanos;
     private SafefileException unsettled;
     private boolean renewsToken;
+    private Runnable onRefused = () -> {};
     private boolean hasNewToken;
     private boolean persists;
     private boolean endless;
@@ -47,6 +48,18 @@ final class Retry {
         return this;
     }
 
+    /** `tell` is called before another token is asked for. */
+    Retry onRefused(Runnable tell) {
+        onRefused = tell;
+        return this;
+    }
+
+    /** Pauses, and doubles the next pause. For a caller that decides by itself what is repeated, and how often. */
+    void pauseAfter(SafefileException failure) {
+        pause(backoffNanos(), failure);
+        attempts++;
+    }
+
     void after(SafefileException failure) {
         after(failure, Deadline.NEVER);
     }
@@ -56,6 +69,7 @@ final class Retry {
         SafefileException error = settle(failure);
         if (error.code() == Status.Code.UNAUTHENTICATED && renewsToken && !hasNewToken) {
             hasNewToken = true;
+            onRefused.run();
             return;
         }
         if (error.code() != Status.Code.UNAVAILABLE) throw error;

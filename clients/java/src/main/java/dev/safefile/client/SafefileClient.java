@@ -1,5 +1,6 @@
 package dev.safefile.client;
 
+import dev.safefile.v1.MutationResult;
 import dev.safefile.v1.RecoveryServiceGrpc;
 import dev.safefile.v1.StartRestoreRequest;
 import dev.safefile.v1.StartRestoreResponse;
@@ -8,16 +9,21 @@ import dev.safefile.v1.WatchRestoreRequest;
 import dev.safefile.v1.WatchRestoreResponse;
 import io.grpc.Channel;
 import io.grpc.MethodDescriptor;
+import java.io.IOException;
 import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.concurrent.Executor;
 import java.util.function.Consumer;
 
 /**
- * A client of the Safefile service. It holds one connection, which any number of threads may share. Calls block. An
- * interrupt of the thread, or a cancelled {@link io.grpc.Context}, ends them with CANCELLED. All failures are {@link
- * SafefileException}s.
+ * A client of the Safefile service. It holds one connection, which any number of threads may share. Calls block; {@link
+ * #async} has them as futures. An interrupt of the thread, or a cancelled {@link io.grpc.Context}, ends them with
+ * CANCELLED. Failures are {@link SafefileException}s, which the streams of java.io wrap.
  */
 public final class SafefileClient extends History implements AutoCloseable {
     private final Locks locks = new Locks(this);
+    private final AsyncClient async = new AsyncClient(this, AsyncClient.pool());
 
     private SafefileClient(ClientOptions options) {
         super(options);
@@ -34,6 +40,97 @@ public final class SafefileClient extends History implements AutoCloseable {
         options.accept(given);
         if (given.addresses.isEmpty()) throw new IllegalArgumentException("a client needs an address");
         return new SafefileClient(given);
+    }
+
+    /**
+     * Makes a client with the address and credentials that the command `safefile` would use. They come from
+     * SAFEFILE_ADDRESS, SAFEFILE_PROFILE, SAFEFILE_TOKEN_FILE and ~/.config/safefile/config.yaml. Default:
+     * 127.0.0.1:7420. A tokenCommand runs once before this returns.
+     */
+    public static SafefileClient fromEnvironment() {
+        return fromEnvironment(given -> {});
+    }
+
+    /** The same with this profile, as by --profile. */
+    public static SafefileClient fromEnvironment(String profile) {
+        return fromEnvironment(profile, given -> {});
+    }
+
+    /**
+     * The same with options. An option wins over a variable, and that over the profile that the file names itself.
+     * Credentials never go to an address that was given in a stronger place.
+     */
+    public static SafefileClient fromEnvironment(Consumer<ClientOptions> options) {
+        return from(System.getenv(), null, options);
+    }
+
+    public static SafefileClient fromEnvironment(String profile, Consumer<ClientOptions> options) {
+        return from(System.getenv(), Objects.requireNonNull(profile, "profile"), options);
+    }
+
+    static SafefileClient from(Map<String, String> variables, String profile, Consumer<ClientOptions> options) {
+        return of(options.andThen(given -> Access.of(given, profile, variables).applyTo(given)));
+    }
+
+    /** The calls as futures. 64 of them run at a time, on threads that keep no process alive, and 10,000 may wait. */
+    public AsyncClient async() {
+        return async;
+    }
+
+    /** The same on threads of your own, such as virtual ones. */
+    public AsyncClient async(Executor executor) {
+        return new AsyncClient(this, executor);
+    }
+
+    /**
+     * Reads a file, calls `change` with its content, and writes the result unless the file has changed meanwhile. If it
+     * has, the update pauses and begins again. After `attempts` rounds it throws the last conflict. Any other failure
+     * ends it at once, also one with the outcome UNKNOWN: read the file to see whether it has the change.
+     *
+     * <p>An exception of `change` is thrown as it is, and nothing is written. A missing file is PATH_NOT_FOUND unless
+     * `initial` is given.
+     */
+    public <X extends Exception> Updated update(String path, Updater<byte[], X> change) throws X {
+        return update(path, change, given -> {});
+    }
+
+    public <X extends Exception> Updated update(String path, Updater<byte[], X> change, Consumer<UpdateOptions> fill)
+            throws X {
+        return new Update(this, path, filled(new UpdateOptions(), fill)).ofBytes(change);
+    }
+
+    /** The same for a file in UTF-8. Other bytes are never replaced: they fail with INVALID_ARGUMENT. */
+    public <X extends Exception> Updated updateText(String path, Updater<String, X> change) throws X {
+        return updateText(path, change, given -> {});
+    }
+
+    public <X extends Exception> Updated updateText(
+            String path, Updater<String, X> change, Consumer<UpdateOptions> fill) throws X {
+        return new Update(this, path, filled(new UpdateOptions(), fill)).ofText(change);
+    }
+
+    /**
+     * Creates or replaces a file with what `producer` writes, if it returns without an exception. It may close the
+     * stream, and must close or flush the streams that it puts around it.
+     */
+    public MutationResult writeStream(String path, UploadStream.Producer producer) throws IOException {
+        return writeStream(path, producer, given -> {});
+    }
+
+    public MutationResult writeStream(String path, UploadStream.Producer producer, Consumer<UploadOptions> fill)
+            throws IOException {
+        return newOutputStream(path, fill).produce(producer);
+    }
+
+    /** Opens a stream for the new content of a file. Only its `commit` changes the file. Nothing is sent yet. */
+    public UploadStream newOutputStream(String path) {
+        return newOutputStream(path, given -> {});
+    }
+
+    public UploadStream newOutputStream(String path, Consumer<UploadOptions> fill) {
+        UploadOptions given = filled(new UploadOptions(), fill);
+        given.deadline = deadline(given, given.lockWait);
+        return contents.stream(path, volume(given), given.message(), given);
     }
 
     /** Client locks, which last over several calls. A single change needs none: the service locks what it changes. */

@@ -2,6 +2,12 @@ package dev.safefile.client;
 
 import dev.safefile.v1.ErrorReason;
 import io.grpc.Status;
+import java.io.IOException;
+import java.io.InterruptedIOException;
+import java.nio.file.AccessDeniedException;
+import java.nio.file.DirectoryNotEmptyException;
+import java.nio.file.FileAlreadyExistsException;
+import java.nio.file.NoSuchFileException;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
@@ -108,6 +114,28 @@ public final class SafefileException extends RuntimeException {
         return Optional.ofNullable(facts.retryAfter);
     }
 
+    /**
+     * The exception that java.nio.file would throw, with this one as its cause: NoSuchFileException,
+     * FileAlreadyExistsException, DirectoryNotEmptyException, AccessDeniedException, InterruptedIOException for a
+     * cancelled call, or else a plain IOException. An unknown volume, revision or snapshot is no NoSuchFileException.
+     */
+    public IOException toIOException() {
+        String path = metadata().get("path");
+        IOException found;
+        if (is(ErrorReason.ERROR_REASON_PATH_NOT_FOUND)) found = new NoSuchFileException(path, null, getMessage());
+        else if (is(ErrorReason.ERROR_REASON_ALREADY_EXISTS))
+            found = new FileAlreadyExistsException(path, null, getMessage());
+        else if (is(ErrorReason.ERROR_REASON_DIRECTORY_NOT_EMPTY)) found = new DirectoryNotEmptyException(path);
+        else if (code == Status.Code.PERMISSION_DENIED || code == Status.Code.UNAUTHENTICATED) {
+            found = new AccessDeniedException(path, null, getMessage());
+        } else
+            found = code == Status.Code.CANCELLED
+                    ? new InterruptedIOException(getMessage())
+                    : new IOException(getMessage());
+        found.initCause(this);
+        return found;
+    }
+
     /** Converts an error that came inside a message, as in RestoreItem. */
     public static SafefileException of(com.google.rpc.Status status) {
         Status.Code code = Status.fromCodeValue(status.getCode()).getCode();
@@ -116,16 +144,21 @@ public final class SafefileException extends RuntimeException {
 
     /** A copy with another outcome, and with metadata for the keys that it lacks. */
     SafefileException with(Outcome outcome, Map<String, String> metadata) {
-        return copy(facts.with(outcome, metadata), getCause());
+        return copy(getMessage(), facts.with(outcome, metadata), getCause());
+    }
+
+    /** A copy with more in its message and metadata. */
+    SafefileException adding(String sentences, Map<String, String> metadata) {
+        return copy(getMessage() + " " + sentences, facts.with(facts.outcome, metadata), getCause());
     }
 
     /** A copy with another cause. */
     SafefileException causedBy(Throwable cause) {
-        return copy(facts, cause);
+        return copy(getMessage(), facts, cause);
     }
 
-    private SafefileException copy(Facts said, Throwable cause) {
-        SafefileException copy = new SafefileException(code, getMessage(), said, cause);
+    private SafefileException copy(String message, Facts said, Throwable cause) {
+        SafefileException copy = new SafefileException(code, message, said, cause);
         copy.setStackTrace(getStackTrace());
         return copy;
     }

@@ -40,8 +40,9 @@ public final class Snapshots {
                 .setVolume(client.options.volume)
                 .setRequestId(UUID.randomUUID().toString())
                 .mergeFrom(request);
+        CreateSnapshotRequest locked = client.connection.locks.underHeld(sent.build());
         CreateSnapshotResponse made = null;
-        try (var events = client.stream(SnapshotServiceGrpc.getCreateSnapshotMethod(), sent.build(), BREAKS_MAX)) {
+        try (var events = client.stream(SnapshotServiceGrpc.getCreateSnapshotMethod(), locked, BREAKS_MAX)) {
             for (CreateSnapshotResponse event : events) {
                 if (event.hasSnapshot()) made = event;
                 else onProgress.accept(event.getProgress());

@@ -1,6 +1,5 @@
 package dev.safefile.client;
 
-import com.google.protobuf.ByteString;
 import dev.safefile.v1.ChangeTreeRequest;
 import dev.safefile.v1.ChangeTreeResponse;
 import dev.safefile.v1.ContentChunk;
@@ -101,6 +100,7 @@ final class TreeAttempt {
                         filled += length;
                         if (filled < buffer.length) continue;
                         sendChunk(buffer, filled);
+                        buffer = call.reusable(buffer);
                         filled = 0;
                     }
                     if (in.read() >= 0) throw resized(step);
@@ -123,7 +123,7 @@ final class TreeAttempt {
 
     private void sendChunk(byte[] buffer, int length) {
         var chunk = ContentChunk.newBuilder()
-                .setData(ByteString.copyFrom(buffer, 0, length))
+                .setData(Protos.view(buffer).substring(0, length))
                 .setOffset(sentBytes);
         send(ChangeTreeRequest.newBuilder().setChunk(chunk));
         sentBytes += length;

@@ -24,7 +24,11 @@ record TreeChange(Calls client, TreeHeader header, List<TreeTransaction.Step> st
         if (transaction.steps.size() <= TreeTransaction.PATHS_MAX) {
             for (TreeTransaction.Step step : transaction.steps) steps.add(measured(step, buffer, given.requestId));
         }
-        return new TreeChange(client, header, steps, given);
+        return new TreeChange(client, client.connection.locks.underHeld(header, operationsOf(steps)), steps, given);
+    }
+
+    private static List<TreeOperation> operationsOf(List<TreeTransaction.Step> steps) {
+        return steps.stream().map(TreeTransaction.Step::operation).toList();
     }
 
     private static TreeTransaction.Step measured(TreeTransaction.Step step, byte[] buffer, String requestId)
@@ -57,7 +61,7 @@ record TreeChange(Calls client, TreeHeader header, List<TreeTransaction.Step> st
             } catch (SafefileException failure) {
                 if (attempt.heldBytes() > heldBytes) retry.reset();
                 heldBytes = Math.max(heldBytes, attempt.heldBytes());
-                retry.after(failure);
+                retry.after(client.connection.locks.explained(failure, header, operationsOf(steps)));
             } catch (IOException | RuntimeException failure) {
                 // A content could not be read again. The earlier attempt may have committed, so its outcome stays open.
                 if (retry.unsettled() == null) throw failure;

@@ -44,15 +44,10 @@ final class UploadAttempt {
 
     /** Sends the source from `start` on, and returns the answer. */
     MutationResult run(long start) throws IOException {
-        if (Failures.isCancelled()) throw Failures.cancelledBefore(upload.requestId());
-        CallOptions options = CallOptions.DEFAULT.withOnReadyThreshold(CHUNKS_IN_FLIGHT_MAX * upload.chunkBytes());
         sentBytes = start;
-        call = upload.connection().messages(FileOpsServiceGrpc.getUploadFileMethod(), options, 2);
         try {
-            send(UploadFileRequest.newBuilder().setHeader(upload.header()).build());
-            content(start);
-            call.end();
-            return answer();
+            begin();
+            return finish(content(start));
         } catch (IOException failure) {
             // When a thread is interrupted while it reads a file, Java reports an error of the file.
             if (!Failures.isCancelled()) throw failure;
@@ -62,18 +57,45 @@ final class UploadAttempt {
         } finally {
             // When the source failed, the bytes before the failure must not be committed. After an answer this has no
             // effect.
-            call.cancel();
+            cancel();
         }
     }
 
-    private void content(long start) throws IOException {
-        long end = start;
-        if (start > 0 && start == upload.sizeOrMax()) {
-            // The service may hold the whole content, so the source is not read yet.
-            content.ask(start);
-        } else end = chunks(start);
+    /** Starts the call and sends the header. */
+    void begin() {
+        if (Failures.isCancelled()) throw Failures.cancelledBefore(upload.requestId());
+        CallOptions options = CallOptions.DEFAULT.withOnReadyThreshold(CHUNKS_IN_FLIGHT_MAX * upload.chunkBytes());
+        call = upload.connection().messages(FileOpsServiceGrpc.getUploadFileMethod(), options, 2);
+        send(UploadFileRequest.newBuilder().setHeader(upload.header()).build());
+    }
+
+    /** Sends the next chunk of a caller that has no source. Returns the buffer for the one after it. */
+    byte[] push(byte[] data, int length) {
+        content.add(data, length, sentBytes);
+        send(chunk(data, length, sentBytes));
+        sentBytes += length;
+        upload.onProgress().accept(sentBytes);
+        return call.reusable(data);
+    }
+
+    /** Asks for the commit of the content up to `end`, and returns the answer. */
+    MutationResult finish(long end) {
         // An answer before the last byte is final: the server has not been asked to commit.
         ended = send(chunk(new byte[0], 0, end));
+        call.end();
+        return answer();
+    }
+
+    void cancel() {
+        if (call != null) call.cancel();
+    }
+
+    /** Sends the source from `start` on. Returns where it ends. */
+    private long content(long start) throws IOException {
+        if (start == 0 || start != upload.sizeOrMax()) return chunks(start);
+        // The service may hold the whole content, so the source is not read yet.
+        content.ask(start);
+        return start;
     }
 
     /** Sends the chunks behind `start`. Returns where the last one ended, or `start` when there was none. */
@@ -82,10 +104,9 @@ final class UploadAttempt {
         try (InputStream in = upload.source().open()) {
             long offset = content.opened(start);
             if (!skip(in, offset)) return start;
-            while (!call.isAnswered()) {
+            for (byte[] data = new byte[upload.chunkBytes()]; !call.isAnswered(); data = call.reusable(data)) {
                 // Bytes before `start` are read only for the digest.
                 int wanted = (int) Math.min(upload.chunkBytes(), offset < start ? start - offset : Integer.MAX_VALUE);
-                byte[] data = new byte[wanted];
                 int length = in.readNBytes(data, 0, wanted);
                 if (length == 0) break;
                 content.add(data, length, offset);

@@ -1,0 +1,95 @@
+package dev.safefile.client;
+
+import com.google.protobuf.Descriptors.Descriptor;
+import com.google.protobuf.Message;
+import dev.safefile.v1.CreateSnapshotRequest;
+import dev.safefile.v1.HeldTarget;
+import dev.safefile.v1.ImportHeader;
+import dev.safefile.v1.Lock;
+import dev.safefile.v1.LockScope;
+import dev.safefile.v1.LockTarget;
+import dev.safefile.v1.MutationOptions;
+import dev.safefile.v1.PinRevisionRequest;
+import dev.safefile.v1.StartRestoreRequest;
+import dev.safefile.v1.StartTreeJobRequest;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.stream.Stream;
+
+/**
+ * How a request deals with client locks.
+ *
+ * @param lockId the lock that it names, or ""; null when it takes none
+ * @param isJob a job outlasts its call and fails when its lock ends, so it takes only a lock that has all of its path
+ */
+record LockUse(String volume, List<String> paths, String lockId, boolean isJob) {
+    /** `steps` are the parts of the request that travel in other messages. */
+    static LockUse of(Message request, List<? extends Message> steps) {
+        List<String> paths = new ArrayList<>();
+        // A restore to another path leaves its own alone.
+        if (request instanceof StartRestoreRequest restore
+                && !restore.getTargetPath().isEmpty()) {
+            paths.add(restore.getTargetPath());
+        } else addPaths(request, paths);
+        steps.forEach(step -> addPaths(step, paths));
+        boolean isJob = request instanceof StartRestoreRequest
+                || request instanceof StartTreeJobRequest
+                || request instanceof ImportHeader;
+        String lockId = null;
+        // A pin has the options of a change, and refuses a lock.
+        if (valueOf(request, "options") instanceof MutationOptions options) {
+            if (!(request instanceof PinRevisionRequest)) lockId = options.getLockId();
+        } else if ((isJob || request instanceof CreateSnapshotRequest)
+                && !Boolean.TRUE.equals(valueOf(request, "dry_run"))) {
+            lockId = (String) valueOf(request, "lock_id");
+        }
+        return new LockUse(valueOf(request, "volume") instanceof String name ? name : "", paths, lockId, isJob);
+    }
+
+    /** A copy of a request that takes a lock, with this one. */
+    static Message withLock(Message request, String lockId) {
+        Descriptor type = request.getDescriptorForType();
+        Message.Builder copy = request.toBuilder();
+        if (valueOf(request, "options") instanceof MutationOptions options) {
+            copy.setField(
+                    type.findFieldByName("options"),
+                    options.toBuilder().setLockId(lockId).build());
+        } else copy.setField(type.findFieldByName("lock_id"), lockId);
+        return copy.build();
+    }
+
+    /** The targets of the lock that cover one of the paths, or lie below one. */
+    Stream<LockTarget> meets(Lock lock) {
+        if (!volume.isEmpty() && !volume.equals(lock.getVolume())) return Stream.empty();
+        return lock.getTargetsList().stream().map(HeldTarget::getTarget).filter(target -> paths.stream()
+                .anyMatch(path -> meets(target, path)));
+    }
+
+    private boolean meets(LockTarget target, String path) {
+        String locked = target.getPath();
+        return path.equals(locked)
+                || (target.getScope() == LockScope.LOCK_SCOPE_SUBTREE && isBelow(path, locked))
+                || (!isJob && isBelow(locked, path));
+    }
+
+    private static boolean isBelow(String path, String directory) {
+        return directory.isEmpty() || (path.startsWith(directory) && path.startsWith("/", directory.length()));
+    }
+
+    private static void addPaths(Message message, List<String> paths) {
+        // An empty path is the root, and getAllFields leaves it out.
+        if (valueOf(message, "path") instanceof String path) paths.add(path);
+        message.getAllFields().forEach((field, value) -> {
+            if (field.getName().equals("target_path")) paths.add((String) value);
+            for (Object item : value instanceof List<?> items ? items : List.of(value)) {
+                if (item instanceof Message inner && !field.isMapField()) addPaths(inner, paths);
+            }
+        });
+    }
+
+    /** Null when the message has no such field. */
+    private static Object valueOf(Message message, String name) {
+        var field = message.getDescriptorForType().findFieldByName(name);
+        return field == null ? null : message.getField(field);
+    }
+}

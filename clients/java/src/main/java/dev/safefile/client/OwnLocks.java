@@ -1,0 +1,80 @@
+package dev.safefile.client;
+
+import com.google.protobuf.Message;
+import dev.safefile.v1.ErrorReason;
+import dev.safefile.v1.Lock;
+import dev.safefile.v1.LockMode;
+import dev.safefile.v1.LockTarget;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.ConcurrentHashMap;
+
+/**
+ * The client locks that one client has acquired. A change gets the lock of its {@link LockScopes scope}. Any other call
+ * that waits for one of them in vain gets an error that says so.
+ */
+final class OwnLocks {
+    private record Own(Lock lock, Deadline end) {}
+
+    private final Map<String, Own> byId = new ConcurrentHashMap<>();
+
+    /** Records a lock that was acquired or renewed, and forgets those that have expired. */
+    Lock note(Lock lock) {
+        Own own = new Own(lock, Deadline.in(Protos.duration(lock.getRemaining())));
+        if (byId.put(lock.getLockId(), own) == null) byId.values().removeIf(one -> one.end.leftNanos() == 0);
+        return lock;
+    }
+
+    void forget(String lockId) {
+        byId.remove(lockId);
+    }
+
+    <Q> Q underHeld(Q request) {
+        return underHeld(request, List.of());
+    }
+
+    /** The request with the id of the current lock that it would otherwise wait for. */
+    @SuppressWarnings("unchecked")
+    <Q> Q underHeld(Q request, List<? extends Message> steps) {
+        List<HeldLock> current = LockScopes.current();
+        if (current.isEmpty() || !(request instanceof Message message)) return request;
+        LockUse use = LockUse.of(message, steps);
+        if (!"".equals(use.lockId())) return request;
+        for (HeldLock held : current) {
+            if (held.isOf(this) && use.meets(held.lock()).anyMatch(OwnLocks::isExclusive)) {
+                return (Q) LockUse.withLock(message, held.lockId());
+            }
+        }
+        return request;
+    }
+
+    SafefileException explained(SafefileException failure, Object request) {
+        return explained(failure, request, List.of());
+    }
+
+    /** Adds to a LOCK_TIMEOUT that this client holds a lock on a path of the request. */
+    SafefileException explained(SafefileException failure, Object request, List<? extends Message> steps) {
+        if (!failure.is(ErrorReason.ERROR_REASON_LOCK_TIMEOUT) || !(request instanceof Message message)) return failure;
+        LockUse use = LockUse.of(message, steps);
+        for (Own own : byId.values()) {
+            String id = own.lock.getLockId();
+            Optional<LockTarget> target = use.meets(own.lock).findFirst();
+            if (target.isEmpty() || id.equals(use.lockId()) || own.end.leftNanos() == 0) continue;
+            String more = "This client itself holds the lock " + id + " on \""
+                    + target.get().getPath() + "\". ";
+            return failure.adding(more + advice(use, target.get()), Map.of("own_lock_id", id));
+        }
+        return failure;
+    }
+
+    private static String advice(LockUse use, LockTarget target) {
+        if (use.lockId() == null || !isExclusive(target)) return "Release it first.";
+        if (!use.lockId().isEmpty()) return "A call can use only one lock, so acquire its paths together.";
+        return "If this call belongs to its holder, run it in HeldLock.context(), or give the option lockId.";
+    }
+
+    private static boolean isExclusive(LockTarget target) {
+        return target.getMode() != LockMode.LOCK_MODE_SHARED;
+    }
+}

@@ -1,0 +1,87 @@
+package dev.safefile.client;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertNull;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import dev.safefile.v1.ErrorReason;
+import dev.safefile.v1.StartTreeJobRequest;
+import dev.safefile.v1.TreeJobAction;
+import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.List;
+import java.util.Queue;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Future;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.function.Executable;
+
+class OwnLocksTest {
+    private static final byte[] X = {'x'};
+    private static final Duration NOW = Duration.ZERO;
+
+    @Test
+    void changesInsideALockUseIt() throws Exception {
+        try (Place p = new Place();
+                HeldLock outer = p.client.locks().hold(List.of(LockWish.tree(p.at("t"))), options -> {});
+                HeldLock inner = p.client.locks().hold(p.at("d/inner"))) {
+            SafefileClient client = p.client;
+            p.put("free", "moved");
+            client.write(p.at("d/inner"), X, o -> o.lockWait(NOW));
+            client.updateText(p.at("t/a"), text -> "a", o -> o.initial("").lockWait(NOW));
+            client.writeStream(p.at("t/b"), out -> out.write(X), o -> o.lockWait(NOW));
+            client.move(p.at("free"), p.at("t/c"), o -> o.lockWait(NOW));
+            client.transaction(tx -> tx.write(p.at("other"), X).remove(p.at("t/b")), o -> o.lockWait(NOW));
+            client.changeTree(tx -> tx.write(p.at("t/d"), UploadSource.of(X)), o -> o.lockWait(NOW));
+            client.pin(p.at("t/a"), 1);
+            client.async().write(p.at("t/e"), X, o -> o.lockWait(NOW)).get();
+            CompletableFuture.runAsync(outer.context().wrap(() -> {
+                        client.write(p.at("t/f"), X, o -> o.lockWait(NOW));
+                    }))
+                    .get();
+            client.remove(p.at("d"), o -> o.recursive(true).lockWait(NOW));
+            assertEquals("moved", p.text("t/c"));
+            var request =
+                    StartTreeJobRequest.newBuilder().setPath(p.at("t")).setAction(TreeJobAction.TREE_JOB_ACTION_DELETE);
+            assertFalse(client.treeJobs().run(request.build()).hasError());
+            inner.check();
+        }
+    }
+
+    @Test
+    void otherCallsDoNotGetTheLockAndAreToldWhoHasIt() {
+        try (Place p = new Place();
+                Place other = new Place()) {
+            Runnable write = () -> p.client.write(p.at("a"), X, o -> o.lockWait(NOW));
+            Queue<Runnable> late = new ArrayDeque<>();
+            Future<?> begunInside;
+            var wishes =
+                    List.of(LockWish.of(p.at("a")), LockWish.of(p.at("shared")).asShared());
+            try (HeldLock held = p.client.locks().hold(wishes, options -> {})) {
+                SafefileException ofThread = Place.failureOf(CompletableFuture.runAsync(write));
+                assertTrue(
+                        ofThread.getMessage().contains("itself holds the lock " + held.lockId()),
+                        ofThread.getMessage());
+                assertEquals(held.lockId(), ownLockIn(() -> p.client.write(p.at("shared"), X, o -> o.lockWait(NOW))));
+                assertEquals(held.lockId(), ownLockIn(() -> p.client.locks().acquire(wishes, o -> o.lockWait(NOW))));
+                assertNull(ownLockIn(() -> other.client.write(p.at("a"), X, o -> o.lockWait(NOW))));
+                begunInside = p.client.async(late::add).write(p.at("a"), X);
+
+                other.client.locks().breakLock(held.lockId(), "a test");
+                assertTrue(assertThrows(SafefileException.class, write::run).is(ErrorReason.ERROR_REASON_LOCK_LOST));
+                p.put("ab", "not covered");
+            }
+            write.run();
+            late.remove().run();
+            assertTrue(Place.failureOf(begunInside).is(ErrorReason.ERROR_REASON_LOCK_LOST));
+        }
+    }
+
+    private static String ownLockIn(Executable call) {
+        SafefileException failure = assertThrows(SafefileException.class, call);
+        assertTrue(failure.is(ErrorReason.ERROR_REASON_LOCK_TIMEOUT), failure.getMessage());
+        return failure.metadata().get("own_lock_id");
+    }
+}
