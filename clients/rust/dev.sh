@@ -74,8 +74,11 @@ case "${1:-}" in
     ;;
   test)
     offline
+    # The ignored tests need a replica: its address in SAFEFILE_TEST_ADDRESS, its directory in SAFEFILE_TEST_VOLUME.
+    # One of them runs an example.
+    [[ -z "${SAFEFILE_TEST_ADDRESS:-}" ]] || build
     # All members, so that the dependencies are built with the same features as in `build`.
-    cargo test --locked --jobs "$jobs" --workspace --lib
+    cargo test --locked --jobs "$jobs" --workspace --lib -- ${SAFEFILE_TEST_ADDRESS:+--include-ignored}
     ;;
   driver)
     [[ -x "$profile/safefile-conformance" ]] || build

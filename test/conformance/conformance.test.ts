@@ -90,7 +90,8 @@ for (const { name, missing, cwd, build, driver: command, example, check, test: o
     }
     if (own !== undefined)
       test("the client's own tests pass", { timeout: BUILD_MS_MAX }, async () => {
-        await run(own);
+        const { a, volume } = await service;
+        await run(own, { SAFEFILE_TEST_ADDRESS: a, SAFEFILE_TEST_VOLUME: volume });
       });
     if (check !== undefined)
       test("style and types are clean", { timeout: BUILD_MS_MAX }, async () => {

@@ -30,6 +30,8 @@ interface Client {
   readonly metadata: string;
   /** How the metadata names the supported versions. */
   readonly supported: RegExp;
+  /** What its first program adds to hello.txt, at the replica that SAFEFILE_ADDRESS names. */
+  readonly adds?: string;
 }
 
 const CLIENTS: Readonly<Record<string, Client>> = {
@@ -53,6 +55,7 @@ const CLIENTS: Readonly<Record<string, Client>> = {
     files: { go: "main.go" },
     metadata: "tar -xzf *.tar.gz && cat */{LICENSE,go.mod,README.md}",
     supported: /^go 1\.\d+/m,
+    adds: "hello\n",
   },
   rust: {
     packaged: "*.crate",
@@ -60,6 +63,7 @@ const CLIENTS: Readonly<Record<string, Client>> = {
     files: { rust: "src/main.rs" },
     metadata: "tar -xzf *.crate && cat */{LICENSE,Cargo.toml}",
     supported: /^rust-version = "1\.\d+"$/m,
+    adds: "hello\n",
   },
 };
 
@@ -119,6 +123,7 @@ for (const { name, missing, cwd } of languages()) {
         const env = {
           ...newUser(home, project),
           ...caches,
+          SAFEFILE_ADDRESS: address,
           PACKAGES: packages,
           REPOSITORY: pathToFileURL(repository).href,
         };
@@ -131,11 +136,19 @@ for (const { name, missing, cwd } of languages()) {
         for (const [language, file] of Object.entries(client.files)) {
           await writeFile(path.join(project, file), blocksOf(readme, language)[0]!.replace("127.0.0.1:7420", address));
         }
-        assert.match(await shell(run!, project, env), /first\n$/);
+        const printed = await shell(run!, project, env);
         const seconds = (performance.now() - beginMs) / 1_000;
 
         const { bytes, file } = await observer.read("hello.txt");
-        assert.deepEqual([Buffer.from(bytes).toString(), file.revision], ["first", before.file!.revision + 3n]);
+        const found = [Buffer.from(bytes).toString(), file.revision - before.file!.revision];
+        if (client.adds === undefined) {
+          assert.match(printed, /first\n$/);
+          assert.deepEqual(found, ["first", 3n]);
+        } else {
+          assert.deepEqual(found, [`before${client.adds}`, 1n]);
+          const [program] = blocksOf(readme, name);
+          assert.ok(program!.trimEnd().split("\n").length <= 12, "the first program has more than 12 lines");
+        }
         const megabytes = Number.parseInt(await shell("du -s --block-size=MB .", home), 10);
         if (IS_TIMED)
           t.diagnostic(`installed: ${name} client, from ${source} | ${seconds.toFixed(1)} s | ${megabytes} MB`);

@@ -1,4 +1,3 @@
-use std::error::Error as StdError;
 use std::fmt;
 use std::future::Future;
 use std::path::PathBuf;
@@ -7,6 +6,9 @@ use std::sync::Arc;
 
 use tonic::Status;
 use tonic::codegen::http::HeaderValue;
+
+use crate::BoxError;
+use crate::token_command::TokenCommand;
 
 /// How a client proves who it is, and how it knows the server; for [`Client::with_access`](crate::Client::with_access).
 /// Any field but `token` turns on TLS. The PEM files are read for each new connection, so renewed files are used without
@@ -33,7 +35,6 @@ impl Access {
     }
 }
 
-type BoxError = Box<dyn StdError + Send + Sync>;
 type Asked = Pin<Box<dyn Future<Output = Result<String, BoxError>> + Send>>;
 
 /// A token that names the caller: a text, or a function that is asked for each call.
@@ -44,6 +45,7 @@ pub struct Token(Source);
 enum Source {
     Fixed(String),
     Asked(Arc<dyn Fn() -> Asked + Send + Sync>),
+    Command(Arc<TokenCommand>),
 }
 
 impl Token {
@@ -61,9 +63,20 @@ impl Token {
         })))
     }
 
+    pub(crate) fn of_command(command: TokenCommand) -> Self {
+        Token(Source::Command(Arc::new(command)))
+    }
+
+    /// Drops a token that the service has refused, if it was kept.
+    pub(crate) fn forget(&self) {
+        if let Source::Command(command) = &self.0 {
+            command.forget();
+        }
+    }
+
     /// Whether another token can be had when the service refused one.
     pub(crate) fn is_renewed(&self) -> bool {
-        matches!(self.0, Source::Asked(_))
+        !matches!(self.0, Source::Fixed(_))
     }
 
     /// The value of the header `authorization`.
@@ -71,6 +84,7 @@ impl Token {
         let token = match &self.0 {
             Source::Fixed(token) => Ok(token.clone()),
             Source::Asked(source) => source().await,
+            Source::Command(command) => command.token().await.map_err(BoxError::from),
         };
         let found = token.and_then(|token| header(&token).map_err(Into::into));
         found.map_err(|error| Status::unauthenticated(format!("No token for the call: {error}")))
@@ -80,7 +94,7 @@ impl Token {
     pub(crate) fn check(&self) -> Result<(), &'static str> {
         match &self.0 {
             Source::Fixed(token) => header(token).map(drop),
-            Source::Asked(_) => Ok(()),
+            Source::Asked(_) | Source::Command(_) => Ok(()),
         }
     }
 }

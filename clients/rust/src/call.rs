@@ -11,6 +11,7 @@ use crate::Error;
 use crate::access::Token;
 use crate::error::{Outcome, ServiceError};
 use crate::options::{CallOptions, ClientOptions};
+use crate::own_locks::OwnLocks;
 use crate::retry::{Retry, cancelled};
 use crate::trace_context;
 use crate::transport_error::failed;
@@ -20,6 +21,7 @@ use crate::transport_error::failed;
 pub(crate) struct Caller {
     pub(crate) channel: Channel,
     pub(crate) options: Arc<ClientOptions>,
+    pub(crate) own_locks: OwnLocks,
 }
 
 pub(crate) const DEADLINE: Duration = Duration::from_secs(30);
@@ -35,8 +37,7 @@ pub(crate) struct CallContext<'a> {
 
 impl Caller {
     pub(crate) fn retry(&self) -> Retry {
-        let renews_token = self.channel.token.as_ref().is_some_and(Token::is_renewed);
-        Retry::new(self.options.retry.clone()).renewing_token(renews_token)
+        Retry::new(self.options.retry.clone()).renewing(self.channel.token.clone().filter(Token::is_renewed))
     }
 
     pub(crate) fn volume(&self, options: &CallOptions) -> String {

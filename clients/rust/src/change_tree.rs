@@ -8,7 +8,8 @@ use sha2::{Digest, Sha256};
 use tokio::time::sleep_until;
 
 use crate::call::unless_cancelled;
-use crate::change::{check_guards, mutation_options, number};
+use crate::carried::{Carried, Sent};
+use crate::change::{check_guards, number};
 use crate::error::{Error, Outcome};
 use crate::options::ChangeOptions;
 use crate::retry::cancelled;
@@ -67,11 +68,11 @@ impl Client {
         let TreeTransaction { mut steps, mistake } = transaction;
         check_guards(&options.change)?;
         mistake.map_or(Ok(()), Err)?;
-        let carried = mutation_options(&options.change);
-        let (id, cancel) = (carried.request_id.clone(), options.change.call.cancel.as_ref());
+        let Carried { volume, options: carried, sent } = Carried::new(self, &options.change, &paths_of(&steps));
+        let (Sent { id, obstacle }, cancel) = (sent, options.change.call.cancel.as_ref());
         let header = v1::TreeHeader {
-            volume: self.caller.volume(&options.change.call),
-            options: Some(carried),
+            volume,
+            options: carried,
             operation_count: number(steps.len() as u64),
             keep_format: options.keep_format,
         };
@@ -86,7 +87,7 @@ impl Client {
             let mut attempt = TreeAttempt::new(self, &options, &id);
             let failure = match unless_cancelled(cancel, attempt.run(header.clone(), &mut steps)).await {
                 Some(Ok(result)) => return Ok(result),
-                Some(Err(failure)) => failure,
+                Some(Err(failure)) => obstacle.explain(failure),
                 None => cancelled(Some(&id), attempt.unanswered),
             };
             // A content could not be read again. The earlier attempt may have committed, so its outcome stays open.
@@ -105,6 +106,16 @@ impl Client {
             }
         }
     }
+}
+
+/// The paths of all steps, with the targets of moves and copies.
+fn paths_of(steps: &[Step]) -> Vec<&str> {
+    let targets = steps.iter().filter_map(|step| match &step.operation.action {
+        Some(Action::Move(it)) => Some(&it.target_path),
+        Some(Action::Copy(it)) => Some(&it.target_path),
+        _ => None,
+    });
+    steps.iter().map(|step| &step.operation.path).chain(targets).map(String::as_str).collect()
 }
 
 /// Gives each write its size and digest.

@@ -6,10 +6,11 @@ use bytes::Bytes;
 use futures_util::TryStreamExt;
 use tonic::{Request, Response, Status};
 
-use crate::call::{CallContext, Caller};
+use crate::call::Caller;
+use crate::carried::Carried;
 use crate::change::{
-    DATA_BYTES_MAX, attributes, check_guard, check_guards, check_size, condition, edits, edits_bytes, mutation_options,
-    number, present, result, timestamp,
+    DATA_BYTES_MAX, attributes, check_guard, check_guards, check_size, condition, edits, edits_bytes, number, present,
+    result, timestamp,
 };
 use crate::connection::{connect, files, recovery};
 use crate::digest::sha256;
@@ -83,7 +84,7 @@ impl Client {
     /// Makes a client that speaks TLS or sends a token. Needs a tokio runtime.
     pub fn with_access(options: ClientOptions, access: Access) -> Result<Self> {
         let channel = connect(options.addresses.clone(), access)?;
-        Ok(Client { caller: Caller { channel, options: Arc::new(options) } })
+        Ok(Client { caller: Caller { channel, options: Arc::new(options), own_locks: Default::default() } })
     }
 
     /// The connection for the generated stubs of [`v1`]. Their calls are not repeated, and fail with a
@@ -173,13 +174,13 @@ impl Client {
             let options = UploadOptions { change, mode, ..Default::default() };
             return self.upload_with(path, data, options, extras).await;
         }
-        let carried = Carried::new(self, &change);
+        let carried = Carried::new(self, &change, &[path]);
         let sha256 = sha256(&data);
-        let Carried { volume, options, id } = carried;
+        let Carried { volume, options, sent } = carried;
         let (path, update_time) = (path.into(), extras.modified_time.map(timestamp));
         let request = v1::WriteFileRequest { volume, path, options, data, mode, sha256, update_time };
         let stub = |channel, request| async move { files(channel).write_file(request).await };
-        result(self.change(&change, &id, request, stub).await?.result, &id)
+        result(self.change(&change, &sent, request, stub).await?.result, &sent.id)
     }
 
     /// Creates or replaces a file of any size. The source is read no faster than the server takes its bytes. When the
@@ -205,10 +206,11 @@ impl Client {
         let source = source.into();
         let size_bytes = options.size_bytes.or(source.bytes().map(|bytes| bytes.len() as u64));
         let digest = options.sha256.clone().or_else(|| source.bytes().map(|bytes| sha256(bytes)));
+        let Carried { volume, options: carried, sent } = Carried::new(self, &options.change, &[path]);
         let header = v1::UploadHeader {
-            volume: self.caller.volume(&options.change.call),
+            volume,
             path: path.into(),
-            options: Some(mutation_options(&options.change)),
+            options: carried,
             mode: options.mode,
             update_time: extras.modified_time.map(timestamp),
             size_bytes: size_bytes.map(number),
@@ -216,33 +218,33 @@ impl Client {
             explicit_end: true,
             ..Default::default()
         };
-        upload(&self.caller, source, &options, header).await
+        upload(&self.caller, source, &options, header).await.map_err(|error| sent.obstacle.explain(error))
     }
 
     /// Adds 1 byte to 1 MiB at the end of a file, which is created if missing. Readers see all added bytes or none.
     pub async fn append(&self, path: &str, data: impl Into<Bytes>, options: AppendOptions) -> Result<Appended> {
         let data = data.into();
         let AppendOptions { change, mode } = options;
-        let Carried { volume, options, id } = Carried::new(self, &change);
-        check_size(data.len(), "data", &id)?;
+        let Carried { volume, options, sent } = Carried::new(self, &change, &[path]);
+        check_size(data.len(), "data", &sent.id)?;
         let sha256 = sha256(&data);
         let request = v1::AppendFileRequest { volume, path: path.into(), options, data, mode, sha256 };
         let stub = |channel, request| async move { files(channel).append_file(request).await };
-        let answer = self.change(&change, &id, request, stub).await?;
+        let answer = self.change(&change, &sent, request, stub).await?;
         let offset = u64::try_from(answer.offset).unwrap_or_default();
-        Ok(Appended { result: result(answer.result, &id)?, offset })
+        Ok(Appended { result: result(answer.result, &sent.id)?, offset })
     }
 
     /// Replaces parts of a file that exists. Readers see all edits or none. Give 1 to 1,000 edits, by rising offset,
     /// without overlap, and with at most 1 MiB of data together.
     pub async fn patch(&self, path: &str, parts: &[Edit], options: PatchOptions) -> Result<v1::MutationResult> {
         let PatchOptions { change, sha256 } = options;
-        let Carried { volume, options, id } = Carried::new(self, &change);
-        check_size(edits_bytes(parts), "edits", &id)?;
+        let Carried { volume, options, sent } = Carried::new(self, &change, &[path]);
+        check_size(edits_bytes(parts), "edits", &sent.id)?;
         let sha256 = sha256.unwrap_or_default();
         let request = v1::PatchFileRequest { volume, path: path.into(), options, edits: edits(parts), sha256 };
         let stub = |channel, request| async move { files(channel).patch_file(request).await };
-        result(self.change(&change, &id, request, stub).await?.result, &id)
+        result(self.change(&change, &sent, request, stub).await?.result, &sent.id)
     }
 
     /// Changes mode, modification time or extended attributes of a file, as one revision.
@@ -252,7 +254,7 @@ impl Client {
         changed: Attributes,
         change: ChangeOptions,
     ) -> Result<v1::MutationResult> {
-        let Carried { volume, options, id } = Carried::new(self, &change);
+        let Carried { volume, options, sent } = Carried::new(self, &change, &[path]);
         let attributes = attributes(changed);
         let request = v1::SetAttributesRequest {
             volume,
@@ -264,7 +266,7 @@ impl Client {
             remove_xattrs: attributes.remove_xattrs,
         };
         let stub = |channel, request| async move { files(channel).set_attributes(request).await };
-        result(self.change(&change, &id, request, stub).await?.result, &id)
+        result(self.change(&change, &sent, request, stub).await?.result, &sent.id)
     }
 
     /// Moves a file or directory atomically, and makes missing parents of the target. A directory may hold at most
@@ -273,7 +275,7 @@ impl Client {
         let MoveOptions { mut change, target: at_target } = options;
         self.caller.allow_for_tree(&mut change.call);
         check_guard("etag", at_target.condition.etag.as_ref())?;
-        let Carried { volume, options, id } = Carried::new(self, &change);
+        let Carried { volume, options, sent } = Carried::new(self, &change, &[source, target]);
         let request = v1::MoveFileRequest {
             volume,
             path: source.into(),
@@ -283,15 +285,15 @@ impl Client {
             target_precondition: condition(&at_target.condition),
         };
         let stub = |channel, request| async move { files(channel).move_file(request).await };
-        let answer = self.change(&change, &id, request, stub).await?;
-        Ok(Moved { result: result(answer.result, &id)?, source_revision: answer.source_revision })
+        let answer = self.change(&change, &sent, request, stub).await?;
+        Ok(Moved { result: result(answer.result, &sent.id)?, source_revision: answer.source_revision })
     }
 
     /// Copies a file, or one of its revisions, and makes missing parents of the target.
     pub async fn copy(&self, source: &str, target: &str, options: CopyOptions) -> Result<v1::MutationResult> {
         let CopyOptions { change, target: at_target, revision } = options;
         check_guard("etag", at_target.condition.etag.as_ref())?;
-        let Carried { volume, options, id } = Carried::new(self, &change);
+        let Carried { volume, options, sent } = Carried::new(self, &change, &[source, target]);
         let request = v1::CopyFileRequest {
             volume,
             path: source.into(),
@@ -302,16 +304,16 @@ impl Client {
             revision,
         };
         let stub = |channel, request| async move { files(channel).copy_file(request).await };
-        result(self.change(&change, &id, request, stub).await?.result, &id)
+        result(self.change(&change, &sent, request, stub).await?.result, &sent.id)
     }
 
     /// Makes a directory and its missing parents.
     pub async fn make_directory(&self, path: &str, options: MakeDirectoryOptions) -> Result<v1::MutationResult> {
         let MakeDirectoryOptions { change, mode, allow_existing } = options;
-        let Carried { volume, options, id } = Carried::new(self, &change);
+        let Carried { volume, options, sent } = Carried::new(self, &change, &[path]);
         let request = v1::MakeDirectoryRequest { volume, path: path.into(), options, mode, allow_existing };
         let stub = |channel, request| async move { files(channel).make_directory(request).await };
-        result(self.change(&change, &id, request, stub).await?.result, &id)
+        result(self.change(&change, &sent, request, stub).await?.result, &sent.id)
     }
 
     /// Deletes a file. Its content stays readable as revision `backup_revision`.
@@ -320,26 +322,27 @@ impl Client {
         if recursive {
             self.caller.allow_for_tree(&mut change.call);
         }
-        let Carried { volume, options, id } = Carried::new(self, &change);
+        let Carried { volume, options, sent } = Carried::new(self, &change, &[path]);
         let request = v1::DeleteFileRequest { volume, path: path.into(), options, recursive };
         let stub = |channel, request| async move { files(channel).delete_file(request).await };
-        result(self.change(&change, &id, request, stub).await?.result, &id)
+        result(self.change(&change, &sent, request, stub).await?.result, &sent.id)
     }
 
     /// Makes up to 1,000 changes on many paths: all are committed or none is, even after a crash. Conditions belong to
     /// the steps; leave those of `change` unset.
     pub async fn transaction(&self, steps: Transaction, change: ChangeOptions) -> Result<Transacted> {
-        let Carried { volume, options, id } = Carried::new(self, &change);
+        let Carried { volume, options, sent } = Carried::new(self, &change, &steps.paths());
         steps.check_guards()?;
-        check_size(steps.data_bytes(), "operations", &id)?;
+        check_size(steps.data_bytes(), "operations", &sent.id)?;
         let request = v1::ExecuteTransactionRequest { volume, options, operations: steps.operations };
         let stub = |channel, request| async move { files(channel).execute_transaction(request).await };
-        let answer = self.change(&change, &id, request, stub).await?;
-        Ok(Transacted { result: result(answer.result, &id)?, items: answer.items })
+        let answer = self.change(&change, &sent, request, stub).await?;
+        Ok(Transacted { result: result(answer.result, &sent.id)?, items: answer.items })
     }
 
     /// Yields the changes of a file or tree as they are committed, in order for each path. The first message comes at
     /// once: every change committed after it is reported. After a broken connection the watch resumes by itself.
+    /// [`changes`](Self::changes) yields the changes alone.
     pub fn watch(&self, path: &str, options: WatchOptions) -> BoxStream<v1::WatchFilesResponse> {
         let WatchOptions { volume, cancel, recursive, resume_token } = options;
         let volume = self.caller.volume(&CallOptions { volume, ..Default::default() });
@@ -362,39 +365,9 @@ impl Client {
 
     /// Makes the content of an earlier revision the live file, as a new revision.
     pub async fn rollback(&self, path: &str, revision: i64, change: ChangeOptions) -> Result<v1::MutationResult> {
-        let Carried { volume, options, id } = Carried::new(self, &change);
+        let Carried { volume, options, sent } = Carried::new(self, &change, &[path]);
         let request = v1::RollbackFileRequest { volume, path: path.into(), options, revision };
         let stub = |channel, request| async move { recovery(channel).rollback_file(request).await };
-        result(self.change(&change, &id, request, stub).await?.result, &id)
-    }
-
-    pub(crate) async fn change<I, O, F, R>(&self, options: &ChangeOptions, id: &str, request: I, stub: F) -> Result<O>
-    where
-        I: Clone,
-        F: Fn(Channel, Request<I>) -> R,
-        R: Future<Output = Result<Response<O>, Status>>,
-    {
-        check_guards(options)?;
-        let context = CallContext {
-            deadline: self.caller.deadline(&options.call, options.lock_wait),
-            cancel: options.call.cancel.as_ref(),
-            request_id: Some(id),
-        };
-        self.caller.unary(context, request, stub).await
-    }
-}
-
-/// The fields that every request for a change has.
-struct Carried {
-    volume: String,
-    options: Option<v1::MutationOptions>,
-    id: String,
-}
-
-impl Carried {
-    fn new(client: &Client, change: &ChangeOptions) -> Self {
-        let options = mutation_options(change);
-        let id = options.request_id.clone();
-        Carried { volume: client.caller.volume(&change.call), options: Some(options), id }
+        result(self.change(&change, &sent, request, stub).await?.result, &sent.id)
     }
 }

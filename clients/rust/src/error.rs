@@ -43,6 +43,23 @@ pub enum Error {
     /// The options of the client cannot be used.
     #[error("{0}")]
     Configuration(String),
+    /// The function of an update failed, and nothing was written.
+    #[error("the function of the update failed, so nothing was written: {0}")]
+    Function(#[source] crate::BoxError),
+    /// The content is not UTF-8, and nothing was written.
+    #[error("{path} is not UTF-8 at byte {offset}, so nothing was written: use update() for its bytes")]
+    NotText {
+        /// The path that was read.
+        path: String,
+        /// The position of the first byte that is not valid.
+        offset: usize,
+    },
+    /// A watch may have missed changes.
+    #[error("changes may be missing: list the files again, and go on with the resume_token of this error")]
+    Gap {
+        /// Give this as [`WatchOptions::resume_token`](crate::WatchOptions::resume_token) to go on after the gap.
+        resume_token: String,
+    },
 }
 
 impl Error {
@@ -64,13 +81,6 @@ impl Error {
 impl From<ServiceError> for Error {
     fn from(error: ServiceError) -> Self {
         Error::Service(Box::new(error))
-    }
-}
-
-/// For readers of a [`Download`](crate::Download) through `AsyncRead`. `get_ref` has the original error.
-impl From<Error> for io::Error {
-    fn from(error: Error) -> Self {
-        io::Error::other(error)
     }
 }
 

@@ -71,7 +71,15 @@ impl HeldLock {
         &self.lock
     }
 
-    /// Pass this as `lock_id` to the changes that are made under the lock.
+    /// Runs `work` so that its changes of the locked paths, through this client and its clones, use the lock without
+    /// being told. Tasks that it spawns do not get the lock, and neither does a job that it only starts: both may outlive
+    /// the lock.
+    pub fn scope<F: Future>(&self, work: F) -> impl Future<Output = F::Output> {
+        // Each layer would hold a copy of `work`, and nested locks would overflow the stack of a debug build.
+        self.locks.caller.own_locks.scope(&self.lock, Box::pin(work))
+    }
+
+    /// Pass this as `lock_id` to changes that are made under the lock, but outside its [`scope`](Self::scope).
     pub fn lock_id(&self) -> &str {
         &self.lock.lock_id
     }

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use crate::call::CallContext;
-use crate::change::{check_guard, mutation_options, present, refusal, request_id, result, timestamp};
+use crate::carried::Carried;
+use crate::change::{check_guard, present, refusal, request_id, result, timestamp};
 use crate::connection::recovery;
 use crate::follow::{Followed, follow};
 use crate::options::{AsOf, CallOptions, ChangeOptions, Overwrite, RestoreOptions, WatchRestoreOptions};
@@ -103,11 +104,10 @@ impl Client {
     /// Brings a deleted file back, as a new revision. Revision 0 is the newest with content. Fails with
     /// `ALREADY_EXISTS` when something is at the path.
     pub async fn undelete(&self, path: &str, revision: i64, change: ChangeOptions) -> Result<v1::MutationResult> {
-        let (volume, options) = (self.caller.volume(&change.call), mutation_options(&change));
-        let id = options.request_id.clone();
-        let request = v1::UndeleteFileRequest { volume, path: path.into(), options: Some(options), revision };
+        let Carried { volume, options, sent } = Carried::new(self, &change, &[path]);
+        let request = v1::UndeleteFileRequest { volume, path: path.into(), options, revision };
         let stub = |channel, request| async move { recovery(channel).undelete_file(request).await };
-        result(self.change(&change, &id, request, stub).await?.result, &id)
+        result(self.change(&change, &sent, request, stub).await?.result, &sent.id)
     }
 
     /// Protects a revision from retention.
@@ -122,11 +122,11 @@ impl Client {
 
     async fn set_pinned(&self, path: &str, revision: i64, pinned: bool, call: &CallOptions) -> Result<v1::Revision> {
         let change = ChangeOptions { call: call.clone(), ..Default::default() };
-        let (volume, options) = (self.caller.volume(call), mutation_options(&change));
-        let id = options.request_id.clone();
-        let request = v1::PinRevisionRequest { volume, path: path.into(), options: Some(options), revision, pinned };
+        // A pin changes no path, and the service takes no lock for it.
+        let Carried { volume, options, sent } = Carried::new(self, &change, &[]);
+        let request = v1::PinRevisionRequest { volume, path: path.into(), options, revision, pinned };
         let stub = |channel, request| async move { recovery(channel).pin_revision(request).await };
-        present(self.change(&change, &id, request, stub).await?.revision)
+        present(self.change(&change, &sent, request, stub).await?.revision)
     }
 
     /// The retention policies of the volume, sorted by path.

@@ -10,14 +10,19 @@ mod access;
 mod archives;
 mod call;
 mod captures;
+mod carried;
 mod change;
 mod change_tree;
+mod changes;
 mod channel;
 mod client;
 mod connection;
 mod digest;
 mod download;
+mod environment;
 mod error;
+mod error_kind;
+mod file_writer;
 mod follow;
 mod held_lock;
 mod history;
@@ -25,10 +30,12 @@ mod links;
 mod locks;
 mod mirror;
 mod options;
+mod own_locks;
 mod pages;
 mod part;
 mod past;
 mod point;
+mod profiles;
 mod reads;
 mod resumption;
 mod retry;
@@ -37,22 +44,29 @@ mod revisions;
 mod script;
 mod snapshots;
 mod source;
+#[cfg(test)]
+mod tests;
+mod text_file;
 mod tls;
+mod token_command;
 mod trace_context;
 mod transaction;
 mod transport_error;
 mod tree_attempt;
 mod tree_jobs;
 mod tree_transaction;
+mod update;
 mod upload;
 
 pub use access::{Access, Token};
 pub use captures::Captures;
 pub use change_tree::TreeOptions;
+pub use changes::Changed;
 pub use channel::Channel;
 pub use client::{Appended, Client, Listed, Moved, Transacted};
 pub use download::Download;
 pub use error::{ConditionViolation, Error, FieldViolation, Outcome, QuotaViolation, Resource, ServiceError};
+pub use file_writer::FileWriter;
 pub use held_lock::HeldLock;
 pub use links::LinkOptions;
 pub use locks::{LockOptions, LockTarget, Locks, LocksOptions};
@@ -70,6 +84,7 @@ pub use source::Source;
 pub use transaction::Transaction;
 pub use tree_jobs::TreeJobs;
 pub use tree_transaction::{TREE_PATHS_MAX, TreeTransaction};
+pub use update::{UpdateOptions, Updated};
 
 pub use bytes::Bytes;
 pub use prost_types;
@@ -78,6 +93,9 @@ pub use tonic;
 
 /// The result of a call.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
+
+/// Any error of a function that the client calls.
+pub type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
 /// A stream that can be kept in a variable and sent to another task.
 pub type BoxStream<T> = std::pin::Pin<Box<dyn futures_util::Stream<Item = Result<T>> + Send>>;

@@ -4,7 +4,8 @@ use std::time::SystemTime;
 
 use bytes::Bytes;
 
-use crate::change::{mutation_options, result, timestamp};
+use crate::carried::Carried;
+use crate::change::{result, timestamp};
 use crate::connection::files;
 use crate::options::ChangeOptions;
 use crate::{Client, Result, v1};
@@ -39,17 +40,16 @@ impl Client {
     /// Makes a symbolic link at `path`, or replaces one atomically. A relative `target` counts from its directory.
     pub async fn link(&self, path: &str, target: impl Into<Bytes>, options: LinkOptions) -> Result<v1::MutationResult> {
         let LinkOptions { change, overwrite, modified_time } = options;
-        let carried = mutation_options(&change);
-        let id = carried.request_id.clone();
+        let Carried { volume, options, sent } = Carried::new(self, &change, &[path]);
         let request = v1::MakeLinkRequest {
-            volume: self.caller.volume(&change.call),
+            volume,
             path: path.into(),
-            options: Some(carried),
+            options,
             target: target.into(),
             overwrite,
             update_time: modified_time.map(timestamp),
         };
         let stub = |channel, request| async move { files(channel).make_link(request).await };
-        result(self.change(&change, &id, request, stub).await?.result, &id)
+        result(self.change(&change, &sent, request, stub).await?.result, &sent.id)
     }
 }

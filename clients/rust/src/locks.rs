@@ -97,19 +97,24 @@ impl Locks {
             deadline: self.caller.deadline(&options.call, options.lock_wait),
             ..self.caller.reading(&options.call)
         };
+        let paths: Vec<_> = request.targets.iter().map(|target| target.path.as_str()).collect();
+        let obstacle = self.caller.own_locks.obstacle(&request.volume, &paths, "");
         let stub = |channel, request| async move { locks(channel).acquire_lock(request).await };
-        present(self.caller.unary(context, request, stub).await?.lock)
+        let answer = self.caller.unary(context, request, stub).await.map_err(|error| obstacle.explain(error))?;
+        present(answer.lock).inspect(|lock| self.caller.own_locks.note(lock))
     }
 
     /// Extends a lock to `ttl` from now. Default: the server's own. Fails with `LOCK_LOST` when the lock has ended.
     pub async fn renew(&self, lock_id: &str, ttl: Option<Duration>, options: &CallOptions) -> Result<v1::Lock> {
         let request = v1::RenewLockRequest { lock_id: lock_id.into(), ttl: ttl.map(duration) };
         let stub = |channel, request| async move { locks(channel).renew_lock(request).await };
-        present(self.caller.unary(self.caller.reading(options), request, stub).await?.lock)
+        let answer = self.caller.unary(self.caller.reading(options), request, stub).await?;
+        present(answer.lock).inspect(|lock| self.caller.own_locks.note(lock))
     }
 
     /// Releases a lock. Returns false when it had ended before.
     pub async fn release(&self, lock_id: &str, options: &CallOptions) -> Result<bool> {
+        self.caller.own_locks.forget(lock_id);
         let request = v1::ReleaseLockRequest { lock_id: lock_id.into() };
         let stub = |channel, request| async move { locks(channel).release_lock(request).await };
         Ok(self.caller.unary(self.caller.reading(options), request, stub).await?.released)
@@ -139,8 +144,9 @@ impl Locks {
         }
     }
 
-    /// Runs `work` while holding the lock, and releases the lock afterwards. When the lock is lost meanwhile,
-    /// `with_lock` fails even if `work` succeeds, since another holder may have made changes at the same time.
+    /// Runs `work` in the [`scope`](HeldLock::scope) of the lock, and releases the lock afterwards. When the lock is
+    /// lost meanwhile, `with_lock` fails even if `work` succeeds, since another holder may have made changes at the
+    /// same time.
     pub async fn with_lock<T: Into<LockTarget>, R, W>(
         &self,
         targets: impl IntoIterator<Item = T>,
@@ -151,7 +157,7 @@ impl Locks {
         W: AsyncFnOnce(&HeldLock) -> Result<R>,
     {
         let held = self.hold(targets, options).await?;
-        let done = work(&held).await;
+        let done = held.scope(work(&held)).await;
         let lost = held.error();
         // A failed release does not turn successful work into an error: the lock expires by itself.
         held.release().await.ok();

@@ -77,6 +77,7 @@ pub struct ChangeOptions {
     /// The order among waiting operations: -100 to 100, higher first.
     pub priority: i32,
     /// The client lock under which the change is made. The change fails with `LOCK_LOST` when the lock has ended.
+    /// Default: the lock in [scope](crate::HeldLock::scope), if it is in the way.
     pub lock_id: Option<String>,
     /// Stored with the revision. No secrets.
     pub labels: HashMap<String, String>,

@@ -4,6 +4,7 @@ use tokio::time::Instant;
 use tonic::Code;
 use uuid::Uuid;
 
+use crate::access::Token;
 use crate::error::{Error, Outcome, ServiceError};
 
 /// How often, and for how long, an `UNAVAILABLE` call is repeated with the same request id.
@@ -41,27 +42,28 @@ pub(crate) struct Retry {
     failed_at: Option<Instant>,
     /// The failure of an attempt that may have committed.
     unknown: Option<Box<ServiceError>>,
-    renews_token: bool,
+    /// The token of the client, if another one can be had when the service refuses it.
+    token: Option<Token>,
     has_new_token: bool,
 }
 
 impl Retry {
     pub(crate) fn new(policy: RetryPolicy) -> Self {
-        Retry { policy, attempts: 1, failed_at: None, unknown: None, renews_token: false, has_new_token: false }
+        Retry { policy, attempts: 1, failed_at: None, unknown: None, token: None, has_new_token: false }
     }
 
-    /// Says whether another token can be had when the service refused one.
-    pub(crate) fn renewing_token(self, renews_token: bool) -> Self {
-        Retry { renews_token, ..self }
+    pub(crate) fn renewing(self, token: Option<Token>) -> Self {
+        Retry { token, ..self }
     }
 
     /// Returns the time of the next attempt when the call may be repeated, or else the error to report.
     pub(crate) fn next(&mut self, failure: Error, end: Option<Instant>) -> Result<Instant, Error> {
         let error = match self.settle(failure) {
             Error::Service(error)
-                if error.code == Code::Unauthenticated && self.renews_token && !self.has_new_token =>
+                if error.code == Code::Unauthenticated && self.token.is_some() && !self.has_new_token =>
             {
                 self.has_new_token = true;
+                self.token.iter().for_each(Token::forget);
                 return Ok(Instant::now());
             }
             Error::Service(error) if error.code == Code::Unavailable => error,
@@ -141,7 +143,7 @@ pub(crate) fn cancelled(request_id: Option<&str>, outcome: Outcome) -> Error {
 }
 
 /// A number from 0 to 1, which spreads the repeats of many clients. It need not be hard to guess.
-fn random_fraction() -> f64 {
+pub(crate) fn random_fraction() -> f64 {
     f64::from(Uuid::new_v4().as_fields().0) / f64::from(u32::MAX)
 }
 

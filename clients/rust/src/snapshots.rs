@@ -47,6 +47,7 @@ impl Snapshots {
     ) -> Result<v1::CreateSnapshotResponse> {
         self.client.fill_volume(&mut request.volume, options);
         fill_request_id(&mut request.request_id);
+        self.client.caller.own_locks.fill(&mut request.lock_id, &request.volume, &[request.path.as_str()]);
         let stub = |channel, request| async move { snapshots(channel).create_snapshot(request).await };
         let cancel = options.cancel.clone();
         let mut events = follow_at_most(&self.client.caller, cancel, Followed::anew(request), stub, BREAKS_MAX);

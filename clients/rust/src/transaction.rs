@@ -139,6 +139,16 @@ impl Transaction {
         self.etags.iter().try_for_each(|etag| check_guard("etag", Some(etag)))
     }
 
+    /// The paths of all steps, with the targets of moves and copies.
+    pub(crate) fn paths(&self) -> Vec<&str> {
+        let targets = self.operations.iter().filter_map(|step| match &step.action {
+            Some(Action::Move(it)) => Some(&it.target_path),
+            Some(Action::Copy(it)) => Some(&it.target_path),
+            _ => None,
+        });
+        self.operations.iter().map(|step| &step.path).chain(targets).map(String::as_str).collect()
+    }
+
     /// How many bytes of data all steps hold together.
     pub(crate) fn data_bytes(&self) -> usize {
         let bytes = |operation: &v1::TransactionOperation| match &operation.action {

@@ -36,8 +36,12 @@ impl TreeJobs {
     }
 
     /// Starts a job and waits for its end. Only the state `Succeeded` means that all of it is done. To see
-    /// its progress, use [`start`](Self::start) and [`watch`](Self::watch).
-    pub async fn run(&self, request: v1::StartTreeJobRequest, options: &CallOptions) -> Result<v1::TreeJob> {
+    /// its progress, use [`start`](Self::start) and [`watch`](Self::watch). Unlike `start`, it uses a lock in scope.
+    pub async fn run(&self, mut request: v1::StartTreeJobRequest, options: &CallOptions) -> Result<v1::TreeJob> {
+        self.client.fill_volume(&mut request.volume, options);
+        let paths = [request.path.as_str(), request.target_path.as_str()];
+        let paths = if request.target_path.is_empty() { &paths[..1] } else { &paths[..] };
+        self.client.caller.own_locks.fill(&mut request.lock_id, &request.volume, paths);
         let started = self.start(request, options).await?;
         self.watch(&started.job_id, options).try_fold(started, |_, job| async { Ok(job) }).await
     }

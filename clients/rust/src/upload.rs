@@ -399,7 +399,7 @@ mod tests {
     #[tokio::test]
     async fn a_stream_that_is_over_took_no_header() {
         let channel = connection::connect(vec!["127.0.0.1:1".into()], Default::default()).unwrap();
-        let caller = Caller { channel, options: ClientOptions::default().into() };
+        let caller = Caller { channel, options: ClientOptions::default().into(), own_locks: Default::default() };
         let mut upload = Upload {
             caller: &caller,
             options: &UploadOptions::default(),

@@ -1,0 +1,64 @@
+//! Tests against a replica. They are ignored unless `dev.sh test` is given one, as the conformance suite does.
+
+mod changes;
+mod environment;
+mod file_writer;
+mod own_locks;
+mod update;
+
+use std::path::PathBuf;
+use std::process::Command;
+use std::{env, fs};
+
+use uuid::Uuid;
+
+use crate::Client;
+
+/// A directory of one test on the volume of the replica.
+struct Site {
+    client: Client,
+    directory: String,
+}
+
+impl Site {
+    fn new() -> Self {
+        let site = Site { client: Client::new(address()).unwrap(), directory: format!("rust-{}", Uuid::new_v4()) };
+        fs::create_dir(site.on_disk("")).unwrap();
+        site
+    }
+
+    fn path(&self, name: &str) -> String {
+        format!("{}/{name}", self.directory)
+    }
+
+    fn on_disk(&self, name: &str) -> PathBuf {
+        volume().join(self.path(name))
+    }
+
+    fn text(&self, name: &str) -> String {
+        fs::read_to_string(self.on_disk(name)).unwrap()
+    }
+}
+
+fn address() -> String {
+    env::var("SAFEFILE_TEST_ADDRESS").unwrap()
+}
+
+fn volume() -> PathBuf {
+    env::var_os("SAFEFILE_TEST_VOLUME").unwrap().into()
+}
+
+#[test]
+#[ignore = "needs a replica"]
+fn the_first_program_of_the_readme_runs() {
+    let (_, rest) = include_str!("../README.md").split_once("```rust\n").unwrap();
+    let (program, _) = rest.split_once("```").unwrap();
+    assert_eq!(program, include_str!("../examples/first.rs"));
+    assert!(program.lines().count() <= 12);
+    let built = env::current_exe().unwrap().ancestors().nth(2).unwrap().join("examples/first");
+    let before = fs::read_to_string(volume().join("hello.txt")).unwrap_or_default();
+    for _ in 0..2 {
+        assert!(Command::new(&built).env_clear().env("SAFEFILE_ADDRESS", address()).status().unwrap().success());
+    }
+    assert_eq!(fs::read_to_string(volume().join("hello.txt")).unwrap(), before + "hello\nhello\n");
+}
