@@ -64,6 +64,7 @@ const CLIENTS: Readonly<Record<string, Client>> = {
     files: { rust: "src/main.rs" },
     metadata: "tar -xzf *.crate && cat */{LICENSE,Cargo.toml}",
     supported: /^rust-version = "1\.\d+"$/m,
+    adds: "hello\n",
   },
 };
 
