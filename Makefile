@@ -47,7 +47,7 @@ dist/bundle/licenses.txt: $(bundled)
 clients/cli/bundle/licenses.txt: $(bundled) clients/cli/package.json $(shell find clients/cli/src)
 	@node dist/scripts/bundle/main.js command
 
-console-pictures: build ## make the pictures of docs/console.md, by the console's test in Chromium
+console-pictures: build ## make the pictures of docs/console.md, by the console's tests in Chromium
 	@$(redis) && SAFEFILE_TEST_PICTURES=docs/console node scripts/test.mjs test/console/browser
 
 # ONLY="server client" for some; REPOSITORY=https://HOST/PATH names the repository in them. See docs/install.md.

@@ -179,7 +179,7 @@ export const SLOW: readonly Slow[] = [
 
   // These need Chromium, Go, a C compiler, Prometheus, shells, Python or the kernel's headers.
   { path: "test/console/browser" },
-  { path: "test/console/browser-links" },
+  { path: "test/console/browser-history" },
   { path: "test/linear/" },
   { path: "test/locks/leases/chaos" },
   { path: "test/monitoring/telemetry/metrics", only: /^Prometheus has data/ },

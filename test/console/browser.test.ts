@@ -27,31 +27,20 @@ test("in the console, a person", { skip: whyNoBrowser, timeout }, async (t) => {
   const { ops, ci, deploy } = other;
   const tab = await Tab.open(cleanup, served.url);
   const { page } = tab;
-  const step = (name: string, act: () => Promise<void>) =>
-    t.test(name, { timeout }, async (t) => {
-      await act().catch(async (error: unknown) => {
-        t.diagnostic(`${tab.faults.join("\n")}\n${(await page.locator("body").ariaSnapshot()).slice(0, 1_500)}`);
-        throw error;
-      });
-      assert.deepEqual(tab.faults.splice(0), []);
-    });
+  const step = tab.stepsOf(t);
   const onVolume = (file: string) => readFile(path.join(site.volume, file), "utf8");
   const write = (file: string, content: string | Buffer) => ci.write(file, Buffer.from(content));
   const open = (file: string, rest = "") => tab.visit(`files?path=${encodeURIComponent(file)}${rest}`);
   const dialog = page.getByRole("dialog");
-  const signIn = async (token: string) => {
-    await page.getByLabel("Token", { exact: true }).fill(token);
-    await tab.press("Sign in");
-  };
 
   await step("signs in, and stays signed in", async () => {
     await tab.visit("");
-    await signIn("“quoted”");
+    await tab.signIn("“quoted”");
     await tab.sees("This is no token");
-    await signIn("wrong");
+    await tab.signIn("wrong");
     await tab.sees("does not know the token");
     await tab.inspect("sign-in");
-    await signIn(` ${tokenOf("ops")} `);
+    await tab.signIn(` ${tokenOf("ops")} `);
     await tab.sees("token:ops");
     await page.reload();
     await tab.row("config").waitFor();
@@ -230,6 +219,7 @@ test("in the console, a person", { skip: whyNoBrowser, timeout }, async (t) => {
         (succeeded + rejected + failed).toLocaleString("en"),
       );
     });
+    await tab.sees("keeps no second copy");
     assert.equal(await page.locator("canvas").count(), 6);
     await tab.inspect("cluster", "dark", "phone");
     await tab.press("Table of Memory");
@@ -287,7 +277,7 @@ test("in the console, a person", { skip: whyNoBrowser, timeout }, async (t) => {
   await step("with few rights sees and does only what the policies allow", async () => {
     await open(GATEWAY);
     await tab.press("Sign out");
-    await signIn(tokenOf("reader"));
+    await tab.signIn(tokenOf("reader"));
     await tab.sees("You do not have this right");
     assert.doesNotMatch(await page.content(), /payments/);
     await page.getByLabel("Go to a path").fill("/docs/runbook.md");

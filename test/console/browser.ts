@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import path from "node:path";
+import type { TestContext } from "node:test";
 import axe from "axe-core";
 import { chromium, type Locator, type Page } from "playwright-core";
 import type { Cleanup } from "../support/cleanup.js";
@@ -54,6 +55,24 @@ export class Tab {
     );
   }
 
+  /** Makes subtests that fail on any of `faults`, and that tell what the page showed when they fail. */
+  stepsOf(parent: TestContext): (name: string, act: () => Promise<void>) => Promise<void> {
+    return (name, act) =>
+      parent.test(name, async (t) => {
+        await act().catch(async (error: unknown) => {
+          const shown = await this.page.locator("body").ariaSnapshot();
+          t.diagnostic(`${this.faults.join("\n")}\n${shown.slice(0, 4_000)}`);
+          throw error;
+        });
+        assert.deepEqual(this.faults.splice(0), []);
+      });
+  }
+
+  async signIn(token: string): Promise<void> {
+    await this.page.getByLabel("Token", { exact: true }).fill(token);
+    await this.press("Sign in");
+  }
+
   async visit(route: string): Promise<void> {
     await this.page.goto(`${this.url}#/${route}`);
   }
@@ -75,14 +94,20 @@ export class Tab {
   }
 
   private async photograph(file: string, isWhole: boolean): Promise<void> {
-    const bottom =
-      'Math.ceil(scrollY + [...document.querySelectorAll("main .card")].at(-1).getBoundingClientRect().bottom)';
+    // A feed is cut after its first entries.
+    const parts = "main .card:not(.card .card), .feed > li:nth-child(-n + 4)";
+    const bottom = `Math.ceil(scrollY + [...document.querySelectorAll("${parts}")].at(-1).getBoundingClientRect().bottom)`;
     if (isWhole)
       await this.page.setViewportSize({
         ...DESKTOP,
         height: Math.max(440, 24 + (await this.page.evaluate<number>(bottom))),
       });
     await this.page.screenshot({ path: file, caret: "initial" });
+  }
+
+  /** A picture of a part of the page, for the docs. */
+  async portray(name: string, part: Locator): Promise<void> {
+    if (PICTURES) await part.screenshot({ path: path.join(PICTURES, `${name}.png`), caret: "initial" });
   }
 
   /** Checks accessibility and width in both themes and on a phone. The docs show the looks in `pictured`. */

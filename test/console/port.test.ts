@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
-import { copyFileSync, readFileSync } from "node:fs";
+import { copyFileSync, globSync, readFileSync } from "node:fs";
 import type { IncomingMessage } from "node:http";
 import { type RequestOptions, request } from "node:https";
 import { connect } from "node:net";
@@ -14,8 +14,13 @@ import type { DescService } from "@bufbuild/protobuf";
 import { Code, createClient } from "@connectrpc/connect";
 import { createGrpcWebTransport } from "@connectrpc/connect-web";
 import { AdminService } from "#gen/admin_service_pb.js";
+import { CaptureService } from "#gen/capture_service_pb.js";
 import { FileOpsService } from "#gen/file_ops_service_pb.js";
+import { HistoryService } from "#gen/history_service_pb.js";
+import { LockService } from "#gen/lock_service_pb.js";
 import { RecoveryService } from "#gen/recovery_service_pb.js";
+import { SnapshotService } from "#gen/snapshot_service_pb.js";
+import { ROOT } from "../../scripts/packages/contents.js";
 import { loadConfig } from "../../services/config/config.js";
 import { eventually } from "../install/machine.js";
 import { Authority, type Pair } from "../support/authority.js";
@@ -114,6 +119,28 @@ test("the console's port", async (t) => {
     assert.equal(await statusOf(post({}, EMPTY_MESSAGE, "/safefile.v1.FileOpsService/WriteFile")), 404);
     for (const hex of ["", "00", "0100000000", "0000000009", "0000000001ff"])
       assert.match(String(await buffer(await post({}, Buffer.from(hex, "hex")))), /grpc-status: 3\r\n/, hex);
+  });
+
+  await t.test("offers exactly the RPCs that the console's source calls", async () => {
+    const source = globSync(`${ROOT}/console/src/**/*.{ts,tsx}`)
+      .map((file) => readFileSync(file, "utf8"))
+      .join();
+    const services = [
+      AdminService,
+      CaptureService,
+      FileOpsService,
+      HistoryService,
+      LockService,
+      RecoveryService,
+      SnapshotService,
+    ];
+    for (const { parent, name, localName } of services.flatMap(({ methods }) => methods)) {
+      // The console refuses this type of a call that it offers, so no handler runs.
+      const status = await statusOf(
+        post({ "content-type": "text/plain" }, EMPTY_MESSAGE, `/${parent.typeName}/${name}`),
+      );
+      assert.equal(status, source.includes(`.${localName}(`) ? 415 : 404, name);
+    }
   });
 
   await t.test("knows callers by token and by certificate", async () => {

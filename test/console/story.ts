@@ -31,10 +31,11 @@ const BAD = GOOD.replace("payments.prod", "payments.staging")
 
 export async function writePast(cleanup: Cleanup, site: Site): Promise<void> {
   const { replica, ops, ci, deploy } = await site.start(await startRedis({ cleanup }));
-  await ci.write(GATEWAY, Buffer.from(GOOD.replace("2000", "1000")));
+  const old = { modifiedTime: new Date(Date.now() - 3 * DAY_MS) };
+  await ci.write(GATEWAY, Buffer.from(GOOD.replace("2000", "1000")), old);
   for (const name of ["config/features.json", "docs/runbook.md", "web/index.html", "web/prices.csv", "web/style.css"])
-    await ci.write(name, Buffer.from(`good ${name}\n`));
-  await ops.write(GATEWAY, Buffer.from(GOOD));
+    await ci.write(name, Buffer.from(`good ${name}\n`), old);
+  await ops.write(GATEWAY, Buffer.from(GOOD), old);
   await deploy.write("web/index.html", Buffer.from("bad\n"));
   await deploy.write("web/debug.log", Buffer.from("extra\n"));
   for (const name of ["web/prices.csv", "config/features.json"]) await deploy.remove(name);

@@ -14,6 +14,7 @@ import { Loaded, Notice } from "../parts/status.js";
 import { Table } from "../parts/table.js";
 import { Badge, Time, type Tone } from "../parts/text.js";
 import { Charts } from "./charts.js";
+import { MirrorCard } from "./mirror.js";
 
 const WINDOW_MINUTES = Object.entries({ "15 min": 15, Hour: 60, "6 hours": 360, Day: 1_440, Week: 10_080 });
 
@@ -58,6 +59,7 @@ export function Cluster({ args }: { args: Arguments }) {
               <RedisServers servers={report.redis} />
               {report.volume && <Volume volume={report.volume} />}
             </div>
+            <MirrorCard />
           </>
         )}
       </Loaded>

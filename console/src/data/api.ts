@@ -2,9 +2,12 @@
 import { Code, ConnectError, createClient, type Interceptor } from "@connectrpc/connect";
 import { createGrpcWebTransport } from "@connectrpc/connect-web";
 import { AdminService } from "#gen/admin_service_pb.js";
+import { CaptureService } from "#gen/capture_service_pb.js";
 import { FileOpsService } from "#gen/file_ops_service_pb.js";
+import { HistoryService } from "#gen/history_service_pb.js";
 import { LockService } from "#gen/lock_service_pb.js";
 import { RecoveryService } from "#gen/recovery_service_pb.js";
+import { SnapshotService } from "#gen/snapshot_service_pb.js";
 import { ErrorInfoSchema } from "#rpc/error_details_pb.js";
 import { Kept } from "./kept.js";
 
@@ -30,6 +33,9 @@ const transport = createGrpcWebTransport({ baseUrl: new URL(".", location.href).
 
 export const files = createClient(FileOpsService, transport);
 export const recovery = createClient(RecoveryService, transport);
+export const past = createClient(HistoryService, transport);
+export const snapshots = createClient(SnapshotService, transport);
+export const captures = createClient(CaptureService, transport);
 export const locks = createClient(LockService, transport);
 export const admin = createClient(AdminService, transport);
 

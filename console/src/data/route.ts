@@ -3,7 +3,9 @@ import { useLayoutEffect, useState } from "preact/hooks";
 
 export type Arguments = Readonly<Record<string, string | undefined>>;
 
-export function linkTo(page: string, values: Record<string, string | number | bigint | undefined> = {}): string {
+export type LinkArguments = Readonly<Record<string, string | number | bigint | undefined>>;
+
+export function linkTo(page: string, values: LinkArguments = {}): string {
   const given = Object.entries(values).flatMap(([name, value]) => ((value ?? "") === "" ? [] : [[name, `${value}`]]));
   return `#/${page}${given.length > 0 ? "?" : ""}${new URLSearchParams(given).toString().replaceAll("%2F", "/")}`;
 }

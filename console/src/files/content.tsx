@@ -1,4 +1,5 @@
-import { files, infoOf, recovery } from "../data/api.js";
+import type { Point } from "#gen/common_pb.js";
+import { files, infoOf, past, recovery } from "../data/api.js";
 import { useQuery } from "../data/query.js";
 import { bytes, nameOf, visible } from "../parts/format.js";
 import { Loaded, Notice } from "../parts/status.js";
@@ -10,10 +11,18 @@ const SHOWN_LINES_MAX = 5_000;
 const DOWNLOAD_BYTES_MAX = 256 * 1024 * 1024;
 const DOWNLOAD_START_MS = 60_000;
 
+/** A revision, 0 for the live file, or what the path held at a point. */
+type Version = bigint | Point;
+
 /** Reads up to `limit` bytes, or all for 0. A stream that was cut off throws. */
-async function read(path: string, revision: bigint, limit: number, signal: AbortSignal): Promise<Blob> {
+async function read(path: string, version: Version, limit: number, signal: AbortSignal): Promise<Blob> {
   const chunks: BlobPart[] = [];
-  for await (const { part } of files.readFile({ path, revision, limit: BigInt(limit) }, { signal })) {
+  const range = { path, limit: BigInt(limit) };
+  const parts =
+    typeof version === "bigint"
+      ? files.readFile({ ...range, revision: version }, { signal })
+      : past.readPast({ ...range, point: version }, { signal });
+  for await (const { part } of parts) {
     if (part.case === "header" && part.value.sizeBytes > DOWNLOAD_BYTES_MAX)
       throw new Error(`The console downloads up to ${bytes(DOWNLOAD_BYTES_MAX)}. Use “safefile get” for this file.`);
     if (part.case === "chunk") chunks.push(part.value.data.slice());
@@ -22,9 +31,9 @@ async function read(path: string, revision: bigint, limit: number, signal: Abort
   return new Blob(chunks, { type: "application/octet-stream" });
 }
 
-export async function download(path: string, revision: bigint): Promise<void> {
+export async function download(path: string, version: Version): Promise<void> {
   const ended = new AbortController();
-  const href = URL.createObjectURL(await read(path, revision, 0, ended.signal).finally(() => ended.abort()));
+  const href = URL.createObjectURL(await read(path, version, 0, ended.signal).finally(() => ended.abort()));
   Object.assign(document.createElement("a"), { href, download: nameOf(path) }).click();
   setTimeout(() => URL.revokeObjectURL(href), DOWNLOAD_START_MS);
 }
@@ -46,14 +55,15 @@ async function linkAt(path: string, revision: bigint, signal: AbortSignal): Prom
   return targetOf((await recovery.getRevision({ path, revision }, { signal })).revision);
 }
 
-export function Content({ path, revision }: { path: string; revision: bigint }) {
+export function Content({ path, version }: { path: string; version: Version }) {
   const query = useQuery("", async (signal) => {
     try {
-      const content = new Uint8Array(await (await read(path, revision, SHOWN_BYTES_MAX + 1, signal)).arrayBuffer());
+      const content = new Uint8Array(await (await read(path, version, SHOWN_BYTES_MAX + 1, signal)).arrayBuffer());
       const isCut = content.length > SHOWN_BYTES_MAX;
       return { text: textOf(content, isCut), isCut };
     } catch (error) {
-      const target = infoOf(error)?.reason === "PATH_INVALID" && (await linkAt(path, revision, signal));
+      const mayBeLink = typeof version === "bigint" && infoOf(error)?.reason === "PATH_INVALID";
+      const target = mayBeLink && (await linkAt(path, version, signal));
       if (!target) throw error;
       return target;
     }

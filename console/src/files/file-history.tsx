@@ -26,6 +26,7 @@ export function FileHistory({ path, args }: { path: string; args: Arguments }) {
   const file = query.data?.[0]?.file;
   const revisions = query.data?.flatMap((page) => page.revisions) ?? [];
   const own = revisions.filter((each) => each.path === path);
+  const isDeletedOutside = !file && own[0] !== undefined && hasContent(own[0]);
   const shown = shownIn(args, file, own);
   const onRestored = (sentence: string): void => {
     setNews(sentence);
@@ -56,7 +57,10 @@ export function FileHistory({ path, args }: { path: string; args: Arguments }) {
         {news && <Notice tone="good">{news}</Notice>}
       </div>
       {query.data && !file && (
-        <Notice tone="warn">This file was deleted or moved. Restore a revision to bring it back.</Notice>
+        <Notice tone="warn">
+          {isDeletedOutside ? "Another program has deleted or moved this file." : "This file was deleted or moved."}{" "}
+          Restore a revision to bring it back.
+        </Notice>
       )}
       {file?.externallyChanged && (
         <Notice tone="warn">Another program has changed this file. The next change keeps that as a revision.</Notice>
@@ -71,6 +75,15 @@ export function FileHistory({ path, args }: { path: string; args: Arguments }) {
                 </p>
               )}
               <ol class="timeline">
+                {(isDeletedOutside || file?.externallyChanged) && (
+                  <li>
+                    <div>
+                      <strong>Now</strong>{" "}
+                      {file ? <Badge tone="warn">Changed outside</Badge> : <Badge tone="bad">Deleted outside</Badge>}
+                      <small>by another program, not captured yet</small>
+                    </div>
+                  </li>
+                )}
                 {revisions.map((each) => (
                   <Entry
                     key={`${each.revision} ${each.path}`}

@@ -3,12 +3,17 @@ import { FileType, RevisionKind } from "#gen/common_pb.js";
 import { files, recovery, unlessNotFound } from "../data/api.js";
 import { useQuery } from "../data/query.js";
 import { type Arguments, go, linkTo, typedPath } from "../data/route.js";
+import { Operations } from "../operations/operations.js";
 import { nameOf, visible } from "../parts/format.js";
 import { PageHead } from "../parts/layout.js";
 import { Loaded } from "../parts/status.js";
 import { PathLink } from "../parts/text.js";
+import { Past } from "../past/past.js";
+import { pointIn } from "../past/point.js";
+import { Protection } from "../protection/protection.js";
 import { Directory } from "./directory.js";
 import { FileHistory } from "./file-history.js";
+import { Sizes } from "./sizes.js";
 import { TreeChanges } from "./tree-changes.js";
 
 /** A deleted file still has its page. For any other missing path, the history below it is shown. */
@@ -23,14 +28,28 @@ async function typeAt(path: string, signal: AbortSignal): Promise<"file" | "dire
 
 export function Files({ args }: { args: Arguments }) {
   const { path = "", view } = args;
+  // Another directory opens in the same view, and at the same point.
+  const kept = { view, ...pointIn(args) };
+  return (
+    <>
+      <PathBar path={path} kept={kept} />
+      {view === "past" ? <Past path={path} args={args} /> : <Present path={path} args={args} />}
+    </>
+  );
+}
+
+function Present({ path, args }: { path: string; args: Arguments }) {
+  const { view, tab } = args;
   const type = useQuery(path, (signal) => typeAt(path, signal));
   return (
     <>
-      <PathBar path={path} />
       {!type.data && <PageHead title={visible(nameOf(path)) || "Files"} />}
       <Loaded query={type}>
         {(found) => {
           if (found === "file") return <FileHistory path={path} args={args} />;
+          if (view === "operations") return <Operations path={path} />;
+          if (view === "protection") return <Protection path={path} />;
+          if (view === "sizes") return <Sizes key={tab} path={path} hasFiles={tab !== "directories"} />;
           if (found === "directory" && view !== "changes") return <Directory path={path} />;
           return <TreeChanges path={path} isMissing={found === "missing"} />;
         }}
@@ -39,12 +58,12 @@ export function Files({ args }: { args: Arguments }) {
   );
 }
 
-function PathBar({ path }: { path: string }) {
+function PathBar({ path, kept }: { path: string; kept: Arguments }) {
   const [text, setText] = useState("");
   const names = path === "" ? [] : path.split("/");
   const open = (event: Event): void => {
     event.preventDefault();
-    go(linkTo("files", { path: typedPath(text) }));
+    go(linkTo("files", { path: typedPath(text), ...kept }));
   };
   return (
     <div class="path-bar">
@@ -52,7 +71,7 @@ function PathBar({ path }: { path: string }) {
         <ol>
           {["", ...names.map((_, at) => names.slice(0, at + 1).join("/"))].map((each) => (
             <li key={each} aria-current={each === path}>
-              <PathLink path={each} text={nameOf(each) || "Volume"} />
+              <PathLink path={each} text={nameOf(each) || "Volume"} args={kept} />
             </li>
           ))}
         </ol>

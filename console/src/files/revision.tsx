@@ -1,5 +1,5 @@
 import { type Revision, RevisionKind } from "#gen/common_pb.js";
-import { callerName, visible, words } from "../parts/format.js";
+import { callerName, count, visible, words } from "../parts/format.js";
 import { Badge, type Tone } from "../parts/text.js";
 
 /** Whether the revision is a file or a link, which can be shown and restored. */
@@ -38,4 +38,12 @@ export function Kind({ revision }: { revision: Revision }) {
   if (kind === RevisionKind.MOVE && !hasContent(revision)) return <Badge tone="bad">Moved away</Badge>;
   const [text, tone] = KINDS[kind] ?? [words(RevisionKind[kind]), "plain"];
   return <Badge tone={tone}>{text}</Badge>;
+}
+
+/** How many paths of an operation got a revision of one kind. */
+export function KindCount({ kind, paths }: { kind: RevisionKind; paths: bigint }) {
+  const [text, tone] = KINDS[kind] ?? [words(RevisionKind[kind]), "plain"];
+  // Both ends of a move have this kind.
+  const shown = kind === RevisionKind.MOVE ? "Moved from or to" : text;
+  return <Badge tone={tone}>{`${shown}: ${count(paths)}`}</Badge>;
 }

@@ -61,7 +61,7 @@ export function RollbackDialog({ path, source, onDone, onClose }: RollbackProps)
             diff ? (
               <Difference answer={diff} titles={["Now", "Afterwards"]} isReversed />
             ) : (
-              <Content path={source.path} revision={revision} />
+              <Content path={source.path} version={revision} />
             )
           }
         </Loaded>

@@ -90,7 +90,7 @@ export function Viewer({ path, shown: { from, to, isComparing }, file, revisions
       {isComparing ? (
         <Comparison key={key} path={path} from={from!} to={to} />
       ) : (
-        <Content key={key} path={path} revision={to} />
+        <Content key={key} path={path} version={to} />
       )}
     </section>
   );

@@ -65,7 +65,7 @@ function Entry({ incident }: { incident: Incident }) {
       <div class="actions">
         <h2>{words(IncidentKind[kind])}</h2>
         <Badge tone={resolveTime ? "plain" : "bad"}>{resolveTime ? "Over" : "Open"}</Badge>
-        {path && <PathLink path={path} to={revision || undefined} />}
+        {path && <PathLink path={path} args={{ to: revision || undefined }} />}
         <Time at={createTime} />
       </div>
       <p>{visible(message)}</p>

@@ -23,7 +23,8 @@ export function bytes(value: number | bigint): string {
 export function duration(ms: number): string {
   if (ms < 1_000) return `${rounded(ms)} ms`;
   if (ms < 120_000) return `${rounded(ms / 1_000)} s`;
-  return ms < 7_200_000 ? `${Math.round(ms / 60_000)} min` : `${rounded(ms / 3_600_000)} h`;
+  if (ms < 7_200_000) return `${Math.round(ms / 60_000)} min`;
+  return ms < 172_800_000 ? `${rounded(ms / 3_600_000)} h` : `${rounded(ms / 86_400_000)} days`;
 }
 
 /** Rounds down, so that a single failure never shows as 100 %. */

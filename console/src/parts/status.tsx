@@ -4,6 +4,7 @@ import type { ComponentChildren } from "preact";
 import type { Action } from "../data/action.js";
 import { hasCode, isUnanswered, token } from "../data/api.js";
 import type { Query } from "../data/query.js";
+import type { Scan } from "../data/scan.js";
 import type { Stream } from "../data/stream.js";
 import { visible } from "./format.js";
 import { Badge, type Tone } from "./text.js";
@@ -58,6 +59,23 @@ export const Loading = () => (
     Loading…
   </p>
 );
+
+/** Says that a scan is under way, or why it has broken off. */
+export function Scanning({ scan, children }: { scan: Scan<unknown>; children: ComponentChildren }) {
+  if (scan.isDone) return null;
+  return scan.error ? (
+    <Problem error={scan.error}>
+      What you see is not complete.{" "}
+      <button type="button" class="link" onClick={scan.restart}>
+        Try again
+      </button>
+    </Problem>
+  ) : (
+    <p class="more loading" role="status">
+      {children}
+    </p>
+  );
+}
 
 const STATES = {
   connecting: "Connecting",

@@ -1,6 +1,6 @@
 import type { Timestamp } from "@bufbuild/protobuf/wkt";
 import type { ComponentChildren } from "preact";
-import { linkTo } from "../data/route.js";
+import { type LinkArguments, linkTo } from "../data/route.js";
 import { moment, msOf, visible } from "./format.js";
 
 export type Tone = "plain" | "good" | "warn" | "bad" | "info";
@@ -20,8 +20,8 @@ export function Time({ at }: { at: Timestamp | undefined }) {
   );
 }
 
-export const PathLink = ({ path, text = path, to }: { path: string; text?: string; to?: bigint }) => (
-  <a class="path" href={linkTo("files", { path, to })}>
+export const PathLink = ({ path, text = path, args }: { path: string; text?: string; args?: LinkArguments }) => (
+  <a class="path" href={linkTo("files", { path, ...args })}>
     <bdi>{visible(text) || "the whole volume"}</bdi>
   </a>
 );

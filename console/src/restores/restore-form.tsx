@@ -1,13 +1,11 @@
-import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { useState } from "preact/hooks";
-import { OverwritePolicy } from "#gen/recovery_service_pb.js";
+import { OverwritePolicy, type StartRestoreRequest } from "#gen/recovery_service_pb.js";
 import { useAction } from "../data/action.js";
 import { recovery } from "../data/api.js";
 import { type Arguments, go, linkTo, typedPath } from "../data/route.js";
 import { PageHead } from "../parts/layout.js";
 import { Problem } from "../parts/status.js";
-
-const HOUR_MS = 3_600_000;
+import { anHourAgo, type PointArguments, PointFields, pointIn, toPoint, useSnapshots } from "../past/point.js";
 
 const WAYS = {
   replace: ["Bring back changed and deleted files", "Files that were created since then stay."],
@@ -16,15 +14,16 @@ const WAYS = {
   copy: ["Restore to another directory", "The tree itself does not change."],
 };
 
-/** The value of a datetime-local field, in whole seconds. */
-const fieldOf = (ms: number): string =>
-  new Date(ms - new Date(ms).getTimezoneOffset() * 60_000).toISOString().slice(0, 19);
+function asOf(point: PointArguments): StartRestoreRequest["point"] {
+  const { kind } = toPoint(point);
+  if (kind.case === "time") return { case: "asOfTime", value: kind.value };
+  return { case: kind.case === "snapshot" ? "asOfSnapshot" : "asOfOperation", value: kind.value ?? "" };
+}
 
 export function RestoreForm({ args }: { args: Arguments }) {
   const [path, setPath] = useState(args.path ?? "");
-  // A time from a link keeps its milliseconds until the user changes the field.
-  const [givenMs] = useState(/^\d{1,13}$/.test(args.at ?? "") ? Number(args.at) : Date.now() - HOUR_MS);
-  const [time, setTime] = useState<string>();
+  const [point, setPoint] = useState(pointIn(args) ?? anHourAgo());
+  const offered = useSnapshots("");
   const [way, setWay] = useState("replace");
   const [target, setTarget] = useState("");
   const preview = useAction(async () => {
@@ -34,7 +33,7 @@ export function RestoreForm({ args }: { args: Arguments }) {
     const { restoreId } = await recovery.startRestore({
       path: typedPath(path),
       tree: true,
-      point: { case: "asOfTime", value: timestampFromMs(time === undefined ? givenMs : new Date(time).getTime()) },
+      point: asOf(point),
       overwritePolicy: way === "missing" ? OverwritePolicy.NEVER : OverwritePolicy.ALWAYS,
       deleteExtra: way === "exact",
       targetPath,
@@ -55,16 +54,7 @@ export function RestoreForm({ args }: { args: Arguments }) {
             onInput={(event) => setPath(event.currentTarget.value)}
           />
         </label>
-        <label>
-          As it was at ({Intl.DateTimeFormat().resolvedOptions().timeZone})
-          <input
-            type="datetime-local"
-            step={1}
-            required
-            defaultValue={fieldOf(givenMs)}
-            onInput={(event) => setTime(event.currentTarget.value)}
-          />
-        </label>
+        <PointFields point={point} offered={offered} onChange={setPoint} />
         <fieldset>
           <legend>What to do</legend>
           {Object.entries(WAYS).map(([name, [title, detail]]) => (

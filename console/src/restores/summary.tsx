@@ -18,8 +18,11 @@ export function State({ restore: { request, progress } }: { restore: Restore }) 
 }
 
 export function titleOf({ request }: Restore): string {
+  const preview = request?.dryRun ? "Preview: " : "";
+  if (request?.point.case === "undo" && request.point.value.operationId && !request.path)
+    return `${preview}Undo of an operation`;
   const verb = request?.point.case === "undo" ? "Undo in" : "Restore of";
-  return `${request?.dryRun ? "Preview: " : ""}${verb} ${visible(request?.path ?? "") || "the whole volume"}`;
+  return `${preview}${verb} ${visible(request?.path ?? "") || "the whole volume"}`;
 }
 
 /** The point that a restore goes back to. */
@@ -28,6 +31,7 @@ export function Point({ restore: { request } }: { restore: Restore }) {
   if (point?.case === "asOfTime") return <Time at={point.value} />;
   if (point?.case === "asOfOperation") return <>operation {point.value}</>;
   if (point?.case === "asOfSnapshot") return <>snapshot {point.value}</>;
+  if (point?.case === "undo" && point.value.operationId) return <>before operation {point.value.operationId}</>;
   if (point?.case === "undo") return <>before {point.value.restoreId ? "an earlier restore" : "certain changes"}</>;
   return <>the point of its preview</>;
 }

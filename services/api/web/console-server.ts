@@ -29,7 +29,9 @@ export interface Route {
 /** The RPCs that the console uses. Its port offers no others. */
 const OFFERED: ReadonlySet<string> = new Set([
   ...["StatFile", "ListFiles", "ReadFile", "WatchFiles", "CopyFile"],
-  ...["ListRevisions", "DiffRevisions", "RollbackFile"],
+  ...["ListRevisions", "GetRevision", "DiffRevisions", "RollbackFile", "GetMirror"],
+  ...["StatPast", "ListPast", "ReadPast", "ListOperations", "DiffTree", "GetUsage", "ListSnapshots"],
+  ...["GetStatus", "StartCapture", "WatchCapture", "CancelCapture", "ListCaptureSchedules"],
   ...["StartRestore", "GetRestore", "ListRestores", "WatchRestore", "CancelRestore"],
   ...["ListLocks", "GetWaitGraph", "BreakLock", "ListIncidents", "ListAuditEvents", "GetReport", "GetVersion"],
 ]);

@@ -1,0 +1,81 @@
+import { type Duration, durationMs } from "@bufbuild/protobuf/wkt";
+import { useRef } from "preact/hooks";
+import type { Mirror } from "#gen/recovery_service_pb.js";
+import { infoOf, recovery } from "../data/api.js";
+import { useQuery } from "../data/query.js";
+import { bytes, duration, visible } from "../parts/format.js";
+import { Card } from "../parts/layout.js";
+import { Loaded, Notice } from "../parts/status.js";
+import { Badge, Time, type Tone } from "../parts/text.js";
+
+const msIn = (span: Duration | undefined): number => (span ? durationMs(span) : 0);
+
+function stateOf({ refused, problem, lag, lagMax, completeTime }: Mirror): readonly [string, Tone] {
+  if (refused) return ["Refuses this volume", "bad"];
+  if (problem) return ["Failing", "bad"];
+  if (msIn(lag) > msIn(lagMax)) return ["Lags", "bad"];
+  return completeTime ? ["In time", "good"] : ["First copy under way", "warn"];
+}
+
+/** The second copy of the history. */
+export function MirrorCard() {
+  // Each further question would count as a rejected call in the figures of this very page.
+  const hasNone = useRef(false);
+  const load = async (signal: AbortSignal): Promise<{ mirror?: Mirror | undefined }> => {
+    try {
+      return hasNone.current ? {} : await recovery.getMirror({}, { signal });
+    } catch (error) {
+      hasNone.current = infoOf(error)?.metadata.cause === "none";
+      if (hasNone.current) return {};
+      throw error;
+    }
+  };
+  const query = useQuery("", load, 5_000);
+  const [state, tone] = query.data?.mirror ? stateOf(query.data.mirror) : (["None", "plain"] as const);
+  return (
+    <Card title="Mirror" actions={query.data && !query.error && <Badge tone={tone}>{state}</Badge>}>
+      <Loaded query={query}>
+        {({ mirror }) =>
+          mirror ? (
+            <Facts mirror={mirror} />
+          ) : (
+            <p class="padded muted">
+              This replica keeps no second copy of the history. The setting <code>mirrorUrl</code> turns that on.
+            </p>
+          )
+        }
+      </Loaded>
+    </Card>
+  );
+}
+
+function Facts({ mirror }: { mirror: Mirror }) {
+  const { url, problem, expiryProblem, completeTime, stateTime, lag, lagMax, keep, bytesPending } = mirror;
+  const facts = {
+    "Complete up to": completeTime ? <Time at={completeTime} /> : "Nothing has arrived yet",
+    Lag: `${duration(msIn(lag))}, of ${duration(msIn(lagMax))} at most`,
+    "To send": bytes(bytesPending),
+    "Newest state": stateTime ? <Time at={stateTime} /> : "–",
+    "States stay for": duration(msIn(keep)),
+  };
+  return (
+    <>
+      {problem && <Notice tone="bad">{visible(problem)}</Notice>}
+      {expiryProblem && <Notice tone="warn">Old states cannot be removed: {visible(expiryProblem)}</Notice>}
+      <div class="padded">
+        <dl class="facts">
+          {Object.entries(facts).map(([name, value]) => (
+            <div key={name}>
+              <dt>{name}</dt>
+              <dd>{value}</dd>
+            </div>
+          ))}
+        </dl>
+        <small>
+          {visible(url)}
+          {mirror.shipperIncarnation && ` · shipped by ${mirror.shipperIncarnation}`}
+        </small>
+      </div>
+    </>
+  );
+}

@@ -1,0 +1,89 @@
+import { useState } from "preact/hooks";
+import { type Capture, type CaptureRoom, CaptureState } from "#gen/capture_service_pb.js";
+import { useAction } from "../data/action.js";
+import { captures } from "../data/api.js";
+import { useStream } from "../data/stream.js";
+import { Dialog } from "../parts/dialog.js";
+import { bytes, count, visible } from "../parts/format.js";
+import { Notice, Problem } from "../parts/status.js";
+
+interface CaptureDialogProps {
+  readonly path: string;
+  /** The globs that it proposes to leave out. */
+  readonly exclude: readonly string[];
+  readonly room: CaptureRoom | undefined;
+  onStarted(captureId: string): void;
+  onClose(): void;
+}
+
+export function CaptureDialog({ path, exclude, room, onStarted, onClose }: CaptureDialogProps) {
+  const [text, setText] = useState(exclude.join("\n"));
+  const action = useAction(async (requestId) => {
+    const globs = text.normalize("NFC").split("\n");
+    const { capture } = await captures.startCapture({ path, exclude: globs.filter((each) => each.trim()), requestId });
+    onStarted(capture!.captureId);
+  });
+  return (
+    <Dialog title={`Capture ${visible(path) || "the whole volume"}?`} verb="Capture" action={action} onClose={onClose}>
+      <p class="muted">
+        Each entry that differs from its history gets a revision. No live file changes.
+        {room && ` It needs up to ${bytes(room.neededBytes)}, and ${bytes(room.freeBytes)} is free.`} Afterwards,
+        version 0.2.0 cannot serve this volume.
+      </p>
+      <label>
+        Leave out (one glob a line)
+        <textarea rows={3} autoCapitalize="off" value={text} onInput={(event) => setText(event.currentTarget.value)} />
+      </label>
+    </Dialog>
+  );
+}
+
+/** A capture while it runs, and its result. It goes on when the page is closed. */
+export function CaptureJob({ captureId, onEnd }: { captureId: string; onEnd(): void }) {
+  const [capture, setCapture] = useState<Capture>();
+  const isRunning = (job: Capture | undefined) =>
+    (job?.progress?.state ?? CaptureState.RUNNING) === CaptureState.RUNNING;
+  const stream = useStream(
+    (signal) => captures.watchCapture({ captureId }, { signal }),
+    (answer) => {
+      if (isRunning(capture) && !isRunning(answer.capture)) onEnd();
+      setCapture(answer.capture);
+    },
+  );
+  const cancel = useAction(async () => void (await captures.cancelCapture({ captureId })));
+  const progress = capture?.progress;
+  if (capture && !isRunning(capture)) return <Result capture={capture} />;
+  return (
+    <div class="card padded">
+      <progress
+        aria-label="Progress"
+        max={Number(progress?.entriesTotal || 1)}
+        value={Number(progress?.entriesDone ?? 0)}
+      />
+      {!progress || progress.counting
+        ? `Capturing: ${count(progress?.entriesExamined ?? 0)} entries examined.`
+        : `Capturing: ${count(progress.entriesDone)} of ${count(progress.entriesTotal)} entries.`}{" "}
+      <button type="button" class="link" aria-busy={cancel.isBusy} onClick={cancel.run}>
+        Cancel
+      </button>
+      <Problem error={cancel.error ?? stream.error} />
+    </div>
+  );
+}
+
+function Result({ capture: { captureId, progress, error } }: { capture: Capture }) {
+  const { state, entriesNew, entriesChanged, entriesDeleted, entriesFailed } = progress!;
+  return (
+    <Notice tone={state === CaptureState.SUCCEEDED ? "good" : error ? "bad" : "warn"}>
+      {state === CaptureState.CANCELLED && "The capture was cancelled. "}
+      {error && `${visible(error.message)} `}
+      Captured: {count(entriesNew)} new, {count(entriesChanged)} changed, {count(entriesDeleted)} deleted.
+      {entriesFailed > 0 && (
+        <>
+          {" "}
+          {count(entriesFailed)} failed; <code>safefile captures {captureId}</code> says why.
+        </>
+      )}
+    </Notice>
+  );
+}

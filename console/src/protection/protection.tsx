@@ -1,0 +1,185 @@
+import { durationMs } from "@bufbuild/protobuf/wkt";
+import { ShieldCheck } from "lucide-preact";
+import { useState } from "preact/hooks";
+import {
+  type CaptureProblem,
+  type CaptureSchedule,
+  CaptureState,
+  EntryState,
+  type StatusEntry,
+} from "#gen/capture_service_pb.js";
+import { FileType } from "#gen/common_pb.js";
+import { captures } from "../data/api.js";
+import { useQuery } from "../data/query.js";
+import { Entry } from "../files/entries.js";
+import { TreeHead } from "../files/tree-head.js";
+import { bytes, count, duration, visible, words } from "../parts/format.js";
+import { Card, Figure } from "../parts/layout.js";
+import { Notice, Problem, Scanning } from "../parts/status.js";
+import { Table } from "../parts/table.js";
+import { Badge, PathLink, Time, type Tone } from "../parts/text.js";
+import { CaptureDialog, CaptureJob } from "./capture.js";
+import { type TreeStatus, useTreeStatus } from "./tree-status.js";
+
+/** Of each state. A directory that is wholly new or wholly deleted is one. */
+const ENTRIES_MAX = 1_000;
+
+/** In the order of the list: a loss comes first. */
+const STATES = new Map<EntryState, readonly [string, Tone]>([
+  [EntryState.DELETED, ["Deleted outside", "bad"]],
+  [EntryState.CHANGED, ["Changed outside", "warn"]],
+  [EntryState.UNPROTECTED, ["Unprotected", "warn"]],
+]);
+
+const isBare = ({ type, state, entriesBelow }: StatusEntry): boolean =>
+  type === FileType.DIRECTORY && state === EntryState.UNPROTECTED && entriesBelow === 0n;
+
+const isWithin = (path: string, tree: string): boolean => tree === "" || `${path}/`.startsWith(`${tree}/`);
+
+/** What no revision holds: entries without history, and what other programs have changed or deleted. */
+export function Protection({ path }: { path: string }) {
+  const scan = useTreeStatus({ path, fold: true, entriesMax: ENTRIES_MAX });
+  const schedules = useQuery(
+    path,
+    async (signal) =>
+      (await captures.listCaptureSchedules({}, { signal })).schedules.filter(
+        (each) => isWithin(path, each.path) || isWithin(each.path, path),
+      ),
+    30_000,
+  );
+  const [isAsking, setIsAsking] = useState(false);
+  const [captureId, setCaptureId] = useState("");
+  const { counts, problems } = scan.found;
+  const groups = [...STATES.keys()].map((state) =>
+    [...scan.found.entries.values()].filter((entry) => entry.state === state),
+  );
+  // Each directory that a write has made as a parent is one of these, so they would bury the files.
+  const rows = groups.flat().sort((left, right) => Number(isBare(left)) - Number(isBare(right)));
+  const actions = (
+    <>
+      <button type="button" onClick={scan.restart}>
+        Compare again
+      </button>
+      <button type="button" class="primary" onClick={() => setIsAsking(true)}>
+        <ShieldCheck /> Capture…
+      </button>
+    </>
+  );
+  const onStarted = (id: string): void => {
+    setIsAsking(false);
+    setCaptureId(id);
+  };
+  return (
+    <>
+      <TreeHead path={path} tab="Protection" />
+      {captureId && <CaptureJob key={captureId} captureId={captureId} onEnd={scan.restart} />}
+      {scan.isDone && <Figures status={scan.found} />}
+      <Card title="Not in the history" actions={actions}>
+        <Scanning scan={scan}>
+          Comparing the tree with its history: {count(counts?.entriesExamined ?? 0)} so far…
+        </Scanning>
+        {groups.some((group) => group.length === ENTRIES_MAX) && (
+          <Notice tone="warn">This lists only the first {count(ENTRIES_MAX)} entries of each state.</Notice>
+        )}
+        {(scan.isDone || rows.length > 0) && (
+          <Table
+            rows={rows}
+            keyOf={(entry) => entry.path}
+            columns={{
+              Path: (entry) => <Name entry={entry} />,
+              State: ({ state }) => <Badge tone={STATES.get(state)![1]}>{STATES.get(state)![0]}</Badge>,
+              Size: ({ sizeBytes }) => sizeBytes > 0 && bytes(sizeBytes),
+            }}
+            right={["Size"]}
+            empty={
+              counts?.entriesFailed ? "All that a capture can store is protected." : "Everything here is protected."
+            }
+          />
+        )}
+      </Card>
+      {problems.length > 0 && <Problems problems={problems} />}
+      <Problem error={schedules.error} />
+      {schedules.data && <Schedules schedules={schedules.data} />}
+      {isAsking && (
+        <CaptureDialog
+          path={path}
+          exclude={schedules.data?.find((each) => each.path === path)?.exclude ?? []}
+          room={counts?.room}
+          onStarted={onStarted}
+          onClose={() => setIsAsking(false)}
+        />
+      )}
+    </>
+  );
+}
+
+const Figures = ({ status: { counts } }: { status: TreeStatus }) =>
+  counts ? (
+    <dl class="figures">
+      <Figure title="Examined" value={count(counts.entriesExamined)}>
+        files, links, directories
+      </Figure>
+      <Figure title="Unprotected" value={count(counts.entriesUnprotected)}>
+        in no revision
+      </Figure>
+      <Figure title="Changed outside" value={count(counts.entriesChanged)}>
+        since their last revision
+      </Figure>
+      <Figure title="Deleted outside" value={count(counts.entriesDeleted)}>
+        can still be restored
+      </Figure>
+      {counts.entriesFailed > 0 && <Figure title="Cannot be stored" value={count(counts.entriesFailed)} />}
+    </dl>
+  ) : null;
+
+const Name = ({ entry: { path, type, entriesBelow } }: { entry: StatusEntry }) => (
+  <Entry type={type}>
+    <PathLink path={path} />
+    {type === FileType.DIRECTORY && (
+      <span class="muted">{entriesBelow > 0 ? `and ${count(entriesBelow)} below` : "only the directory itself"}</span>
+    )}
+  </Entry>
+);
+
+const pathOf = ({ path, name }: CaptureProblem): string =>
+  [path, new TextDecoder().decode(name)].filter((each) => each !== "").join("/");
+
+const Problems = ({ problems }: { problems: readonly CaptureProblem[] }) => (
+  <Card title="What no capture can store">
+    <Table
+      rows={problems}
+      keyOf={({ path, name }) => `${path}\n${name.join()}`}
+      columns={{
+        Path: (problem) => <bdi class="path">{visible(pathOf(problem))}</bdi>,
+        Why: ({ reason }) => `It ${visible(reason)}.`,
+        State: ({ skipped }) => (skipped ? <Badge>Holds no data</Badge> : <Badge tone="bad">Left out</Badge>),
+      }}
+      empty=""
+    />
+  </Card>
+);
+
+const Schedules = ({ schedules }: { schedules: readonly CaptureSchedule[] }) => (
+  <Card title="Scheduled captures">
+    <Table
+      rows={schedules}
+      keyOf={({ path }) => path}
+      columns={{
+        Tree: ({ path, exclude }) => (
+          <div>
+            <PathLink path={path} args={{ view: "protection" }} />
+            {exclude.length > 0 && <small>without {visible(exclude.join(", "))}</small>}
+          </div>
+        ),
+        Every: ({ interval }) => interval && duration(durationMs(interval)),
+        "Last began": ({ lastCapture }) => <Time at={lastCapture?.createTime} />,
+        Result: ({ lastCapture }) => {
+          const state = lastCapture?.progress?.state;
+          const tone = state === CaptureState.SUCCEEDED ? "good" : state === CaptureState.RUNNING ? "info" : "bad";
+          return state ? <Badge tone={tone}>{words(CaptureState[state])}</Badge> : <Badge>Not begun</Badge>;
+        },
+      }}
+      empty="You see none for this tree. An administrator sets one with “safefile capture --every 10m”."
+    />
+  </Card>
+);
