@@ -2,33 +2,8 @@ import assert from "node:assert/strict";
 import { mkdir, readdir, writeFile } from "node:fs/promises";
 import path from "node:path";
 import test from "node:test";
-import { Client, type VersionNegotiationMode } from "@modelcontextprotocol/client";
-import { StdioClientTransport } from "@modelcontextprotocol/client/stdio";
-import { MAIN, NODE } from "../support/cli.js";
+import { agentAt, replace } from "./agent.js";
 import { served } from "./served.js";
-
-type Service = Awaited<ReturnType<typeof served>>;
-
-/** Starts `safefile mcp` as the host of an agent does. */
-async function agentAt({ cleanup, address }: Service, flags: string[], mode: VersionNegotiationMode = "legacy") {
-  const host = new Client({ name: "test", version: "1" }, { versionNegotiation: { mode } });
-  cleanup.defer(() => host.close());
-  await host.connect(new StdioClientTransport({ command: NODE, args: [MAIN, "mcp", "--address", address, ...flags] }));
-  const send = async (name: string, input: Record<string, unknown>, shouldFail: boolean) => {
-    const { content, isError = false } = await host.callTool({ name, arguments: input });
-    const [first = "", text] = content.map((block) => (block.type === "text" ? block.text : ""));
-    assert.equal(isError, shouldFail, first);
-    return { first, text };
-  };
-  const call = async (name: string, input: Record<string, unknown>) => {
-    const { first, text } = await send(name, input, false);
-    return { ...JSON.parse(first), text };
-  };
-  const refusal = async (name: string, input: Record<string, unknown>) => (await send(name, input, true)).first;
-  return { host, call, refusal };
-}
-
-const replace = (path: string, oldText: string, newText: string) => ({ path, edits: [{ oldText, newText }] });
 
 test("two agents on one volume, one for each generation of the protocol", { timeout: 600_000 }, async (t) => {
   const service = await served(t);
@@ -191,6 +166,15 @@ test("two agents on one volume, one for each generation of the protocol", { time
       history: file,
       diff: { ...file, from: 1 },
       undo: file,
+      glob: { pattern: "null" },
+      grep: { pattern: "null" },
+      mkdir: { path: "nulls" },
+      move: { path: "nulls", to: "nils" },
+      snapshot: { path: "null", name: "null" },
+      snapshots: {},
+      restore: { snapshot: "agent:one:null" },
+      transaction: {},
+      delete: { path: "tx/b" },
     };
     const { tools } = await one.host.listTools();
     assert.deepEqual(tools.map(({ name }) => name).sort(), Object.keys(calls).sort());
@@ -199,13 +183,18 @@ test("two agents on one volume, one for each generation of the protocol", { time
       const optional = Object.keys(properties).filter((key) => !required.includes(key));
       assert.deepEqual(required.toSorted(), Object.keys(input).sort(), name);
       for (const key of optional) assert.match(JSON.stringify(properties[key]), /"null"/, `${name}: ${key}`);
-      await one.call(name, { ...Object.fromEntries(optional.map((key) => [key, null])), ...input });
+      const nulls = { ...Object.fromEntries(optional.map((key) => [key, null])), ...input };
+      if (name === "transaction") assert.match(await one.refusal(name, nulls), /at least one change/);
+      else await one.call(name, nulls);
     }
     assert.match(await one.refusal("write", { ...file, text: "lost", etag: null }), /exists already/);
     for (const etag of ["", " ", '""', "part:"]) {
       await one.refusal("write", { ...file, text: "lost", etag });
       await one.refusal("patch", { ...replace("null", "a", "lost"), etag });
       await one.refusal("read", { ...file, offset: 1, etag });
+      await one.refusal("delete", { ...file, etag });
+      await one.refusal("move", { ...file, to: "lost", etag });
+      await one.refusal("transaction", { delete: [{ ...file, etag }] });
     }
     const { etag } = await one.call("read", file);
     await one.refusal("write", { ...file, text: null, etag });
@@ -231,6 +220,9 @@ test("two agents on one volume, one for each generation of the protocol", { time
     for (const path of [hosts, `file://${hosts}`, "~/notes.md", "C:/data/notes.md", "C:\\data\\notes.md"])
       assert.match(await one.refusal("write", { path, text: "x" }), /relative to the root/, path);
     assert.match(await one.refusal("write", { path: "new/", text: "x" }), /names a directory/);
+    assert.match(await one.refusal("mkdir", { path: hosts }), /relative to the root/);
+    assert.match(await one.refusal("move", { path: "w", to: hosts }), /relative to the root/);
+    assert.match(await one.refusal("transaction", { write: [{ path: hosts, text: "x" }] }), /relative to the root/);
     assert.deepEqual(await readdir(volume), before);
     const inputs = {
       read: {},
@@ -240,6 +232,10 @@ test("two agents on one volume, one for each generation of the protocol", { time
       diff: { from: 0 },
       patch: replace("", "a", "b"),
       undo: {},
+      glob: { pattern: "*" },
+      grep: { pattern: "n" },
+      delete: {},
+      move: { to: "moved" },
     };
     for (const [name, input] of Object.entries(inputs))
       assert.match(await one.refusal(name, { ...input, path: hosts }), /relative to the root/, name);
@@ -267,10 +263,10 @@ test("two agents on one volume, one for each generation of the protocol", { time
     const { host, call } = await agentAt(service, ["--agent", "reader", "--read-only"]);
     assert.deepEqual(
       (await host.listTools()).tools.map(({ name }) => name),
-      ["read", "list", "search", "history", "diff"],
+      ["read", "list", "search", "history", "diff", "glob", "grep", "snapshots"],
     );
     await assert.rejects(call("write", { path: "r", text: "" }), /not found/);
-    assert.equal((await two.host.listTools()).tools.length, 8);
+    assert.equal((await two.host.listTools()).tools.length, 17);
   });
 
   await t.test("the server needs a name, and ends with stdin", async () => {

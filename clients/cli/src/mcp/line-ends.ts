@@ -13,6 +13,21 @@ function linesOf(text: string, ending: RegExp): { lines: string[]; ends: string[
   return { lines: parts.filter((_, at) => at % 2 === 0), ends: parts.filter((_, at) => at % 2 === 1) };
 }
 
+/** The lines of a file without their ends and its byte-order mark. */
+export function plainLines(file: string): string[] {
+  const lines = file.slice(file.startsWith(BOM) ? 1 : 0).split(file.includes("\n") ? /\r?\n/ : "\r");
+  if (lines.at(-1) === "") lines.pop();
+  return lines;
+}
+
+/** The index at which each of these lines begins. */
+export function lineStarts(file: string): number[] {
+  const last = file.includes("\n") ? "\n" : "\r";
+  const starts: number[] = [];
+  for (let at = 0; at < file.length; at = file.indexOf(last, at) + 1 || file.length) starts.push(at);
+  return starts;
+}
+
 /** A file as a model sees it, with "\n" at the end of every line. */
 export class LineEnds {
   readonly plain: string;

@@ -4,19 +4,14 @@ import { z } from "zod";
 import { type CommandContext, volumePath } from "../command-context.js";
 import { type LeftOut, leftOutOf } from "../left-out.js";
 import { entryDocument } from "../shown.js";
-import { type Answer, defaulted, TEXT, tool } from "./tool.js";
+import { type Answer, CURSOR, DIRECTORY, defaulted, TEXT, tool } from "./tool.js";
 
 /** An answer ends with the page on which it reaches this many entries. */
 const PAGE_SIZE = 200;
 /** A search that finds little still answers soon, with a cursor. */
 const PAGES_MAX = 100;
 
-const PLACE = {
-  path: defaulted(TEXT, "").describe("A directory. Default: the root of the volume"),
-  cursor: defaulted(z.string(), "").describe(
-    "The nextCursor of the answer before, with the other arguments as they were",
-  ),
-};
+const PLACE = { path: DIRECTORY, cursor: CURSOR };
 
 export const list = tool({
   description: "List a directory. If the answer has nextCursor, there is more.",
@@ -26,7 +21,7 @@ export const list = tool({
 
 export const search = tool({
   description:
-    "Find files and directories by name, at any depth. It does not look into files. If the answer has nextCursor, " +
+    "Find files and directories by name, at any depth. For exact patterns use glob, for contents grep. If the answer has nextCursor, " +
     "the search is not finished, even when it has found nothing yet.",
   input: z.strictObject({
     pattern: TEXT.min(1).describe(

@@ -1,34 +1,31 @@
 /** The tools that read contents and history. */
 import { RecoveryService } from "@safefile/client";
-import { createTwoFilesPatch, FILE_HEADERS_ONLY } from "diff";
 import { z } from "zod";
-import { filePath } from "../command-context.js";
+import { count, filePath } from "../command-context.js";
 import { CliError } from "../failure.js";
 import { revisionDocument } from "../shown.js";
+import { lineStarts } from "./line-ends.js";
 import { serviceEtag } from "./seen.js";
-import { PART_BYTES, PART_BYTES_MAX, partOf, rangeOf, readText } from "./text-file.js";
-import { defaulted, optional, PATH, REVISION, tool } from "./tool.js";
+import { partOf, rangeOf, readText } from "./text-file.js";
+import { defaulted, LIMIT, OFFSET, optional, PATH, REVISION, tool } from "./tool.js";
+import { unifiedDiff } from "./unified-diff.js";
 
-/** The time of a comparison grows with the square of the differences, and other calls wait meanwhile. */
-const DIFF_MS_MAX = 5_000;
-const OFFSET = defaulted(z.int().min(0), 0).describe("The nextOffset of the answer before");
-/** Any character fits into the least limit, so every answer gets further. */
-const LIMIT = defaulted(z.int().min(16).max(PART_BYTES_MAX), PART_BYTES).describe(
-  "The most bytes of text in the answer. Raise it only if long answers reach you uncut",
-);
+const LINE = optional(z.int().min(1));
 
 export const read = tool({
   description:
-    "Read a UTF-8 text file or one of its revisions. Answers with facts as JSON, then the text or a part of it. " +
+    "Read a UTF-8 text file, some of its lines, or a revision. Answers with facts as JSON, then the text or a part of it. " +
     "If the facts have nextOffset, the text goes on: call again with it and the etag.",
   input: z.strictObject({
     path: PATH,
     revision: optional(REVISION).describe("From history. Default: the file as it is now"),
+    startLine: LINE.describe("The first line to read, counted from 1 as in grep"),
+    endLine: LINE.describe("The last line to read. Default: the last of the file"),
     offset: OFFSET,
     limit: LIMIT,
     etag: optional(z.string()).describe("With offset: the etag of the part before, so that all parts fit together"),
   }),
-  async run(context, { path: typed, revision, offset, limit, etag }) {
+  async run(context, { path: typed, revision, startLine, endLine, offset, limit, etag }) {
     const path = filePath(typed);
     if (etag === "" && offset > 0 && revision === undefined)
       throw new CliError("The etag is empty. Give that of the part before, so that the parts fit together.");
@@ -38,11 +35,27 @@ export const read = tool({
         `${path} has changed since you read its first part. Read it again from the start, without etag.`,
       );
     }
-    const range = rangeOf(file.text, offset, limit);
+    const { range, wantedEnd, lines } =
+      startLine || endLine
+        ? linesOf(file.text, startLine ?? 1, endLine ?? Number.POSITIVE_INFINITY, offset, limit)
+        : { range: rangeOf(file.text, offset, limit) };
     const shown = file.etag && context.seen.part(path, file.etag, range.start, range.end, file.text.length);
-    return { path, revision: file.revision, etag: shown, ...partOf(file.text, range) };
+    return { path, revision: file.revision, etag: shown, ...lines, ...partOf(file.text, range, wantedEnd) };
   },
 });
+
+/** As much of the lines `first` to `last` as fits, from `offset` on, with the numbers of the lines that it touches. */
+function linesOf(text: string, first: number, last: number, offset: number, limitBytes: number) {
+  const starts = lineStarts(text);
+  if (last < first) throw new CliError("endLine lies before startLine.");
+  if (first > Math.max(1, starts.length))
+    throw new CliError(`startLine lies behind the end: the file has ${count(starts.length, "line")}.`);
+  const wantedEnd = starts[last] ?? text.length;
+  const range = rangeOf(text.slice(0, wantedEnd), Math.max(offset, starts[first - 1] ?? 0), limitBytes);
+  const lineAt = (index: number) => starts.findLastIndex((start) => start <= index) + 1;
+  const touched = range.end > range.start && { startLine: lineAt(range.start), endLine: lineAt(range.end - 1) };
+  return { range, wantedEnd, lines: { ...touched, lineCount: starts.length } };
+}
 
 export const history = tool({
   description: "List the revisions of a file, newest first, with who made each. The file may be deleted.",
@@ -77,8 +90,7 @@ export const diff = tool({
     const older = from === 0 ? "" : (await readText(context, path, from)).text;
     const newer = (await readText(context, path, to)).text;
     if (older === newer) return { path, identical: true };
-    const options = { context: 3, timeout: DIFF_MS_MAX, headerOptions: FILE_HEADERS_ONLY };
-    const text = createTwoFilesPatch(path, path, older, newer, `r${from}`, to ? `r${to}` : "now", options);
+    const text = unifiedDiff(path, [older, newer], [`r${from}`, to ? `r${to}` : "now"]);
     if (text === undefined) throw new CliError("The two differ too much for a diff. Read each of them instead.");
     return { path, identical: false, ...partOf(text, rangeOf(text, offset, limit)) };
   },

@@ -20,6 +20,17 @@ export interface TextFile {
   readonly etag?: string;
 }
 
+/** Refuses a file that the tools do not take as text. */
+export class NoTextError extends CliError {
+  constructor(
+    message: string,
+    /** Words that follow "the file". */
+    readonly problem: string,
+  ) {
+    super(message);
+  }
+}
+
 /** Reads the live file or a revision. Refuses what is not UTF-8, which an edit would damage. */
 export async function readText({ client, signal }: CommandContext, path: string, revision?: number): Promise<TextFile> {
   const options = { signal, bytesMax: TEXT_BYTES_MAX };
@@ -44,16 +55,24 @@ async function refuseLink({ client, signal }: Pick<CommandContext, "client" | "s
   );
 }
 
-export const tooLarge = (what: string): CliError =>
-  new CliError(`${what} is larger than ${sizeText(TEXT_BYTES_MAX)}, the limit of these tools. Nothing was changed.`);
+export function tooLarge(what: string): NoTextError {
+  const problem = `is larger than ${sizeText(TEXT_BYTES_MAX)}`;
+  return new NoTextError(`${what} ${problem}, the limit of these tools. Nothing was changed.`, problem);
+}
 
 function decoded(path: string, content: Uint8Array): string {
   const bytes = Buffer.from(content);
   if (isUtf8(bytes) && !bytes.includes(0)) return bytes.toString();
   const isMarked = ["fffe", "feff"].includes(bytes.toString("hex", 0, 2));
-  const what = isMarked ? "is in UTF-16 or UTF-32" : "is binary, or in another encoding such as Windows-1252";
-  throw new CliError(`${path} ${what}. These tools handle only UTF-8 text; nothing was changed.`);
+  const unmarked = bytes.includes(0)
+    ? "is binary, or in another encoding such as UTF-16 without a byte-order mark"
+    : "is in another encoding such as Windows-1252, or binary";
+  const problem = isMarked ? "is in UTF-16 or UTF-32" : unmarked;
+  throw new NoTextError(`${path} ${problem}. These tools handle only UTF-8 text; nothing was changed.`, problem);
 }
+
+/** What a text takes in a message. */
+export const jsonBytes = (text: string): number => Buffer.byteLength(JSON.stringify(text)) - '""'.length;
 
 /** The range of a text that begins at `offset` and fits into `limitBytes` as JSON. It ends with a line where it can. */
 export function rangeOf(whole: string, offset: number, limitBytes: number): { start: number; end: number } {
@@ -61,7 +80,7 @@ export function rangeOf(whole: string, offset: number, limitBytes: number): { st
   const start = /[\udc00-\udfff]/.test(whole.charAt(offset)) ? offset - 1 : offset;
   let [end, lineEnd, sizeBytes] = [start, start, 0];
   for (const character of whole.slice(start)) {
-    sizeBytes += Buffer.byteLength(JSON.stringify(character)) - '""'.length;
+    sizeBytes += jsonBytes(character);
     if (sizeBytes > limitBytes) return { start, end: lineEnd > start ? lineEnd : end };
     end += character.length;
     if (character === "\n" || (character === "\r" && whole[end] !== "\n")) lineEnd = end;
@@ -69,9 +88,9 @@ export function rangeOf(whole: string, offset: number, limitBytes: number): { st
   return { start, end };
 }
 
-/** A range of a text as an answer. It says so when it is not the whole. */
-export function partOf(whole: string, { start, end }: { start: number; end: number }) {
+/** A range of a text as an answer. It says so when it is not the whole, and where to go on before `wantedEnd`. */
+export function partOf(whole: string, { start, end }: { start: number; end: number }, wantedEnd = whole.length) {
   const text = whole.slice(start, end);
   if (text.length === whole.length) return { text };
-  return { text, partial: true, length: whole.length, nextOffset: end < whole.length ? end : undefined };
+  return { text, partial: true, length: whole.length, nextOffset: end < wantedEnd ? end : undefined };
 }

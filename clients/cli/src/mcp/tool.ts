@@ -1,6 +1,7 @@
 import { z } from "zod";
 import type { CommandContext } from "../command-context.js";
 import type { Seen } from "./seen.js";
+import { PART_BYTES, PART_BYTES_MAX } from "./text-file.js";
 
 /** What a tool works with. Its signal is that of the one call. */
 export interface AgentContext extends CommandContext {
@@ -25,6 +26,8 @@ export const tool = <Input extends z.ZodObject>(definition: Tool<Input>): Tool =
 /** JSON can carry half a character, which UTF-8 would silently turn into U+FFFD. */
 export const TEXT = z.string().refine((text) => !/\p{Cs}/u.test(text), "has half of a surrogate pair");
 export const PATH = TEXT.describe("Relative to the root of the volume, such as team/notes.md");
+/** An empty etag is refused: taken as left out, it would drop a guard. */
+export const ETAG = z.string().min(1);
 export const REVISION = z.int().min(1);
 
 /** An argument that may be left out. Many hosts send null for what the model has left out. */
@@ -35,3 +38,13 @@ export const defaulted = <T extends string | number | boolean>(schema: z.ZodType
   optional(schema)
     .transform((value) => value ?? fallback)
     .meta({ default: fallback });
+
+export const OFFSET = defaulted(z.int().min(0), 0).describe("The nextOffset of the answer before");
+/** Any character fits into the least limit, so every answer gets further. */
+export const LIMIT = defaulted(z.int().min(16).max(PART_BYTES_MAX), PART_BYTES).describe(
+  "The most bytes of text in the answer. Raise it only if long answers reach you uncut",
+);
+export const CURSOR = defaulted(z.string(), "").describe(
+  "The nextCursor of the answer before, with the other arguments as they were",
+);
+export const DIRECTORY = defaulted(TEXT, "").describe("A directory. Default: the root of the volume");

@@ -1,0 +1,98 @@
+/** Who made the changes of a path. A tool takes back only the agent's own, unless it is told otherwise. */
+import { FileType, isReason, type RestoreItem, type Revision, RevisionKind } from "@safefile/client";
+import type { AgentContext } from "./tool.js";
+
+/** Behind this many revisions of a path, the author counts as unknown. */
+const REVISIONS_MAX = 2_000;
+const MOVES_MAX = 100;
+const PAGE_SIZE = 50;
+
+const PROGRAM = "another program";
+const UNKNOWN = "an unknown caller";
+
+/** In the words of the service's undo. */
+function authorOf({ kind, labels, identity }: Revision): string {
+  if (kind === RevisionKind.EXTERNAL || kind === RevisionKind.EXTERNAL_DELETE) return PROGRAM;
+  if (kind === RevisionKind.LOST) return UNKNOWN;
+  return labels.agent ? `agent=${labels.agent}` : identity || "another caller";
+}
+
+const ownName = ({ labels }: AgentContext): string => `agent=${labels.agent}`;
+
+/** A revision, or in place of some that retention has removed the number of their newest. */
+type Change = Revision | { readonly revision: bigint; readonly kind?: undefined };
+
+/** The changes of a path up to `newest` that still count, newest first. An undo and what it took back cancel out. */
+async function* inEffect({ client, signal }: AgentContext, path: string, newest?: bigint): AsyncGenerator<Change> {
+  let [next, read] = [newest, 0];
+  try {
+    for await (const each of client.revisions(path, { pageSize: PAGE_SIZE, signal })) {
+      next ??= each.revision;
+      if (++read > REVISIONS_MAX) break;
+      if (each.revision > next) continue;
+      if (each.revision < next) yield { revision: next };
+      const undoTo = authorOf(each) === PROGRAM ? "" : (each.labels["undo-to"] ?? "");
+      const isUndo = /^\d+$/.test(undoTo) && BigInt(undoTo) < each.revision;
+      next = isUndo ? BigInt(undoTo) : each.revision - 1n;
+      if (!isUndo) yield each;
+    }
+  } catch (error) {
+    if (!isReason(error, "PATH_NOT_FOUND")) throw error;
+  }
+  if (next) yield { revision: next };
+}
+
+/** The agent's newest change of a path that is not taken back. */
+export async function lastOwnChange(context: AgentContext, path: string): Promise<Revision | undefined> {
+  for await (const change of inEffect(context, path))
+    if (change.kind !== undefined && authorOf(change) === ownName(context)) return change;
+  return undefined;
+}
+
+/** All others whose changes of a file an item of a restore to `snapshot` would take back. */
+export async function otherAuthors(context: AgentContext, item: RestoreItem, snapshot: string): Promise<string[]> {
+  const { client, signal } = context;
+  const live = await client.stat(item.path, { signal }).catch(asMissing);
+  const isDirectory = item.type === FileType.DIRECTORY;
+  // Directories come and go without a known author. One that comes back may take the place of a file, though.
+  if (isDirectory && !live?.etag) return [];
+  const isChangedOutside = live?.etag
+    ? live.revision === 0n
+    : (await client.getRevision(item.path, 0, { signal }).catch(asMissing))?.etag;
+  const authors = new Set(isChangedOutside ? [PROGRAM] : []);
+  const open: { path: string; newest?: bigint; kept: bigint }[] = [
+    { path: item.path, kept: isDirectory ? 0n : item.sourceRevision },
+  ];
+  for (const { path, newest, kept } of open) {
+    for await (const change of inEffect(context, path, newest)) {
+      if (change.revision <= kept) break;
+      if (change.kind === undefined) {
+        authors.add(UNKNOWN);
+        continue;
+      }
+      // Here the path was last as in the snapshot: with that content, or without any.
+      if (kept > 0n ? change.sourceRevision === kept : change.etag === "" && change.kind !== RevisionKind.LOST) break;
+      authors.add(authorOf(change));
+      // A file brings along what others did to it under its former name.
+      const { movedFrom: from } = change;
+      if (from && open.length > MOVES_MAX) authors.add(UNKNOWN);
+      else if (from)
+        open.push({ ...from, newest: from.revision, kept: await revisionIn(context, from.path, snapshot) });
+    }
+  }
+  authors.delete(ownName(context));
+  return [...authors];
+}
+
+/** 0 if the snapshot has no file at the path, or does not reach it. */
+async function revisionIn({ client, signal }: AgentContext, path: string, snapshot: string): Promise<bigint> {
+  const missing = (error: unknown) => (isReason(error, "ARGUMENT_INVALID") ? undefined : asMissing(error));
+  return (await client.history.stat(path, { snapshot }, { signal }).catch(missing))?.revision ?? 0n;
+}
+
+/** A path is invalid when a file or link has taken the place of its directory. */
+function asMissing(error: unknown): undefined {
+  if ((["PATH_NOT_FOUND", "PATH_INVALID", "BACKUP_VERSION"] as const).some((each) => isReason(error, each)))
+    return undefined;
+  throw error;
+}

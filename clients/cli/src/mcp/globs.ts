@@ -1,0 +1,58 @@
+/** Globs as agents give them. The matcher is that of the service, whose time grows only with the length of a path. */
+import { z } from "zod";
+import { Glob, GlobError } from "#services/model/glob.js";
+import { CliError } from "../failure.js";
+import { optional, TEXT } from "./tool.js";
+
+const GLOB_LENGTH_MAX = 1_024;
+const GLOBS_MAX = 100;
+
+export const GLOB = TEXT.min(1).max(GLOB_LENGTH_MAX);
+export const GLOBS = optional(z.array(GLOB).max(GLOBS_MAX));
+export const EXCLUDE = GLOBS.describe(
+  "Globs to leave out, with all below them. One without / matches names at any depth: node_modules, *.min.js",
+);
+
+/** Without "./" or "/" in front and "/" behind, and with composed letters, as paths have them. */
+export function plainGlob(typed: string): string {
+  const names = typed
+    .normalize("NFC")
+    .replace(/^(\.?\/)+|\/$/g, "")
+    .split("/");
+  if (/^!(?!\()/.test(typed)) throw refusal(typed, "begins with !: use exclude, or write \\! for the character");
+  if (names.some((name) => ["", ".", ".."].includes(name)))
+    throw refusal(typed, "can never match: no path has //, or the name . or ..");
+  return names.join("/");
+}
+
+/** Parentheses without a choice or an operator are part of a name, as in `photos (2020)`. */
+export function parsed(glob: string): Glob {
+  try {
+    return Glob.parse(glob.replace(/(?<![?*+@!\\])\(([^()|\\]*)\)/g, "\\($1\\)"));
+  } catch (error) {
+    throw error instanceof GlobError ? refusal(glob, error.message) : error;
+  }
+}
+
+/** Tells whether one of the globs matches a path or a directory above it. As in .gitignore, a name counts at any depth. */
+export function filterOf(globs: readonly string[]): (relative: string) => boolean {
+  const filters = globs.map((typed) => {
+    const glob = parsed(plainGlob(typed));
+    return typed.slice(0, -1).includes("/")
+      ? (relative: string) => glob.matches(relative, true)
+      : (relative: string) => relative.split("/").some((name) => glob.matches(name));
+  });
+  return (relative) => filters.some((matches) => matches(relative));
+}
+
+/** The part of a tree that a glob can match: the directory that it names outright, and whether it reaches deeper. */
+export function reachOf(glob: string): { directory: string; recursive: boolean } {
+  // A bar may begin another glob.
+  const names = glob.includes("|") ? [glob] : glob.split("/");
+  const wild = names.findIndex((name) => /[*?[\]{}()"\\]/.test(name));
+  const directories = names.splice(0, wild < 0 ? names.length - 1 : wild);
+  return { directory: directories.join("/"), recursive: /\/|\*\*/.test(names.join("/")) };
+}
+
+const refusal = (glob: string, problem: string): CliError =>
+  new CliError(`The glob ${JSON.stringify(glob)} ${problem}.`);

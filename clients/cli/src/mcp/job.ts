@@ -1,0 +1,100 @@
+/** Restores and undos are jobs of the service. A tool plans one as a dry run, looks at the plan, and then applies it. */
+import { FileType, RestoreAction, type RestoreItem } from "@safefile/client";
+import { CliError } from "../failure.js";
+import { checkComplete, followJob } from "../restore-watch.js";
+import { BoundedText } from "./bounded-text.js";
+import { PART_BYTES } from "./text-file.js";
+import type { AgentContext, Answer } from "./tool.js";
+
+/** Of each kind, a job keeps this many items in memory. It counts the rest. */
+export const ITEMS_MAX = 10_000;
+
+const isChange = ({ action }: RestoreItem): boolean =>
+  action === RestoreAction.RESTORED || action === RestoreAction.DELETED;
+
+/** What a job that has ended did, or would do. */
+export class Job {
+  readonly changes: RestoreItem[] = [];
+  /** What it leaves or fails at. */
+  readonly problems: RestoreItem[] = [];
+  readonly counts = { restored: 0, deleted: 0, left: 0, failed: 0 };
+
+  private constructor(
+    private readonly context: AgentContext,
+    private readonly id: string,
+    private readonly isPlan: boolean,
+  ) {}
+
+  /** Waits for a dry run. */
+  static plan(context: AgentContext, { restoreId }: { readonly restoreId: string }): Promise<Job> {
+    return new Job(context, restoreId, true).follow();
+  }
+
+  get changeCount(): number {
+    return this.counts.restored + this.counts.deleted;
+  }
+
+  get isComplete(): boolean {
+    return this.counts.left + this.counts.failed === 0;
+  }
+
+  /** Does what this plan lists and no more. The service leaves a path alone that has changed since. */
+  async apply(): Promise<Job> {
+    const { client, signal } = this.context;
+    const { restoreId } = await client.startPlan(this.id, { signal });
+    try {
+      return await new Job(this.context, restoreId, false).follow();
+    } catch (error) {
+      // The error of a broken connection would say that nothing was changed.
+      if (error instanceof CliError) throw error;
+      throw new CliError(
+        `The job ${restoreId} has begun, and its end is not known. It goes on when a replica runs; look at the files before you repeat it.`,
+      );
+    }
+  }
+
+  /** The counts, and a line for each path as far as they fit. What needs attention comes first. */
+  answer(remarks: ReadonlyMap<string, string> = new Map()): Answer {
+    const remarkOf = ({ path, note, error }: RestoreItem) =>
+      [error?.message, note, remarks.get(path)].filter(Boolean).join("; ");
+    const byPath = (one: RestoreItem, other: RestoreItem) => (one.path < other.path ? -1 : 1);
+    const changes = this.changes.toSorted(byPath);
+    const items = [
+      ...this.problems.toSorted(byPath),
+      ...changes.filter(remarkOf),
+      ...changes.filter((item) => !remarkOf(item)),
+    ];
+    const lines = new BoundedText(PART_BYTES);
+    let listed = 0;
+    for (const item of items) {
+      const name = `${item.path}${item.type === FileType.DIRECTORY ? "/" : ""}`;
+      if (!lines.add(`${this.verbOf(item)} ${[name, remarkOf(item)].filter(Boolean).join(": ")}\n`)) break;
+      listed += 1;
+    }
+    const notListed = this.changeCount + this.counts.left + this.counts.failed - listed;
+    return { complete: this.isComplete, ...this.counts, notListed: notListed || undefined, text: lines.text };
+  }
+
+  private verbOf({ action }: RestoreItem): string {
+    if (action === RestoreAction.RESTORED) return this.isPlan ? "would restore" : "restored";
+    if (action === RestoreAction.DELETED) return this.isPlan ? "would delete" : "deleted";
+    if (action === RestoreAction.LEFT) return this.isPlan ? "would leave" : "left";
+    return this.isPlan ? "would fail at" : "failed at";
+  }
+
+  private async follow(): Promise<Job> {
+    const { context, id, counts } = this;
+    const last = await followJob({ ...context, progress: false }, id, { label: "job" }, async (item) => {
+      if (item.action === RestoreAction.RESTORED) counts.restored += 1;
+      else if (item.action === RestoreAction.DELETED) counts.deleted += 1;
+      else if (item.action === RestoreAction.LEFT) counts.left += 1;
+      else if (item.action !== RestoreAction.FAILED) return;
+      const kept = isChange(item) ? this.changes : this.problems;
+      if (kept.length < ITEMS_MAX) kept.push(item);
+    });
+    await checkComplete(context, id, last);
+    // The service sends no item for a failure at a path that the caller may not read.
+    counts.failed = Number(last.filesFailed);
+    return this;
+  }
+}

@@ -1,0 +1,133 @@
+/** The tools that name the state of a tree, and return to it. */
+import { randomUUID } from "node:crypto";
+import { isReason, type Snapshot } from "@safefile/client";
+import { z } from "zod";
+import { count, volumePath } from "../command-context.js";
+import { CliError } from "../failure.js";
+import { eachParallel } from "../pool.js";
+import { msOf, timeText } from "../shown.js";
+import { otherAuthors } from "./authors.js";
+import { GLOBS } from "./globs.js";
+import { ITEMS_MAX, Job } from "./job.js";
+import { type AgentContext, defaulted, OFFSET, optional, TEXT, tool } from "./tool.js";
+
+const HOUR_MS = 3_600_000;
+const HOURS = 24;
+const HOURS_MAX = 30 * 24;
+/** A volume holds 1,000 snapshots. An agent in a loop must leave room for those of people. */
+const OWN_SNAPSHOTS_MAX = 50;
+const LISTED_MAX = 25;
+/** How many paths or authors a message names. */
+const NAMED_MAX = 10;
+const LOOKUPS_PARALLEL = 8;
+
+/** Marks the changes of one restore, so that undo finds its job. */
+export const RESTORE_LABEL = "agent-restore";
+
+export const snapshot = tool({
+  description:
+    "Give the present state of a tree a name, to return to it with restore. It also holds what other programs, " +
+    "such as your shell, have written. Choose the smallest tree that you work in.",
+  input: z.strictObject({
+    path: TEXT.describe("A directory or a file; . is the whole volume"),
+    name: z
+      .string()
+      .regex(/^[\w.+-]{1,60}$/, "must have 1 to 60 ASCII letters, digits and ._+-")
+      .describe("Such as before-rename. The answer has the full name"),
+    hours: defaulted(z.int().min(1).max(HOURS_MAX), HOURS).describe("How long the snapshot is kept"),
+    exclude: GLOBS.describe("Globs, relative to path, of what is no part of it: **/node_modules"),
+  }),
+  async run({ client, labels, signal, now }, { path: typed, name, hours, exclude }) {
+    const path = volumePath(typed);
+    const prefix = `agent:${labels.agent?.replace(/[^\w.+-]/g, "_").slice(0, 60)}:`;
+    const own = (await client.snapshots.list("", { signal })).filter(
+      ({ name, expireTime }) => name.startsWith(prefix) && (!expireTime || msOf(expireTime) > now().getTime()),
+    );
+    if (own.length >= OWN_SNAPSHOTS_MAX)
+      throw new CliError(
+        `You have ${own.length} snapshots, which is the limit. None was made; wait until one expires, or ask a person to delete some.`,
+      );
+    try {
+      const made = await client.snapshots.create(path, prefix + name, { lifetimeMs: hours * HOUR_MS, exclude, signal });
+      const firstLeftOut = made.leftOut.slice(0, NAMED_MAX).map(({ path, problem }) => ({ path, problem }));
+      return { ...factsOf(made.snapshot), ...(firstLeftOut.length > 0 && { firstLeftOut }) };
+    } catch (error) {
+      if (!isReason(error, "ALREADY_EXISTS")) throw error;
+      throw new CliError(`The snapshot ${prefix}${name} exists already, and stays as it is. Choose another name.`);
+    }
+  },
+});
+
+export const snapshots = tool({
+  description: "List snapshots, newest first. If the answer has nextOffset, there are more.",
+  input: z.strictObject({
+    path: defaulted(TEXT, "").describe("Only those that have this path, or lie below it"),
+    offset: OFFSET,
+  }),
+  async run({ client, signal }, { path, offset }) {
+    const all = (await client.snapshots.list(volumePath(path), { signal })).reverse();
+    const end = offset + LISTED_MAX;
+    return { snapshots: all.slice(offset, end).map(factsOf), nextOffset: end < all.length ? end : undefined };
+  },
+});
+
+function factsOf({ name, path, createTime, expireTime, leftOutCount }: Snapshot) {
+  const times = { createTime: timeText(createTime), expireTime: timeText(expireTime) };
+  return { snapshot: name, path: path || ".", ...times, leftOutCount: Number(leftOutCount) || undefined };
+}
+
+export const restore = tool({
+  description:
+    "Return a tree to a snapshot: changed and deleted files come back, and new ones are deleted. It is refused if " +
+    "that would take back a change of somebody else. Check `complete` in the answer.",
+  input: z.strictObject({
+    snapshot: TEXT.min(1).describe("The full name, from snapshot or snapshots"),
+    path: optional(TEXT).describe("A directory or a file in the snapshot. Default: all of it"),
+    exclude: GLOBS.describe("Globs, relative to path, of what stays as it is"),
+    alsoChangesOf: optional(z.array(z.string()).max(100)).describe(
+      'Others whose changes are to go, too, as a dry run names them. Your shell is "another program", and so is a ' +
+        "person's editor. Ask the user unless you know that the changes are yours",
+    ),
+    dryRun: defaulted(z.boolean(), false).describe("List what would happen, and change nothing"),
+  }),
+  async run(context, { snapshot: name, path: typed, exclude, alsoChangesOf = [], dryRun }) {
+    const { client, signal } = context;
+    const snapshot = await client.snapshots.get(name, { signal });
+    const path = typed === undefined ? snapshot.path : volumePath(typed);
+    const labels = { ...context.labels, [RESTORE_LABEL]: randomUUID() };
+    const options = { asOf: { snapshot: name }, tree: true, deleteExtra: true, exclude, labels, signal };
+    const plan = await Job.plan(context, await client.startRestore(path, { ...options, dryRun: true }));
+    if (plan.changeCount > ITEMS_MAX)
+      throw new CliError(
+        `The restore has ${plan.changeCount} changes, and this tool takes ${ITEMS_MAX}. Nothing was changed; give a narrower path, or exclude.`,
+      );
+    // The authors are read after the plan. So each change is either seen here, or makes the job leave its path alone.
+    const others = await othersIn(context, plan, name);
+    const remarks = new Map([...others].map(([path, authors]) => [path, `changed by ${authors.join(", ")}`]));
+    const unnamed = [...new Set([...others.values()].flat())].filter((each) => !alsoChangesOf.includes(each)).sort();
+    if (dryRun) return { dryRun, refusedFor: unnamed.length > 0 ? unnamed : undefined, ...plan.answer(remarks) };
+    if (unnamed.length === 0) return (plan.changeCount > 0 ? await plan.apply() : plan).answer(remarks);
+    const paths = [...others].flatMap(([path, authors]) => (authors.some((by) => unnamed.includes(by)) ? path : []));
+    throw new CliError(
+      `The restore would take back what others changed in ${count(paths.length, "file")}. Nothing was changed; ` +
+        "leave those out with path or exclude, or name the authors in alsoChangesOf. The first are:",
+      undefined,
+      {
+        details: paths
+          .sort()
+          .slice(0, NAMED_MAX)
+          .map((path) => `${path}: ${remarks.get(path)}`),
+      },
+    );
+  },
+});
+
+/** The files of a plan that others have changed, with those authors. */
+async function othersIn(context: AgentContext, plan: Job, snapshot: string): Promise<Map<string, string[]>> {
+  const others = new Map<string, string[]>();
+  await eachParallel(plan.changes, LOOKUPS_PARALLEL, async (item) => {
+    const authors = await otherAuthors(context, item, snapshot);
+    if (authors.length > 0) others.set(item.path, authors);
+  });
+  return others;
+}

@@ -1,0 +1,163 @@
+import { type Edit, type FileInfo, isReason, type TransactionStep } from "@safefile/client";
+import { z } from "zod";
+import { filePath } from "../command-context.js";
+import { CliError } from "../failure.js";
+import { sizeText } from "../shown.js";
+import { PATCH, plannedPatch, plannedWrite, repeated, textIfReadable, WRITE } from "./change-tools.js";
+import { GUARDED, guardOf, MOVE, plannedMove } from "./path-tools.js";
+import { partOf, rangeOf } from "./text-file.js";
+import { type AgentContext, type Answer, defaulted, LIMIT, OFFSET, optional, tool } from "./tool.js";
+import { DIFF_MS_MAX, unifiedDiff } from "./unified-diff.js";
+
+/** Of each kind. */
+const CHANGES_MAX = 100;
+/** The service takes no more new content in one transaction. */
+const DATA_BYTES_MAX = 1024 * 1024;
+/** A dry run holds its diffs in memory. */
+const DIFFS_LENGTH_MAX = 8 * 1024 * 1024;
+
+const several = <T extends z.ZodType>(schema: T) => optional(z.array(schema).max(CHANGES_MAX));
+
+const INPUT = z.strictObject({
+  patch: several(PATCH),
+  write: several(WRITE),
+  move: several(MOVE),
+  delete: several(GUARDED),
+  dryRun: defaulted(z.boolean(), false).describe("Check everything, show the diff, and change nothing"),
+  offset: OFFSET.describe("With dryRun: the nextOffset of the answer before"),
+  limit: LIMIT,
+});
+type Input = z.output<typeof INPUT>;
+
+interface Planned {
+  readonly step: TransactionStep;
+  /** The etag that the agent gets for the result, if it knows the content. */
+  readonly etagOf?: (file: FileInfo) => string | undefined;
+}
+
+export const transaction = tool({
+  description:
+    "Change several files at once: all changes are made or none. Each entry has the arguments of the tool of that " +
+    "name, and is about the files as they are before. A path may occur only once, and is no directory.",
+  input: INPUT,
+  async run(context, input) {
+    const { patch = [], write = [], move = [], delete: deletes = [] } = input;
+    if (patch.length + write.length + move.length + deletes.length === 0)
+      throw new CliError("Give at least one change in patch, write, move or delete.");
+    // An agent that pages through a diff and forgets dryRun must not commit by that.
+    if (input.offset > 0 && !input.dryRun) throw new CliError("offset goes only with dryRun. Nothing was changed.");
+    const unguarded = new Set(patch.flatMap(({ path, etag }) => (etag === undefined ? filePath(path) : [])));
+    try {
+      return await repeated(
+        () => attempt(context, input),
+        ({ metadata }) => unguarded.has(metadata.path ?? ""),
+        context.signal,
+      );
+    } catch (error) {
+      // The service's own messages name the present etag.
+      if (isReason(error, "PRECONDITION_FAILED"))
+        throw new CliError(`${error.metadata.path} has changed since you read it. No file was changed; read it again.`);
+      if (isReason(error, "ALREADY_EXISTS"))
+        throw new CliError(`${error.metadata.path} exists already. No file was changed; read it first.`);
+      throw error;
+    }
+  },
+});
+
+async function attempt(context: AgentContext, input: Input): Promise<Answer> {
+  const { client, labels, signal } = context;
+  const preview = input.dryRun ? new Preview() : undefined;
+  const planned = await plan(context, input, preview);
+  const steps = planned.map(({ step }) => step);
+  checkSteps(steps);
+  const { items } = await client.transaction(steps, { labels, signal, validateOnly: input.dryRun });
+  if (preview) {
+    const { text } = preview;
+    return { dryRun: true, changes: steps.length, ...partOf(text, rangeOf(text, input.offset, input.limit)) };
+  }
+  // Paths and etags of hundreds of files would not fit into an answer. All files of a transaction have one etag.
+  const etags = items.flatMap(({ file }, at) => (file && planned[at]?.etagOf?.(file)) ?? []);
+  return { committed: true, changes: steps.length, etag: etags.find((each) => each.startsWith("part:")) ?? etags[0] };
+}
+
+async function plan(context: AgentContext, input: Input, preview: Preview | undefined): Promise<Planned[]> {
+  const { seen } = context;
+  const planned: Planned[] = [];
+  const each = async <T>(kind: string, changes: readonly T[] = [], planOf: (change: T) => Promise<Planned>) => {
+    for (const [at, change] of changes.entries()) {
+      try {
+        planned.push(await planOf(change));
+      } catch (error) {
+        throw error instanceof CliError ? new CliError(`${kind}[${at}]: ${error.message}`) : error;
+      }
+    }
+  };
+  await each("patch", input.patch, async (change) => {
+    const { path, edits, condition, old } = await plannedPatch(context, change);
+    preview?.addDiff(path, old, patched(old, edits));
+    const etagOf = (file: FileInfo) => change.etag && seen.patched(path, change.etag, file.etag);
+    return { step: { action: "patch", path, edits, ...condition }, etagOf };
+  });
+  await each("write", input.write, async (change) => {
+    const { path, data, condition } = await plannedWrite(context, change);
+    if (change.etag === undefined) preview?.add(`create ${path}`);
+    preview?.addDiff(path, change.etag === undefined ? "" : await textIfReadable(context, path), data.toString());
+    return { step: { action: "write", path, data, ...condition }, etagOf: (file) => seen.whole(path, file.etag) };
+  });
+  await each("move", input.move, async (change) => {
+    const { path, target, condition } = await plannedMove(context, change);
+    preview?.add(`move ${path} to ${target}`);
+    return { step: { action: "move", path, target, ...condition } };
+  });
+  await each("delete", input.delete, async (change) => {
+    const path = filePath(change.path);
+    preview?.add(`delete ${path}`);
+    return { step: { action: "remove", path, ...guardOf(change.etag) } };
+  });
+  return planned;
+}
+
+/** The service refuses the same, in the words of its API. */
+function checkSteps(steps: readonly TransactionStep[]): void {
+  const paths = steps.flatMap((step) => (step.action === "move" ? [step.path, step.target] : step.path));
+  const twice = paths.find((path, at) => paths.indexOf(path) < at);
+  if (twice !== undefined)
+    throw new CliError(
+      `${twice} occurs twice. Nothing was changed; join its edits. To move and edit a file, write the new one and delete the old.`,
+    );
+  const pieces = steps.flatMap((step): readonly { data?: Uint8Array }[] =>
+    step.action === "patch" ? step.edits : step.action === "write" ? [step] : [],
+  );
+  if (pieces.reduce((sum, { data }) => sum + (data?.length ?? 0), 0) > DATA_BYTES_MAX)
+    throw new CliError(`The new text is more than ${sizeText(DATA_BYTES_MAX)}. Nothing was changed; split the work.`);
+}
+
+function patched(text: string, edits: readonly Edit[]): string {
+  const bytes = Buffer.from(text);
+  let end = 0;
+  const pieces = edits.flatMap(({ offset, length = 0, data = new Uint8Array() }) => {
+    const kept = bytes.subarray(end, offset);
+    end = offset + length;
+    return [kept, data];
+  });
+  return Buffer.concat([...pieces, bytes.subarray(end)]).toString();
+}
+
+/** What a dry run shows. */
+class Preview {
+  text = "";
+  private spentMs = 0;
+
+  add(line: string): void {
+    this.text += `${line}\n`;
+  }
+
+  addDiff(path: string, older: string | undefined, newer: string): void {
+    const hasRoom = older !== undefined && this.text.length < DIFFS_LENGTH_MAX && this.spentMs < DIFF_MS_MAX;
+    const startMs = performance.now();
+    const diff = hasRoom ? unifiedDiff(path, [older, newer], ["now", "new"], DIFF_MS_MAX - this.spentMs) : undefined;
+    this.spentMs += performance.now() - startMs;
+    const why = older === undefined ? "its present text cannot be read" : "the differences are too large";
+    this.text += diff ?? `change ${path} (no diff: ${why})\n`;
+  }
+}

@@ -1,0 +1,129 @@
+import { createHash } from "node:crypto";
+import { type FileInfo, FileOpsService, FileType, isReason, type LeftOutEntry } from "@safefile/client";
+import { baseName, type CommandContext } from "../command-context.js";
+import { CliError } from "../failure.js";
+import { leftOutOf, relativeOfLeftOut } from "../left-out.js";
+
+const PAGE_SIZE = 500;
+/** Hosts give up on a call after about a minute. A search that takes longer answers with a cursor. */
+const WALK_MS_MAX = 10_000;
+/** The names of what was not searched get this much of an answer. Beyond that they are only counted. */
+const NAMES_BYTES_MAX = 600;
+
+/** Where a walk goes on: at an entry, or inside it. */
+export interface Position {
+  readonly pageToken: string;
+  /** The bytes of the path, one character for each. */
+  readonly key: string;
+  /** The index of the next line, which holds only for the content with this digest. */
+  readonly inside?: readonly [line: number, digest: string];
+}
+
+/** A stop of a walk. One with neither `file` nor `leftOut` is the beginning of a page. */
+export interface Stop {
+  readonly position: Position;
+  /** The path below the top. */
+  readonly relative: string;
+  readonly file?: FileInfo;
+  readonly leftOut?: LeftOutEntry;
+}
+
+export const digestOf = (text: string): string => createHash("sha256").update(text).digest("hex").slice(0, 8);
+
+/** The service sorts name by name, so the slash comes before every byte. */
+const orderOf = ({ key }: Position): string => key.replaceAll("/", "\0");
+
+/** One call's share of a search through a tree. It can end at any entry, and keeps account of what it passes over. */
+export class Walk {
+  readonly from: Position;
+  private readonly endMs = performance.now() + WALK_MS_MAX;
+  private readonly passed = new Map<string, { reason: string; count: number; first: string[] }>();
+  private namesBytes = 0;
+
+  /** A cursor holds only for the same `question`: all arguments that decide what is found. */
+  constructor(
+    private readonly context: CommandContext,
+    private readonly top: string,
+    private readonly question: unknown,
+    cursor: string,
+  ) {
+    const [position = ""] = cursor.split(".");
+    // A model copies a cursor by hand. A mistake in it must not skip files.
+    if (cursor !== "" && cursor !== this.sealed(position))
+      throw new CliError("The cursor is not from this search. Copy it exactly, and leave the other arguments alone.");
+    const [pageToken = "", key = "", inside] = cursor ? JSON.parse(Buffer.from(position, "base64url").toString()) : [];
+    this.from = { pageToken, key, ...(inside && { inside }) };
+  }
+
+  /** The stops at and below `path`, a page at a time. */
+  async *pages(path: string, recursive: boolean): AsyncGenerator<Stop[]> {
+    const { client, volume, signal } = this.context;
+    let { pageToken } = this.from;
+    do {
+      const request = { volume, path, recursive, pageSize: PAGE_SIZE, pageToken };
+      const page = await client
+        .call(FileOpsService.method.listFiles, request, { signal })
+        .catch(async (error) => ({ files: [await this.fileAt(path, error)], leftOut: [], nextPageToken: "" }));
+      const stops = [
+        ...page.files.map((file) => this.stopAtFile(file, pageToken)),
+        ...page.leftOut.map((entry) => this.stopAtLeftOut(entry, pageToken)),
+      ]
+        .filter(({ position }) => orderOf(position) >= orderOf(this.from))
+        .sort((one, other) => (orderOf(one.position) < orderOf(other.position) ? -1 : 1));
+      pageToken = page.nextPageToken;
+      yield pageToken ? [...stops, { position: { ...this.from, pageToken }, relative: "" }] : stops;
+    } while (pageToken);
+  }
+
+  /** Whether the time is up. Ask after the first stop only, so that every answer gets further. */
+  get isOver(): boolean {
+    return performance.now() > this.endMs;
+  }
+
+  /** Notes an entry that the search would have to look at, and cannot. `reason` follows "the entry". */
+  pass(path: string, reason: string): void {
+    const group = this.passed.get(reason) ?? { reason, count: 0, first: [] };
+    this.passed.set(reason, group);
+    group.count += 1;
+    this.namesBytes += Buffer.byteLength(path);
+    if (group.count === 1 || this.namesBytes <= NAMES_BYTES_MAX) group.first.push(path);
+  }
+
+  passLeftOut(entry: LeftOutEntry): void {
+    this.pass(leftOutOf(entry).path, "has a name that is no valid path");
+  }
+
+  /** The facts that end an answer. Without `next`, the walk has come to its end. */
+  facts(next?: Position) {
+    const position = next && Buffer.from(JSON.stringify([next.pageToken, next.key, next.inside])).toString("base64url");
+    return {
+      notSearched: this.passed.size > 0 ? [...this.passed.values()] : undefined,
+      nextCursor: position && this.sealed(position),
+    };
+  }
+
+  private sealed(position: string): string {
+    return `${position}.${digestOf(JSON.stringify([position, this.top, this.question]))}`;
+  }
+
+  /** The service lists only directories. */
+  private async fileAt(path: string, refusal: unknown): Promise<FileInfo> {
+    const { client, signal } = this.context;
+    const file = isReason(refusal, "PATH_INVALID") ? await client.stat(path, { signal }) : undefined;
+    if (!file || file.type === FileType.DIRECTORY) throw refusal;
+    if (file.type !== FileType.SYMLINK) return file;
+    throw new CliError(`${path} is a symbolic link. These tools follow no link; list its directory for the target.`);
+  }
+
+  private stopAtFile(file: FileInfo, pageToken: string): Stop {
+    const { path } = file;
+    const relative = path === this.top ? baseName(path) : path.slice(this.top ? this.top.length + 1 : 0);
+    return { position: { pageToken, key: Buffer.from(path).toString("latin1") }, relative, file };
+  }
+
+  private stopAtLeftOut(leftOut: LeftOutEntry, pageToken: string): Stop {
+    const { directory, name } = leftOut;
+    const key = Buffer.concat([Buffer.from(directory && `${directory}/`), name]).toString("latin1");
+    return { position: { pageToken, key }, relative: relativeOfLeftOut(leftOut, this.top), leftOut };
+  }
+}
