@@ -146,6 +146,7 @@ export const SLOW: readonly Slow[] = [
   { path: "test/storage/recovery/replay-edges" },
   { path: "test/clients/cli-changes" },
   { path: "test/clients/undo" },
+  { path: "test/clients/cli-mcp-trees" },
   { path: "test/system/locks-survive" },
   { path: "test/system/upload-kept" },
   { path: "test/system/upload-client" },

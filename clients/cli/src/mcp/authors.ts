@@ -56,15 +56,16 @@ export async function otherAuthors(context: AgentContext, item: RestoreItem, sna
   const isDirectory = item.type === FileType.DIRECTORY;
   // Directories come and go without a known author. One that comes back may take the place of a file, though.
   if (isDirectory && !live?.etag) return [];
-  const isChangedOutside = live?.etag
-    ? live.revision === 0n
-    : (await client.getRevision(item.path, 0, { signal }).catch(asMissing))?.etag;
-  const authors = new Set(isChangedOutside ? [PROGRAM] : []);
+  const authors = new Set(live?.etag && live.revision === 0n ? [PROGRAM] : []);
+  // A missing file whose newest change has left a content was deleted from outside.
+  let mustBeDeletion = !live?.etag;
   const open: { path: string; newest?: bigint; kept: bigint }[] = [
     { path: item.path, kept: isDirectory ? 0n : item.sourceRevision },
   ];
   for (const { path, newest, kept } of open) {
     for await (const change of inEffect(context, path, newest)) {
+      if (mustBeDeletion && (change.kind === undefined || change.etag !== "")) authors.add(PROGRAM);
+      mustBeDeletion = false;
       if (change.revision <= kept) break;
       if (change.kind === undefined) {
         authors.add(UNKNOWN);

@@ -7,7 +7,7 @@ import { PART_BYTES } from "./text-file.js";
 import type { AgentContext, Answer } from "./tool.js";
 
 /** Of each kind, a job keeps this many items in memory. It counts the rest. */
-export const ITEMS_MAX = 10_000;
+export const ITEMS_MAX = 5_000;
 
 const isChange = ({ action }: RestoreItem): boolean =>
   action === RestoreAction.RESTORED || action === RestoreAction.DELETED;

@@ -97,6 +97,7 @@ export const restore = tool({
     const labels = { ...context.labels, [RESTORE_LABEL]: randomUUID() };
     const options = { asOf: { snapshot: name }, tree: true, deleteExtra: true, exclude, labels, signal };
     const plan = await Job.plan(context, await client.startRestore(path, { ...options, dryRun: true }));
+    // The authors of each change must be looked up, and before the host gives up on the call.
     if (plan.changeCount > ITEMS_MAX)
       throw new CliError(
         `The restore has ${plan.changeCount} changes, and this tool takes ${ITEMS_MAX}. Nothing was changed; give a narrower path, or exclude.`,
