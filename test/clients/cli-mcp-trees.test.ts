@@ -137,7 +137,8 @@ test("agents search and change trees", { timeout: 600_000 }, async (t) => {
   await t.test("a pattern that takes exponential time is stopped, and its file is named", async () => {
     await save("slow", { a: `${"a".repeat(100)}!`, b: "aaa" });
     const search = { path: "slow", pattern: "^(a+)+$" };
-    const { notSearched, nextCursor: cursor } = await one.call("grep", search);
+    const { matches, notSearched, nextCursor: cursor } = await one.call("grep", search);
+    assert.equal(matches, 0);
     assert.match(JSON.stringify(notSearched), /nested repeats.*slow\/a/);
     assert.equal((await one.call("grep", { ...search, cursor })).text, "slow/b\n1:aaa\n");
   });
