@@ -6,4 +6,3 @@ const load = (name: string) => createRequire(import.meta.url)(name);
 export const cliProgress = (): typeof import("cli-progress") => load("cli-progress");
 export const ignore = (): typeof import("ignore") => load("ignore");
 export const jsonc = (): typeof import("jsonc-parser") => load("jsonc-parser");
-export const yaml = (): typeof import("yaml") => load("yaml");

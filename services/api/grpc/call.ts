@@ -229,7 +229,7 @@ export class Calls {
       if (streamsAnswers(method)) await this.answerWithStream(call, output as Several<object>);
       else this.answer(call, output);
     } catch (error) {
-      this.fail(call, reasonOf(call) ?? error);
+      this.fail(call, reasonOf(call) ?? behindAbort(error));
     } finally {
       clearTimeout(renewal);
       call.allowance?.[Symbol.dispose]();
@@ -387,6 +387,10 @@ function reasonOf(call: OpenCall): unknown {
   if (isWatch(call.method) && call.drained?.signal.aborted) return call.drained.signal.reason;
   return isChange(call) ? undefined : call.withdrawal;
 }
+
+/** Node's timers, events and streams throw an error of their own when a signal stops them. Its cause is the signal's reason. */
+const behindAbort = (error: unknown): unknown =>
+  error instanceof Error && "code" in error && error.code === "ABORT_ERR" ? (error.cause ?? error) : error;
 
 /** The one request of the call, or its stream of requests. Each message of a stream is admitted as it arrives. */
 function inputOf({ method, wire, audit, rights, admission, allowance, ended, drained }: OpenCall): unknown {

@@ -25,6 +25,7 @@ const recoveries = meter.createCounter("safefile.recoveries", {
 });
 // Prometheus sees no increase in a series that begins above zero.
 for (const outcome of ["COMMITTED", "NOT_COMMITTED", "UNKNOWN"]) recoveries.add(0, { outcome });
+carried.add(0);
 
 /** Counts and times every operation that passes `submit`. */
 export const measuring =

@@ -72,7 +72,9 @@ export class Format2Batons {
     await this.makeDirectories(hash);
     if (!(await disk.stat(born))) {
       await this.createOnce(own, name, disk.kind === "network");
-      if (await succeeded(() => disk.link(own, born), ["EEXIST"])) return await this.rename(name, batonName(first));
+      // The file is gone if a survivor has taken this replica for dead, and has completed the creation.
+      if (await succeeded(() => disk.link(own, born), ["EEXIST", "ENOENT"]))
+        return await this.rename(name, batonName(first));
       // A survivor may have linked this file already. Then `.born` names it, and it must stay to become the baton.
       if ((await disk.readSmall(born)) !== name) await succeeded(() => disk.unlink(own), ["ENOENT"]);
     }

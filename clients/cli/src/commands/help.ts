@@ -81,6 +81,7 @@ export const GROUPS: Readonly<Record<string, Readonly<Record<string, string>>>> 
     incidents: "list what went wrong",
     events: "show events as they happen",
     audit: "list, follow or verify what callers did",
+    token: "create, list or revoke tokens",
     policy: "check a policy file",
     verify: "compare history and files with their digests",
     mirror: "look after the second copy of the history",
