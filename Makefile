@@ -104,8 +104,9 @@ test-quick: build ## of the fast tier, the tests of the parts, of fixed bugs and
 test-slow: build ## what `make test` leaves out: high counts, power cuts, installations, the clients of all languages
 	@$(redis) && node scripts/test.mjs --tier slow
 
-test-release: build ## what CI has no time for: installs from git and a clone, repeated builds, containers, clients on several hosts
+test-release: build ## what CI has no time for: installs from git and a clone, repeated builds, containers, clients on several hosts, fsspec's suite
 	@$(redis) && SAFEFILE_TEST_LANGUAGES_REQUIRED=1 node scripts/test.mjs test/install test/conformance/hosts
+	@clients/python/dev.sh test tests/test_fsspec_abstract.py
 
 test-all: build ## both tiers, and the tests for a release
 	@$(redis) && node scripts/test.mjs

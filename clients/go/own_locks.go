@@ -31,6 +31,9 @@ type ownLock struct {
 // heldKey is the key of the []*HeldLock of one client in a context, the innermost first.
 type heldKey struct{ of *ownLocks }
 
+// awaitedKey marks the context of a call that waits for the end of the job that it starts.
+type awaitedKey struct{}
+
 // note records a lock that was acquired or renewed, and forgets those that have expired.
 func (o *ownLocks) note(lock *safefilev1.Lock) {
 	o.mutex.Lock()
@@ -62,7 +65,7 @@ func underHeldLock[M proto.Message](ctx context.Context, o *ownLocks, request M,
 		return request
 	}
 	use := lockUseOf(request)
-	if !use.takesLock || use.lockID != "" {
+	if !use.takesLock || use.lockID != "" || use.isJob && ctx.Value(awaitedKey{}) == nil {
 		return request
 	}
 	paths := pathsOf(request, steps)
@@ -114,7 +117,8 @@ type lockUse struct {
 	volume    string
 	takesLock bool
 	lockID    string
-	// A job outlasts its call and fails when its lock ends. So it takes only a lock that has all of its path.
+	// A job outlasts its call and fails when its lock ends. So it takes a lock without being told only if the caller
+	// waits for its end, and the lock has all of its path.
 	isJob bool
 }
 
@@ -131,12 +135,8 @@ func lockUseOf(request proto.Message) (use lockUse) {
 		use.takesLock, use.lockID = true, request.GetOptions().GetLockId()
 	case *safefilev1.CreateSnapshotRequest:
 		use.takesLock, use.lockID = true, request.GetLockId()
-	case *safefilev1.StartRestoreRequest:
-		use.takesLock, use.lockID, use.isJob = !request.GetDryRun(), request.GetLockId(), true
 	case *safefilev1.StartTreeJobRequest:
 		use.takesLock, use.lockID, use.isJob = true, request.GetLockId(), true
-	case *safefilev1.ImportHeader:
-		use.takesLock, use.lockID, use.isJob = !request.GetDryRun(), request.GetLockId(), true
 	}
 	return use
 }
@@ -168,10 +168,6 @@ func isBelow(path, directory string) bool {
 
 // pathsOf returns the paths and target paths of a request and its steps.
 func pathsOf(request proto.Message, steps []proto.Message) (paths []string) {
-	if restore, _ := request.(*safefilev1.StartRestoreRequest); restore.GetTargetPath() != "" {
-		// It leaves its own path alone.
-		return []string{restore.GetTargetPath()}
-	}
 	var visit func(protoreflect.Message)
 	visit = func(message protoreflect.Message) {
 		// An empty path is the root, and Range leaves it out.

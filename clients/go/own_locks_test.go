@@ -33,6 +33,24 @@ func TestChangesInsideALockUseIt(t *testing.T) {
 	}))
 }
 
+func TestAStartedJobOutlivesTheLock(t *testing.T) {
+	p := atReplica(t)
+	p.put("d/a", "a")
+	var job *safefilev1.TreeJob
+	must(0, p.Locks.With(t.Context(), []LockTarget{{Path: p.at("d"), Subtree: true}}, func(ctx context.Context, _ *HeldLock) error {
+		job = must(p.TreeJobs.Start(ctx, &safefilev1.StartTreeJobRequest{Path: p.at("d"), Action: safefilev1.TreeJobAction_TREE_JOB_ACTION_DELETE}))
+		must(p.Append(ctx, p.at("d/a"), []byte("b")))
+		p.expect("d/a", "ab")
+		return nil
+	}))
+	for state, err := range p.TreeJobs.Watch(t.Context(), job.GetJobId()) {
+		job = must(state, err)
+	}
+	if job.GetEndTime() == nil || job.GetError() != nil {
+		t.Error(job)
+	}
+}
+
 func TestOtherCallsDoNotGetTheLockAndAreToldWhoHasIt(t *testing.T) {
 	p, other, now := atReplica(t), atReplica(t), LockWait(0)
 	ownLockIn := func(_ any, err error) string {

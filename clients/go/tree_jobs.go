@@ -27,7 +27,7 @@ func (c *TreeJobs) Start(ctx context.Context, request *safefilev1.StartTreeJobRe
 func (c *TreeJobs) Run(
 	ctx context.Context, request *safefilev1.StartTreeJobRequest, onProgress func(*safefilev1.TreeJob),
 ) (*safefilev1.TreeJob, error) {
-	job, err := c.Start(ctx, request)
+	job, err := c.Start(context.WithValue(ctx, awaitedKey{}, true), request)
 	if err != nil {
 		return nil, err
 	}

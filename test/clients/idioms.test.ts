@@ -122,7 +122,7 @@ test("strings are contents in every call, and text is never mended", async () =>
 test("every kind of change inside withLock acts under the lock", async () => {
   await client.write("free", "0");
   await client.locks.withLock({ path: "l", subtree: true }, async () => {
-    const { operationId } = await client.write("l/a", "1", NOW);
+    await client.write("l/a", "1", NOW);
     await client.updateText("l/a", next, NOW);
     await client.upload("l/up", Buffer.from("up"), NOW);
     await client.move("free", "l/moved", NOW);
@@ -132,11 +132,20 @@ test("every kind of change inside withLock acts under the lock", async () => {
     await client.locks.withLock("inner", () => client.write("l/nested", "1", NOW));
     // The service refuses a pin that names a lock.
     await client.pin("l/a", 1);
-    const { restoreId } = await client.startRestore("l/a", { asOf: { operation: operationId } });
-    for await (const _ of client.watchRestore(restoreId));
     await client.treeJobs.run({ action: "copy", path: "l/a", target: "l/copy" });
   });
-  assert.deepEqual([await text("l/a"), await text("l/copy")], ["1", "1"]);
+  assert.deepEqual([await text("l/a"), await text("l/copy")], ["2", "2"]);
+});
+
+test("a job that is started inside withLock waits for the lock, and goes on after its release", async () => {
+  const { operationId } = await client.write("started", "1");
+  const { restoreId } = await client.locks.withLock("started", async () => {
+    const started = await client.startRestore("started", { asOf: { operation: operationId } });
+    await client.write("started", "2", NOW);
+    return started;
+  });
+  for await (const _ of client.watchRestore(restoreId));
+  assert.equal(await text("started"), "1");
 });
 
 test("other tasks and clients do not get the lock, and an error names the client's own", async () => {

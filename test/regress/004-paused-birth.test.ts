@@ -4,8 +4,8 @@ import { type FilePath, pathHash } from "../../services/model/path.js";
 import { bornName } from "../../services/storage/protocol/format-2-batons.js";
 import { type Tamper, World } from "../support/core.js";
 
-/** The survivor's calls during which the paused maker may wake up. */
-const WAKE_UPS = ["link", "rename", "unlink", "removeDirectory"] as const;
+/** The survivor's calls during which the paused maker may wake up. One that it never makes wakes the maker after the end. */
+const WAKE_UPS = ["link", "rename", "unlink", "removeDirectory", "makeLink"] as const;
 
 test("I7: a baton can still be created when its maker was paused while a survivor cleaned up (was: the path was lost forever)", async (t) => {
   const world = await World.start(t);
@@ -37,8 +37,8 @@ test("I7: a baton can still be created when its maker was paused while a survivo
       },
     });
     const operation = maker.incarnation.nextOperation();
-    // The maker was declared dead, so its result does not matter.
-    const birth = maker.batons.format2.createFirst(operation, hash).catch(() => undefined);
+    // The maker was declared dead, so its result does not matter. But it must not fail because its file is gone.
+    const birth = maker.batons.format2.createFirst(operation, hash);
     await paused.promise;
     const before = async (at: string): Promise<void> => {
       if (!at.includes("births/")) return;

@@ -59,6 +59,8 @@ export class Ledger {
   private readonly outside = new Map<string, Set<string | undefined>>();
   /** Paths whose live file was last changed by another program. */
   readonly touched = new Set<string>();
+  /** Paths that another program has changed since the last power cut, with no publication after it. */
+  private readonly touchedSinceCut = new Set<string>();
   /** Operations that made a single new file on a network volume. They publish by a link, as a create does. */
   readonly linked = new Set<string>();
   /** For each path the operations in the order in which they were published. A power cut begins a new list. */
@@ -103,6 +105,7 @@ export class Ledger {
   fromOutside(path: string, content: string | undefined): void {
     this.outside.set(path, (this.outside.get(path) ?? new Set()).add(content));
     this.touched.add(path);
+    this.touchedSinceCut.add(path);
   }
 
   publish(path: string, operation: string): void {
@@ -110,9 +113,14 @@ export class Ledger {
     runs.at(-1)?.push(operation);
     this.published.set(path, runs);
     this.touched.delete(path);
+    this.touchedSinceCut.delete(path);
   }
 
   cut(): void {
+    // A slow replay may repair a path once more after another replay has ended. A cut takes that repair back, and
+    // what the other program wrote is there again.
+    for (const path of this.touchedSinceCut) this.touched.add(path);
+    this.touchedSinceCut.clear();
     for (const runs of this.published.values()) runs.push([]);
   }
 

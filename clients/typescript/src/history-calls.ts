@@ -210,8 +210,7 @@ export abstract class HistoryCalls {
 
   async #start(path: string, point: Point, options: Omit<RestoreOptions, "asOf">): Promise<v1.StartRestoreResponse> {
     const { channel, volume, answerMsMax: deadlineMs } = this.calling(options);
-    const lockId = options.lockId ?? channel.locks.idFor({ volume, paths: [options.targetPath || path] });
-    const request = restoreRequest(path, volume, point, { ...options, lockId });
+    const request = restoreRequest(path, volume, point, options);
     const context = { deadlineMs, signal: options.signal, requestId: request.requestId };
     return channel.unary(methods().startRestore, request, context);
   }

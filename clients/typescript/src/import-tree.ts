@@ -55,7 +55,7 @@ export async function importTree(
     overwritePolicy,
     dryRun: options.dryRun,
     requestId,
-    lockId: guard("lock_id", options.lockId) ?? channel.locks.idFor({ volume, paths: [path] }),
+    lockId: guard("lock_id", options.lockId),
     priority: options.priority,
     labels: options.labels,
   };

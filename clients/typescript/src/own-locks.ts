@@ -1,6 +1,6 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 import { durationMs } from "@bufbuild/protobuf/wkt";
-import { type Lock, LockScope } from "./gen/safefile/v1/lock_service_pb.js";
+import { type Lock, LockMode, LockScope, type LockTarget } from "./gen/safefile/v1/lock_service_pb.js";
 import { isReason, SafefileError } from "./safefile-error.js";
 
 /** The paths that a call is about. The volume "" is the replica's only one. */
@@ -47,9 +47,9 @@ export class OwnLocks {
     return entered.getStore() ?? [];
   }
 
-  /** The id of the innermost lock in `scope` that covers one of the paths. */
+  /** The id of the innermost lock in `scope` that covers one of the paths, and is not shared there. */
   idFor({ volume, paths }: Reach, scope = this.scope): string | undefined {
-    const isCovering = (lock: Lock) => isOn(lock, volume) && paths.some((path) => covers(lock, path));
+    const isCovering = (lock: Lock) => isOn(lock, volume) && paths.some((path) => allowsChange(lock, path));
     return scope.find((lock) => this.#scoped.has(lock.lockId) && isCovering(lock))?.lockId;
   }
 
@@ -71,7 +71,7 @@ export class OwnLocks {
   explained<E>(error: E, { volume, paths }: Reach, usedId?: string, advice = ADVICE_CHANGE): E | SafefileError {
     if (!isReason(error, "LOCK_TIMEOUT")) return error;
     const touches = (lock: Lock, path: string) =>
-      covers(lock, path) || targetsOf(lock).some((target) => isBelow(target.path, path));
+      targetsOf(lock).some((target) => covers(target, path) || isBelow(target.path, path));
     for (const [lockId, { lock, endsMs }] of this.#held) {
       if (lockId === usedId || endsMs <= performance.now() || !isOn(lock, volume)) continue;
       if (!paths.some((path) => touches(lock, path))) continue;
@@ -88,7 +88,7 @@ const ADVICE_CHANGE = "pass it as `lockId`, or make the change inside `locks.wit
 const isOn = (lock: Lock, volume: string): boolean => volume === "" || volume === lock.volume;
 const isBelow = (path: string, directory: string): boolean => directory === "" || path.startsWith(`${directory}/`);
 const targetsOf = ({ targets }: Lock) => targets.flatMap(({ target }) => target ?? []);
-const covers = (lock: Lock, path: string): boolean =>
-  targetsOf(lock).some(
-    (target) => target.path === path || (target.scope === LockScope.SUBTREE && isBelow(path, target.path)),
-  );
+const covers = (target: LockTarget, path: string): boolean =>
+  target.path === path || (target.scope === LockScope.SUBTREE && isBelow(path, target.path));
+const allowsChange = (lock: Lock, path: string): boolean =>
+  targetsOf(lock).some((target) => target.mode !== LockMode.SHARED && covers(target, path));

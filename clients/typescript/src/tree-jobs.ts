@@ -58,15 +58,13 @@ export class TreeJobs {
 
   /** Starts a job. Each of its batches is atomic; the whole is not. */
   async start(work: TreeWork, options: TreeJobOptions = {}): Promise<TreeJob> {
-    const volume = this.#volumeOf(options);
-    const paths = work.action === "remove" ? [work.path] : [work.path, work.target];
     const request = {
-      volume,
+      volume: this.#volumeOf(options),
       path: work.path,
       action: { move: TreeJobAction.MOVE, remove: TreeJobAction.DELETE, copy: TreeJobAction.COPY }[work.action],
       ...(work.action !== "remove" && { targetPath: work.target, merge: work.merge }),
       requestId: guard("request_id", options.requestId) ?? newRequestId(),
-      lockId: guard("lock_id", options.lockId) ?? this.#channel.locks.idFor({ volume, paths }),
+      lockId: guard("lock_id", options.lockId),
       priority: options.priority,
       labels: { ...options.labels },
     };
@@ -77,7 +75,9 @@ export class TreeJobs {
 
   /** Starts a job and waits for its end. Only the state SUCCEEDED means that all of it is done. */
   async run(work: TreeWork, options: TreeJobRunOptions = {}): Promise<TreeJob> {
-    let job = await this.start(work, options);
+    const paths = work.action === "remove" ? [work.path] : [work.path, work.target];
+    const lockId = options.lockId ?? this.#channel.locks.idFor({ volume: this.#volumeOf(options), paths });
+    let job = await this.start(work, { ...options, lockId });
     for await (job of this.watch(job.jobId, options)) await options.onProgress?.(job);
     return job;
   }

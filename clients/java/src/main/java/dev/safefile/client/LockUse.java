@@ -4,13 +4,11 @@ import com.google.protobuf.Descriptors.Descriptor;
 import com.google.protobuf.Message;
 import dev.safefile.v1.CreateSnapshotRequest;
 import dev.safefile.v1.HeldTarget;
-import dev.safefile.v1.ImportHeader;
 import dev.safefile.v1.Lock;
 import dev.safefile.v1.LockScope;
 import dev.safefile.v1.LockTarget;
 import dev.safefile.v1.MutationOptions;
 import dev.safefile.v1.PinRevisionRequest;
-import dev.safefile.v1.StartRestoreRequest;
 import dev.safefile.v1.StartTreeJobRequest;
 import java.util.ArrayList;
 import java.util.List;
@@ -20,27 +18,21 @@ import java.util.stream.Stream;
  * How a request deals with client locks.
  *
  * @param lockId the lock that it names, or ""; null when it takes none
- * @param isJob a job outlasts its call and fails when its lock ends, so it takes only a lock that has all of its path
+ * @param isJob a job outlasts its call and fails when its lock ends, so it takes a lock without being told only if
+ *     the caller waits for its end, and the lock has all of its path
  */
 record LockUse(String volume, List<String> paths, String lockId, boolean isJob) {
     /** `steps` are the parts of the request that travel in other messages. */
     static LockUse of(Message request, List<? extends Message> steps) {
         List<String> paths = new ArrayList<>();
-        // A restore to another path leaves its own alone.
-        if (request instanceof StartRestoreRequest restore
-                && !restore.getTargetPath().isEmpty()) {
-            paths.add(restore.getTargetPath());
-        } else addPaths(request, paths);
+        addPaths(request, paths);
         steps.forEach(step -> addPaths(step, paths));
-        boolean isJob = request instanceof StartRestoreRequest
-                || request instanceof StartTreeJobRequest
-                || request instanceof ImportHeader;
+        boolean isJob = request instanceof StartTreeJobRequest;
         String lockId = null;
         // A pin has the options of a change, and refuses a lock.
         if (valueOf(request, "options") instanceof MutationOptions options) {
             if (!(request instanceof PinRevisionRequest)) lockId = options.getLockId();
-        } else if ((isJob || request instanceof CreateSnapshotRequest)
-                && !Boolean.TRUE.equals(valueOf(request, "dry_run"))) {
+        } else if (isJob || request instanceof CreateSnapshotRequest) {
             lockId = (String) valueOf(request, "lock_id");
         }
         return new LockUse(valueOf(request, "volume") instanceof String name ? name : "", paths, lockId, isJob);

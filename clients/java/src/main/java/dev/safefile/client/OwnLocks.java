@@ -35,12 +35,21 @@ final class OwnLocks {
     }
 
     /** The request with the id of the current lock that it would otherwise wait for. */
-    @SuppressWarnings("unchecked")
     <Q> Q underHeld(Q request, List<? extends Message> steps) {
+        return underHeld(request, steps, false);
+    }
+
+    /** The same for a job whose end the caller waits for. */
+    <Q> Q awaitedUnderHeld(Q request) {
+        return underHeld(request, List.of(), true);
+    }
+
+    @SuppressWarnings("unchecked")
+    private <Q> Q underHeld(Q request, List<? extends Message> steps, boolean isAwaited) {
         List<HeldLock> current = LockScopes.current();
         if (current.isEmpty() || !(request instanceof Message message)) return request;
         LockUse use = LockUse.of(message, steps);
-        if (!"".equals(use.lockId())) return request;
+        if (!"".equals(use.lockId()) || (use.isJob() && !isAwaited)) return request;
         for (HeldLock held : current) {
             if (held.isOf(this) && use.meets(held.lock()).anyMatch(OwnLocks::isExclusive)) {
                 return (Q) LockUse.withLock(message, held.lockId());

@@ -44,7 +44,7 @@ public final class TreeJobs {
 
     /** The same. `onProgress` is called with each state of the job. */
     public TreeJob run(StartTreeJobRequest request, Consumer<TreeJob> onProgress) {
-        TreeJob job = start(request);
+        TreeJob job = start(client.connection.locks.awaitedUnderHeld(request));
         try (Watch<WatchTreeJobResponse> events = watch(job.getJobId())) {
             for (WatchTreeJobResponse event : events) {
                 job = event.getJob();

@@ -51,6 +51,25 @@ class OwnLocksTest {
     }
 
     @Test
+    void aStartedJobOutlivesTheLock() {
+        try (Place p = new Place()) {
+            SafefileClient client = p.client;
+            p.put("t/a", "a");
+            var request =
+                    StartTreeJobRequest.newBuilder().setPath(p.at("t")).setAction(TreeJobAction.TREE_JOB_ACTION_DELETE);
+            String jobId;
+            try (HeldLock held = client.locks().hold(List.of(LockWish.tree(p.at("t"))), options -> {})) {
+                jobId = client.treeJobs().start(request.build()).getJobId();
+                client.append(p.at("t/a"), X);
+                held.check();
+            }
+            try (var events = client.treeJobs().watch(jobId)) {
+                events.forEach(event -> assertFalse(event.getJob().hasError()));
+            }
+        }
+    }
+
+    @Test
     void otherCallsDoNotGetTheLockAndAreToldWhoHasIt() {
         try (Place p = new Place();
                 Place other = new Place()) {
