@@ -35,7 +35,7 @@ CHANGE_KIND_MAKE_DIRECTORY: ChangeKind
 CHANGE_KIND_REMOVE_DIRECTORY: ChangeKind
 
 class OperationRecord(_message.Message):
-    __slots__ = ("operation_id", "request_id", "request_sha256", "time_ms", "changes", "labels", "trace_id", "identity", "large")
+    __slots__ = ("operation_id", "request_id", "request_sha256", "time_ms", "changes", "labels", "trace_id", "identity", "carrier_operation_id", "large")
     class LabelsEntry(_message.Message):
         __slots__ = ("key", "value")
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -51,6 +51,7 @@ class OperationRecord(_message.Message):
     LABELS_FIELD_NUMBER: _ClassVar[int]
     TRACE_ID_FIELD_NUMBER: _ClassVar[int]
     IDENTITY_FIELD_NUMBER: _ClassVar[int]
+    CARRIER_OPERATION_ID_FIELD_NUMBER: _ClassVar[int]
     LARGE_FIELD_NUMBER: _ClassVar[int]
     operation_id: str
     request_id: str
@@ -60,8 +61,9 @@ class OperationRecord(_message.Message):
     labels: _containers.ScalarMap[str, str]
     trace_id: bytes
     identity: str
+    carrier_operation_id: str
     large: ReceiptPart
-    def __init__(self, operation_id: _Optional[str] = ..., request_id: _Optional[str] = ..., request_sha256: _Optional[bytes] = ..., time_ms: _Optional[int] = ..., changes: _Optional[_Iterable[_Union[PathChange, _Mapping]]] = ..., labels: _Optional[_Mapping[str, str]] = ..., trace_id: _Optional[bytes] = ..., identity: _Optional[str] = ..., large: _Optional[_Union[ReceiptPart, _Mapping]] = ...) -> None: ...
+    def __init__(self, operation_id: _Optional[str] = ..., request_id: _Optional[str] = ..., request_sha256: _Optional[bytes] = ..., time_ms: _Optional[int] = ..., changes: _Optional[_Iterable[_Union[PathChange, _Mapping]]] = ..., labels: _Optional[_Mapping[str, str]] = ..., trace_id: _Optional[bytes] = ..., identity: _Optional[str] = ..., carrier_operation_id: _Optional[str] = ..., large: _Optional[_Union[ReceiptPart, _Mapping]] = ...) -> None: ...
 
 class ReceiptPart(_message.Message):
     __slots__ = ("part", "change_count", "size_bytes", "trees")

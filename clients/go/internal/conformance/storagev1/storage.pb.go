@@ -124,7 +124,7 @@ type OperationRecord struct {
 	// SHA-256 of what the request asked for. It shows when a request id is used again for something else.
 	RequestSha256 []byte `protobuf:"bytes,3,opt,name=request_sha256,json=requestSha256,proto3" json:"request_sha256,omitempty"`
 	// When the operation was committed, in milliseconds since the Unix epoch. Later than every revision that it replaces,
-	// unless a wrong clock dated that one.
+	// unless a wrong clock dated that one, or it is of the same group.
 	TimeMs int64 `protobuf:"varint,4,opt,name=time_ms,json=timeMs,proto3" json:"time_ms,omitempty"`
 	// One entry for each path, sorted by path. All of them commit or none.
 	Changes []*PathChange `protobuf:"bytes,5,rep,name=changes,proto3" json:"changes,omitempty"`
@@ -135,6 +135,9 @@ type OperationRecord struct {
 	// Who asked for it, in the spelling of docs/security.md; empty for a caller without a name. `request_id` is an id of
 	// this identity: others may have used the same for other operations.
 	Identity string `protobuf:"bytes,8,opt,name=identity,proto3" json:"identity,omitempty"`
+	// Set in all records of a group: its last operation, whose staged name decides for all of them. They share one epoch
+	// and one time. Only in format 3.
+	CarrierOperationId string `protobuf:"bytes,9,opt,name=carrier_operation_id,json=carrierOperationId,proto3" json:"carrier_operation_id,omitempty"`
 	// Set in the receipt of a large transaction, and in no other record. Only in format 3.
 	Large         *ReceiptPart `protobuf:"bytes,16,opt,name=large,proto3" json:"large,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -223,6 +226,13 @@ func (x *OperationRecord) GetTraceId() []byte {
 func (x *OperationRecord) GetIdentity() string {
 	if x != nil {
 		return x.Identity
+	}
+	return ""
+}
+
+func (x *OperationRecord) GetCarrierOperationId() string {
+	if x != nil {
+		return x.CarrierOperationId
 	}
 	return ""
 }
@@ -1345,7 +1355,7 @@ var File_safefile_storage_v1_storage_proto protoreflect.FileDescriptor
 
 const file_safefile_storage_v1_storage_proto_rawDesc = "" +
 	"\n" +
-	"!safefile/storage/v1/storage.proto\x12\x13safefile.storage.v1\"\xc2\x03\n" +
+	"!safefile/storage/v1/storage.proto\x12\x13safefile.storage.v1\"\xf4\x03\n" +
 	"\x0fOperationRecord\x12!\n" +
 	"\foperation_id\x18\x01 \x01(\tR\voperationId\x12\x1d\n" +
 	"\n" +
@@ -1355,7 +1365,8 @@ const file_safefile_storage_v1_storage_proto_rawDesc = "" +
 	"\achanges\x18\x05 \x03(\v2\x1f.safefile.storage.v1.PathChangeR\achanges\x12H\n" +
 	"\x06labels\x18\x06 \x03(\v20.safefile.storage.v1.OperationRecord.LabelsEntryR\x06labels\x12\x19\n" +
 	"\btrace_id\x18\a \x01(\fR\atraceId\x12\x1a\n" +
-	"\bidentity\x18\b \x01(\tR\bidentity\x126\n" +
+	"\bidentity\x18\b \x01(\tR\bidentity\x120\n" +
+	"\x14carrier_operation_id\x18\t \x01(\tR\x12carrierOperationId\x126\n" +
 	"\x05large\x18\x10 \x01(\v2 .safefile.storage.v1.ReceiptPartR\x05large\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +

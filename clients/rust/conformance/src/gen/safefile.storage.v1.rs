@@ -14,7 +14,7 @@ pub struct OperationRecord {
     #[prost(bytes="bytes", tag="3")]
     pub request_sha256: ::prost::bytes::Bytes,
     /// When the operation was committed, in milliseconds since the Unix epoch. Later than every revision that it replaces,
-    /// unless a wrong clock dated that one.
+    /// unless a wrong clock dated that one, or it is of the same group.
     #[prost(int64, tag="4")]
     pub time_ms: i64,
     /// One entry for each path, sorted by path. All of them commit or none.
@@ -30,6 +30,10 @@ pub struct OperationRecord {
     /// this identity: others may have used the same for other operations.
     #[prost(string, tag="8")]
     pub identity: ::prost::alloc::string::String,
+    /// Set in all records of a group: its last operation, whose staged name decides for all of them. They share one epoch
+    /// and one time. Only in format 3.
+    #[prost(string, tag="9")]
+    pub carrier_operation_id: ::prost::alloc::string::String,
     /// Set in the receipt of a large transaction, and in no other record. Only in format 3.
     #[prost(message, optional, tag="16")]
     pub large: ::core::option::Option<ReceiptPart>,
