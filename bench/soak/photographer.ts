@@ -1,5 +1,5 @@
 import { buffer } from "node:stream/consumers";
-import { isReason, type PathNote } from "@safefile/client";
+import { isReason, type PathNote, type SnapshotProgress } from "@safefile/client";
 import type { Dice } from "../../test/locks/leases/dice.js";
 import { sha256Of } from "./content.js";
 import { OUTSIDE } from "./outsider.js";
@@ -9,6 +9,8 @@ import { Violation } from "./violation.js";
 
 /** How many files of a snapshot are read completely each time. All others are compared by their hash. */
 const CONTENTS = 24;
+/** A snapshot that takes longer prints each of its further steps. */
+const SLOW_MS = 30_000;
 
 /** Takes snapshots of the whole volume under load, reads them back, and deletes the old ones. */
 export class Photographer {
@@ -47,8 +49,16 @@ export class Photographer {
   private async take(name: string): Promise<void> {
     const floors = await this.known();
     const startMs = Date.now();
+    let step = "";
+    const onProgress = ({ captured, awaitedIncarnation }: SnapshotProgress): void => {
+      const now = awaitedIncarnation ? `waits for ${awaitedIncarnation}` : captured ? "packs" : "captures";
+      if (now !== step && Date.now() - startMs > SLOW_MS) {
+        step = now;
+        process.stderr.write(`snapshot ${name} ${step} after ${Math.round((Date.now() - startMs) / 1_000)} s\n`);
+      }
+    };
     const { snapshot } = await this.patience.call(name, (client, signal) =>
-      client.snapshots.create("", name, { requestId: name, signal }),
+      client.snapshots.create("", name, { requestId: name, signal, onProgress }),
     );
     const madeMs = Date.now();
     this.longestMs = Math.max(this.longestMs, madeMs - startMs);
