@@ -46,7 +46,6 @@ export const SLOW: readonly Slow[] = [
     except: /a deleted (segment|pack)|newest records are lost|in the directory|a replay/,
   },
   // These wait for the clients of other languages, which CI builds meanwhile.
-  { path: "test/conformance/conformance", except: /^typescript client$/ },
   { path: "test/conformance/hosts", isForRelease: true },
   { path: "test/conformance/" },
   { path: "test/monitoring/telemetry/go-trace" },
@@ -54,7 +53,7 @@ export const SLOW: readonly Slow[] = [
   // High counts, large data, or many starts of a replica.
   { path: "test/crash/contended", counts: { SAFEFILE_TEST_COMMITS: "200" } },
   { path: "test/crash/snapshots" },
-  { path: "test/crash/kill", shares: { fast: { SAFEFILE_TEST_KILLS: "3" }, slow: { SAFEFILE_TEST_KILLS: "9" } } },
+  { path: "test/crash/kill", shares: { fast: { SAFEFILE_TEST_KILLS: "2" }, slow: { SAFEFILE_TEST_KILLS: "9" } } },
   { path: "test/faults/" },
   { path: "test/install/" },
   { path: "test/rebuild/disaster" },
@@ -164,6 +163,26 @@ export const SLOW: readonly Slow[] = [
   { path: "test/redis/upgrade" },
   { path: "test/redis/refuses" },
   { path: "test/monitoring/audit/crash" },
+  {
+    path: "test/clients/cli",
+    only: /^--help|for people and for programs|^put -r|^progress|print JSON|restore is watched/,
+  },
+  { path: "test/clients/cli-policy" },
+  { path: "test/clients/cli-trees" },
+  { path: "test/system/drain", only: /without any wait|death limit|second SIGTERM/ },
+  { path: "test/system/trees" },
+  { path: "test/system/bulk" },
+  { path: "test/system/locks-client", only: /longer than its ttl|end of the lock's term|work together/ },
+  { path: "test/system/locks-watched", only: /stops a change under|also ends the lease/ },
+  { path: "test/capture/commands", only: /^(setuid|people get)/ },
+  { path: "test/past/commands", only: /^git applies/ },
+  { path: "test/restore/four-ways", only: /^random trees/ },
+  { path: "test/restore/tar/export", only: /after any chunk|changes meanwhile|retention has removed/ },
+  { path: "test/history/verify/command", only: /goes on in another|verifies by itself/ },
+  { path: "test/monitoring/audit/calls", only: /administrator's act|many refusals|watch sends/ },
+  { path: "test/monitoring/telemetry/report", only: /known workload|volume fails/ },
+  { path: "test/write/content-rules/rules-file" },
+  { path: "test/console/port" },
 
   // These need root.
   { path: "test/system/hung" },

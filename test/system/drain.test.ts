@@ -213,7 +213,7 @@ test("I7: a replica that drains for longer than the death limit keeps its heartb
   while ((await health(first.raw)) !== "NOT_SERVING") await sleep(10);
   await sleep(6_000); // Three times the death limit.
   await endLease();
-  assert.equal((await waiting).code, "OK", "the drain waited for it");
+  assert.equal((await waiting).code, "OK", `the drain waited for it\n${one.logs()}\n${world.two.logs()}`);
   assert.deepEqual(await one.exited, { code: 0, signal: null }, one.logs());
   assert.deepEqual(Buffer.from((await second.client.read("held.txt")).bytes), LARGE);
 });
