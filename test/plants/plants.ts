@@ -181,7 +181,7 @@ export const PLANTS: readonly Plant[] = [
   {
     name: "a stopped change is reported as not committed, but has no abort record",
     file: "services/storage/protocol/attempt.js",
-    text: "await this.shared.journals.abort(this.operation, reason);",
+    text: "await this.shared.journals.abort(this.operation, reason, riders);",
     planted: ";",
     ...BY_INTERLEAVINGS,
   },
