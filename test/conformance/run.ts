@@ -21,7 +21,8 @@ export interface Service {
 
 /** A local port where no server listens. */
 const NOBODY = "127.0.0.1:1";
-const STEP_MS_MAX = 30_000;
+/** Ends a step that hangs. A snapshot may take long: it packs what all earlier cases wrote, beside other tests. */
+const STEP_MS_MAX = 120_000;
 const POLL_MS = 20;
 /** The arguments that hold a path, and those that hold a name that is valid for the whole volume. */
 const PATHS = ["path", "target", "targetPath", "basePath", "removePaths"];
