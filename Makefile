@@ -104,8 +104,8 @@ test-quick: build ## of the fast tier, the tests of the parts, of fixed bugs and
 test-slow: build ## what `make test` leaves out: high counts, power cuts, installations, the clients of all languages
 	@$(redis) && node scripts/test.mjs --tier slow
 
-test-release: build ## what CI has no time for: installs from git and a clone, repeated builds, containers, clients on several hosts, fsspec's suite
-	@$(redis) && SAFEFILE_TEST_LANGUAGES_REQUIRED=1 node scripts/test.mjs test/install test/conformance/hosts
+test-release: build ## what CI has no time for: installs of the clients, repeated builds, containers, several hosts, all planted bugs, fsspec's suite
+	@$(redis) && SAFEFILE_TEST_LANGUAGES_REQUIRED=1 node scripts/test.mjs test/install test/conformance test/plants test/faults/kill-points test/faults/error-points
 	@clients/python/dev.sh test tests/test_fsspec_abstract.py
 
 test-all: build ## both tiers, and the tests for a release

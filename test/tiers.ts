@@ -18,19 +18,28 @@ export interface Slow {
   readonly counts?: Readonly<Record<string, string>>;
   /** Neither tier has time for the file. `make test-release` runs it. */
   readonly isForRelease?: true;
+  /** The same for the tests with such a name. Not beside `only` or `shares`. */
+  readonly forRelease?: RegExp;
 }
 
 const OVERWRITE = /: overwrite, /;
+/** Operations whose calls differ little from those of another one. */
+const VARIANTS =
+  /: (create only|overwrite a large (content|change from outside)|delete a (change from outside|directory)|rollback|set attributes|copy), /;
 const BUILT_ONCE = { SAFEFILE_TEST_REBUILDS: "0" };
 
 /** Files start in this order, so the longest come first. */
 export const SLOW: readonly Slow[] = [
   // Minutes each.
-  { path: "test/plants/", counts: { SAFEFILE_TEST_UNPLANTED: "locks" } },
-  { path: "test/install/clients", counts: BUILT_ONCE },
-  { path: "test/faults/kill-points", except: OVERWRITE },
+  {
+    path: "test/plants/",
+    counts: { SAFEFILE_TEST_UNPLANTED: "locks" },
+    forRelease: /^bugs that .*(recent-requests|cold.races|linear|-points|contended)\.test/,
+  },
+  { path: "test/install/clients", counts: BUILT_ONCE, forRelease: /^the \w+ client$/ },
+  { path: "test/faults/kill-points", except: OVERWRITE, forRelease: VARIANTS },
   { path: "test/install/npm", counts: BUILT_ONCE },
-  { path: "test/faults/error-points", except: OVERWRITE },
+  { path: "test/faults/error-points", except: OVERWRITE, forRelease: VARIANTS },
   { path: "test/install/container", isForRelease: true },
   { path: "test/faults/power-cut", counts: { SAFEFILE_TEST_CUTS: "2" } },
   { path: "test/install/packages", counts: BUILT_ONCE },
@@ -46,14 +55,18 @@ export const SLOW: readonly Slow[] = [
     except: /a deleted (segment|pack)|newest records are lost|in the directory|a replay/,
   },
   // These wait for the clients of other languages, which CI builds meanwhile.
+  // The TypeScript client has the same cases with the lowest Node, and behind nginx.
+  { path: "test/conformance/conformance", forRelease: /^typescript client$/ },
   { path: "test/conformance/hosts", isForRelease: true },
+  { path: "test/conformance/plants", isForRelease: true },
   { path: "test/conformance/" },
   { path: "test/monitoring/telemetry/go-trace" },
 
   // High counts, large data, or many starts of a replica.
   { path: "test/crash/contended", counts: { SAFEFILE_TEST_COMMITS: "200" } },
   { path: "test/crash/snapshots" },
-  { path: "test/crash/kill", shares: { fast: { SAFEFILE_TEST_KILLS: "2" }, slow: { SAFEFILE_TEST_KILLS: "9" } } },
+  { path: "test/crash/kill", shares: { fast: { SAFEFILE_TEST_KILLS: "2" }, slow: { SAFEFILE_TEST_KILLS: "6" } } },
+  { path: "test/faults/large-deploy", counts: { SAFEFILE_TEST_FILE_SYSTEMS: "ext4" } },
   { path: "test/faults/" },
   { path: "test/install/" },
   { path: "test/rebuild/disaster" },
@@ -162,7 +175,7 @@ export const SLOW: readonly Slow[] = [
   { path: "test/fuzz/" },
   { path: "test/redis/upgrade" },
   { path: "test/redis/refuses" },
-  { path: "test/monitoring/audit/crash" },
+  { path: "test/monitoring/audit/crash", counts: { SAFEFILE_TEST_AUDIT_KILLS: "2" } },
   {
     path: "test/clients/cli",
     only: /^--help|for people and for programs|^put -r|^progress|print JSON|restore is watched/,
@@ -237,10 +250,11 @@ export const fits = (path: string, source: string): boolean =>
 export function partOf(source: string, tier: Tier): Part | undefined {
   const slow = SLOW.find(({ path }) => fits(path, source));
   if (slow === undefined) return tier === "fast" ? {} : undefined;
-  const { only, except, shares, counts, isForRelease } = slow;
+  const { only, except, shares, counts, isForRelease, forRelease } = slow;
   if (isForRelease) return undefined;
   if (shares) return { env: shares[tier], ...(tier === "fast" && only && { except: only }) };
   if (only) return tier === "slow" ? { only } : { except: only };
-  if (except) return tier === "slow" ? { except } : { only: except };
-  return tier === "slow" ? { ...(counts && { env: counts }) } : undefined;
+  if (tier === "fast") return except && { only: except };
+  const leftOut = [except, forRelease].flatMap((names) => names?.source ?? []).join("|");
+  return { ...(leftOut && { except: new RegExp(leftOut) }), ...(counts && { env: counts }) };
 }

@@ -51,6 +51,11 @@ async function run({ file, env, only }: Suite): Promise<{ code: number | null; o
 
 const excerpt = (output: string): string => output.slice(-3_000);
 
+// CI plants only some, and the others must not go stale.
+test("each planted bug fits the code", async () => {
+  for (const each of PLANTS) await (await copy.plant(each, false))();
+});
+
 for (const [name, suite] of Object.entries(SUITES) as [keyof typeof SUITES, Suite][]) {
   const skip = suite.needsDisk ? (whyNoDisk("ext4") ?? false) : false;
   describe(`bugs that ${suite.file} must find`, { skip, timeout: 3_600_000 }, () => {
