@@ -22,6 +22,7 @@ import { isOldest, olderMember } from "./members.js";
 import type { Packs } from "./packs/packs.js";
 import { Purge, type Purged } from "./purge/purge.js";
 import type { PurgeTarget } from "./purge/selection.js";
+import { BackgroundRetention } from "./retention/background.js";
 import { isCarried } from "./retention/carried-policies.js";
 import { forgetsAny } from "./retention/deleted.js";
 import { livesOn } from "./retention/move-links.js";
@@ -38,10 +39,8 @@ import { type Usage, usageOf } from "./usage.js";
 /** Each change of the manifest writes all of these. */
 const POLICIES_MAX = 1000;
 const PINS_MAX = 10_000;
-/** While retirement is behind, the next run follows after so many heartbeats: the time to note a barrier. */
+/** While retirement or retention is behind, the next run follows after so many heartbeats: the time to note a barrier. */
 const BEHIND_BEATS = 5;
-/** The pause after a search for expired revisions is this many times as long as it took. */
-const PLAN_PAUSE_FACTOR = 20;
 /** A purge waits this many times `incarnationDeadMs` for a barrier: a dead replica holds it until it is closed. */
 const PURGE_WAIT_FACTOR = 3;
 
@@ -85,9 +84,12 @@ export class History {
   private queued = 0;
   private readonly damaged = new Set<string>();
   private readonly counted = new Map<string, Counts>();
-  /** By the monotonic clock: when an older version was last seen, or this replica began; when a plan is due. */
+  /** By the monotonic clock: when an older version was last seen, or this replica began. */
   private readonly olderMs = { 2: performance.now(), 3: performance.now() };
-  private planMs = 0;
+  private readonly retention = new BackgroundRetention({
+    isWaiting: () => this.queued > 1,
+    isRepeating: () => this.snapshotting.instants.isRepeating,
+  });
 
   constructor(private readonly dependencies: HistoryDependencies) {
     ({ manifests: this.manifests, packs: this.packs } = dependencies.archive);
@@ -305,7 +307,8 @@ export class History {
     while (!signal.aborted) {
       try {
         const { compactMs, heartbeatMs } = this.dependencies.limits;
-        await sleep(this.retirement.isBehind ? Math.min(compactMs, BEHIND_BEATS * heartbeatMs) : compactMs, undefined, {
+        const isBehind = this.retirement.isBehind || this.retention.isBehind;
+        await sleep(isBehind ? Math.min(compactMs, BEHIND_BEATS * heartbeatMs) : compactMs, undefined, {
           signal,
           ref: false,
         });
@@ -320,6 +323,7 @@ export class History {
   /** One run in the background. Every replica seals its segment, and the oldest does the rest. */
   async tend(signal?: AbortSignal): Promise<void> {
     const { volume, incarnation, archive, limits } = this.dependencies;
+    this.retention.isBehind = false;
     if (!(await this.manifests.current()).name && !(await this.isUpgradeDue(2))) return;
     const isUpgradeDue = !this.dependencies.batons.cold.isOn && (await this.isUpgradeDue(3));
     await this.barrier.seal();
@@ -336,22 +340,7 @@ export class History {
       });
       // Retention is tried after a failure, too: on a volume that is nearly full it may make the room.
       const [compacted] = await Promise.allSettled([this.pack(run, signal)]);
-      await run.withRetries(async () => {
-        const startMs = performance.now();
-        let plan = await run.plan("");
-        if (startMs >= this.planMs) {
-          await run.findExpired(plan);
-          this.planMs = startMs + PLAN_PAUSE_FACTOR * (performance.now() - startMs);
-        }
-        const [forgotten] = await Promise.allSettled([run.forgetDue(plan)]);
-        if (forgotten.status === "rejected" || forgotten.value) {
-          const { isSurveyed } = plan;
-          plan = await run.plan("");
-          if (isSurveyed) await run.survey(plan);
-        }
-        await run.shrink(plan, false, () => this.queued > 1);
-        if (forgotten.status === "rejected") throw forgotten.reason;
-      });
+      await this.retention.apply(run);
       if (compacted.status === "rejected") throw compacted.reason;
     });
     if (isUpgradeDue) await this.upgrade(signal);

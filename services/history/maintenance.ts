@@ -40,6 +40,8 @@ const SMALL_PACK_BYTES = 8 * 1024 * 1024;
 export class Maintenance {
   readonly removed = new Removals();
   bytesFreed = 0;
+  /** Whether retention has left work undone, because another caller waited for its turn. */
+  hasGivenWay = false;
   /** Applies retention. Packing calls it between its steps while it has no room but the reserve. */
   private makeRoom: (() => Promise<unknown>) | undefined;
   readonly steps: Steps;
@@ -242,7 +244,7 @@ export class Maintenance {
       const sources = this.latest(group);
       // A large capture leaves minutes of merges, and would stand still for them. The next run has them again.
       const isMere = merged.has(group[0]!) && !sources.some((pack) => plan?.tallyOf(pack) || pack.looseBytes);
-      if (isMere && group !== groups[0] && isAwaited()) continue;
+      if (group !== groups[0] && isAwaited() && (isMere || this.giveWay())) continue;
       const manifest = await this.manifest();
       await this.steps.run(async () => {
         try {
@@ -263,6 +265,13 @@ export class Maintenance {
       });
     }
     if (failures.length > 0) throw failures[0];
+  }
+
+  /** False on a full volume, where all others need the room that retention makes. */
+  giveWay(): boolean {
+    if (this.steps.isTight) return false;
+    this.hasGivenWay = true;
+    return true;
   }
 
   /** `waiting` are the packs whose rewrites wait for this one. */

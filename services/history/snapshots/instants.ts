@@ -43,6 +43,8 @@ type Ends = ReadonlyMap<string, number>;
 export class Instants {
   private queue: Promise<unknown> = Promise.resolve();
   private isTaking = false;
+  /** Whether this replica takes an instant in place of a spoiled one. */
+  isRepeating = false;
 
   constructor(
     private readonly dependencies: HistoryDependencies,
@@ -55,6 +57,7 @@ export class Instants {
       for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
         steps.signal?.throwIfAborted();
         this.isTaking = true;
+        this.isRepeating = attempt > 0;
         try {
           if (await this.attempt(steps, attempt)) return;
         } finally {
@@ -65,7 +68,7 @@ export class Instants {
       }
       throw new OverloadedError({ what: "attempts at a snapshot beside other replicas", limit: ATTEMPTS_MAX });
     });
-    this.queue = taken.catch(() => undefined);
+    this.queue = taken.catch(() => undefined).then(() => (this.isRepeating = false));
     return taken;
   }
 
