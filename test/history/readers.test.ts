@@ -91,6 +91,21 @@ test("a dry run names exactly what goes, and readers pass over it or say that it
   assert.partialDeepStrictEqual(await other.history.usage(), { paths: 2, revisions: 7 });
 });
 
+test("a walk that skips revisions finds a gap that has come behind the skipped ones", async (t) => {
+  const { one } = await start(t);
+  const records = await write(one, upTo(9));
+  for (const revision of [1, 7]) await one.history.pin(A, revision, true);
+  await prune(one);
+  const { revisions } = one;
+  const skipping = Object.assign(Object.create(revisions), {
+    async *back() {
+      for (const revision of [9, 8, 1]) yield await revisions.find(A, revision);
+    },
+  });
+  const point = { timeMs: 0, askedMs: Date.now(), operation: records[3] };
+  await assert.rejects(new Timeline(skipping).at(A, point), { before: 1, after: 7 });
+});
+
 test("H11: nothing goes behind a revision that is not packed, and the two before that stay", async (t) => {
   const { one, other } = await start(t);
   await write(one, upTo(4));

@@ -132,20 +132,25 @@ export class Revisions {
   }
 
   /**
-   * All kept revisions from `head` on, newest first. It reads little at first, since most callers need only a few. Of
-   * neighbouring periods that `skips` names, it may yield only the oldest revision.
+   * All kept revisions from `head` on, newest first. It reads little at first, since most callers need only a few. It
+   * may yield only the oldest revision of those that `skips` names: neighbouring periods, or all above a number.
    */
   async *back(
     path: FilePath,
     head: Head | undefined,
-    skips?: (period: Period) => boolean,
+    skips?: number | ((period: Period) => boolean),
   ): AsyncGenerator<RevisionInfo> {
     if (!head) return;
     yield* revisionsOf(path, head).reverse();
     let from = head;
     let periods: readonly Period[] | undefined;
-    for (let before = head.change.baseRevision + 1, count = 1; before > 1; count = Math.min(BACK_PAGE_MAX, 4 * count)) {
-      if (skips && count >= PERIODS_FROM) {
+    let before = head.change.baseRevision + 1;
+    if (typeof skips === "number" && skips + 2 < before) {
+      const oldest = (gapAt(await this.heads.gapsOf(path), skips + 1)?.last ?? skips) + 1;
+      before = Math.min(before, oldest + 1);
+    }
+    for (let count = 1; before > 1; count = Math.min(BACK_PAGE_MAX, 4 * count)) {
+      if (typeof skips === "function" && count >= PERIODS_FROM) {
         periods ??= await this.heads.periodsOf(path);
         let lowest = before;
         for (const each of periods)

@@ -59,15 +59,14 @@ export class Timeline {
     let next: RevisionInfo | undefined;
     let undated: RevisionInfo | undefined;
     const refuseRemoved = async (older: number): Promise<void> => {
-      const gap = next && next.revision > older + 1 && (await this.revisions.gapBefore(path, next.revision));
+      // The gap right behind `older`: the walk may have skipped kept revisions between that and `next`.
+      const gap = next && next.revision > older + 1 && (await this.revisions.gapBefore(path, older + 2));
       if (gap && (named === undefined ? gap.fromMs <= point.timeMs : gap.first <= named))
         throw new RevisionRemovedError(path, gap);
     };
     const isLater = (period: Period): boolean =>
-      named === undefined
-        ? period.earliestMs > point.timeMs && hasPossibleDates(period, point.askedMs)
-        : period.first > named;
-    for await (const revision of this.revisions.back(path, head, isLater)) {
+      period.earliestMs > point.timeMs && hasPossibleDates(period, point.askedMs);
+    for await (const revision of this.revisions.back(path, head, named ?? isLater)) {
       await refuseRemoved(revision.revision);
       if (revision.kind === "LOST") {
         // Its time is the earliest possible one. After that, an older revision would be a guess.

@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { Uncaptured } from "../../../services/history/snapshots/uncaptured.js";
 import { Verification } from "../../../services/history/verify/verification.js";
 import type { Snapshot } from "../../../services/model/snapshot.js";
+import { Timeline } from "../../../services/read/query/timeline.js";
 import { Dice } from "../../locks/leases/dice.js";
 import { type Core, toWrite, World } from "../../support/core.js";
 import { put, retire } from "../cold/scene.js";
@@ -220,4 +221,24 @@ test("many paths that were left out are folded into directories, which still cov
       uncaptured.paths.some((tree) => `${path}/`.startsWith(`${tree}/`)),
       path,
     );
+});
+
+test("a read at a snapshot does not go through the changes since", async (t) => {
+  const core = await (await World.start(t)).core(FAST);
+  await core.write("a", textOf("a", 1));
+  const snapshot = await snap(core, "s");
+  for (const revision of upTo(120, 2)) {
+    await core.write("a", textOf("a", revision));
+    if (revision % 40 === 0) await core.history.compact();
+  }
+  const point = { timeMs: 0, askedMs: 0, snapshot };
+  const { mock } = t.mock.method(core.heads, "headAt");
+  for (const next of [2, 119]) {
+    mock.resetCalls();
+    const then = await new Timeline(core.revisions).at(at("a"), point);
+    assert.deepEqual([then.revision?.revision, then.next?.revision], [1, next]);
+    assert.ok(mock.callCount() < 10, `${mock.callCount()} records were read`);
+    await keepLeast(core);
+    await prune(core);
+  }
 });
