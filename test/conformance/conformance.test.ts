@@ -33,6 +33,8 @@ const table = new Table(cases);
 const service = startService(cleanup);
 service.catch(() => undefined);
 after(async () => {
+  // If every suite is skipped, the service is still starting.
+  await service.catch(() => undefined);
   await cleanup.end();
   process.stdout.write(table.text());
 });
