@@ -12,6 +12,7 @@ import { PACKS_DIRECTORY } from "./packs/pack.js";
 import type { Throttle } from "./packs/throttle.js";
 import { type Expired, packedPath, tenuresOf } from "./retention/retention.js";
 import { copyInto, handOver, storedBytesOf } from "./rewrite.js";
+import { nameIn } from "./rewrite-draft.js";
 import { needsDeleted } from "./snapshots/keeping.js";
 
 /** Says by a manifest whether the deleted path of a head may go. */
@@ -93,11 +94,10 @@ export class Forgetting {
     const { volume, archive } = dependencies;
     const { lapseOf, throttle, nowMs } = this.options;
     if (heads.length === 0) return 0;
-    const { manifest, bytesFreed } = await handOver(dependencies, first, sources, {
-      expired: changes,
-      throttle,
-      nowMs,
-    });
+    const handed = await handOver(dependencies, first, sources, { expired: changes, throttle, nowMs });
+    const { manifest, bytesFreed } = handed;
+    // The paths were chosen without the packs that have come since.
+    if (manifest.generation !== first.generation + handed.replaced.size) throw new OvertakenError();
     // Afterwards, nothing but `forgottenPacks` would tell an older pack with these paths from one with lost revisions.
     await sweep();
     const replaced = manifest.packs.filter(({ name }) => sources.has(name));
@@ -108,8 +108,9 @@ export class Forgetting {
       throw error;
     });
     const own = new Set(packs.map(({ name }) => name));
-    const names = (await volume.list(volume.control(PACKS_DIRECTORY))) ?? [];
-    // The packs of this generation are those of rivals, which this swap overtakes.
+    const found = (await volume.list(volume.control(PACKS_DIRECTORY))) ?? [];
+    const names = found.map((name) => nameIn(manifest.generation, name));
+    // The packs of this generation, and the drafts that may get such a name, are those of rivals, which this swap overtakes.
     const forgottenPacks = names.filter(
       (name) =>
         sources.has(name) ||

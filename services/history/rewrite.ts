@@ -3,12 +3,13 @@ import type { FilePath } from "../model/path.js";
 import { tightHeap } from "../model/tight-heap.js";
 import { changeIn } from "./archive.js";
 import type { HistoryDependencies } from "./dependencies.js";
+import { publish } from "./heads/new-table.js";
 import { loansFrom, memberOf } from "./loans/borrowers.js";
 import { Layouts } from "./loans/layouts.js";
 import { type AddWhole, Relending } from "./loans/relending.js";
 import { objectOf, objectsOf } from "./loose.js";
 import type { ListedPack, Manifest, Tally } from "./manifest.js";
-import { type Bytes, gapOf, idOf, NewPack, OvertakenError } from "./new-pack.js";
+import { type Bytes, gapOf, idOf, NewPack, OvertakenError, successorOf } from "./new-pack.js";
 import { PACKS_DIRECTORY, type PackedChange, type PackedPath } from "./packs/pack.js";
 import type { StoredPath } from "./packs/stored-path.js";
 import type { Throttle } from "./packs/throttle.js";
@@ -16,6 +17,7 @@ import { halvesOf } from "./purge/halves.js";
 import { fromReceipt } from "./receipt.js";
 import { type RetentionPlan, sumOf } from "./retention/plan.js";
 import { assertStillExpired, type Expired } from "./retention/retention.js";
+import { bringForward, draftNameOf } from "./rewrite-draft.js";
 import { salvageTables } from "./salvage.js";
 
 /** A rewrite of more paths keeps the heap tight. */
@@ -50,12 +52,12 @@ export interface Rewrite {
  *
  * Any revision may be left out but the newest packed one of a path, from which a record in a journal may borrow. Other
  * packs that borrow from one are written anew first, and `replaced` has their successors by their old names. The last
- * step counts only if the packs are still those of which none borrowed (H15).
+ * step counts only if no new borrower has come (H15).
  */
 export async function rewrite(dependencies: HistoryDependencies, first: Manifest, wanted: Rewrite) {
   const names = new Set(wanted.sources.map(({ name }) => name));
   const { manifest, bytesFreed, replaced } = await handOver(dependencies, first, names, wanted);
-  const last = await replace(dependencies, manifest, wanted, memberOf(wanted.expired));
+  const last = await replace(dependencies, manifest, wanted, wanted.expired);
   return { ...last, bytesFreed: bytesFreed + last.bytesFreed, replaced };
 }
 
@@ -67,45 +69,50 @@ export async function handOver(
   wanted: Pick<Rewrite, "expired" | "throttle" | "nowMs">,
 ) {
   const { packs, manifests } = dependencies.archive;
-  const isGoing = memberOf(wanted.expired);
   const replaced = new Map<string, ListedPack>();
   let [manifest, bytesFreed] = [first, 0];
   for (const borrowing of new Set((await loansFrom(packs, first, wanted.expired)).map(({ pack }) => pack))) {
     if (names.has(borrowing.name)) continue;
     const { throttle, nowMs } = wanted;
     const alone = { sources: [borrowing], expired: [], gathers: false, throttle, nowMs };
-    const handed = await replace(dependencies, manifest, alone, isGoing);
+    const handed = await replace(dependencies, manifest, alone, wanted.expired);
     replaced.set(borrowing.name, handed.written);
     bytesFreed += handed.bytesFreed;
-    const { generation } = manifest;
     ({ manifest } = await manifests.current());
-    if (manifest.generation !== generation + 1) throw new OvertakenError();
+    if (manifest.generation !== handed.generation) throw new OvertakenError();
   }
   return { manifest, bytesFreed, replaced };
 }
 
-/** Writes one pack in the place of the sources. Nothing in it borrows from a revision that `isGoing`. */
+/** Writes one pack in the place of the sources. Nothing in it borrows from a change that is `going`. */
 async function replace(
   dependencies: HistoryDependencies,
   manifest: Manifest,
   wanted: Rewrite,
-  isGoing: ReturnType<typeof memberOf>,
+  going: readonly Expired[],
 ) {
-  const { sources, expired, plan, isErasure } = wanted;
+  const { sources, expired, plan, isErasure, throttle, nowMs } = wanted;
   const names = new Set(sources.map(({ name }) => name));
   if (manifest.packs.filter(({ name }) => names.has(name)).length < names.size) throw new OvertakenError();
-  await using pack = await NewPack.begin(dependencies, manifest, 9, wanted.throttle, wanted.nowMs);
-  const { found, isNewlyLost } = await copyInto(pack, dependencies, manifest, wanted, isGoing);
-  const written = await pack.publish((now) => {
+  const operation = dependencies.incarnation.nextOperation();
+  const name = draftNameOf(operation, manifest);
+  await using draft = await NewPack.begin(dependencies, manifest, 9, throttle, nowMs, operation, name);
+  const { found, isNewlyLost } = await copyInto(draft, dependencies, manifest, wanted, memberOf(going));
+  const origin = { manifest, sources: names, going };
+  const { pack: written, generation } = await bringForward(dependencies, await draft.finish(), origin);
+  await publish(dependencies, [written], (before) => {
+    const now = successorOf(before, generation);
     assertStillExpired(now, isErasure ? now.policies : plan?.manifest.policies, expired);
     const damaged = isNewlyLost ? [...names].map((name) => `${PACKS_DIRECTORY}/${name}`) : [];
     const others = now.packs.filter(({ name }) => !names.has(name));
     const erasures = isErasure ? (now.erasures ?? 0) + 1 : now.erasures;
-    return { ...now, packs: others, erasures, keptForRepair: [...now.keptForRepair, ...damaged] };
+    return { ...now, packs: [...others, written], erasures, keptForRepair: [...now.keptForRepair, ...damaged] };
   });
   return {
     ...found,
     written,
+    /** The first one in which `written` counts. */
+    generation: generation + 1,
     bytesFreed: sources.reduce((sum, source) => sum + storedBytesOf(source), -storedBytesOf(written)),
   };
 }

@@ -20,6 +20,7 @@ import { isClosed } from "./members.js";
 import { PACKS_DIRECTORY } from "./packs/pack.js";
 import { Redundancy } from "./redundancy.js";
 import { keepUnrecorded } from "./remains.js";
+import { isErasedDraft, isRewriteDraft } from "./rewrite-draft.js";
 import { withoutExpired } from "./snapshots/keeping.js";
 import { isMarkerOfAny } from "./tentative.js";
 
@@ -71,9 +72,11 @@ export class Sweep {
     const needed = new Set([...[...packs, ...heads].map(({ name }) => `${PACKS_DIRECTORY}/${name}`), ...keptForRepair]);
     await this.remove(
       PACKS_DIRECTORY,
-      (each) => numberOf(each) < generation && !needed.has(`${PACKS_DIRECTORY}/${each}`),
-      // Head tables are made from packs.
+      (each) =>
+        (numberOf(each) < generation && !needed.has(`${PACKS_DIRECTORY}/${each}`)) || isErasedDraft(each, manifest),
+      // Head tables and the drafts of rewrites are made from packs.
       async (each) =>
+        isRewriteDraft(each) ||
         replaced.has(each) ||
         each.endsWith(".heads") ||
         isUncommitted(manifest, each) ||
@@ -88,7 +91,9 @@ export class Sweep {
   }
 
   private async isDeadDraft(name: string, { packs }: Manifest): Promise<boolean> {
-    if (!name.startsWith(`${DRAFT}.`) || !(await this.isOfClosed(name.split(".")[1]))) return false;
+    const [, writer] = name.split(".");
+    if (isRewriteDraft(name) && writer === this.dependencies.incarnation.id) return true;
+    if (!name.startsWith(`${DRAFT}.`) || !(await this.isOfClosed(writer))) return false;
     const unlisted = (await this.list(PACKS_DIRECTORY)).filter((each) => !packs.some((pack) => pack.name === each));
     return !isMarkerOfAny(name, unlisted);
   }
@@ -101,7 +106,8 @@ export class Sweep {
     let isLeft = false;
     for (const pack of await this.list(PACKS_DIRECTORY)) {
       const [, writer] = pack.split(".");
-      isLeft ||= numberOf(pack) === generation && (writer === incarnation.id || (await this.isOfClosed(writer)));
+      const mayCount = numberOf(pack) === generation || isRewriteDraft(pack);
+      isLeft ||= mayCount && (writer === incarnation.id || (await this.isOfClosed(writer)));
     }
     for (const each of await this.list(MANIFESTS))
       isLeft ||= numberOf(each) > numberOf(name) && (await this.isOfClosed(each.split(".")[1]));

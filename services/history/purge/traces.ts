@@ -10,6 +10,7 @@ import type { Manifest } from "../manifest.js";
 import { numberOf } from "../manifests.js";
 import { PACKS_DIRECTORY } from "../packs/pack.js";
 import { recordsIn } from "../redundancy.js";
+import { isErasedDraft } from "../rewrite-draft.js";
 import type { Named } from "./selection.js";
 
 /** The names that hold what nothing reads any more, and only a person may remove. */
@@ -58,7 +59,7 @@ export async function leftoversOf(
   const listed = new Set(manifest.packs.map(({ name }) => name));
   const names: string[] = [];
   for (const name of await list(PACKS_DIRECTORY))
-    if (numberOf(name) < generation && !listed.has(name) && !name.endsWith(".heads"))
+    if ((numberOf(name) < generation && !listed.has(name) && !name.endsWith(".heads")) || isErasedDraft(name, manifest))
       names.push(`${PACKS_DIRECTORY}/${name}`);
   for (const { name, object } of await objectsOf(dependencies)) {
     const owner = ownerOf(object);

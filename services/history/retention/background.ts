@@ -12,8 +12,8 @@ export interface Others {
 }
 
 /**
- * The retention and merges of a periodic run. A rewrite may take minutes, and begins again after any swap of another
- * replica. So the others wait for one rewrite at most. That may spoil an instant, and the next one waits for none.
+ * The retention and merges of a periodic run. A rewrite may take minutes, and begins again if another replica
+ * replaces a pack. So the others wait for one rewrite at most. That may spoil an instant, and the next one waits for none.
  */
 export class BackgroundRetention {
   /** The last run has given way, so the next one is due soon. */

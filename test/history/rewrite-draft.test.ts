@@ -1,0 +1,130 @@
+/** A rewrite of packs, while another replica changes the manifest. */
+import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { readdir } from "node:fs/promises";
+import { type TestContext, test } from "node:test";
+import { NewPack, OvertakenError } from "../../services/history/new-pack.js";
+import { Throttle } from "../../services/history/packs/throttle.js";
+import { packedPath, tenuresOf } from "../../services/history/retention/retention.js";
+import { rewrite } from "../../services/history/rewrite.js";
+import { isRewriteDraft } from "../../services/history/rewrite-draft.js";
+import { type Core, ioError, type Tamper, World } from "../support/core.js";
+import { beside, FAST, filesWith, purge } from "./forget/scene.js";
+import { assertClosed, assertHeads, assertTidy, keptOf, policy, prune, textOf, upTo } from "./kept.js";
+import { at, contentOf, Edits, readOf } from "./loans/edits.js";
+
+/** One pack has four revisions of `a`, of which two have expired. */
+async function start(t: TestContext, tamper: Tamper = {}) {
+  const world = await World.start(t);
+  const core = await world.core({ ...FAST, tamper });
+  await core.history.upgrade();
+  for (const revision of upTo(4)) await core.write("a", textOf("a", revision));
+  await core.history.compact();
+  await core.history.setPolicies(() => [policy({ last: 1 })]);
+  const drafts = async () => (await readdir(`${world.root}/.safefile/history/packs`)).filter(isRewriteDraft);
+  return { world, core, drafts };
+}
+
+/** Runs `meanwhile` whenever `core` has finished the pack of a rewrite, with the number of that one. */
+function atEachRewrite(t: TestContext, core: Core, meanwhile: (count: number) => Promise<unknown>) {
+  const seen = { rewrites: 0 };
+  const { finish } = NewPack.prototype;
+  t.mock.method(NewPack.prototype, "finish", async function (this: NewPack) {
+    const pack = await finish.call(this);
+    if (isRewriteDraft(pack.name) && pack.name.includes(core.incarnation.id)) await meanwhile(++seen.rewrites);
+    return pack;
+  });
+  return seen;
+}
+
+async function pack(core: Core): Promise<void> {
+  await core.history.barrier.seal();
+  await core.history.maintain(undefined, (run) => run.compact());
+}
+
+test("retention ends although another replica packs during each of its rewrites", async (t) => {
+  const { world, core, drafts } = await start(t);
+  const other = await world.core(FAST);
+  const seen = atEachRewrite(t, core, async (count) => {
+    await other.write("b", textOf("b", count));
+    await pack(other);
+  });
+  assert.equal((await prune(core)).revisionsRemoved, 2);
+  assert.equal(seen.rewrites, 1);
+  assert.deepEqual([await keptOf(other, "a"), await keptOf(core, "b"), await drafts()], [[3, 4], [1], []]);
+  await assertHeads(core.history);
+  await assertClosed(core.history);
+  assert.deepEqual([...core.logged, ...other.logged], []);
+});
+
+test("H2: a rewrite does not count once another replica has replaced its source", async (t) => {
+  const { world, core, drafts } = await start(t);
+  const other = await world.core(FAST);
+  atEachRewrite(t, core, () => prune(other));
+  assert.equal((await prune(core)).revisionsRemoved, 0);
+  assert.equal((await core.history.manifests.current()).manifest.packs.length, 1);
+  assert.deepEqual([await keptOf(core, "a"), await drafts()], [[3, 4], []]);
+});
+
+test("a purge leaves no byte in the draft of another replica", async (t) => {
+  const { world, core } = await start(t);
+  const other = await world.core(FAST);
+  const seen = atEachRewrite(t, core, async () => {
+    assert.ok((await filesWith(other, world.root, textOf("a", 3))).some((name) => name.endsWith(".rewrite")));
+    assert.deepEqual((await beside([core], purge(other, "a", { revision: 3 }))).unreached, []);
+    assert.deepEqual(await filesWith(other, world.root, textOf("a", 3)), []);
+    t.mock.restoreAll();
+  });
+  await prune(core);
+  assert.equal(seen.rewrites, 1);
+  assert.deepEqual([await keptOf(core, "a"), await filesWith(core, world.root, textOf("a", 3))], [[2, 4], []]);
+});
+
+test("H15: a revision stays if a pack that has come during the rewrite borrows from it", async (t) => {
+  const world = await World.start(t);
+  const [core, other] = [await world.core(FAST), await world.core(FAST)];
+  await beside([other], core.history.upgrade());
+  const edits = new Edits(other);
+  await edits.write("a", randomBytes(100_000));
+  await pack(other);
+  const { manifest } = await core.history.manifests.current();
+  const [dependencies, throttle] = [Reflect.get(core.history, "dependencies"), new Throttle(0)];
+  const { stretches } = await packedPath(dependencies, manifest, at("a"), undefined, throttle);
+  atEachRewrite(t, core, async () => {
+    await edits.append("a", "more");
+    await pack(other);
+  });
+  const wanted = { sources: manifest.packs, expired: tenuresOf(manifest, at("a"), stretches), isErasure: true };
+  await assert.rejects(rewrite(dependencies, manifest, { ...wanted, throttle, nowMs: Date.now() }), OvertakenError);
+  assert.deepEqual(await readOf(core, await contentOf(core, "a", 2)), edits.live.get("a"));
+});
+
+test("H14: a merge does not drop what a visit has found expired in its sources meanwhile", async (t) => {
+  const { world, core } = await start(t);
+  await core.write("b", textOf("b", 1));
+  const other = await world.core(FAST);
+  atEachRewrite(t, core, async (count) => {
+    if (count === 1) await other.history.maintain(undefined, async (run) => run.findExpired(await run.plan("")));
+  });
+  await core.history.compact({ mergeAll: true });
+  const { packs } = (await core.history.manifests.current()).manifest;
+  assert.deepEqual(
+    packs.map(({ expired }) => expired?.changes),
+    [2],
+  );
+});
+
+test("H7: the next run removes a draft that a failure has left", async (t) => {
+  let isFailing = true;
+  const fails = (name: string): boolean => isFailing && name.endsWith(".rewrite");
+  const { core, drafts } = await start(t, {
+    rename: (real, source, target) => (fails(source.at) ? Promise.reject(ioError("EIO")) : real.rename(source, target)),
+    unlink: (real, name) => (fails(name.at) ? Promise.reject(ioError("EIO")) : real.unlink(name)),
+  });
+  await assert.rejects(prune(core));
+  assert.equal((await drafts()).length, 1);
+  isFailing = false;
+  await prune(core);
+  assert.deepEqual(await keptOf(core, "a"), [3, 4]);
+  await assertTidy(core);
+});
