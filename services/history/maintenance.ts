@@ -36,6 +36,14 @@ const DAY_MS = 24 * 3_600_000;
 /** A pack of this size is written anew for a single deleted path. */
 const SMALL_PACK_BYTES = 8 * 1024 * 1024;
 
+/** For a run that may get only its first rewrite. */
+export interface Turn {
+  /** Whether another caller waits for the maintenance. */
+  isAwaited(): boolean;
+  /** The packs of which most has expired come first, instead of the merges. */
+  readonly isForExpired: boolean;
+}
+
 /** The steps of one run over the history. Each may break off anywhere, and run beside those of another replica. */
 export class Maintenance {
   readonly removed = new Removals();
@@ -223,7 +231,7 @@ export class Maintenance {
   }
 
   /** Merges packs and leaves out what has expired: all of it if `isEager`, or else where it is worth the copying. */
-  async shrink(plan: RetentionPlan | undefined, isEager: boolean, isAwaited = () => false): Promise<void> {
+  async shrink(plan: RetentionPlan | undefined, isEager: boolean, turn?: Turn): Promise<void> {
     const { packs, heads } = await this.manifest();
     const tallies = plan?.tallies ?? new Map();
     if (packs.filter(({ name }) => tallies.has(name)).length < tallies.size) throw new OvertakenError();
@@ -239,12 +247,16 @@ export class Maintenance {
     const keptOf = (sources: readonly ListedPack[]): number => keptBytesOf(sources, (pack) => plan?.tallyOf(pack));
     // Each rewrite makes room for the next, so those that keep the least come first.
     if (this.steps.isTight) groups.sort((left, right) => keptOf(left) - keptOf(right));
+    else if (turn?.isForExpired) {
+      const expiredOf = (group: ListedPack[]): number => sumOf(group.map((pack) => plan?.tallyOf(pack)))?.changes ?? 0;
+      groups.sort((left, right) => expiredOf(right) - expiredOf(left));
+    }
     const failures: unknown[] = [];
     for (const group of groups) {
       const sources = this.latest(group);
       // A large capture leaves minutes of merges, and would stand still for them. The next run has them again.
       const isMere = merged.has(group[0]!) && !sources.some((pack) => plan?.tallyOf(pack) || pack.looseBytes);
-      if (group !== groups[0] && isAwaited() && (isMere || this.giveWay())) continue;
+      if (group !== groups[0] && turn?.isAwaited() && (isMere || this.giveWay())) continue;
       const manifest = await this.manifest();
       await this.steps.run(async () => {
         try {

@@ -1,10 +1,11 @@
 /** Retention in the background, beside others that need the maintenance of its replica. */
 import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
 import { type TestContext, test } from "node:test";
 import { Maintenance } from "../../services/history/maintenance.js";
 import { OvertakenError } from "../../services/history/new-pack.js";
 import { type Core, World } from "../support/core.js";
-import { beside, FAST } from "./forget/scene.js";
+import { beside, FAST, numbersOf } from "./forget/scene.js";
 import { keptOf, policy, textOf, upTo } from "./kept.js";
 import { snap, until } from "./snapshots/scene.js";
 
@@ -55,6 +56,31 @@ for (const [what, isOvertaken, before] of [
     assert.equal(await prunedOf(core), PATHS.length);
     assert.ok(!Reflect.get(core.history, "retention").isBehind);
   });
+
+test("an expired pack has its turn although every run has a merge and a waiting caller", async (t) => {
+  const core = await (await World.start(t)).core(FAST);
+  await core.history.upgrade();
+  // Too large for a merge with the others.
+  for (const _ of upTo(4)) await core.write("large", randomBytes(100_000));
+  await core.history.compact();
+  await core.history.setPolicies(() => [policy({ last: 1 })]);
+  const { shrink } = Maintenance.prototype;
+  t.mock.method(Maintenance.prototype, "shrink", function (this: Maintenance, ...values: Parameters<typeof shrink>) {
+    void core.history.maintain(undefined, async () => undefined);
+    return shrink.apply(this, values);
+  });
+  const kept: number[][] = [];
+  for (const round of upTo(2)) {
+    for (const file of upTo(4)) {
+      await core.write(`small-${round}-${file}`, "1");
+      await core.history.barrier.seal();
+      await core.history.maintain(undefined, (run) => run.compact());
+    }
+    await core.history.tend();
+    kept.push(await numbersOf(core, "large"));
+  }
+  assert.deepEqual(kept, [upTo(4), [3, 4]]);
+});
 
 test("no rewrite begins before a snapshot whose instant was spoiled", async (t) => {
   const { world, core } = await start(t);

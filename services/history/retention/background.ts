@@ -18,6 +18,8 @@ export interface Others {
 export class BackgroundRetention {
   /** The last run has given way, so the next one is due soon. */
   isBehind = false;
+  /** A busy replica has a merge for every run. So merges and expired packs go first in turns while runs give way. */
+  private isForExpired = false;
   /** When the next search is due, by the monotonic clock. */
   private planMs = 0;
 
@@ -32,6 +34,7 @@ export class BackgroundRetention {
       if (!isInTheWay || !run.giveWay()) await this.attempt(run);
     });
     this.isBehind = run.hasGivenWay;
+    this.isForExpired = run.hasGivenWay && !this.isForExpired;
   }
 
   private async attempt(run: Maintenance): Promise<void> {
@@ -47,7 +50,7 @@ export class BackgroundRetention {
       plan = await run.plan("");
       if (isSurveyed) await run.survey(plan);
     }
-    await run.shrink(plan, false, this.others.isWaiting);
+    await run.shrink(plan, false, { isAwaited: this.others.isWaiting, isForExpired: this.isForExpired });
     if (forgotten.status === "rejected") throw forgotten.reason;
   }
 }
