@@ -40,7 +40,7 @@ const SMALL_PACK_BYTES = 8 * 1024 * 1024;
 export interface Turn {
   /** Whether another caller waits for the maintenance. */
   isAwaited(): boolean;
-  /** The packs of which most has expired come first, instead of the merges. */
+  /** The packs of which most has expired come first, instead of the merge of the most packs. */
   readonly isForExpired: boolean;
 }
 
@@ -247,9 +247,10 @@ export class Maintenance {
     const keptOf = (sources: readonly ListedPack[]): number => keptBytesOf(sources, (pack) => plan?.tallyOf(pack));
     // Each rewrite makes room for the next, so those that keep the least come first.
     if (this.steps.isTight) groups.sort((left, right) => keptOf(left) - keptOf(right));
-    else if (turn?.isForExpired) {
-      const expiredOf = (group: ListedPack[]): number => sumOf(group.map((pack) => plan?.tallyOf(pack)))?.changes ?? 0;
-      groups.sort((left, right) => expiredOf(right) - expiredOf(left));
+    else if (turn) {
+      const gainOf = (group: ListedPack[]): number =>
+        turn.isForExpired ? (sumOf(group.map((pack) => plan?.tallyOf(pack)))?.changes ?? 0) : group.length;
+      groups.sort((left, right) => gainOf(right) - gainOf(left));
     }
     const failures: unknown[] = [];
     for (const group of groups) {
