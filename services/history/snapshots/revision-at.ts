@@ -5,8 +5,11 @@ import { type ListedPack, type Manifest, packsOf } from "../manifest.js";
 import { type CoveredRange, PackDamagedError, type PackedChange, PackMissingError } from "../packs/pack.js";
 import type { Packs } from "../packs/packs.js";
 
-/** How many changes it follows from the head, before it asks every pack. */
+/** How many changes it follows from the head, before it searches the packs. */
 const STEPS_MAX = 3;
+const PACKS_AT_FIRST = 2;
+
+type RangeOfPack = CoveredRange & { readonly pack: ListedPack };
 
 const isDamage = (error: unknown): boolean => error instanceof PackDamagedError || error instanceof PackMissingError;
 const changeIn = ({ record }: PackedChange) => record.changes[0]!;
@@ -52,12 +55,30 @@ export class RevisionAt {
     return undefined;
   }
 
-  /** All revisions above `newest` are later. */
+  /** All revisions above `newest` are later. It asks more and more packs, until those prove the answer. */
   private async search(newest: number): Promise<number> {
-    const ranges: (CoveredRange & { readonly pack: ListedPack })[] = [];
-    for (const pack of this.manifest.packs)
-      for (const range of (await this.unlessDamaged(this.packs.ranges(pack, this.path))) ?? [])
-        if (range.first <= newest) ranges.push({ ...range, pack });
+    const waiting = this.nearestFirst();
+    const ranges: RangeOfPack[] = [];
+    for (let count = PACKS_AT_FIRST; ; count *= 2) {
+      for (const pack of waiting.splice(0, count))
+        for (const range of (await this.unlessDamaged(this.packs.ranges(pack, this.path))) ?? [])
+          if (range.first <= newest) ranges.push({ ...range, pack });
+      const { revision, isProven } = await this.among(ranges, newest);
+      if (waiting.length === 0 || (isProven && !this.hasMetDamage)) return revision;
+    }
+  }
+
+  /** The packs with changes from about the time of the snapshot come first. A wrong clock only makes the search longer. */
+  private nearestFirst(): ListedPack[] {
+    const { packs, snapshots } = this.manifest;
+    const timeMs = snapshots?.find(({ generation }) => generation === this.generation)?.timeMs ?? 0;
+    const distanceMs = ({ times }: ListedPack): number =>
+      times ? Math.max(0, times.earliestMs - timeMs, timeMs - times.latestMs) : Number.MAX_SAFE_INTEGER;
+    return packs.toSorted((left, right) => distanceMs(left) - distanceMs(right));
+  }
+
+  /** The answer if no other pack has the path. It is proven if the revision counts, and the very next one is later. */
+  private async among(ranges: RangeOfPack[], newest: number): Promise<{ revision: number; isProven: boolean }> {
     let later = newest + 1;
     for (const { first, last, isRemoved, firstGeneration, pack } of ranges.sort((a, b) => b.first - a.first)) {
       const oldest = isRemoved ? undefined : await this.changeAt(pack, first);
@@ -68,10 +89,11 @@ export class RevisionAt {
         continue;
       }
       const found = oldest ? await this.newestIn(pack, changeIn(oldest).revision, Math.min(last, newest)) : last;
+      if (found < last) return { revision: found, isProven: true };
       // Revisions between this range and the later one are lost, and may have counted.
-      return found < last ? found : later - 1;
+      return { revision: later - 1, isProven: later - 1 <= last };
     }
-    return later - 1;
+    return { revision: later - 1, isProven: later === 1 };
   }
 
   /** The revision `first` counts. */

@@ -242,3 +242,19 @@ test("a read at a snapshot does not go through the changes since", async (t) => 
     await prune(core);
   }
 });
+
+test("a read at a snapshot asks only the packs from about its time", async (t) => {
+  const core = await (await World.start(t)).core(FAST);
+  const snapshots: Snapshot[] = [];
+  for (const revision of upTo(16)) {
+    await core.write("a", textOf("a", revision));
+    snapshots.push(await snap(core, `s${revision}`));
+  }
+  assert.equal(core.history.manifests.known.manifest.packs.length, 16);
+  const { mock } = t.mock.method(core.history.packs, "ranges");
+  for (const [index, snapshot] of snapshots.entries()) {
+    mock.resetCalls();
+    assert.equal(await core.revisions.numberIn(snapshot, at("a")), index + 1);
+    assert.ok(mock.callCount() <= 6, `${mock.callCount()} packs were asked for ${snapshot.name}`);
+  }
+});
