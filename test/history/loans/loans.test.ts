@@ -163,7 +163,8 @@ test("H15: a lender that is left out of its pack alone hands its bytes to borrow
 test("the bytes of a lender are copied once, although its heirs in other packs have expired, too", async (t) => {
   const large = new Set<string>();
   const look = (): void => {
-    for (const file of largePacks()) large.add(file);
+    // By its operation, which a draft keeps when it is renamed.
+    for (const file of largePacks()) large.add(/\.[0-9A-Z]{26}\.[0-9]+/.exec(file)![0]);
   };
   let largePacks = (): string[] => [];
   const tamper: Tamper = {
