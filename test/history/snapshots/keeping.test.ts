@@ -258,3 +258,17 @@ test("a read at a snapshot asks only the packs from about its time", async (t) =
     assert.ok(mock.callCount() <= 6, `${mock.callCount()} packs were asked for ${snapshot.name}`);
   }
 });
+
+test("H17: a snapshot whose date is wrong has the same revisions", async (t) => {
+  const core = await (await World.start(t)).core(FAST);
+  const snapshots: Snapshot[] = [];
+  for (const revision of upTo(10)) {
+    await core.write("a", textOf("a", revision));
+    snapshots.push(await snap(core, `s${revision}`));
+  }
+  for (const timeMs of [1, Date.now() + 3_600_000]) {
+    const misdated = snapshots.map((each) => ({ ...each, timeMs }));
+    await core.history.manifests.update((now) => ({ ...now, snapshots: misdated }));
+    assert.deepEqual(await Promise.all(misdated.map((each) => core.revisions.numberIn(each, at("a")))), upTo(10));
+  }
+});
