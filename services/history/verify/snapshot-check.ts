@@ -1,7 +1,8 @@
 import { type FilePath, isWithin } from "../../model/path.js";
 import type { Snapshot } from "../../model/snapshot.js";
 import { ignoreDamage } from "../../storage/protocol/heads.js";
-import { isPackDamage } from "../archive.js";
+import { changeIn, isPackDamage } from "../archive.js";
+import type { PackedPath } from "../packs/pack.js";
 import type { Finding } from "./finding.js";
 import type { VerifyContext } from "./scope.js";
 
@@ -15,17 +16,36 @@ export async function* checkSnapshots(scope: VerifyContext): AsyncGenerator<Find
   const scan = { throttle: scope.throttle, onDamage: () => undefined };
   for (const pack of snapshots ? packs.filter(({ hasGaps }) => hasGaps) : [])
     try {
-      for await (const { path, ranges } of scope.history.packs.paths(pack, scan))
-        for (const { first, last, isRemoved } of isWithin(path, scope.tree) ? ranges : []) {
-          // A snapshot in a gap names its last revision.
-          if (isRemoved && (await namesWith(scope, path, last).catch(ignoreDamage))) {
-            const message = `One of the removed revisions ${first} to ${last} of ${path} is still needed.`;
-            yield { problem: "MISSING", path, revision: last, message };
-          }
-        }
+      for await (const held of scope.history.packs.paths(pack, scan))
+        if (isWithin(held.path, scope.tree)) yield* checkGaps(scope, held);
     } catch (error) {
       if (!isPackDamage(error)) throw error;
     }
+}
+
+/** Generations never fall along the changes of a path (H12). So if any snapshot lies in a gap, the first since its start does. */
+async function* checkGaps(scope: VerifyContext, { path, ranges, changes }: PackedPath): AsyncGenerator<Finding> {
+  const { snapshots = [] } = scope.history.manifests.known.manifest;
+  const nextGenerations = new Map(changes.map((each) => [changeIn(each).baseRevision, each.generation ?? 0]));
+  /** By generation. Merges interleave the changes of a path, so many gaps lie before one snapshot. */
+  const named = new Map<number, number | undefined>();
+  for (const { first, last, isRemoved, firstGeneration = 0 } of ranges) {
+    const snapshot =
+      isRemoved && snapshots.find((each) => each.generation >= firstGeneration && isWithin(path, each.path));
+    if (!snapshot) continue;
+    const { generation } = snapshot;
+    // Many gaps end before a revision that was kept for this snapshot, which spares the search.
+    if ((nextGenerations.get(last) ?? Number.POSITIVE_INFINITY) <= generation) continue;
+    if (!named.has(generation)) {
+      // A search in cached blocks never gives callers a turn.
+      await scope.throttle.spend(0);
+      named.set(generation, await scope.journals.packed.revisionAt(path, generation).catch(ignoreDamage));
+    }
+    // A snapshot in a gap names its last revision.
+    if (named.get(generation) !== last) continue;
+    const message = `One of the removed revisions ${first} to ${last} of ${path} is still needed.`;
+    yield { problem: "MISSING", path, revision: last, message };
+  }
 }
 
 /** Adds to the finding of a damaged revision which snapshots it concerns. */

@@ -2,6 +2,8 @@
 import assert from "node:assert/strict";
 import { rm } from "node:fs/promises";
 import { test } from "node:test";
+import { Throttle } from "../../../services/history/packs/throttle.js";
+import { rewrite } from "../../../services/history/rewrite.js";
 import { Uncaptured } from "../../../services/history/snapshots/uncaptured.js";
 import { Verification } from "../../../services/history/verify/verification.js";
 import type { Snapshot } from "../../../services/model/snapshot.js";
@@ -181,6 +183,65 @@ test("verification finds a snapshot whose revision was removed", async (t) => {
   assert.deepEqual(await findingsOf(core), [
     "One of the removed revisions 1 to 2 of a is still needed. It is part of the snapshot old.",
   ]);
+});
+
+for (const isMerged of [false, true])
+  test(`verification searches once at most for a gap, in ${isMerged ? "one pack" : "many packs"}`, async (t) => {
+    const core = await (await World.start(t)).core(FAST);
+    await keepLeast(core);
+    const snapshots: Snapshot[] = [];
+    for (const round of upTo(8)) {
+      await put(core, "a", 3 * round - 2);
+      // It lies in a gap, and does not have the path.
+      await snap(core, `elsewhere-${round}`, { path: at("other") });
+      for (const revision of upTo(3 * round, 3 * round - 1)) await put(core, "a", revision);
+      snapshots.push(await snap(core, `s${round}`));
+    }
+    const all = await core.history.snapshots();
+    await core.history.snapshotting.delete(snapshots[4]!);
+    await prune(core);
+    if (isMerged) await core.history.compact({ mergeAll: true });
+    const searches = t.mock.method(core.journals.packed, "revisionAt").mock;
+    assert.deepEqual(await findingsOf(core), []);
+    assert.ok(searches.callCount() <= (isMerged ? 0 : snapshots.length), `${searches.callCount()} searches`);
+    await core.history.manifests.update((now) => ({ ...now, snapshots: [...all] }));
+    const [finding, ...more] = await findingsOf(core);
+    assert.match(finding ?? "", /^One of the removed revisions 1[34] to 1[57] of a .* the snapshot s5\.$/);
+    assert.deepEqual(more, []);
+  });
+
+test("verification searches once for the gaps before a snapshot, and gives callers a turn before that", async (t) => {
+  const core = await (await World.start(t)).core(FAST);
+  await core.history.upgrade();
+  // A merge of every other pack interleaves the revisions.
+  for (const revision of upTo(10)) {
+    await core.write("a", textOf("a", revision));
+    await core.history.barrier.seal();
+    await core.history.maintain(undefined, (run) => run.compact());
+  }
+  const dependencies = Reflect.get(core.history, "dependencies");
+  const { packs } = core.history.manifests.known.manifest;
+  for (const rest of [0, 1]) {
+    const { manifest } = await core.history.manifests.current();
+    const sources = packs.filter((_, index) => index % 2 === rest);
+    await rewrite(dependencies, manifest, { sources, expired: [], throttle: new Throttle(0), nowMs: Date.now() });
+  }
+  await snap(core, "s");
+  await keepLeast(core);
+  await core.history.applyRetention({ path: at("a"), dryRun: false });
+  const steps: string[] = [];
+  const { packed } = core.journals;
+  const { revisionAt } = packed;
+  t.mock.method(Throttle.prototype, "spend", async (sizeBytes: number) => void steps.push(`spend ${sizeBytes}`));
+  t.mock.method(packed, "revisionAt", (...values: Parameters<typeof revisionAt>) => {
+    steps.push("search");
+    return revisionAt.apply(packed, values);
+  });
+  assert.deepEqual(await findingsOf(core), []);
+  assert.deepEqual(
+    steps.filter((_, index) => steps[index + 1] === "search"),
+    ["spend 0", "spend 0"],
+  );
 });
 
 test("a snapshot whose pack is lost gives no older revision", async (t) => {
