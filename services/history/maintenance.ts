@@ -7,13 +7,13 @@ import { DurabilityError } from "../volume/volume.js";
 import { fromPack, isPackDamage } from "./archive.js";
 import { Compaction } from "./compaction.js";
 import type { FetchPack, HistoryDependencies } from "./dependencies.js";
+import { DueRewrites, type Turn } from "./due-rewrites.js";
 import { Erasing } from "./erasing.js";
 import { buildHeads } from "./heads/build.js";
 import { mergeTables, tablesToMerge } from "./heads/table-merges.js";
 import { expiredLoans } from "./loans/expired-loans.js";
 import type { ListedPack, Manifest, Tally } from "./manifest.js";
-import { mergesOf } from "./merges.js";
-import { hasExpired, OvertakenError } from "./new-pack.js";
+import { OvertakenError } from "./new-pack.js";
 import { PackDamagedError, PackMissingError } from "./packs/pack.js";
 import { Throttle } from "./packs/throttle.js";
 import { forgetsAny } from "./retention/deleted.js";
@@ -30,19 +30,8 @@ import { Sweep } from "./sweep.js";
 
 const ATTEMPTS_MAX = 20;
 const RETRY_MS = 25;
-/** In the background, a pack is written anew when this share of it has expired, or after a day for less. */
-const EXPIRED_SHARE = 1 / 3;
-const DAY_MS = 24 * 3_600_000;
 /** A pack of this size is written anew for a single deleted path. */
 const SMALL_PACK_BYTES = 8 * 1024 * 1024;
-
-/** For a run that may get only its first rewrite. */
-export interface Turn {
-  /** Whether another caller waits for the maintenance. */
-  isAwaited(): boolean;
-  /** The packs of which most has expired come first, instead of the merge of the most packs. */
-  readonly isForExpired: boolean;
-}
 
 /** The steps of one run over the history. Each may break off anywhere, and run beside those of another replica. */
 export class Maintenance {
@@ -56,6 +45,7 @@ export class Maintenance {
   readonly throttle: Throttle;
   readonly erasing: Erasing;
   private readonly sweep: Sweep;
+  private readonly due: DueRewrites;
   /** The damaged packs that this run has tried to write anew. */
   private readonly mended = new Set<string>();
   private hasBuilt = false;
@@ -73,6 +63,7 @@ export class Maintenance {
     this.throttle = new Throttle(dependencies.limits.compactBytesPerSecond, signal);
     this.sweep = new Sweep(dependencies);
     this.steps = new Steps(dependencies);
+    this.due = new DueRewrites(dependencies, { steps: this.steps, nowMs, damaged, mended: this.mended });
     this.erasing = new Erasing(dependencies, {
       ...{ steps: this.steps, throttle: this.throttle, nowMs, damaged },
       withRetries: (work) => this.withRetries(work),
@@ -219,7 +210,7 @@ export class Maintenance {
     for (const pack of packs) {
       const tally = plan.tallyOf(pack);
       const isCheap = plan.hasMetLapsed && pack.sizeBytes <= SMALL_PACK_BYTES;
-      if (tally && (isCheap || (await this.isDue(pack, tally)))) due.push(pack);
+      if (tally && (isCheap || (await this.due.isDue(pack, tally)))) due.push(pack);
     }
     // Without room there was no visit, and so there are no estimates.
     await this.erasing.forgetLapsed("", this.steps.isTight ? undefined : due);
@@ -232,31 +223,15 @@ export class Maintenance {
 
   /** Merges packs and leaves out what has expired: all of it if `isEager`, or else where it is worth the copying. */
   async shrink(plan: RetentionPlan | undefined, isEager: boolean, turn?: Turn): Promise<void> {
-    const { packs, heads } = await this.manifest();
+    const first = await this.manifest();
     const tallies = plan?.tallies ?? new Map();
-    if (packs.filter(({ name }) => tallies.has(name)).length < tallies.size) throw new OvertakenError();
-    // A call for one tree touches only the packs from which it removes something.
-    const isTended = ({ name }: ListedPack): boolean => !this.damaged.has(name) && !(heads && plan?.tree);
-    const groups = mergesOf(packs.filter(isTended), isEager, await this.steps.mergeBytesMax());
-    const merged = new Set(groups.flat());
-    for (const pack of packs.filter((each) => !merged.has(each))) {
-      const tally = plan?.tallyOf(pack);
-      if ((isEager && tally && !this.mended.has(pack.name)) || (isTended(pack) && (await this.isDue(pack, tally))))
-        groups.push([pack]);
-    }
-    const keptOf = (sources: readonly ListedPack[]): number => keptBytesOf(sources, (pack) => plan?.tallyOf(pack));
-    // Each rewrite makes room for the next, so those that keep the least come first.
-    if (this.steps.isTight) groups.sort((left, right) => keptOf(left) - keptOf(right));
-    else if (turn) {
-      const gainOf = (group: ListedPack[]): number =>
-        turn.isForExpired ? (sumOf(group.map((pack) => plan?.tallyOf(pack)))?.changes ?? 0) : group.length;
-      groups.sort((left, right) => gainOf(right) - gainOf(left));
-    }
+    if (first.packs.filter(({ name }) => tallies.has(name)).length < tallies.size) throw new OvertakenError();
+    const groups = await this.due.of(first, plan, isEager, turn);
     const failures: unknown[] = [];
     for (const group of groups) {
       const sources = this.latest(group);
       // A large capture leaves minutes of merges, and would stand still for them. The next run has them again.
-      const isMere = merged.has(group[0]!) && !sources.some((pack) => plan?.tallyOf(pack) || pack.looseBytes);
+      const isMere = group.length > 1 && !sources.some((pack) => plan?.tallyOf(pack) || pack.looseBytes);
       if (group !== groups[0] && turn?.isAwaited() && (isMere || this.giveWay())) continue;
       const manifest = await this.manifest();
       await this.steps.run(async () => {
@@ -272,7 +247,8 @@ export class Maintenance {
             throw new OvertakenError();
           }
           if (!this.steps.isTight || !isFull(error)) throw error;
-          failures.push(noRoomFor(keptOf(sources), error));
+          const keptBytes = keptBytesOf(sources, (pack) => plan?.tallyOf(pack));
+          failures.push(noRoomFor(keptBytes, error));
         }
         await (sources.some(({ looseBytes }) => looseBytes) ? this.sweep.run(this.nowMs) : this.removeSources());
       });
@@ -308,7 +284,7 @@ export class Maintenance {
     const deferred = isTight ? sumOf([...lending].map(tallyOf)) : undefined;
     const [pack, another] = group as [ListedPack, ListedPack?];
     const exact = sumOf(expired.map(tallyOf));
-    if (plan && !another && !(isEager && exact) && !(await this.isDue(pack, exact)))
+    if (plan && !another && !(isEager && exact) && !(await this.due.isDue(pack, exact)))
       return await this.correct(plan, pack, exact ?? deferred);
     // Expired heirs go first, or the bytes would be handed from each of them to the next.
     const begun = [...waiting, ...group];
@@ -400,15 +376,6 @@ export class Maintenance {
       }
     }
     throw new OverloadedError({ what: "attempts to change the history beside other replicas", limit: ATTEMPTS_MAX });
-  }
-
-  private async isDue(pack: ListedPack, expired: Tally | undefined): Promise<boolean> {
-    if (this.steps.isTight) return expired !== undefined;
-    if (await this.steps.mayGather([pack])) return true;
-    if (pack.requestMs > 0 && hasExpired(pack.requestMs, this.nowMs, this.dependencies)) return true;
-    if (!expired) return false;
-    const share = Math.max(expired.changes / pack.changes, expired.sizeBytes / Math.max(1, pack.logicalBytes));
-    return share >= EXPIRED_SHARE || pack.writtenMs + DAY_MS < this.nowMs;
   }
 
   /** A failure means nothing once the generation has passed: a sweep may have removed the sources, or the new pack. */

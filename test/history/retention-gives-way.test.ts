@@ -82,6 +82,25 @@ test("an expired pack has its turn although every run has a merge and a waiting 
   assert.deepEqual(kept, [upTo(4), [3, 4]]);
 });
 
+test("the merge of the most packs is the one that a caller waits for", async (t) => {
+  const core = await (await World.start(t)).core(FAST);
+  await core.history.upgrade();
+  // Four packs of one tier, and then six of another.
+  for (const file of upTo(10)) {
+    await core.write(`file-${file}`, randomBytes(file <= 4 ? 300_000 : 10));
+    await core.history.barrier.seal();
+    await core.history.maintain(undefined, (run) => run.compact());
+  }
+  await core.history.maintain(undefined, (run) =>
+    run.shrink(undefined, false, { isAwaited: () => true, isForExpired: false }),
+  );
+  const { packs } = (await core.history.manifests.current()).manifest;
+  assert.deepEqual(
+    packs.map(({ changes }) => changes),
+    [1, 1, 1, 1, 6],
+  );
+});
+
 test("no rewrite begins before a snapshot whose instant was spoiled", async (t) => {
   const { world, core } = await start(t);
   const other = await world.core(FAST);
