@@ -1,15 +1,17 @@
 /** A rewrite of packs, while another replica changes the manifest. */
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
-import { readdir } from "node:fs/promises";
+import { existsSync } from "node:fs";
+import { readdir, readFile, writeFile } from "node:fs/promises";
 import { type TestContext, test } from "node:test";
 import { NewPack, OvertakenError } from "../../services/history/new-pack.js";
 import { Throttle } from "../../services/history/packs/throttle.js";
 import { packedPath, tenuresOf } from "../../services/history/retention/retention.js";
 import { rewrite } from "../../services/history/rewrite.js";
-import { isRewriteDraft } from "../../services/history/rewrite-draft.js";
+import { isRewriteDraft, nameIn } from "../../services/history/rewrite-draft.js";
 import { type Core, ioError, type Tamper, World } from "../support/core.js";
-import { beside, FAST, filesWith, purge } from "./forget/scene.js";
+import { retire } from "./cold/scene.js";
+import { beside, FAST, filesWith, forgetAtOnce, numbersOf, purge } from "./forget/scene.js";
 import { assertClosed, assertHeads, assertTidy, keptOf, policy, prune, textOf, upTo } from "./kept.js";
 import { at, contentOf, Edits, readOf } from "./loans/edits.js";
 
@@ -78,6 +80,57 @@ test("a purge leaves no byte in the draft of another replica", async (t) => {
   await prune(core);
   assert.equal(seen.rewrites, 1);
   assert.deepEqual([await keptOf(core, "a"), await filesWith(core, world.root, textOf("a", 3))], [[2, 4], []]);
+});
+
+test("a purge names a draft that it cannot remove", async (t) => {
+  const { world, core, drafts } = await start(t);
+  const unlink: Tamper["unlink"] = (real, name) =>
+    name.at.endsWith(".rewrite") ? Promise.reject(ioError("EBUSY")) : real.unlink(name);
+  const other = await world.core({ ...FAST, tamper: { unlink } });
+  const seen = atEachRewrite(t, core, async () => {
+    const { unreached } = await beside([core], purge(other, "a", { revision: 3 }));
+    const [draft] = await drafts();
+    assert.match(JSON.stringify(unreached), new RegExp(`history/packs/${draft}`));
+    t.mock.restoreAll();
+  });
+  await prune(core);
+  assert.equal(seen.rewrites, 1);
+});
+
+test("a draft that is renamed while its path is forgotten is not taken for the last copy of it", async (t) => {
+  const { world, core } = await start(t);
+  const packs = `${world.root}/.safefile/history/packs`;
+  const other = await world.core(FAST);
+  await core.remove("a");
+  await core.announced();
+  await retire(core, other);
+  await retire(core, other);
+  const { manifest } = await core.history.manifests.current();
+  atEachRewrite(t, core, async () => {
+    const draft = (await readdir(packs)).find(isRewriteDraft)!;
+    const bytes = await readFile(`${packs}/${draft}`);
+    await forgetAtOnce(other);
+    await other.history.maintain(undefined, (run) => run.forget(""));
+    // As if the rename had come right before that swap, and its writer had died.
+    await writeFile(`${packs}/${nameIn(manifest.generation, draft)}`, bytes);
+  });
+  const wanted = { sources: manifest.packs, expired: [], throttle: new Throttle(0), nowMs: Date.now() };
+  await assert.rejects(rewrite(Reflect.get(core.history, "dependencies"), manifest, wanted), OvertakenError);
+  await other.history.compact();
+  assert.deepEqual([await numbersOf(other, "a"), existsSync(`${world.root}/.safefile/found`)], [[], false]);
+  assert.deepEqual(await filesWith(other, world.root, textOf("a", 3)), []);
+});
+
+test("a rewrite that has begun in format 2 does not count in format 3", async (t) => {
+  const world = await World.start(t);
+  const [core, other] = [await world.core({ ...FAST, format: 2 }), await world.core({ ...FAST, format: 2 })];
+  await core.write("a", textOf("a", 1));
+  await core.history.compact();
+  const { manifest } = await core.history.manifests.current();
+  atEachRewrite(t, core, () => beside([core], other.history.upgrade()));
+  const wanted = { sources: manifest.packs, expired: [], throttle: new Throttle(0), nowMs: Date.now() };
+  await assert.rejects(rewrite(Reflect.get(core.history, "dependencies"), manifest, wanted), OvertakenError);
+  assert.deepEqual(await keptOf(core, "a"), [1]);
 });
 
 test("H15: a revision stays if a pack that has come during the rewrite borrows from it", async (t) => {
