@@ -48,6 +48,12 @@ export async function keptOf(engine: Engine, path: string): Promise<number[]> {
 export const upTo = (last: number, first = 1): number[] =>
   Array.from({ length: last - first + 1 }, (_, at) => first + at);
 
+/** Packs what the replica has written, and merges nothing. */
+export async function pack({ history }: Engine): Promise<void> {
+  await history.barrier.seal();
+  await history.maintain(undefined, (run) => run.compact());
+}
+
 export const prune = ({ history }: Engine, dryRun = false) => history.applyRetention({ path: "", dryRun });
 
 /** Checks that the head tables, where there are some, say of each path what the packs say (H13). */

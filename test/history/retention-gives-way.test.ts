@@ -6,7 +6,7 @@ import { Maintenance } from "../../services/history/maintenance.js";
 import { OvertakenError } from "../../services/history/new-pack.js";
 import { type Core, World } from "../support/core.js";
 import { beside, FAST, numbersOf } from "./forget/scene.js";
-import { keptOf, policy, textOf, upTo } from "./kept.js";
+import { keptOf, pack, policy, textOf, upTo } from "./kept.js";
 import { snap, until } from "./snapshots/scene.js";
 
 const PATHS = ["a", "b", "c"];
@@ -73,8 +73,7 @@ test("an expired pack has its turn although every run has a merge and a waiting 
   for (const round of upTo(2)) {
     for (const file of upTo(4)) {
       await core.write(`small-${round}-${file}`, "1");
-      await core.history.barrier.seal();
-      await core.history.maintain(undefined, (run) => run.compact());
+      await pack(core);
     }
     await core.history.tend();
     kept.push(await numbersOf(core, "large"));
@@ -88,8 +87,7 @@ test("the merge of the most packs is the one that a caller waits for", async (t)
   // Four packs of one tier, and then six of another.
   for (const file of upTo(10)) {
     await core.write(`file-${file}`, randomBytes(file <= 4 ? 300_000 : 10));
-    await core.history.barrier.seal();
-    await core.history.maintain(undefined, (run) => run.compact());
+    await pack(core);
   }
   await core.history.maintain(undefined, (run) =>
     run.shrink(undefined, false, { isAwaited: () => true, isForExpired: false }),

@@ -12,7 +12,7 @@ import { isRewriteDraft, nameIn } from "../../services/history/rewrite-draft.js"
 import { type Core, ioError, type Tamper, World } from "../support/core.js";
 import { retire } from "./cold/scene.js";
 import { beside, FAST, filesWith, forgetAtOnce, numbersOf, purge } from "./forget/scene.js";
-import { assertClosed, assertHeads, assertTidy, keptOf, policy, prune, textOf, upTo } from "./kept.js";
+import { assertClosed, assertHeads, assertTidy, keptOf, pack, policy, prune, textOf, upTo } from "./kept.js";
 import { at, contentOf, Edits, readOf } from "./loans/edits.js";
 
 /** One pack has four revisions of `a`, of which two have expired. */
@@ -37,11 +37,6 @@ function atEachRewrite(t: TestContext, core: Core, meanwhile: (count: number) =>
     return pack;
   });
   return seen;
-}
-
-async function pack(core: Core): Promise<void> {
-  await core.history.barrier.seal();
-  await core.history.maintain(undefined, (run) => run.compact());
 }
 
 test("retention ends although another replica packs during each of its rewrites", async (t) => {
@@ -97,7 +92,7 @@ test("a purge names a draft that it cannot remove", async (t) => {
   assert.equal(seen.rewrites, 1);
 });
 
-test("a draft that is renamed while its path is forgotten is not taken for the last copy of it", async (t) => {
+test("H16: a draft that is renamed while its path is forgotten is not taken for the last copy of it", async (t) => {
   const { world, core } = await start(t);
   const packs = `${world.root}/.safefile/history/packs`;
   const other = await world.core(FAST);

@@ -12,7 +12,7 @@ import { Dice } from "../../locks/leases/dice.js";
 import { type Core, toWrite, World } from "../../support/core.js";
 import { put, retire } from "../cold/scene.js";
 import { FAST, forgetAtOnce, numbersOf, purge } from "../forget/scene.js";
-import { assertTidy, policy, prune, textOf, upTo } from "../kept.js";
+import { assertTidy, pack, policy, prune, textOf, upTo } from "../kept.js";
 import { at } from "../loans/edits.js";
 import { snap, textIn, until } from "./scene.js";
 
@@ -20,6 +20,16 @@ const ROUNDS = Number(process.env.SAFEFILE_TEST_ROUNDS ?? 100);
 const SEED = Number(process.env.SAFEFILE_TEST_SEED ?? 1);
 
 const keepLeast = (core: Core) => core.history.setPolicies(() => [policy({ last: 1 })]);
+
+/** Writes `count` revisions of `a`, with a snapshot after each. */
+async function snapEachRevision(core: Core, count: number): Promise<Snapshot[]> {
+  const snapshots: Snapshot[] = [];
+  for (const revision of upTo(count)) {
+    await core.write("a", textOf("a", revision));
+    snapshots.push(await snap(core, `s${revision}`));
+  }
+  return snapshots;
+}
 
 async function findingsOf(core: Core): Promise<string[]> {
   const wanted = { tree: "" as const, dryRun: true, bytesPerSecond: 0, recordBytesMax: 1 << 24 };
@@ -169,7 +179,7 @@ test("a purge leaves what snapshots have, and names them", async (t) => {
   assert.deepEqual(await numbersOf(core, "secret"), []);
 });
 
-test("verification finds a snapshot whose revision was removed", async (t) => {
+test("H18: verification finds a snapshot whose revision was removed", async (t) => {
   const core = await (await World.start(t)).core(FAST);
   await keepLeast(core);
   await put(core, "a", 1);
@@ -186,7 +196,7 @@ test("verification finds a snapshot whose revision was removed", async (t) => {
 });
 
 for (const isMerged of [false, true])
-  test(`verification searches once at most for a gap, in ${isMerged ? "one pack" : "many packs"}`, async (t) => {
+  test(`H12, H18: verification finds a needed gap, and searches once at most for each, in ${isMerged ? "one pack" : "many packs"}`, async (t) => {
     const core = await (await World.start(t)).core(FAST);
     await keepLeast(core);
     const snapshots: Snapshot[] = [];
@@ -216,8 +226,7 @@ test("verification searches once for the gaps before a snapshot, and gives calle
   // A merge of every other pack interleaves the revisions.
   for (const revision of upTo(10)) {
     await core.write("a", textOf("a", revision));
-    await core.history.barrier.seal();
-    await core.history.maintain(undefined, (run) => run.compact());
+    await pack(core);
   }
   const dependencies = Reflect.get(core.history, "dependencies");
   const { packs } = core.history.manifests.known.manifest;
@@ -306,11 +315,7 @@ test("a read at a snapshot does not go through the changes since", async (t) => 
 
 test("a read at a snapshot asks only the packs from about its time", async (t) => {
   const core = await (await World.start(t)).core(FAST);
-  const snapshots: Snapshot[] = [];
-  for (const revision of upTo(16)) {
-    await core.write("a", textOf("a", revision));
-    snapshots.push(await snap(core, `s${revision}`));
-  }
+  const snapshots = await snapEachRevision(core, 16);
   assert.equal(core.history.manifests.known.manifest.packs.length, 16);
   const { mock } = t.mock.method(core.history.packs, "ranges");
   for (const [index, snapshot] of snapshots.entries()) {
@@ -322,11 +327,7 @@ test("a read at a snapshot asks only the packs from about its time", async (t) =
 
 test("H17: a snapshot whose date is wrong has the same revisions", async (t) => {
   const core = await (await World.start(t)).core(FAST);
-  const snapshots: Snapshot[] = [];
-  for (const revision of upTo(10)) {
-    await core.write("a", textOf("a", revision));
-    snapshots.push(await snap(core, `s${revision}`));
-  }
+  const snapshots = await snapEachRevision(core, 10);
   for (const timeMs of [1, Date.now() + 3_600_000]) {
     const misdated = snapshots.map((each) => ({ ...each, timeMs }));
     await core.history.manifests.update((now) => ({ ...now, snapshots: misdated }));
