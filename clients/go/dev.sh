@@ -21,7 +21,7 @@ readonly go_minor_min=26
 # Use the installed toolchain: go must not download another one.
 export GOTOOLCHAIN=local
 PATH="$PATH:/usr/local/go/bin:$HOME/go/bin"
-# These programs run for seconds, so optimisation would cost more than it saves. test/install/clients.test.ts has the
+# These programs run for seconds, so optimisation would cost more than it saves. test/install/clients.root.release.test.ts has the
 # same flags, and with -trimpath it finds gRPC compiled although its sources lie elsewhere.
 readonly quick="-trimpath '-gcflags=all=-dwarf=false -N -l'"
 export GOFLAGS="$quick ${GOFLAGS:-}"

@@ -1,6 +1,10 @@
 import { tmpdir } from "node:os";
 import { Cleanup } from "../../test/support/cleanup.js";
-import { startWorld } from "../../test/support/world.js";
+import { giveToOrdinaryUser, ORDINARY_USER } from "../../test/support/ordinary-user.js";
+import { startRedis } from "../../test/support/redis.js";
+import { startReplica } from "../../test/support/replica.js";
+import { tempVolume } from "../../test/support/volume.js";
+import { connect } from "../../test/support/world.js";
 import { scratchIn } from "./scratch.js";
 
 /** The tests start thousands of processes, which would each compile the same modules. */
@@ -12,8 +16,11 @@ export function shareCompileCache(): void {
 export async function fillCompileCache(): Promise<void> {
   const cleanup = new Cleanup();
   try {
-    const { client, replica } = await startWorld(cleanup);
-    await client.write("a", Buffer.from("a"));
+    const [volume, redis] = await Promise.all([tempVolume(cleanup), startRedis({ cleanup })]);
+    // Each user has a cache of its own.
+    giveToOrdinaryUser(volume);
+    const replica = await startReplica({ cleanup, volume, redis: [redis.url], uid: ORDINARY_USER.uid });
+    await connect(cleanup, replica).client.write("a", Buffer.from("a"));
     await replica.stop();
   } catch (error) {
     // The tests run all the same, and show what is broken.

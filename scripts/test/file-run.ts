@@ -3,8 +3,8 @@ import path from "node:path";
 import { Readable } from "node:stream";
 import { run } from "node:test";
 import { spec, type TestEvent } from "node:test/reporters";
-import type { Part } from "../../test/tiers.js";
 import { ROOT } from "./files.js";
+import { forbidden, type Skip } from "./skips.js";
 
 /** The limit for one test. A test that needs longer sets its own. */
 const TEST_MS_MAX = 120_000;
@@ -26,7 +26,7 @@ export interface FileRun extends Counts {
 /** Runs one compiled file in a process of its own, and hands its report to `write`. */
 export async function runFile(
   compiled: string,
-  { only, except, env }: Part,
+  env: Readonly<Record<string, string>>,
   execArgv: readonly string[],
   signal: AbortSignal,
   write: (text: string) => void,
@@ -38,17 +38,18 @@ export async function runFile(
     cwd: ROOT,
     execArgv: ["--enable-source-maps", ...execArgv],
     env: { ...process.env, ...env },
-    testNamePatterns: only,
-    testSkipPatterns: except,
     timeout: TEST_MS_MAX,
     signal,
   });
   let counts: Counts = { passed: 0, failed: 1, skipped: 0 };
   let isEmpty = false;
+  const skips: Skip[] = [];
   async function* counted(): AsyncGenerator<TestEvent> {
     for await (const event of events as AsyncIterable<TestEvent>) {
       // A file without a test is reported as one passing test with the file's name.
       if (event.type === "test:pass" && event.data.name === file) isEmpty = true;
+      if (event.type === "test:pass" && (event.data.skip || event.data.todo))
+        skips.push({ name: event.data.name, reason: String(event.data.skip || event.data.todo) });
       if (event.type === "test:summary" && event.data.file === undefined) {
         const { passed, cancelled, skipped, todo, tests } = event.data.counts;
         // A suite whose hook fails is not among the tests.
@@ -63,6 +64,11 @@ export async function runFile(
   if (isEmpty) {
     write(`No test ran in ${compiled}.\n`);
     counts = { passed: 0, failed: 1, skipped: 0 };
+  }
+  for (const { name, reason } of forbidden(skips)) {
+    write(`"${name}" was skipped for a reason that scripts/test/skips.ts does not list: ${reason}\n`);
+    // A skipped suite is not among the skipped tests.
+    counts = { ...counts, failed: counts.failed + 1, skipped: Math.max(0, counts.skipped - 1) };
   }
   return {
     ...counts,

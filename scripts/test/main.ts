@@ -1,7 +1,7 @@
 /**
  * Runs the compiled tests. The last line of the output is `N passed, N failed, N skipped`.
  *
- *   node scripts/test.mjs [--tier fast|slow] [words]     only files whose path contains one of the words
+ *   node scripts/test.mjs [--tier fast|slow|release] [--part NAME] [words]     only files whose path contains one of the words
  *
  * Fails if a test fails, if no test ran, or if a test's source is not compiled. Otherwise a test could silently stop
  * running.
@@ -12,14 +12,16 @@ import { existsSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { parseArgs } from "node:util";
+import { IS_ROOT } from "../../test/support/ordinary-user.js";
 import { redisServer } from "../../test/support/redis.js";
-import { fits, IN_MEMORY, type Part, partOf, SLOW, type Tier } from "../../test/tiers.js";
 import { fillCompileCache, shareCompileCache } from "./compile-cache.js";
 import { type Counts, runFile } from "./file-run.js";
 import { ROOT, type TestFile, testFiles } from "./files.js";
 import { scratchIn, scratchInMemory } from "./scratch.js";
 import { inSlots } from "./slots.js";
+import { keepsRoot, PARTS, partOf, TIERS, tierOf } from "./tiers.js";
 import { recordedTimes, reportTimes, type Time } from "./times.js";
+import { DROP_ROOT, openTheWay, ordinaryEnvironment } from "./without-root.js";
 
 /** The limit for the whole run, in case a test file does not exit. */
 const RUN_MS_MAX = Number(process.env.SAFEFILE_TEST_MINUTES ?? 75) * 60_000;
@@ -29,34 +31,32 @@ const SEED_MAX = 2 ** 30;
 const UNTRACKED_PROMISES = ["--import", new URL("./untracked-promises.js", import.meta.url).href];
 /** The tests of the command, as scripts/lowest-node.sh names them. */
 const OF_COMMAND = "test/clients/cli";
+/**
+ * These files install packages, compile, or start hundreds of replicas, and their temporary directory is in memory where
+ * there is room. On the disk, each replica of another test would wait for their gigabytes, because it flushes the whole
+ * file system.
+ */
+const IN_MEMORY = /^test\/(install\/(clients|npm|packages)|history\/repair\/)/;
 
-interface Planned extends TestFile {
-  readonly part: Part;
-}
-
-/** The files to run, the longest first, so that no long file runs alone in the end. */
-function plan(tier: Tier | undefined, words: readonly string[]): Planned[] {
-  const recorded = recordedTimes().filter((time) => time.tier === (tier ?? "whole"));
-  const seconds = ({ source }: TestFile) => recorded.find(({ file }) => file === source)?.seconds ?? 0;
-  const place = ({ source }: TestFile) => {
-    const at = SLOW.findIndex((slow) => fits(slow.path, source));
-    return at < 0 ? SLOW.length : at;
-  };
+/** The files to run, the longest first, so that no long file runs alone in the end. A new file may be long. */
+function plan(tier: string | undefined, part: string | undefined, words: readonly string[]): TestFile[] {
+  const recorded = new Map(recordedTimes().map(({ file, seconds }) => [file, seconds]));
+  const seconds = ({ source }: TestFile) => recorded.get(source) ?? Number.MAX_SAFE_INTEGER;
   return testFiles()
     .filter(({ source }) => words.length === 0 || words.some((word) => source.includes(word)))
-    .flatMap((file) => {
-      const part = tier === undefined ? {} : partOf(file.source, tier);
-      return part ? [{ ...file, part }] : [];
-    })
-    .sort((left, right) => place(left) - place(right) || seconds(right) - seconds(left));
+    .filter(({ source }) => tier === undefined || tierOf(source) === tier)
+    .filter(({ source }) => part === undefined || partOf(source) === part)
+    .sort((left, right) => seconds(right) - seconds(left));
 }
 
-async function runAll(files: readonly Planned[], tier: Tier | undefined): Promise<Counts> {
+async function runAll(files: readonly TestFile[]): Promise<Counts> {
   process.env.REDIS_SERVER_BIN = redisServer();
+  if (IS_ROOT) openTheWay();
+  const ordinary = IS_ROOT ? ordinaryEnvironment() : undefined;
   shareCompileCache();
   if (files.length > FEW_FILES) await fillCompileCache();
   process.env.SAFEFILE_TEST_SAMPLE ??= String(randomInt(SEED_MAX));
-  const wantsMemory = ({ source }: TestFile) => IN_MEMORY.some((each) => fits(each, source));
+  const wantsMemory = ({ source }: TestFile) => IN_MEMORY.test(source);
   const memory = files.some(wantsMemory) ? scratchInMemory() : undefined;
   // Where files keep what several of them would build.
   if (files.length > FEW_FILES) process.env.SAFEFILE_TEST_SHARED ??= scratchIn(memory ?? tmpdir());
@@ -72,8 +72,9 @@ async function runAll(files: readonly Planned[], tier: Tier | undefined): Promis
   const failures = new Map<string, string>();
   await inSlots(files, async (file) => {
     if (signal.aborted) return;
+    const dropsRoot = IS_ROOT && !keepsRoot(file.source);
     const env = {
-      ...file.part.env,
+      ...(dropsRoot && ordinary),
       ...(memory && wantsMemory(file) && { TMPDIR: memory }),
       ...(lowest && file.source.startsWith(OF_COMMAND) && { SAFEFILE_TEST_COMMAND_NODE: lowest }),
     };
@@ -83,8 +84,8 @@ async function runAll(files: readonly Planned[], tier: Tier | undefined): Promis
       if (files.length === 1) process.stdout.write(text);
       else report += text;
     };
-    const part = { ...file.part, env };
-    const { passed, failed, skipped, ...time } = await runFile(file.compiled, part, execArgv, signal, write);
+    const options = dropsRoot ? [...DROP_ROOT, ...execArgv] : execArgv;
+    const { passed, failed, skipped, ...time } = await runFile(file.compiled, env, options, signal, write);
     if (files.length > 1)
       process.stdout.write(
         `\n== ${file.source}, ${time.seconds} s, ${time.processorSeconds} s of a processor\n${report}`,
@@ -92,15 +93,14 @@ async function runAll(files: readonly Planned[], tier: Tier | undefined): Promis
     totals.passed += passed;
     totals.failed += failed;
     totals.skipped += skipped;
-    times.push({ file: file.source, tier: tier ?? "whole", ...time });
+    times.push({ file: file.source, ...time });
     if (failed > 0) failures.set(file.source, report.split("failing tests:").at(-1) ?? "");
   });
 
   reportTimes(times);
   for (const [source, report] of failures) {
     console.log(`\n== ${source} failed\n${report.trim()}`);
-    const variables = Object.entries({ ...(tier && partOf(source, tier)?.env) }).map((pair) => pair.join("="));
-    variables.push(`SAFEFILE_TEST_SAMPLE=${process.env.SAFEFILE_TEST_SAMPLE}`);
+    const variables = [`SAFEFILE_TEST_SAMPLE=${process.env.SAFEFILE_TEST_SAMPLE}`];
     if (lowest && source.startsWith(OF_COMMAND)) variables.push(`SAFEFILE_TEST_LOWEST_NODE=${lowest}`);
     console.log(`To repeat it: ${variables.join(" ")} make test TESTS=${source}`);
   }
@@ -112,12 +112,15 @@ async function runAll(files: readonly Planned[], tier: Tier | undefined): Promis
 }
 
 async function main(): Promise<Counts> {
-  const { values, positionals } = parseArgs({ options: { tier: { type: "string" } }, allowPositionals: true });
-  const { tier } = values;
-  if (tier !== undefined && tier !== "fast" && tier !== "slow") throw new Error(`There is no tier "${tier}".`);
-  const files = plan(tier, positionals);
+  const options = { tier: { type: "string" }, part: { type: "string" } } as const;
+  const { values, positionals } = parseArgs({ options, allowPositionals: true });
+  const { tier, part } = values;
+  if (tier !== undefined && !TIERS.some((each) => each === tier)) throw new Error(`There is no tier "${tier}".`);
+  if (part !== undefined && !(part in PARTS))
+    throw new Error(`There is no part "${part}". The parts are ${Object.keys(PARTS).join(", ")}.`);
+  const files = plan(tier, part, positionals);
   const missing = files.filter(({ compiled }) => !existsSync(path.join(ROOT, compiled)));
-  if (files.length > 0 && missing.length === 0) return await runAll(files, tier);
+  if (files.length > 0 && missing.length === 0) return await runAll(files);
   for (const { source } of missing) console.error(`Not compiled: ${source}. Run \`make build\`.`);
   if (files.length === 0) console.error("No test was found.");
   return { passed: 0, failed: Math.max(1, missing.length), skipped: 0 };

@@ -7,9 +7,10 @@ const MEMORY = "/dev/shm";
 /** What the installations of all packages take at once, twice over. */
 const FREE_BYTES_MIN = 8 * 1024 ** 3;
 
-/** Makes a directory that is removed when this process ends. */
+/** Makes a directory that is removed when this process ends. As in /tmp, every user may add to it. */
 export function scratchIn(parent: string): string {
   const directory = mkdtempSync(path.join(parent, "safefile-tests-"));
+  chmodSync(directory, 0o1777);
   process.on("exit", () => rmSync(directory, { recursive: true, force: true }));
   return directory;
 }

@@ -1,35 +1,43 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
-import { ROOT } from "./files.js";
+import { ROOT, testFiles } from "./files.js";
 
-const FILE = "dist/test-times.json";
+const RECORDED = "test/times.txt";
+/** The recorded times, with those that were measured since. `make test-times` records them. */
+const MEASURED = "dist/test-times.txt";
+const HEADING = "# Seconds by the clock and of a processor. Files start in this order. `make test-times` writes it.";
 /** How many of the slowest files are printed. */
 const SLOWEST = 10;
 
 export interface Time {
   readonly file: string;
-  /** `whole` for a file that ran with all its tests and counts. */
-  readonly tier: string;
   readonly seconds: number;
   readonly processorSeconds: number;
 }
 
-export const recordedTimes = (): Time[] =>
-  existsSync(path.join(ROOT, FILE)) ? JSON.parse(readFileSync(path.join(ROOT, FILE), "utf8")) : [];
+function timesIn(list: string): Time[] {
+  if (!existsSync(path.join(ROOT, list))) return [];
+  const rows = readFileSync(path.join(ROOT, list), "utf8").matchAll(/^ *([\d.]+) +([\d.]+) +(\S+)$/gm);
+  return [...rows].map((row) => ({ file: row[3]!, seconds: Number(row[1]), processorSeconds: Number(row[2]) }));
+}
+
+export const recordedTimes = (): Time[] => timesIn(RECORDED);
 
 const longestFirst = (times: readonly Time[]): Time[] => times.toSorted((left, right) => right.seconds - left.seconds);
 
-/** Prints the slowest files, and records all beside those of earlier runs. */
+const rowOf = ({ file, seconds, processorSeconds }: Time): string =>
+  `${seconds.toFixed(1).padStart(8)}${processorSeconds.toFixed(1).padStart(8)}  ${file}`;
+
+/** Prints the slowest files, and keeps all beside those of earlier runs. */
 export function reportTimes(times: readonly Time[]): void {
-  const isReplaced = (old: Time) => times.some(({ file, tier }) => file === old.file && tier === old.tier);
-  const all = longestFirst([...times, ...recordedTimes().filter((old) => !isReplaced(old))]);
-  writeFileSync(path.join(ROOT, FILE), JSON.stringify(all, null, 1));
+  const newest = new Map([...recordedTimes(), ...timesIn(MEASURED), ...times].map((time) => [time.file, time]));
+  const all = longestFirst(testFiles().flatMap(({ source }) => newest.get(source) ?? []));
+  writeFileSync(path.join(ROOT, MEASURED), `${[HEADING, ...all.map(rowOf)].join("\n")}\n`);
   if (times.length <= 1) return;
-  console.log(`\nThe slowest files, in seconds by the clock and of a processor (all are in ${FILE}):`);
-  const row = (seconds: number, processorSeconds: number, name: string) =>
-    console.log(`${seconds.toFixed(1).padStart(8)}${processorSeconds.toFixed(1).padStart(8)}  ${name}`);
-  for (const { file, seconds, processorSeconds } of longestFirst(times).slice(0, SLOWEST))
-    row(seconds, processorSeconds, file);
+  console.log(`\nThe slowest files, in seconds by the clock and of a processor (all are in ${MEASURED}):`);
+  for (const time of longestFirst(times).slice(0, SLOWEST)) console.log(rowOf(time));
   const processorSeconds = times.reduce((sum, time) => sum + time.processorSeconds, 0);
-  row(performance.now() / 1_000, processorSeconds, `the run of ${times.length} files`);
+  console.log(
+    rowOf({ file: `the run of ${times.length} files`, seconds: performance.now() / 1_000, processorSeconds }),
+  );
 }

@@ -12,13 +12,13 @@ export interface Suite {
 
 export const SUITES = {
   cuts: {
-    file: "test/faults/power-cut.test.js",
+    file: "test/faults/power-cut.root.slow.test.js",
     // No checkpoint runs meanwhile: it would make everything durable and so hide a missing flush.
     env: { SAFEFILE_TEST_CUTS: "3", SAFEFILE_TEST_FILE_SYSTEMS: "ext4", SAFEFILE_TEST_CHECKPOINTS_MS: "3600000" },
     needsDisk: true,
   },
   unrecovered: {
-    file: "test/faults/unrecovered.test.js",
+    file: "test/faults/unrecovered.root.slow.test.js",
     env: { SAFEFILE_TEST_CUTS_UNRECOVERED: "5", SAFEFILE_TEST_FILE_SYSTEMS: "xfs" },
     needsDisk: true,
   },
@@ -38,7 +38,7 @@ export const SUITES = {
   checkpoints: { file: "test/storage/recovery/checkpoint-order.test.js", env: {}, isInProcess: true },
   "cold races": { file: "test/history/cold/races.test.js", env: {}, isInProcess: true },
   retirement: { file: "test/history/cold/retirement.test.js", env: {}, only: "^I[13]:", isInProcess: true },
-  instants: { file: "test/history/snapshots/instants.test.js", env: {}, only: "H17", isInProcess: true },
+  instants: { file: "test/history/snapshots/instants.slow.test.js", env: {}, only: "H17", isInProcess: true },
   captures: { file: "test/history/capture/races.test.js", env: {}, only: "gets a baton|successor", isInProcess: true },
   shipping: { file: "test/mirror/shipping.test.js", env: {}, only: "^I22:", isInProcess: true },
   "stale guess": { file: "test/storage/protocol/stale-guess.test.js", env: {}, isInProcess: true },
@@ -48,22 +48,22 @@ export const SUITES = {
     isInProcess: true,
   },
   contended: {
-    file: "test/crash/contended.test.js",
+    file: "test/crash/contended.slow.test.js",
     env: { SAFEFILE_TEST_COMMITS: "100" },
     only: "without any locks",
   },
   readers: { file: "test/crash/kill.test.js", env: { SAFEFILE_TEST_KILLS: "2" } },
   kills: {
-    file: "test/faults/kill-points.test.js",
+    file: "test/faults/kill-points.slow.test.js",
     env: { SAFEFILE_TEST_OPERATIONS: "overwrite", SAFEFILE_TEST_POINTS: "rename,ftruncate" },
   },
   errors: {
-    file: "test/faults/error-points.test.js",
+    file: "test/faults/error-points.slow.test.js",
     env: { SAFEFILE_TEST_OPERATIONS: "overwrite", SAFEFILE_TEST_POINTS: "fdatasync" },
   },
-  histories: { file: "test/linear/linear.test.js", env: {} },
+  histories: { file: "test/linear/linear.root.slow.test.js", env: {} },
   verify: { file: "test/write/pipeline/corrupted.test.js", env: {}, isInProcess: true },
-  loans: { file: "test/history/loans/loans.test.js", env: {}, only: "H15", isInProcess: true },
+  loans: { file: "test/history/loans/loans.slow.test.js", env: {}, only: "H15", isInProcess: true },
   index: { file: "test/index/redis/tampered.test.js", env: {}, isInProcess: true },
   simulation: {
     file: "test/sim/sim.test.js",
@@ -74,7 +74,7 @@ export const SUITES = {
   tokens: { file: "test/locks/client-locks/fence.test.js", env: {}, only: "durabl", isInProcess: true },
   locks: { file: "test/system/locks.test.js", env: {}, only: "changes under the lock|a request_id|takes the place" },
   survival: {
-    file: "test/system/locks-survive.test.js",
+    file: "test/system/locks-survive.slow.test.js",
     env: {},
     only: "I8: a lock survives that 1|file is gone|not brought back",
   },

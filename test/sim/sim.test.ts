@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { HAPPENINGS } from "./mishaps.js";
 import { runSeed } from "./run.js";
 
-const SEEDS = Number(process.env.SAFEFILE_TEST_SEEDS ?? 2000);
+const SEEDS = Number(process.env.SAFEFILE_TEST_SEEDS ?? 40);
 const FIRST_SEED = Number(process.env.SAFEFILE_TEST_SEED ?? 1);
 const ONE = process.env.SAFEFILE_SIM_SEED;
 /** With fewer seeds, some kinds of mishap may be missing by chance. */

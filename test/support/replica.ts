@@ -1,5 +1,5 @@
 import { spawn } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { readFileSync, statSync } from "node:fs";
 import { chown, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import path from "node:path";
@@ -8,6 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { NODE_ARGUMENTS, REPLICA_MAIN } from "../../services/node-arguments.js";
 import { type Cleanup, endWithParent } from "./cleanup.js";
+import { asUser, giveToOrdinaryUser, IS_ROOT, ORDINARY_USER } from "./ordinary-user.js";
 
 /** Source maps take a tenth of a start. NODE_OPTIONS=--enable-source-maps brings them back. */
 const LEFT_OUT = ["--enable-source-maps"];
@@ -31,7 +32,10 @@ export interface ReplicaOptions {
   readonly kill?: AbortSignal;
   /** Another program to run instead of the server, relative to dist/. */
   readonly main?: string;
-  /** Another user to run as, by number. Needs root. */
+  /**
+   * The user to run as, by number; 0 in a test about root. Without it, a test that is root starts the replica as the
+   * ordinary user, and gives that user a volume that root still owns.
+   */
   readonly uid?: number;
   /** The beginning of a command that runs the replica, such as `unshare` with its options. */
   readonly under?: readonly string[];
@@ -77,19 +81,19 @@ export async function startReplica(options: ReplicaOptions): Promise<Replica> {
   // An empty working directory, so that the replica finds no other safefile.yaml.
   const cwd = await mkdtemp(path.join(tmpdir(), "safefile-replica-"));
   options.cleanup.defer(() => rm(cwd, { recursive: true, force: true }));
-  if (options.uid !== undefined) await chown(cwd, options.uid, options.uid);
+  const uid = options.uid ?? defaultUser(options.volume);
+  if (IS_ROOT) await chown(cwd, uid, uid);
   // JSON is YAML.
   if (options.config !== undefined) await writeFile(path.join(cwd, "safefile.yaml"), JSON.stringify(options.config));
 
   // Coverage is counted by file, so it needs the modules and not their bundle.
   const unbundled = options.main ?? (process.env.NODE_V8_COVERAGE ? "services/main.js" : undefined);
   const main = unbundled ? path.join(dist, unbundled) : REPLICA_MAIN;
-  const [program, ...values] = [...(options.under ?? []), process.execPath, ...ARGUMENTS, main] as [string];
-  const child = spawn(program, values, {
+  const [program, ...values] = [...(options.under ?? []), ...asUser(uid), process.execPath, ...ARGUMENTS, main];
+  const child = spawn(program!, values, {
     cwd,
     env: environment(options),
     stdio: ["ignore", "pipe", "pipe"],
-    ...(options.uid === undefined ? {} : { uid: options.uid, gid: options.uid }),
   });
   endWithParent(child);
 
@@ -154,6 +158,13 @@ export async function startReplica(options: ReplicaOptions): Promise<Replica> {
     },
     exited,
   };
+}
+
+/** Benchmarks start their replicas here, too, and keep their own user. */
+function defaultUser(volume: string): number {
+  if (!IS_ROOT || !process.env.NODE_TEST_CONTEXT) return process.geteuid!();
+  if (statSync(volume, { throwIfNoEntry: false })?.uid === 0) giveToOrdinaryUser(volume);
+  return ORDINARY_USER.uid;
 }
 
 function environment({ volume, redis, env }: ReplicaOptions): NodeJS.ProcessEnv {

@@ -17,7 +17,10 @@ export class Network {
 
   static async start(directory: string): Promise<Network> {
     const isIsolated = process.pid === 1 && (await command("ip", "route", "show", "table", "all")) === "";
-    assert(isIsolated, "this changes mounts and routes, so it runs only in the namespaces that hosts.test.ts makes");
+    assert(
+      isIsolated,
+      "this changes mounts and routes, so it runs only in the namespaces that hosts.root.release.test.ts makes",
+    );
     await mkdir("/run/netns", { recursive: true });
     await command("mount", "-t", "tmpfs", "none", "/run/netns");
     await command("ip", "link", "set", "lo", "up");

@@ -1,4 +1,4 @@
-/** What hosts.test.ts runs in namespaces of its own. The tests follow each other on one site. */
+/** What hosts.root.release.test.ts runs in namespaces of its own. The tests follow each other on one site. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { connect } from "node:net";

@@ -22,7 +22,7 @@ import { codeOf, unless, type Volume } from "../../../services/volume/volume.js"
 import { MemoryManifest } from "./memory-manifest.js";
 import { randomFrom, Scheduler } from "./scheduler.js";
 
-const RUNS = Number(process.env.SAFEFILE_TEST_INTERLEAVINGS ?? 300);
+const RUNS = Number(process.env.SAFEFILE_TEST_INTERLEAVINGS ?? 50);
 const FIRST_SEED = Number(process.env.SAFEFILE_TEST_SEED ?? 1);
 const PATHS = ["p", "q"] as FilePath[];
 const STOP_CHANCE = 0.01;

@@ -1,4 +1,4 @@
-/** Checks the deployment files against the published schemas. container.test.ts starts them. */
+/** Checks the deployment files against the published schemas. container.root.release.test.ts starts them. */
 import assert from "node:assert/strict";
 import test from "node:test";
 import { loadConfig } from "../../services/config/config.js";

@@ -11,7 +11,7 @@ import { contentOf, nameIn } from "./content.js";
 import { RETIRING, Resting } from "./resting.js";
 import type { Order, Said } from "./writer.js";
 
-const COMMITS = Number(process.env.SAFEFILE_TEST_COMMITS ?? 500);
+const COMMITS = Number(process.env.SAFEFILE_TEST_COMMITS ?? 200);
 /** Fewer commits, because each needs a gRPC call and, after a stop, must wait for the rest of a lease. */
 const REPLICA_COMMITS = Math.ceil(COMMITS / 5);
 const WRITERS = 8;

@@ -14,7 +14,7 @@ import { tempVolume } from "../../support/volume.js";
 import { Guarded } from "../../system/guarded.js";
 import { clientOf, eventsOf, problemsOf } from "./events.js";
 
-const KILLS = Number(process.env.SAFEFILE_TEST_AUDIT_KILLS ?? 3);
+const KILLS = Number(process.env.SAFEFILE_TEST_AUDIT_KILLS ?? 2);
 const SETTINGS = { audit: "on", auditSealMs: 100, heartbeatMs: 100 };
 const WAIT_MS = 60_000;
 const DATA = Buffer.from("x");

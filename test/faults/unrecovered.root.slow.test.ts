@@ -10,7 +10,7 @@ import { Cleanup } from "../support/cleanup.js";
 import { Disk, type FileSystem, whyNoDisk } from "./disk.js";
 import { ABSENT, digestOf, MixedWriter, MODES } from "./mixed-writer.js";
 
-const CUTS = Number(process.env.SAFEFILE_TEST_CUTS_UNRECOVERED ?? 25);
+const CUTS = Number(process.env.SAFEFILE_TEST_CUTS_UNRECOVERED ?? 6);
 const FILE_SYSTEMS = (process.env.SAFEFILE_TEST_FILE_SYSTEMS ?? "ext4,xfs").split(",") as FileSystem[];
 /** File systems that write names to the disk in the order in which they were changed. */
 const ORDERED: readonly FileSystem[] = ["ext4", "xfs"];

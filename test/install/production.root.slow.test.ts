@@ -1,6 +1,6 @@
 /**
  * Runs docs/production.md with the archive, in namespaces with a network and directories of their own. Scripts stand in
- * for apt-get and systemctl. container.test.ts runs the page under systemd itself.
+ * for apt-get and systemctl. container.root.release.test.ts runs the page under systemd itself.
  */
 import assert from "node:assert/strict";
 import test from "node:test";

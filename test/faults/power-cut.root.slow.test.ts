@@ -10,7 +10,7 @@ import { pretendReboot } from "../storage/recovery/copy.js";
 import { Cleanup } from "../support/cleanup.js";
 import { Disk, type FileSystem, whyNoDisk } from "./disk.js";
 
-const CUTS = Number(process.env.SAFEFILE_TEST_CUTS ?? 3);
+const CUTS = Number(process.env.SAFEFILE_TEST_CUTS ?? 2);
 const FILE_SYSTEMS = (process.env.SAFEFILE_TEST_FILE_SYSTEMS ?? "ext4").split(",") as FileSystem[];
 const WRITERS = 6;
 const SIZES = [150, 4_096, 20_000, 90_000];

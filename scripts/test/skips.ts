@@ -1,0 +1,16 @@
+export interface Skip {
+  readonly name: string;
+  readonly reason: string;
+}
+
+/** The reasons for which CI may skip a test. CI installs every tool, so any other skip hides a fault of its set-up. */
+const ALLOWED: readonly RegExp[] = [
+  // CI cannot choose its kernel, and the same tests run on ext4 and XFS.
+  /^this kernel has no btrfs$/,
+];
+
+/** The skips that count as failures. */
+export const forbidden = (skips: readonly Skip[]): Skip[] =>
+  process.env.SAFEFILE_TEST_SKIPS === "listed"
+    ? skips.filter(({ reason }) => !ALLOWED.some((allowed) => allowed.test(reason)))
+    : [];

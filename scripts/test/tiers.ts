@@ -1,0 +1,24 @@
+/** The name of a test file says when it runs, and as whom: `NAME[.root][.slow|.release].test.ts`. */
+export const TIERS = ["fast", "slow", "release"] as const;
+export type Tier = (typeof TIERS)[number];
+
+export const tierOf = (source: string): Tier => TIERS.find((tier) => source.endsWith(`.${tier}.test.ts`)) ?? "fast";
+
+export const keepsRoot = (source: string): boolean => /\.root(\.slow|\.release)?\.test\.ts$/.test(source);
+
+/** The parts of the release tier. A file belongs to the first part that has the beginning of its path. */
+export const PARTS: Readonly<Record<string, readonly string[]>> = {
+  containers: ["test/install/container"],
+  "client-installs": ["test/install/clients"],
+  installs: ["test/install/"],
+  clients: ["test/conformance/"],
+  plants: ["test/plants/"],
+  nfs: ["test/network/nfs", "test/tour/nfs"],
+  network: ["test/network/", "test/tour/"],
+  faults: ["test/faults/", "test/crash/"],
+  history: ["test/history/"],
+  rest: [""],
+};
+
+export const partOf = (source: string): string =>
+  Object.keys(PARTS).find((part) => PARTS[part]!.some((beginning) => source.startsWith(beginning)))!;
