@@ -54,8 +54,9 @@ export class VolumeRefusalError extends RecoveryError {
     sentence: string,
     errno: string,
     cause: unknown,
+    path?: string,
   ) {
-    super(reason, status, sentence, { metadata: { errno }, cause });
+    super(reason, status, sentence, { metadata: { errno, ...(path && { path }) }, cause });
   }
 }
 
@@ -162,8 +163,10 @@ export function errnoError(code: string, cause: unknown): SafeOperationError | u
   if (meaning === "readOnly") return new VolumeReadOnlyError(cause);
   const errno = errnoName(code);
   const { what, advice, refusal } = EXPLANATIONS[meaning];
-  const problem = `${what} (${errno}).`;
-  if (refusal) return new VolumeRefusalError(...refusal, `${problem} Nothing was changed; ${advice}.`, errno, cause);
+  const path = (cause as { deniedPath?: string } | undefined)?.deniedPath;
+  const problem = `${path ? what.replace("the file", () => JSON.stringify(path)) : what} (${errno}).`;
+  if (refusal)
+    return new VolumeRefusalError(...refusal, `${problem} Nothing was changed; ${advice}.`, errno, cause, path);
   if (meaning === "full" || meaning === "quota") return new VolumeFullError(cause, problem, { errno }, advice);
   return new VolumeUnavailableError(cause, problem, { errno }, advice);
 }

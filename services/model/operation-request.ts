@@ -167,6 +167,8 @@ export interface Operation {
   readonly underLock?: LeaseId | undefined;
   /** Without these, it makes no new symbolic link. */
   readonly linkRights?: LinkRights | undefined;
+  /** A step of a restore, an undo or an import. */
+  readonly isRestore?: boolean;
   /** Keeps the operation out of groups. */
   readonly isAlone?: boolean;
   /** Aborted when the caller cancels the call or its deadline passes. */
@@ -184,3 +186,9 @@ export const makesLink = ({ source, isLink }: Intent): boolean => isLink === tru
 
 export const isCreateOnly = ({ createOnly, precondition }: Intent): boolean =>
   createOnly === true || precondition.ifRevision === 0;
+
+const UNGUARDED: ReadonlySet<ChangeKind> = new Set(["DELETE", "REMOVE_DIRECTORY", "MOVE", "ROLLBACK", "RESTORE"]);
+
+/** Whether a read-only directory refuses the change. It guards against new contents, and lets entries go and come back. */
+export const isGuarded = ({ kind, movedFrom }: Intent, { isRestore }: Pick<Operation, "isRestore">): boolean =>
+  !isRestore && !movedFrom && !UNGUARDED.has(kind);

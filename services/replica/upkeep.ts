@@ -19,6 +19,7 @@ export class Upkeep {
     loops.repeat("the check of the journal's name", signal, () => this.components.engine.writer.keepName());
     loops.repeat("recovery", signal, () => this.recoverOthers());
     loops.repeat("the end of large transactions", signal, () => this.endLarge());
+    loops.repeat("the lowering of modes", signal, async () => await this.components.engine.volume.lowerModes?.());
     loops.repeat("repair of the index", signal, () => this.repairIndex());
     loops.repeat("the budget of the index", signal, () => this.components.engine.budget.tend(signal));
     loops.repeat("the takeover of restores", signal, () => restores.look());

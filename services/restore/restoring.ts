@@ -178,6 +178,7 @@ export class Restoring {
       underLock: lockId,
       linkRights: this.intents.linkRights,
       signal,
+      isRestore: true,
       validateOnly: false,
       lockWaitMs: this.dependencies.limits.lockWaitMs,
     };

@@ -1,8 +1,9 @@
 import { baseNameOf, type FilePath } from "../model/path.js";
 import { hasCapability } from "./capabilities.js";
+import { isLiftable } from "./lifts.js";
 import { assertWritable, type ExtendedStat, isWritableSync, statusOf, statusSync } from "./native.js";
 import { crossesCephQuota, crossesProjects, projectOf, projectSync } from "./rename-boundary.js";
-import { type Direction, NotPlainError } from "./volume.js";
+import { codeOf, type Direction, NotPlainError } from "./volume.js";
 
 const refused = (code: string, why: string): Error => Object.assign(new Error(`${code}: ${why}`), { code });
 
@@ -12,6 +13,7 @@ export interface PlannedRename {
   readonly direction: Direction;
   readonly directory: number;
   readonly control: number;
+  readonly isGuarded?: boolean | undefined;
 }
 
 /**
@@ -29,7 +31,10 @@ export async function dryRun(planned: PlannedRename, boundaries?: "projects" | "
   if (!own || !parent) return;
   assertSameMount(path, own, parent, found);
   assertSameEncryption(direction, own, parent);
-  await assertWritable(`/proc/self/fd/${directory}`);
+  await assertWritable(`/proc/self/fd/${directory}`).catch(async (error: unknown) => {
+    const mayLift = codeOf(error) === "EACCES" && !planned.isGuarded && !parent.isFrozen;
+    if (!mayLift || !(await isLiftable(directory))) throw error;
+  });
   if (found) assertMovable(found, parent);
   if (boundaries === "CephFS quotas" && (await crossesCephQuota(control, directory, path.split("/").length - 1)))
     throw refused("EXDEV", "another quota");

@@ -108,9 +108,10 @@ export class PosixHandle implements Handle {
   }
 
   private async setXattrs({ xattrs = {}, acl }: Attributes): Promise<void> {
-    if (acl && hasEntries(acl)) await setAcl(this.fd, "access", acl);
     for (const [name, value] of Object.entries(xattrs))
       await setXattr(this.fd, `user.${name}`, value).catch((error: unknown) => this.refuseXattr(error));
+    // Last, because it may take the right to write from the owner, who needs that for the others.
+    if (acl && hasEntries(acl)) await setAcl(this.fd, "access", acl);
   }
 
   async fill(bytes: Uint8Array, attributes: Attributes): Promise<Inspected> {

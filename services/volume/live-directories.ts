@@ -2,11 +2,13 @@ import { constants } from "node:fs";
 import { type DirectoryRights, hasEntries } from "../model/acl.js";
 import { ancestorsOf, baseNameOf, type FilePath, parentOf } from "../model/path.js";
 import type { FileCalls } from "./calls.js";
+import { deniedAt, naming } from "./denied.js";
 import { release } from "./handle.js";
 import { HeldName } from "./held-name.js";
+import type { Lifts, Needed } from "./lifts.js";
 import { O_PATH } from "./native.js";
 import { readRights } from "./rights.js";
-import { codeOf, NotPlainError, succeeded, unless } from "./volume.js";
+import { codeOf, type Name, NotPlainError, succeeded, unless } from "./volume.js";
 
 export const OPEN_DIRECTORY = O_PATH | constants.O_DIRECTORY | constants.O_NOFOLLOW;
 /** Permission bits of parents that are made for a file. */
@@ -18,6 +20,7 @@ export class LiveDirectories {
   constructor(
     private readonly calls: FileCalls,
     private readonly root: number,
+    private readonly lifts: Lifts,
   ) {}
 
   async open(path: string): Promise<number> {
@@ -43,29 +46,47 @@ export class LiveDirectories {
       return directory;
     } catch (error) {
       await release(this.calls, directory);
-      throw error;
+      throw deniedAt(path, error);
     }
+  }
+
+  /**
+   * Makes `call`, which makes or removes `names`, also where those are live names in read-only directories. A directory
+   * that moves from the first name to the second must be writable itself, for its entry "..".
+   */
+  change(call: () => Promise<void>, names: readonly Name[], isMove = false): Promise<void> {
+    const live = names.filter((name) => name instanceof HeldName);
+    if (!live[0]) return call();
+    const lifted = async (refusal: unknown): Promise<void> => {
+      if (codeOf(refusal) !== "EACCES") throw refusal;
+      const needed: Needed[] = live.map(({ directory, path }) => ({ fd: directory, places: [parentOf(path)] }));
+      const opening = isMove && names[0] && this.calls.open(names[0].at, OPEN_DIRECTORY);
+      const fd = opening ? await unless(["ENOTDIR", "ELOOP"], opening) : undefined;
+      if (fd !== undefined) needed.push({ fd, places: names.map(placeOf) });
+      await this.lifts.repeat(refusal, needed, call).finally(() => fd !== undefined && release(this.calls, fd));
+    };
+    return call().catch((refusal: unknown) => lifted(refusal).catch(naming(live[0]?.path)));
   }
 
   async locate(path: FilePath): Promise<HeldName> {
     return new HeldName(path, this.calls, await this.open(parentOf(path)));
   }
 
-  async locateWithParents(path: FilePath): Promise<{ live: HeldName; made: FilePath[] }> {
+  async locateWithParents(path: FilePath, isGuarded = false): Promise<{ live: HeldName; made: FilePath[] }> {
     const made: FilePath[] = [];
     const parent = parentOf(path) as FilePath;
     const directory = parent === "" ? undefined : await this.calls.openBeneath(this.root, parent);
     if (directory !== undefined) return { live: new HeldName(path, this.calls, directory), made };
     // This spares the walks from the root, which take several calls for each name.
     const missing = await this.firstMissing(parent);
-    if (missing) await unless(["ENOENT"], this.make(parent, missing.split("/").length, made));
+    if (missing) await unless(["ENOENT"], this.make(parent, missing.split("/").length, made, isGuarded));
     for (let attempt = 1; ; attempt++) {
       try {
         return { live: await this.locate(path), made };
       } catch (error) {
         if (codeOf(error) !== "ENOENT" || attempt === WALK_ATTEMPTS_MAX) throw error;
         // Another operation may remove a parent again before the next one is made.
-        await unless(["ENOENT"], this.make(parent, 1, made));
+        await unless(["ENOENT"], this.make(parent, 1, made, isGuarded));
       }
     }
   }
@@ -80,7 +101,7 @@ export class LiveDirectories {
   }
 
   /** Makes the directories of `path` from its name number `from` on, and adds those that were missing to `made`. */
-  private async make(path: FilePath, from: number, made: FilePath[]): Promise<void> {
+  private async make(path: FilePath, from: number, made: FilePath[], isGuarded: boolean): Promise<void> {
     const parts = path.split("/");
     for (let depth = from; depth <= parts.length; depth++) {
       const directory = parts.slice(0, depth).join("/") as FilePath;
@@ -88,7 +109,8 @@ export class LiveDirectories {
       const over = await this.rights(parentOf(directory) as FilePath | "");
       // If the directory above has a default ACL, that alone limits what is allowed.
       const mode = over && hasEntries(over.defaultAcl) ? 0o777 : DIRECTORY_MODE;
-      if (await succeeded(this.calls.mkdir(name.at, mode), ["EEXIST"])) made.push(directory);
+      const making = this.change(() => this.calls.mkdir(name.at, mode), isGuarded ? [] : [name]);
+      if (await succeeded(making.catch(naming(directory)), ["EEXIST"])) made.push(directory);
     }
   }
 
@@ -97,7 +119,8 @@ export class LiveDirectories {
       const name = await unless(["ENOENT"], this.locate(directory));
       if (!name) continue;
       await using held = name;
-      if (!(await succeeded(this.calls.rmdir(held.at), ["ENOTEMPTY", "EEXIST", "ENOENT"]))) return;
+      const removing = this.change(() => this.calls.rmdir(held.at), [held]);
+      if (!(await succeeded(removing, ["ENOTEMPTY", "EEXIST", "ENOENT"]))) return;
     }
   }
 
@@ -113,3 +136,7 @@ export class LiveDirectories {
     }
   }
 }
+
+/** A control name is `/proc/self/fd/<number>/<name>`. */
+const placeOf = (name: Name): string =>
+  name instanceof HeldName ? name.path : name.at.replace(/^\/proc\/self\/fd\/\d+/, "");

@@ -6,13 +6,15 @@ import { baseNameOf, type FilePath, parentOf } from "../model/path.js";
 import { Caches } from "./caches.js";
 import type { FileCalls } from "./calls.js";
 import { cephCalls, isOnCephFs } from "./cephfs.js";
+import { naming } from "./denied.js";
 import { DirectHandle } from "./direct.js";
 import { dryRun } from "./dry-run.js";
 import { askForSize, withCurrentSize } from "./glusterfs.js";
 import { failed, type OnDurabilityError, PosixHandle, release } from "./handle.js";
 import { HeldName } from "./held-name.js";
 import { judge, type VolumeKind } from "./kind.js";
-import { LiveDirectories } from "./live-directories.js";
+import { Lifts } from "./lifts.js";
+import { LiveDirectories, OPEN_DIRECTORY } from "./live-directories.js";
 import { type LiveEntry, readEntries } from "./live-entries.js";
 import { CREATE, syncFileSystem } from "./native.js";
 import { openPlainFd } from "./plain-file.js";
@@ -49,9 +51,12 @@ const NOT_LIVE = new Set([CONTROL, "lost+found"]);
 /** The most that `readSmall` reads. */
 const SMALL_BYTES_MAX = 64 * 1024;
 
+const namingLive = (name: Name) => naming((name as Partial<LiveName>).path);
+
 /** A volume on a directory tree of the real file system. */
 export class PosixVolume implements Volume {
   private readonly directories: LiveDirectories;
+  private readonly lifts: Lifts;
 
   private constructor(
     private readonly calls: FileCalls,
@@ -67,7 +72,10 @@ export class PosixVolume implements Volume {
     /** Undefined on a local volume, where every look finds what is there. */
     private readonly caches: Caches | undefined,
   ) {
-    this.directories = new LiveDirectories(calls, root);
+    this.lifts = new Lifts(this, (place) =>
+      place.startsWith("/") ? calls.open(this.control(place).at, OPEN_DIRECTORY) : this.directories.open(place),
+    );
+    this.directories = new LiveDirectories(calls, root, this.lifts);
   }
 
   /** Opens `directory` as a volume. See `openRoot` for what it refuses. */
@@ -164,18 +172,19 @@ export class PosixVolume implements Volume {
     });
   }
 
-  locateWithParents(path: FilePath): Promise<{ live: LiveName; made: FilePath[] }> {
-    return this.directories.locateWithParents(path);
+  locateWithParents(path: FilePath, isGuarded?: boolean): Promise<{ live: LiveName; made: FilePath[] }> {
+    return this.directories.locateWithParents(path, isGuarded);
   }
 
-  async dryRun(path: FilePath, direction: Direction): Promise<void> {
+  async dryRun(path: FilePath, direction: Direction, isGuarded?: boolean): Promise<void> {
     if (await this.calls.isChangeable(this.root, path, this.controlDirectory, direction)) return;
     const live = await unless(["ENOENT"], this.locate(path));
     // Missing parents would be made in the nearest directory that exists, so that is the one to check.
-    if (!live) return this.dryRun(parentOf(path) as FilePath, direction);
+    if (!live) return this.dryRun(parentOf(path) as FilePath, direction, isGuarded);
     await using held = live;
     const boundaries = this.calls === cephCalls ? "CephFS quotas" : this.kind === "local" ? "projects" : undefined;
-    await dryRun({ path, direction, directory: held.directory, control: this.controlDirectory }, boundaries);
+    const planned = { path, direction, isGuarded, directory: held.directory, control: this.controlDirectory };
+    await dryRun(planned, boundaries).catch(naming(path));
   }
 
   removeEmpty(directories: readonly FilePath[]): Promise<void> {
@@ -186,7 +195,7 @@ export class PosixVolume implements Volume {
     await this.caches?.beforeListLive(`/proc/self/fd/${this.root}`, directory);
     const fd = await this.directories.open(directory);
     try {
-      const entries = await readEntries(`/proc/self/fd/${fd}/.`);
+      const entries = await readEntries(`/proc/self/fd/${fd}/.`).catch(naming(directory));
       return entries.filter(({ name }) => directory !== "" || !NOT_LIVE.has(name));
     } finally {
       await release(this.calls, fd);
@@ -224,7 +233,7 @@ export class PosixVolume implements Volume {
   }
 
   private async openPlain(name: Name, access: number, calls = this.calls): Promise<Handle> {
-    const fd = await openPlainFd(this.calls, name, access);
+    const fd = await openPlainFd(this.calls, name, access).catch(namingLive(name));
     return new PosixHandle(calls, fd, this.onDurabilityError, access === constants.O_RDONLY);
   }
 
@@ -253,11 +262,11 @@ export class PosixVolume implements Volume {
   }
 
   rename(source: Name, target: Name): Promise<void> {
-    return this.calls.rename(source.at, target.at);
+    return this.directories.change(() => this.calls.rename(source.at, target.at), [source, target], true);
   }
 
   link(source: Name, target: Name): Promise<void> {
-    return this.calls.link(source.at, target.at);
+    return this.directories.change(() => this.calls.link(source.at, target.at), [target]);
   }
 
   unlink(name: Name): Promise<void> {
@@ -279,12 +288,12 @@ export class PosixVolume implements Volume {
   }
 
   removeDirectory(name: Name): Promise<void> {
-    return this.calls.rmdir(name.at);
+    return this.directories.change(() => this.calls.rmdir(name.at), [name]);
   }
 
   async stat(name: Name): Promise<Stat | undefined> {
     await this.caches?.beforeStat(name.at);
-    return await unless(NOTHING, this.calls.lstat(name.at));
+    return await unless(NOTHING, this.calls.lstat(name.at)).catch(namingLive(name));
   }
 
   async isThere(name: Name): Promise<boolean> {
@@ -312,7 +321,7 @@ export class PosixVolume implements Volume {
   async copyDurably(source: Name, target: Name): Promise<void> {
     // copyFile would follow a symlink, or wait for a FIFO, that another program puts there meanwhile. This descriptor
     // is of a plain file (I12).
-    const from = await openPlainFd(this.calls, source, constants.O_RDONLY);
+    const from = await openPlainFd(this.calls, source, constants.O_RDONLY).catch(namingLive(source));
     try {
       const flags = constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE;
       await copyFile(`/proc/self/fd/${from}`, target.at, flags);
@@ -325,7 +334,7 @@ export class PosixVolume implements Volume {
   }
 
   async xattrs(name: Name): Promise<Xattrs> {
-    return (await this.calls.isBare(name.at)) ? {} : await xattrsAt(name.at);
+    return (await this.calls.isBare(name.at)) ? {} : await xattrsAt(name.at).catch(namingLive(name));
   }
 
   async acl(name: Name): Promise<Uint8Array> {
@@ -342,7 +351,12 @@ export class PosixVolume implements Volume {
 
   async giveRights(directory: FilePath, mode: number, rights: DirectoryRights): Promise<void> {
     const fd = await this.directories.open(directory);
-    await giveRights(fd, mode, rights).finally(() => release(this.calls, fd));
+    const giving = this.lifts.between(fd, () => giveRights(fd, mode, rights));
+    await giving.catch(naming(directory)).finally(() => release(this.calls, fd));
+  }
+
+  lowerModes(): Promise<void> {
+    return this.lifts.tend();
   }
 
   async dateDirectory(directory: FilePath, mtimeNs: bigint): Promise<void> {
@@ -364,6 +378,8 @@ export class PosixVolume implements Volume {
   }
 
   async close(): Promise<void> {
+    // The next replica removes what stays.
+    await this.lifts.endOwn().catch(() => undefined);
     await release(this.calls, this.synced);
     await release(this.calls, this.controlDirectory);
     await release(this.calls, this.root);

@@ -1,9 +1,12 @@
 /** Rights that `Stat` leaves out: the setgid bit, by which a directory hands on its group, and POSIX ACLs (acl(5)). */
+
 import fs, { constants } from "node:fs";
 import { promisify } from "node:util";
-import { type DirectoryRights, hasEntries, NO_ACL, sameDirectoryRights } from "../model/acl.js";
+import { type DirectoryRights, hasEntries, NO_ACL, sameDirectoryRights, withMode } from "../model/acl.js";
 import { sameBytes, sameXattrs } from "../model/content.js";
 import { allOf } from "../model/each.js";
+import { keepsSetgid } from "./capabilities.js";
+import { trueMode } from "./lifted-mode.js";
 import { readXattrs, removeXattr, setXattr } from "./native.js";
 import { give, pool } from "./pool.js";
 import { pulse } from "./pulse.js";
@@ -40,9 +43,10 @@ export const readAcl = async (path: string): Promise<Uint8Array> => aclIn(await 
 export const toRights = ({ uid, gid, mode }: fs.Stats, acls: Acls, xattrs: Acls = []): DirectoryRights => ({
   owner: { uid, gid },
   setgid: (mode & S_ISGID) !== 0,
-  acl: aclIn(acls, "access"),
+  // The ACL repeats the permission bits, which may have been lifted while it was read.
+  acl: withMode(aclIn(acls, "access"), trueMode(mode)),
   defaultAcl: aclIn(acls, "default"),
-  ...((mode & S_ISVTX) !== 0 && { sticky: true }),
+  ...((trueMode(mode) & S_ISVTX) !== 0 && { sticky: true }),
   ...(xattrs.length > 0 && { xattrs: Object.fromEntries(xattrs) }),
 });
 
@@ -85,9 +89,12 @@ export async function setRights(path: string, mode: number, rights: DirectoryRig
 export async function giveRights(held: number, mode: number, rights: DirectoryRights): Promise<void> {
   const path = `/proc/self/fd/${held}`;
   const special = (rights.sticky ? S_ISVTX : 0) | (rights.setgid ? S_ISGID : 0);
+  const found = await pulse.watch(statOf(path));
+  if (rights.setgid && found.gid === rights.owner.gid && !keepsSetgid(found))
+    throw Object.assign(new Error("EPERM: a new mode would cost the directory its setgid bit"), { code: "EPERM" });
   // One call, so that a kill leaves nothing in between. Above all when a writer only tries, before its commit, whether it may.
   if (sameDirectoryRights(await readRights(path), rights)) return await pool.chmod(path, mode | special);
-  const bits = (await pulse.watch(statOf(path))).mode & 0o7777;
+  const bits = trueMode(found.mode) & 0o7777;
   // A service that is not root has to open its own directory, and to write its extended attributes.
   if ((bits & 0o700) !== 0o700) await pool.chmod(path, bits | 0o700);
   const before = await readRights(path);

@@ -22,7 +22,7 @@ export function withoutSillyRenames<Real extends Volume>(real: Real): Real {
     refresh: (path) => gates.use(path, () => real.refresh(path)),
     peek: (path) => gates.use(path, () => real.peek(path)),
     examine: (path, sizeBytes) => gates.use(path, () => real.examine(path, sizeBytes)),
-    dryRun: (path, direction) => gates.use(path, () => real.dryRun(path, direction)),
+    dryRun: (path, ...how) => gates.use(path, () => real.dryRun(path, ...how)),
     stat: (name) => use(name, () => real.stat(name)),
     xattrs: (name) => use(name, () => real.xattrs(name)),
     readLink: (name) => use(name, () => real.readLink(name)),

@@ -1,5 +1,6 @@
 import fs from "node:fs";
 import type { Found } from "./calls.js";
+import { trueMode } from "./lifted-mode.js";
 import type { EntryType, Inspected, Stat } from "./volume.js";
 
 /** A `Stat` as it travels between threads: an array, because property names take longer to copy than the values. */
@@ -34,7 +35,7 @@ export const toStat = ({ ino, dev, size, mode, uid, gid, nlink, mtimeNs, ctimeNs
   inode: BigInt.asUintN(64, ino),
   device: dev,
   sizeBytes: Number(size),
-  mode: Number(mode) & 0o777,
+  mode: trueMode(Number(mode)) & 0o777,
   owner: { uid: Number(uid), gid: Number(gid) },
   links: Number(nlink),
   mtimeNs,

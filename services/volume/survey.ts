@@ -1,6 +1,8 @@
 /** Looks at many files in one trip to the volume's thread. */
+
 import fs from "node:fs";
 import { baseNameOf, type FilePath, parentOf } from "../model/path.js";
+import { trueMode } from "./lifted-mode.js";
 import { openBeneathSync, STATX_BYTES, statxSync } from "./native.js";
 import { specialBitsOf, typeOfMode } from "./stat.js";
 import { releaseSync } from "./sync-calls.js";
@@ -67,7 +69,7 @@ export function statAt(view: DataView, at: number): Stat {
     inode: view.getBigUint64(at + 32, true),
     device: deviceOf(view.getUint32(at + 136, true), view.getUint32(at + 140, true)),
     sizeBytes: Number(view.getBigUint64(at + 40, true)),
-    mode: mode & 0o777,
+    mode: trueMode(mode) & 0o777,
     owner: { uid: view.getUint32(at + 20, true), gid: view.getUint32(at + 24, true) },
     links: view.getUint32(at + 16, true),
     mtimeNs: timeAt(view, at + 112),

@@ -17,6 +17,12 @@ export interface LiveName extends Name, AsyncDisposable {
   readonly path: FilePath;
 }
 
+/**
+ * The calls that make or remove a live name also work in a read-only directory of the service's user (lifts.ts). With
+ * this form of the name, and with `isGuarded`, they fail there.
+ */
+export const guarded = ({ at, path }: LiveName): Name & Pick<LiveName, "path"> => ({ at, path });
+
 /** Which way a change renames a file: from `.safefile` to its live path, or from there into `.safefile` to delete it. */
 export type Direction = "in" | "out";
 
@@ -185,12 +191,12 @@ export interface Volume {
   /** What is at `path`, undefined for nothing; a plain file of `sizeBytes` with its digest. Throws as `locate` does. */
   examine(path: FilePath, sizeBytes: number): Promise<Examined | undefined>;
   /** As `locate`, after making the missing parents. Returns the directories made, deepest last. */
-  locateWithParents(path: FilePath): Promise<{ live: LiveName; made: FilePath[] }>;
+  locateWithParents(path: FilePath, isGuarded?: boolean): Promise<{ live: LiveName; made: FilePath[] }>;
   /**
    * Throws the error that would keep a name at `path` from being made, replaced or removed until a person changes
    * something: a missing right, an immutable file or directory, a mount, a quota, encryption. Changes nothing, and makes no name.
    */
-  dryRun(path: FilePath, direction: Direction): Promise<void>;
+  dryRun(path: FilePath, direction: Direction, isGuarded?: boolean): Promise<void>;
   /** Removes directories that `locateWithParents` made, as far as they are empty. */
   removeEmpty(directories: readonly FilePath[]): Promise<void>;
   /** The entries of a live directory ("" is the root), unsorted, without `.safefile` and `lost+found`. */
@@ -254,6 +260,8 @@ export interface Volume {
    * EPERM when it may not change the directory, and as `locate` does.
    */
   giveRights(directory: FilePath, mode: number, rights: DirectoryRights): Promise<void>;
+  /** Makes the directories read-only again whose modes a replica had lifted when it died. Call it again and again. */
+  lowerModes?(): Promise<void>;
   /** Sets the modification time of a live directory. Throws as `locate` does. */
   dateDirectory(directory: FilePath, mtimeNs: bigint): Promise<void>;
   /** Makes everything durable that was written so far, contents and names. Throws DurabilityError. */

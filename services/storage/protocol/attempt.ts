@@ -6,6 +6,7 @@ import { changeOf, type OperationRecord } from "../../model/record.js";
 import {
   codeOf,
   DurabilityError,
+  guarded,
   type Handle,
   type LiveName,
   type Name,
@@ -82,6 +83,8 @@ export class Attempt implements AsyncDisposable {
   private readonly published: (Stat | undefined)[] = [];
   /** The batons that it has taken, and has not passed on yet. */
   private readonly owned = new Map<FilePath, Baton>();
+  /** Whether a single file may be published in a read-only directory. */
+  private lifts = false;
   private pass: Disposable | undefined;
   private readonly volume: Volume;
   /** A single file commits by its own rename. Several changes are staged in one directory, and commit by the rename of that. */
@@ -231,7 +234,8 @@ export class Attempt implements AsyncDisposable {
    * incarnation was declared dead meanwhile. `isNew` has a single file published so that it replaces nothing.
    * `keepsBaton` has the lane leave the baton to `keepBaton`.
    */
-  async commit(live: LiveName | undefined, { isNew = false, keepsBaton = false } = {}): Promise<void> {
+  async commit(live: LiveName | undefined, { isNew = false, keepsBaton = false, lifts = false } = {}): Promise<void> {
+    this.lifts = lifts;
     const createOnly = !this.asDirectory && (isNew || this.parts[0]?.createOnly);
     if (this.asDirectory || !live) await this.commitBy(() => this.commitDirectory());
     else
@@ -249,7 +253,7 @@ export class Attempt implements AsyncDisposable {
   private async commitAt(live: LiveName, change: (target: LiveName) => Promise<void>): Promise<void> {
     if (await this.commitBy(() => change(live))) return;
     for (let attempt = 0; attempt < DIRECTORY_ATTEMPTS_MAX; attempt++) {
-      const again = await this.volume.locateWithParents(live.path);
+      const again = await this.volume.locateWithParents(live.path, !this.lifts);
       this.madeDirectories.push(...again.made);
       await using target = again.live;
       if (await this.commitBy(() => change(target))) return;
@@ -265,8 +269,12 @@ export class Attempt implements AsyncDisposable {
 
   private publish(by: "rename" | "link", live: LiveName, keepsBaton: boolean): Promise<void> {
     // On a network volume each call is a trip, and `finish` makes those after the commit point at the same time.
-    if (this.volume.kind === "network") return this.commitAlone(by, live);
-    return this.publishOnLane({ by, live }, keepsBaton);
+    if (this.volume.kind === "network") return this.commitAlone(by, this.lifts ? live : guarded(live));
+    const published = this.publishOnLane({ by, live }, keepsBaton);
+    if (!this.lifts) return published;
+    return published.catch((error) =>
+      codeOf(error) === "EACCES" ? this.commitAlone(by, live) : Promise.reject(error),
+    );
   }
 
   private commitAlone(by: "rename" | "link", target: Name): Promise<void> {

@@ -223,8 +223,8 @@ export class Repairs {
     try {
       return (await succeeded(this.volume.rename(held, gone), ["ENOENT"])) || !(await this.volume.stat(held));
     } catch (error) {
-      if (codeOf(error) !== "EXDEV") throw error;
-      // A directory of a lower layer of overlayfs can only be removed in place. One that is not empty stays.
+      if (!["EXDEV", "EACCES"].includes(codeOf(error) ?? "")) throw error;
+      // A directory of another user, or of a lower layer of overlayfs, can only be removed in place. One that is not empty stays.
       const removed = succeeded(this.volume.removeDirectory(held), ["ENOENT", "ENOTEMPTY", "EEXIST"]);
       return await removed.then(
         () => true,

@@ -1,8 +1,10 @@
 /** The work of `ThreadScanner`, by synchronous calls. Only its threads run this. */
+
 import { createHash, hash } from "node:crypto";
 import fs from "node:fs";
 import { NO_ACL } from "../../model/acl.js";
 import { baseNameOf, type FilePath, parentOf } from "../../model/path.js";
+import { trueMode } from "../lifted-mode.js";
 import { OPEN_DIRECTORY } from "../live-directories.js";
 import { hasXattrsSync, lastError, openBeneathSync, readXattrsSync, STATX_BYTES, statxSync } from "../native.js";
 import { ACL, toRights } from "../rights.js";
@@ -172,7 +174,8 @@ function readOpen(directory: number, wanted: Wanted, stat: Stat, settledNs: bigi
       // Its times change with every entry, and no revision has to follow them.
       const now = fs.fstatSync(fd);
       const rights = toRights(now, acls, xattrs);
-      const isSame = statSync(fd, "")?.inode === stat.inode && now.isDirectory() && (now.mode & 0o777) === stat.mode;
+      const isSame =
+        statSync(fd, "")?.inode === stat.inode && now.isDirectory() && (trueMode(now.mode) & 0o777) === stat.mode;
       return isSame ? { is: "entry", stat, xattrs: {}, acl: NO_ACL, rights } : undefined;
     }
     const acl = acls.find(([kind]) => kind === "access")?.[1] ?? NO_ACL;

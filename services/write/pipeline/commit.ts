@@ -3,11 +3,12 @@ import { AlreadyExistsError, LimitExceededError, PathNotPlainError } from "../..
 import type { Announcer } from "../../index/feed/announcer.js";
 import { withMoveEnds } from "../../model/move.js";
 import type { OperationId } from "../../model/operation.js";
-import { isCreateOnly } from "../../model/operation-request.js";
+import { isCreateOnly, isGuarded } from "../../model/operation-request.js";
 import type { Receipt } from "../../model/receipt.js";
 import type { OperationRecord, PathChange } from "../../model/record.js";
 import { type Clock, timeAfter } from "../../storage/protocol/clock.js";
 import type { Heads } from "../../storage/protocol/heads.js";
+import { deniedAt } from "../../volume/denied.js";
 import type { VolumeKind } from "../../volume/kind.js";
 import { codeOf, type Stat } from "../../volume/volume.js";
 import type { Base, PathBase } from "./base.js";
@@ -94,14 +95,15 @@ export class Commit {
     const { path } = first.intent;
     const isNew = this.kind === "network" && !first.content;
     try {
-      await locked.attempt.commit(verified.files[0]?.live, { isNew, keepsBaton });
+      const lifts = !isGuarded(first.intent, locked.plan.operation);
+      await locked.attempt.commit(verified.files[0]?.live, { isNew, keepsBaton, lifts });
     } catch (error) {
       if (codeOf(error) === "EEXIST" && isNew && !isCreateOnly(first.intent))
         throw new HiddenFileError({ path, operationId: locked.attempt.operation });
       if (codeOf(error) === "EEXIST") throw new AlreadyExistsError({ path });
       // A directory was made here since the stage `backup`, perhaps for a file below it.
       if (codeOf(error) === "EISDIR") throw new PathNotPlainError({ path, what: "directory" });
-      throw error;
+      throw deniedAt(path, error);
     }
   }
 

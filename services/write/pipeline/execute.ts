@@ -1,7 +1,7 @@
 import { ChecksumMismatchError, LimitExceededError, RevisionCorruptError } from "../../errors/index.js";
 import { type Content, sameBytes, specialBitsIn } from "../../model/content.js";
 import { allOf, eachOf } from "../../model/each.js";
-import type { Intent, Source } from "../../model/operation-request.js";
+import { type Intent, isGuarded, type Source } from "../../model/operation-request.js";
 import { ContentCorruptError, digested, readHandle, type Store } from "../../storage/objects/store.js";
 import { directoryLeaf, writeLeaf } from "../../storage/protocol/names.js";
 import { appendWithHoles } from "../../volume/holes.js";
@@ -199,7 +199,7 @@ export class Execute {
   }
 
   private async makeParents({ intent }: PathBase, locked: LockedOperation) {
-    const { live, made } = await this.volume.locateWithParents(intent.path);
+    const { live, made } = await this.volume.locateWithParents(intent.path, isGuarded(intent, locked.plan.operation));
     locked.held.use(live);
     locked.attempt.madeDirectories.push(...made);
     return live;

@@ -35,6 +35,8 @@ export interface Submission {
   readonly standing?: Lease | undefined;
   /** The rights of the caller. Without them, the change makes no new symbolic link. */
   readonly linkRights?: LinkRights | undefined;
+  /** A step of a restore, an undo or an import. */
+  readonly isRestore?: boolean;
   readonly spanId?: string;
   readonly signal: AbortSignal;
 }

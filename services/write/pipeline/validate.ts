@@ -1,6 +1,6 @@
 import { ArgumentInvalidError, PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
 import { eachOf } from "../../model/each.js";
-import type { Intent, Operation } from "../../model/operation-request.js";
+import { type Intent, isGuarded, type Operation } from "../../model/operation-request.js";
 import { ancestorsOf, pathHash } from "../../model/path.js";
 import type { Batons } from "../../storage/protocol/batons.js";
 import { codeOf, type Direction, NotPlainError, type Stat, type Volume } from "../../volume/volume.js";
@@ -22,7 +22,7 @@ export class Validate {
   async run(operation: Operation): Promise<Plan> {
     operation.signal.throwIfAborted();
     checkDistinct(operation);
-    await eachOf(operation.intents, PARALLEL, (intent) => this.checkLive(intent, operation.validateOnly));
+    await eachOf(operation.intents, PARALLEL, (intent) => this.checkLive(intent, operation));
     const { contents } = this;
     if (contents) await eachOf(operation.intents, PARALLEL, (intent) => contents.checkSent(intent, operation));
     // Otherwise the stage `verify` decides, when a repeated request has got its first outcome (I5).
@@ -41,8 +41,9 @@ export class Validate {
    * first outcome (I5). So a path that was changed before is left to the stage `backup`, which looks up the id first.
    * Only `validate_only` reports all obstacles here, and missing files, because it ends here.
    */
-  private async checkLive(intent: Intent, isLastStage: boolean): Promise<void> {
+  private async checkLive(intent: Intent, operation: Operation): Promise<void> {
     const { path } = intent;
+    const isLastStage = operation.validateOnly;
     // The path has a baton, so it was changed before.
     if (!isLastStage && this.batons.guess(pathHash(path))) return;
     const needed = needsFile(intent) && isLastStage;
@@ -50,7 +51,8 @@ export class Validate {
       const stats = await this.volume.peek(path);
       if (!stats && needed) throw new PathNotFoundError({ path });
       if (stats) checkType(intent, stats);
-      if (isLastStage && !intent.keepsDirectory) await this.volume.dryRun(path, directionOf(intent));
+      if (isLastStage && !intent.keepsDirectory)
+        await this.volume.dryRun(path, directionOf(intent), isGuarded(intent, operation));
     } catch (error) {
       const obstacle = error instanceof NotPlainError ? new PathNotPlainError({ path, what: error.what }) : error;
       if (obstacle instanceof PathNotPlainError) {

@@ -1,0 +1,15 @@
+import { codeOf } from "./volume.js";
+
+/** Notes in a refusal for a missing right which live path it is about, so that the caller's error can name that. */
+export function deniedAt(path: string, error: unknown): unknown {
+  const code = codeOf(error);
+  if (code === "EACCES" || code === "EPERM") (error as { deniedPath?: string }).deniedPath ??= path;
+  return error;
+}
+
+/** `deniedAt`, for `Promise.catch`. A control name has no path. */
+export const naming =
+  (path: string | undefined) =>
+  (error: unknown): never => {
+    throw path === undefined ? error : deniedAt(path, error);
+  };
