@@ -152,7 +152,7 @@ export class Barrier {
       await this.untilNoted(await this.begin(), untilMs + waitMs, signal);
       await sleep(LOOK_MS, undefined, { signal });
     }
-    this.settled = barrier;
+    this.settled = Math.max(this.settled, barrier);
   }
 
   private async untilNoted(barrier: number, untilMs: number, signal: AbortSignal | undefined): Promise<Goal> {

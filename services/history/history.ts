@@ -32,6 +32,7 @@ import { Removals, type RemovedRun } from "./retention/removals.js";
 import { Retirement } from "./retirement.js";
 import type { CopyOf } from "./rewrite.js";
 import { Snapshots } from "./snapshots/snapshots.js";
+import { type Aside, Turns } from "./turns.js";
 import { firstPolicies, isFromFormat1, upgrade } from "./upgrade.js";
 import { upgradeTo3 } from "./upgrade-to-3.js";
 import { type Usage, usageOf } from "./usage.js";
@@ -79,15 +80,13 @@ export class History {
   readonly snapshotting: Snapshots;
   /** Set where there is a mirror. */
   fetchPack: FetchPack | undefined;
-  private working: Promise<unknown> = Promise.resolve();
-  /** The calls of `maintain` that run or wait. */
-  private queued = 0;
+  private readonly turns = new Turns();
   private readonly damaged = new Set<string>();
   private readonly counted = new Map<string, Counts>();
   /** By the monotonic clock: when an older version was last seen, or this replica began. */
   private readonly olderMs = { 2: performance.now(), 3: performance.now() };
   private readonly retention = new BackgroundRetention({
-    isWaiting: () => this.queued > 1,
+    isWaiting: () => this.turns.size > 1,
     isRepeating: () => this.snapshotting.instants.isRepeating,
   });
 
@@ -273,21 +272,21 @@ export class History {
     signal,
     ...target
   }: PurgeTarget & Pick<RetentionRequest, "dryRun" | "signal">): Promise<Purged> {
-    const { volume, batons, limits } = this.dependencies;
+    const { volume, batons } = this.dependencies;
     if (dryRun && (await openFormat(volume)).version === 1) {
       const problem = "is not possible on a volume of format 1. `safefile prune` upgrades it, and removes nothing";
       throw new ArgumentInvalidError({ field: "dry_run", problem });
     }
     if (!dryRun) await this.upgrade(signal);
-    const waitMs = PURGE_WAIT_FACTOR * Math.max(limits.incarnationDeadMs, limits.heartbeatMs);
-    return await this.maintain(signal, async (run) => {
+    return await this.maintain(signal, async (run, aside) => {
       const settle = async (): Promise<void> => {
-        if (batons.cold.isOn) return await this.barrier.settle(() => run.compact(), waitMs, signal);
+        if (batons.cold.isOn) return await aside(() => this.settle(signal));
         // Older versions refuse a manifest with a barrier.
         await this.barrier.seal();
         await run.compact();
       };
-      const purge = new Purge(this.dependencies, run, { settle, retire: () => this.pack(run, signal) }, target);
+      const retire = (hashes: readonly PathHash[]) => aside(() => this.retire(hashes, signal));
+      const purge = new Purge(this.dependencies, run, { settle, retire }, target);
       return await (dryRun ? purge.plan() : purge.carryOut());
     });
   }
@@ -329,8 +328,11 @@ export class History {
     await this.barrier.seal();
     // Only the replica that has met a damaged table knows of it.
     const hasMetDamage = archive.tables.damageIn(this.manifests.known.manifest).length > 0;
-    if (!hasMetDamage && !(await isOldest(volume, incarnation.id, limits.incarnationDeadMs)))
-      return this.retirement.abandon();
+    if (!hasMetDamage && !(await isOldest(volume, incarnation.id, limits.incarnationDeadMs))) {
+      // The round of a call that is under way belongs to that call.
+      if (this.turns.size === 0) this.retirement.abandon();
+      return;
+    }
     await this.maintain(signal, async (run) => {
       run.mayExpire("", async () => {
         const plan = await run.plan("");
@@ -362,13 +364,19 @@ export class History {
     return this.maintain(signal, (run) => upgradeTo3(this.dependencies, this.barrier, () => run.compact(), signal));
   }
 
-  /** Makes paths cold at which no operation is at work. Throws BarrierHeldError. */
-  retire(hashes: readonly PathHash[], signal?: AbortSignal): Promise<void> {
+  /** Makes paths cold at which no operation is at work. False if none was hot, so that no barrier has passed. */
+  retire(hashes: readonly PathHash[], signal?: AbortSignal): Promise<boolean> {
+    return this.retirement.now(hashes, () => this.settle(signal), signal);
+  }
+
+  /**
+   * Passes a new barrier, or throws BarrierHeldError. The caller must not have the turn: compaction stops at an instant,
+   * and the snapshot or the mirror that has to end it needs the turn, too.
+   */
+  private settle(signal: AbortSignal | undefined): Promise<void> {
     const { limits } = this.dependencies;
     const waitMs = PURGE_WAIT_FACTOR * Math.max(limits.incarnationDeadMs, limits.heartbeatMs);
-    return this.maintain(signal, (run) =>
-      this.retirement.now(hashes, () => this.barrier.settle(() => run.compact(), waitMs, signal), signal),
-    );
+    return this.barrier.settle(() => this.maintain(signal, (run) => run.compact()), waitMs, signal);
   }
 
   /** Packs all that is resolved, and retires the batons that this allows. */
@@ -377,21 +385,14 @@ export class History {
   }
 
   /** Runs `work` after the maintenance that is under way in this replica. */
-  maintain<T>(signal: AbortSignal | undefined, work: (run: Maintenance) => Promise<T>): Promise<T> {
-    const done = this.working.then(async () => {
+  maintain<T>(signal: AbortSignal | undefined, work: (run: Maintenance, aside: Aside) => Promise<T>): Promise<T> {
+    return this.turns.run(signal, async (aside) => {
       signal?.throwIfAborted();
       await upgrade(this.dependencies);
-      return await work(new Maintenance(this.dependencies, await this.nowMs(), this.damaged, signal, this.fetchPack));
+      const { time } = this.dependencies;
+      await time.look();
+      return await work(new Maintenance(this.dependencies, time.nowMs, this.damaged, signal, this.fetchPack), aside);
     });
-    this.queued += 1;
-    this.working = done.catch(() => undefined).then(() => (this.queued -= 1));
-    return done;
-  }
-
-  private async nowMs(): Promise<number> {
-    const { time } = this.dependencies;
-    await time.look();
-    return time.nowMs;
   }
 }
 

@@ -89,16 +89,17 @@ export class Retirement {
     }
   }
 
-  /** Retires the finished batons of these paths now. `settle` passes a new barrier. */
-  async now(hashes: readonly PathHash[], settle: () => Promise<void>, signal?: AbortSignal): Promise<void> {
+  /** Retires the finished batons of these paths now. `settle` passes a new barrier. False if there were none. */
+  async now(hashes: readonly PathHash[], settle: () => Promise<void>, signal?: AbortSignal): Promise<boolean> {
     const noted: Noted[] = [];
     const highest = await this.note(hashes, noted);
-    if (noted.length === 0) return;
+    if (noted.length === 0) return false;
     await this.dependencies.archive.manifests.update((now) =>
       highest > (now.epochFloor ?? 0) ? { ...now, epochFloor: highest } : undefined,
     );
     await settle();
     await this.retire({ noted, shards: [] }, signal);
+    return true;
   }
 
   /** For a replica that leaves the rounds to another one. */

@@ -45,7 +45,7 @@ export async function cool(dependencies: TreeDependencies, intents: Intents, sig
     });
     // Stops or finishes the owners.
     if (taken.length > 0) await fence.raise(taken);
-    // It waits for the maintenance under way, which may take long.
+    // Its compaction may take long to notice an abort.
     await abandoning(history.retire(hot.map(pathHash), signal), signal);
   }
 }

@@ -1,6 +1,6 @@
 import { ArgumentInvalidError, SafeOperationError } from "../../errors/index.js";
 import { keyOf, type RevisionId } from "../../model/loan.js";
-import type { FilePath } from "../../model/path.js";
+import { type FilePath, type PathHash, pathHash } from "../../model/path.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { toClientError } from "../../storage/protocol/client-error.js";
 import type { HistoryDependencies } from "../dependencies.js";
@@ -8,6 +8,7 @@ import type { Lapse } from "../forgetting.js";
 import { holdersOf } from "../loans/borrowers.js";
 import type { Maintenance } from "../maintenance.js";
 import type { Manifest } from "../manifest.js";
+import { hotAmong } from "../offer.js";
 import { WHOLE_BYTES_MAX } from "../packs/chunker.js";
 import { needOf } from "../retention/deleted.js";
 import { Removals } from "../retention/removals.js";
@@ -40,8 +41,8 @@ export interface Purged {
 export interface PurgeSteps {
   /** Passes a new barrier: all that any replica has begun is packed, and its segments and objects are gone. */
   settle(): Promise<void>;
-  /** Begins or ends a round of retirement. */
-  retire(): Promise<void>;
+  /** Makes these paths cold. True if that has passed a new barrier. */
+  retire(hashes: readonly PathHash[]): Promise<boolean>;
 }
 
 /** Removes revisions from every file of the store (docs/internals/forgetting.md). It may break off anywhere. */
@@ -74,11 +75,13 @@ export class Purge {
     const { dependencies, run, steps } = this;
     await steps.settle();
     const heads = await this.heads();
-    const hasDeleted = this.target.revision === 0 && heads.some(({ type }) => type === "nothing");
-    if (hasDeleted) await steps.retire();
+    const deleted = this.target.revision === 0 ? heads.filter(({ type }) => type === "nothing") : [];
+    const hot = await hotAmong(
+      dependencies.volume,
+      deleted.map(({ path }) => path),
+    );
     // This barrier begins after those heads have committed, so that no journal builds on a revision before them (H11).
-    await steps.settle();
-    if (hasDeleted) await steps.retire();
+    if (!(await steps.retire([...hot].map(pathHash)))) await steps.settle();
     const { selection, sharers } = await this.survey(heads);
     await run.erasing.remove(async (manifest) =>
       goingOf(await this.select(manifest, heads)).filter(({ isLast }) => !isLast),

@@ -28,14 +28,14 @@ test("a purge forgets a deleted path while two replicas change another one in tu
   const [core, other] = [await world.core(FAST), await world.core(FAST)];
   await core.write("secret", SECRET);
   await core.remove("secret");
-  const { retirement } = core.history;
-  const around = retirement.around.bind(retirement);
+  const { barrier } = core.history;
+  const begin = barrier.begin.bind(barrier);
   let revision = 0;
-  t.mock.method(retirement, "around", async (...given: Parameters<typeof around>) => {
+  t.mock.method(barrier, "begin", async (...given: Parameters<typeof begin>) => {
     await put(other, "busy", ++revision);
     await put(core, "busy", ++revision);
-    await core.history.barrier.seal();
-    await around(...given);
+    await barrier.seal();
+    return await begin(...given);
   });
   const done = await beside([other], purge(core, "secret"));
   assert.deepEqual([leftOf(done), done.removed.paths], [[], 1]);

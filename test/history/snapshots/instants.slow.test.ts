@@ -107,12 +107,12 @@ test("a capture gives way to an instant that is struck while it writes its batch
   const maintain = core.history.maintain.bind(core.history);
   let making: Promise<Snapshot> | undefined;
   t.mock.method(core.history, "maintain", ((signal, work) =>
-    maintain(signal, async (run) => {
+    maintain(signal, async (run, aside) => {
       if (!making) {
         making = snap(core, "s");
         await until(() => instantOf(core)?.struck !== undefined);
       }
-      return await work(run);
+      return await work(run, aside);
     })) as typeof maintain);
   await core.captures.capture({ tree: "outside" as FilePath });
   assert.equal(await textIn(core, await (making ?? assert.fail("no batch")), "outside"), undefined);

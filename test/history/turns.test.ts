@@ -1,0 +1,59 @@
+/** Calls that meet in the turn for maintenance of one replica. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Turns } from "../../services/history/turns.js";
+import { type Core, World } from "../support/core.js";
+import { submit, writing } from "../trees/course.js";
+import { beside, FAST, purge } from "./forget/scene.js";
+import { snap, textIn, until } from "./snapshots/scene.js";
+
+const CALLS: Record<string, (core: Core) => Promise<unknown>> = {
+  "a large transaction": (core) => submit(core, { intents: [], large: writing({ hot: "synced" }) }, ""),
+  "a purge": (core) => purge(core, "hot", { revision: 1 }),
+};
+
+for (const [what, call] of Object.entries(CALLS))
+  test(`${what} that waits for a barrier lets a snapshot end its instant`, async (t) => {
+    const world = await World.start(t);
+    const [core, other] = [await world.core({ ...FAST, deadMs: 5_000 }), await world.core(FAST)];
+    const { manifests } = core.history;
+    await core.write("data", "before");
+    // The snapshot has struck its instant, and waits for `other` to note that.
+    const making = snap(core, "s");
+    await until(() => manifests.known.manifest.instant !== undefined);
+    await other.history.barrier.note();
+    await until(async () => (await core.checkpoints.read(core.incarnation.id))?.instant !== undefined);
+    for (const text of ["1", "2"]) await core.write("hot", text);
+    const { barrier } = manifests.known.manifest;
+    const calling = call(core);
+    await until(() => manifests.known.manifest.barrier !== barrier);
+    const [snapshot] = await beside([other], Promise.all([making, calling]));
+    assert.equal(await textIn(core, snapshot, "data"), "before");
+  });
+
+test("the timer of a younger replica leaves its purge and its prune alone", async (t) => {
+  const world = await World.start(t);
+  const [oldest, younger] = [await world.core(FAST), await world.core(FAST)];
+  await younger.write("secret", "password");
+  await younger.remove("secret");
+  const { barrier } = younger.history;
+  const note = barrier.note.bind(barrier);
+  t.mock.method(barrier, "note", () => younger.history.tend().then(note));
+  assert.deepEqual((await beside([oldest], purge(younger, "secret"))).remaining, []);
+  await younger.write("other", "1");
+  await beside([oldest], younger.history.applyRetention({ path: "", dryRun: false }));
+});
+
+test("an abort ends the wait for a turn, and the order of the others stays", async () => {
+  const turns = new Turns();
+  const [gate, stop] = [Promise.withResolvers<void>(), new AbortController()];
+  const done: string[] = [];
+  const first = turns.run(undefined, () => gate.promise.then(() => done.push("first")));
+  const second = turns.run(stop.signal, async () => done.push("second"));
+  const third = turns.run(undefined, async () => done.push("third"));
+  stop.abort(new Error("the caller has left"));
+  await assert.rejects(second, /has left/);
+  gate.resolve();
+  await Promise.all([first, third]);
+  assert.deepEqual([done, turns.size], [["first", "third"], 0]);
+});
