@@ -8,25 +8,28 @@ const VERSION_MIN = [6, 2] as const;
 /** The rights that docs/redis.md tells operators to grant. */
 const RIGHTS =
   "~safefile:* resetchannels &safefile:* -@all +@read +@write +@pubsub +@connection -@dangerous +eval +evalsha +info +time";
+const ANOTHER = "Allow that on the server, or use another one: docs/redis.md says which servers work.";
 
 /** Failures that do not pass by themselves. */
 const NEEDS_OPERATOR =
   /^(WRONGPASS|NOAUTH|DENIED|NOPROTO|CROSSSLOT|NO_SENTINEL|NO_SUCH_PRIMARY|SENTINEL_LOGIN|NO_CLUSTER|CLUSTER_RIGHTS)$/;
 
 /**
- * Calls every command that the service's scripts use, on a key that it removes again. Returns those that are denied.
+ * Calls all that the service's scripts use, on a key that it removes again. Returns what has failed, each with its reply.
+ * ZUNIONSTORE is left out: it only saves memory, and its script goes on without it.
  */
 const PROBE = `
-local key, missing = KEYS[1], {}
-local function try(...)
-  local answer = redis.pcall(...)
-  local text = type(answer) == 'table' and answer.err or ''
-  if string.find(text, 'ACL failure', 1, true) or string.find(text, "can't run this command", 1, true)
-    or string.find(text, 'NOPERM', 1, true) then missing[#missing + 1] = string.lower((...)) end
+local key, failed = KEYS[1], {}
+local function note(what, answer)
+  if type(answer) == 'table' and answer.err then failed[#failed + 1] = { what, answer.err } end
 end
+local function try(...) note((...), redis.pcall(...)) end
+local function has(what, call) if not pcall(call) then note(what, { err = 'ERR missing' }) end end
+has('cjson.decode', function() return cjson.decode('1') end)
+has('redis.sha1hex', function() return redis.sha1hex('') end)
 try('TIME')
 try('EXISTS', key) try('GET', key) try('PTTL', key)
-try('SET', key, '1', 'PX', 1000) try('PEXPIRE', key, 1000) try('DEL', key)
+try('SET', key, '1', 'PX', 1000) try('DEL', key)
 try('HSET', key, 'a', '1') try('HINCRBY', key, 'a', 1) try('HGET', key, 'a') try('HMGET', key, 'a') try('HGETALL', key)
 try('HKEYS', key) try('HLEN', key) try('HDEL', key, 'a') try('UNLINK', key)
 try('ZADD', key, 0, 'a') try('ZINCRBY', key, 0, 'a') try('ZSCORE', key, 'a') try('ZCARD', key) try('ZRANGE', key, 0, 0)
@@ -34,7 +37,8 @@ try('ZRANGEBYLEX', key, '-', '+') try('ZRANGEBYSCORE', key, 0, 0) try('ZREM', ke
 try('SADD', key, 'a') try('SCARD', key) try('SRANDMEMBER', key, 1) try('SREM', key, 'a')
 try('XADD', key, '*', 'a', 'a') try('XREVRANGE', key, '+', '-') try('XTRIM', key, 'MAXLEN', 0) try('DEL', key)
 try('PUBLISH', key, '')
-return missing`;
+if #failed == 0 then note('keys that the call does not declare', redis.pcall('EXISTS', key .. ':other')) end
+return failed`;
 
 /** Thrown when an operator has to change something before this server can be used. The message says what. */
 export class RedisSettingError extends Error {}
@@ -108,6 +112,10 @@ async function examineOver(client: Redis, server: RedisServer, prefix: string): 
     } catch (error) {
       const { code } = redisFailure(server, error);
       if (code === "NOSCRIPT" || code === "WRONGTYPE") return undefined; // the user may call it
+      if (/^ERR unknown command/.test((error as Error).message))
+        throw new RedisSettingError(
+          `Redis at ${server} does not know the command ${right.slice(1).toUpperCase()}, which Safefile needs. ${ANOTHER}`,
+        );
       if (code !== "NOPERM") throw error;
       missing.push(rightIn(String(error), right));
       return undefined;
@@ -125,7 +133,17 @@ async function examineOver(client: Redis, server: RedisServer, prefix: string): 
   const key = `${prefix}probe:${randomUUID()}`; // unique, since replicas may start together
   await attempt("+evalsha", () => client.evalsha("0".repeat(40), 1, key));
   const inScripts = await attempt("+eval", () => client.eval(PROBE, 1, key));
-  for (const command of new Set((inScripts as string[] | undefined) ?? [])) missing.push(`+${command}`);
+  const refused = new Set<string>();
+  for (const [what, reply] of (inScripts ?? []) as [string, string][]) {
+    const { code } = redisFailure(server, new Error(reply));
+    if (code === "NOPERM") missing.push(rightIn(reply, `+${what.toLowerCase()}`));
+    // Redis 6.2 begins these replies with no code. A full server, or a cluster that moves keys, will take the command later.
+    else if (["ERR", "CLOSED"].includes(code) && !/cluster|non local key/i.test(reply)) refused.add(what);
+  }
+  if (refused.size > 0)
+    throw new RedisSettingError(
+      `Redis at ${server} refuses within Lua scripts what Safefile needs there: ${[...refused].join(", ")}. ${ANOTHER}`,
+    );
   await attempt("+get", () => client.get(key));
   await attempt("+set", () => client.set(key, "1", "PX", 1));
   await attempt("+hget", () => client.hget(key, "a"));
