@@ -17,9 +17,41 @@ mkdir -p "$1"
 cd "$1"
 
 for key in ca.key server.key; do openssl genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-256 -out "$key"; done
-openssl req -x509 -key ca.key -days 3650 -subj "/CN=Safefile authority" -out ca.pem
-openssl req -x509 -key server.key -CA ca.pem -CAkey ca.key -days 365 -subj /CN=safefile \
-  -addext basicConstraints=critical,CA:FALSE -addext "subjectAltName=$names" -out server.pem
+
+# The certificates begin an hour ago, for clients whose clock is behind. In OpenSSL 3.0 only `ca` can set that time.
+ago=$(($(date +%s) - 3600))
+start=$(date -u -d "@$ago" +%Y%m%d%H%M%SZ 2>/dev/null || date -u -r "$ago" +%Y%m%d%H%M%SZ)
+mkdir signing
+: >signing/index
+cat >signing/config <<END
+[ca]
+default_ca = own
+[own]
+database = signing/index
+new_certs_dir = signing
+rand_serial = yes
+default_md = default
+policy = policy
+[policy]
+commonName = supplied
+[authority]
+subjectKeyIdentifier = hash
+basicConstraints = critical,CA:TRUE
+keyUsage = critical,keyCertSign,cRLSign
+[server]
+subjectKeyIdentifier = hash
+authorityKeyIdentifier = keyid
+basicConstraints = critical,CA:FALSE
+subjectAltName = $names
+END
+sign() { # FILE SUBJECT OPTION...
+  openssl req -new -config /dev/null -key "$1.key" -subj "/CN=$2" -out signing/request
+  openssl ca -batch -notext -config signing/config -keyfile ca.key -startdate "$start" -in signing/request -out "$1.pem" "${@:3}" \
+    2>signing/log || fail "OpenSSL has made no certificate: $(cat signing/log)"
+}
+sign ca "Safefile authority" -selfsign -extensions authority -days 3650
+sign server safefile -cert ca.pem -extensions server -days 365
+rm -r signing
 
 for secret in admin.token redis-password; do openssl rand -hex 32 >"$secret"; done
 hash_of() { tr -d '\n' <"$1" | openssl dgst -sha256 -r | cut -d ' ' -f 1; }
@@ -36,9 +68,10 @@ appendonly yes
 appendfsync always
 save ""
 hash-max-ziplist-value 128
-# Without a password, a client can only send the PING of a health check.
-protected-mode no
-user default on nopass resetkeys resetchannels -@all +ping
+# Nobody can log in as this user. Redis reads its files back with that user's rights, and drops what they do not allow.
+user default off resetpass ~* &* +@all
+# Health checks log in with any password, and can only send PING.
+user health on nopass resetkeys resetchannels -@all +ping
 user safefile on #$(hash_of redis-password) ~safefile:* resetchannels &safefile:* -@all +@read +@write +@pubsub +@connection -@dangerous +eval +evalsha +info +time
 END
 

@@ -34,7 +34,7 @@ x-redis: &redis
   secrets: [redis.conf]
   networks: [redis]
   healthcheck:
-    test: [CMD, redis-cli, -e, ping]
+    test: [CMD, redis-cli, -e, --no-auth-warning, --user, health, --pass, any, ping]
     interval: 10s
 
 services:

@@ -41,7 +41,7 @@ spec:
           ports:
             - { name: redis, containerPort: 6379 }
           readinessProbe:
-            exec: { command: [redis-cli, -e, ping] }
+            exec: { command: [redis-cli, -e, --no-auth-warning, --user, health, --pass, any, ping] }
             periodSeconds: 5
             timeoutSeconds: 3
           livenessProbe:

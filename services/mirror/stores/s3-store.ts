@@ -49,11 +49,11 @@ export class S3Store implements MirrorStore {
     private readonly location: S3Location,
     private readonly pageKeysMax = PAGE_KEYS_MAX,
   ) {
-    const { AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, AWS_REGION } = process.env;
+    const { AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, AWS_REGION, AWS_DEFAULT_REGION } = process.env;
     const { endpoint } = location;
     const isOtherServer = Boolean(endpoint || AWS_ENDPOINT_URL_S3 || AWS_ENDPOINT_URL);
-    // A signature needs a region, also for a server that has none.
-    const region = location.region ?? (isOtherServer ? AWS_REGION || "us-east-1" : undefined);
+    // The client does not read AWS_DEFAULT_REGION. A signature needs a region, also for a server that has none.
+    const region = location.region || AWS_REGION || AWS_DEFAULT_REGION || (isOtherServer ? "us-east-1" : undefined);
     this.url = location.url;
     this.client = new S3Client({
       ...(endpoint && { endpoint }),

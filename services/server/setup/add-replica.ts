@@ -2,9 +2,10 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { isMap, isSeq, parseDocument } from "yaml";
 import { addressProblem, hostAndPortOf } from "../../config/address.js";
+import { shellWord } from "../../model/shell-word.js";
 import { StartError } from "../start-error.js";
 import { addressOf, movedBy, portWarnings, type ReplicaAddresses } from "./addresses.js";
-import { Layout, shellWord } from "./layout.js";
+import { Layout } from "./layout.js";
 import { NewFiles, replaceFile } from "./new-files.js";
 
 const LISTEN = /(?<=^Environment=SAFEFILE_LISTEN=).*/m;

@@ -1,14 +1,18 @@
 /** The certificates of a set-up. Node can read certificates and not make them, so OpenSSL does that. */
 import { spawnSync } from "node:child_process";
 import { generateKeyPairSync, randomBytes, X509Certificate } from "node:crypto";
-import { readFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { isIP } from "node:net";
+import { tmpdir } from "node:os";
+import path from "node:path";
 import { StartError } from "../start-error.js";
 import type { Layout } from "./layout.js";
 
 const AUTHORITY_DAYS = 3_650;
 const SERVER_DAYS = 365;
 const DAY_MS = 86_400_000;
+/** A certificate begins so much before its making, or a client whose clock is behind would refuse it at first. */
+const BACKDATED_MS = 3_600_000;
 const OPENSSL_MS_MAX = 60_000;
 const DNS_NAME = /^(?=.*[a-z])[a-z0-9_-]{1,63}(\.[a-z0-9_-]{1,63})*$/i;
 
@@ -23,6 +27,15 @@ export function hostsIn(listed: string): string[] {
     `--host ${JSON.stringify(wrong)} is no DNS name in ASCII and no IP address. Give it without a port.`,
   );
 }
+
+/** DNS allows names that are no host names by RFC 1123. Most clients take them, so they are no error. */
+export const hostWarnings = (hosts: readonly string[]): string[] =>
+  [...new Set(hosts)]
+    .filter((host) => /_|(^|\.)-|-(\.|$)/.test(host))
+    .map(
+      (host) =>
+        `Warning: Java clients refuse the name ${host}, which has an underscore, or a hyphen at the edge of a label. Give them another name or an IP address, and add it with \`renew --host\`.`,
+    );
 
 /** The hosts for which a certificate is valid. */
 export const hostsOf = ({ subjectAltName = "" }: X509Certificate): string[] =>
@@ -42,6 +55,7 @@ export const newKey = (): string =>
 export const newAuthority = (layout: Layout): string =>
   certificate(
     ["-key", layout.at("authorityKey"), "-subj", `/CN=Safefile authority ${randomBytes(4).toString("hex")}`],
+    ["-selfsign", "-keyfile", layout.at("authorityKey")],
     AUTHORITY_DAYS,
     ["basicConstraints=critical,CA:TRUE,pathlen:0", "keyUsage=critical,keyCertSign,cRLSign"],
   );
@@ -52,9 +66,9 @@ export function newServerCertificate(layout: Layout, hosts: readonly string[]): 
   const days = Math.min(SERVER_DAYS, Math.floor((validToDate.getTime() - Date.now()) / DAY_MS));
   if (days < 1)
     throw new StartError(`The authority ${layout.at("authority")} ends at ${validToDate.toISOString()}. Replace it.`);
-  const signer = ["-CA", layout.at("authority"), "-CAkey", layout.at("authorityKey")];
+  const signer = ["-cert", layout.at("authority"), "-keyfile", layout.at("authorityKey")];
   const names = new Set(hosts.map((host) => `${isIP(host) ? "IP" : "DNS"}:${host.toLowerCase()}`));
-  return certificate(["-key", layout.at("key"), "-subj", "/CN=safefile", ...signer], days, [
+  return certificate(["-key", layout.at("key"), "-subj", "/CN=safefile"], signer, days, [
     "basicConstraints=critical,CA:FALSE",
     "keyUsage=critical,digitalSignature",
     "extendedKeyUsage=serverAuth",
@@ -63,11 +77,39 @@ export function newServerCertificate(layout: Layout, hosts: readonly string[]): 
   ]);
 }
 
-function certificate(options: readonly string[], days: number, extensions: readonly string[]): string {
-  const added = ["subjectKeyIdentifier=hash", ...extensions].flatMap((each) => ["-addext", each]);
-  // The host's openssl.cnf would add extensions of its own.
-  const words = ["req", "-x509", "-new", "-config", "/dev/null", "-days", String(days), ...options, ...added];
-  const { status, stdout, stderr, error } = spawnSync("openssl", words, { encoding: "utf8", timeout: OPENSSL_MS_MAX });
-  if (status === 0) return stdout;
-  throw new StartError(`OpenSSL has made no certificate: ${error?.message ?? stderr.trim()}`);
+const SIGNING = `[ca]
+default_ca = own
+[own]
+database = index
+new_certs_dir = .
+rand_serial = yes
+default_md = default
+policy = policy
+x509_extensions = extensions
+[policy]
+commonName = supplied
+[extensions]
+subjectKeyIdentifier = hash
+`;
+
+/** Before OpenSSL 3.4 only the command `ca` can set the beginning. It needs a directory, which gets no key. */
+function certificate(subject: string[], signer: string[], days: number, extensions: readonly string[]): string {
+  const start = new Date(Date.now() - BACKDATED_MS).toISOString().replace(/[-:T]|\.\d+/g, "");
+  const directory = mkdtempSync(path.join(tmpdir(), "safefile-signing-"));
+  const openssl = (...words: string[]): string => {
+    const options = { cwd: directory, encoding: "utf8", timeout: OPENSSL_MS_MAX } as const;
+    const { status, stdout, stderr, error } = spawnSync("openssl", words, options);
+    if (status === 0) return stdout;
+    throw new StartError(`OpenSSL has made no certificate: ${error?.message ?? stderr.trim()}`);
+  };
+  try {
+    writeFileSync(path.join(directory, "index"), "");
+    writeFileSync(path.join(directory, "config"), `${SIGNING}${extensions.join("\n")}\n`);
+    // The host's openssl.cnf would add extensions of its own.
+    openssl("req", "-new", "-config", "/dev/null", ...subject, "-out", "request");
+    const term = ["-startdate", start, "-days", String(days)];
+    return openssl("ca", "-batch", "-notext", "-config", "config", "-in", "request", ...signer, ...term);
+  } finally {
+    rmSync(directory, { recursive: true, force: true });
+  }
 }

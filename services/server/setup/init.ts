@@ -3,11 +3,12 @@ import { randomBytes } from "node:crypto";
 import { chmodSync, chownSync, existsSync, mkdirSync, readdirSync, statSync, symlinkSync } from "node:fs";
 import { homedir, userInfo } from "node:os";
 import path from "node:path";
+import { shellWord } from "../../model/shell-word.js";
 import { StartError } from "../start-error.js";
 import { Account } from "./account.js";
 import { portWarnings } from "./addresses.js";
-import { newAuthority, newKey, newServerCertificate } from "./certificates.js";
-import { shellWord } from "./layout.js";
+import { type AwsEnvironment, awsEnvironment } from "./aws-environment.js";
+import { hostWarnings, newAuthority, newKey, newServerCertificate } from "./certificates.js";
 import { NewFiles } from "./new-files.js";
 import { type InitFlags, type Plan, planOf } from "./plan.js";
 import * as texts from "./texts.js";
@@ -22,10 +23,11 @@ export async function init(directory: string, flags: InitFlags): Promise<string[
   const { layout, volume, mirrorDirectory, mirrorUrl, replicas, redis, server, command } = plan;
   const account = Account.of(flags.user);
   const said = account.isNew ? [`Made the user ${account.name}.`] : [];
+  const aws = awsEnvironment(plan, account, process.env);
   const files = new NewFiles();
   try {
     for (const program of [...server, ...command, ...(redis ? [redis.program] : [])]) checkReadable(account, program);
-    write(plan, account, files);
+    write(plan, account, aws, files);
     checkReadable(account, layout.at("settings"));
     said.push(...prepare(volume, 0o755, account, files));
     if (mirrorDirectory !== undefined) said.push(...prepare(mirrorDirectory, 0o700, account, files));
@@ -43,7 +45,9 @@ export async function init(directory: string, flags: InitFlags): Promise<string[
     `Wrote ${layout.directory} for the volume ${volume}, with replicas at ${replicas.map(({ listen }) => listen).join(", ")}.`,
     `Their certificate is for ${[...new Set(plan.hosts)].join(", ")}.`,
     profile.said,
+    ...aws.said,
     ...warnings(plan),
+    ...hostWarnings(plan.hosts),
     ...(await portWarnings(ports)),
     "",
     "Start it as root, and have it capture what other programs write:",
@@ -54,7 +58,7 @@ export async function init(directory: string, flags: InitFlags): Promise<string[
   ];
 }
 
-function write(plan: Plan, { name, gid }: Account, files: NewFiles): void {
+function write(plan: Plan, { name, gid }: Account, aws: AwsEnvironment, files: NewFiles): void {
   const { layout, redis } = plan;
   // The replicas' user can change none of its files, and cannot read the authority's key or the administrator's token.
   const [forOwner, forReplicas, forAll] = [{ mode: 0o600 }, { mode: 0o640, gid }, { mode: 0o644 }];
@@ -81,7 +85,7 @@ function write(plan: Plan, { name, gid }: Account, files: NewFiles): void {
     files.file(layout.at("redisSettings"), texts.redisText(redis.port, password), forReplicas);
   }
   // systemd reads this one, before it becomes the replicas' user.
-  files.file(layout.at("environment"), texts.environmentText(texts.awsVariables(plan, process.env)), forOwner);
+  files.file(layout.at("environment"), texts.environmentText(aws.variables), forOwner);
   files.directory(layout.at("units"), { mode: 0o755 });
   for (const [part, text] of unitsOf(plan, name, userInfo().username)) files.file(layout.unit(part), text, forAll);
   // Last, so that no replica starts on what a killed `init` has left.
@@ -142,10 +146,7 @@ function warnings(plan: Plan): string[] {
     found.push(
       `There is no mirror, so the history is lost with the volume. Set mirrorUrl in ${layout.at("settings")}.`,
     );
-  else if (mirrorDirectory === undefined) {
-    if (!texts.awsVariables(plan, process.env).some(([name]) => name === "AWS_SECRET_ACCESS_KEY"))
-      found.push(`No lasting AWS keys are set. Unless this host has a role, add them to ${layout.at("environment")}.`);
-  } else if (statSync(mirrorDirectory).dev === statSync(volume).dev)
+  else if (mirrorDirectory !== undefined && statSync(mirrorDirectory).dev === statSync(volume).dev)
     found.push("The mirror is on the file system of the volume, so one broken disk takes both. Is a mount missing?");
   const written = [volume, ...(mirrorDirectory === undefined ? [] : [mirrorDirectory])];
   for (const each of [layout.directory, ...server, ...written].filter((place) => HIDDEN.test(place)))

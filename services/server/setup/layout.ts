@@ -41,7 +41,3 @@ const FILES = {
   adminToken: "admin/safefile/admin.token",
   adminAuthority: "admin/safefile/ca.pem",
 } as const;
-
-/** A path as one word of a shell, for commands that people paste. */
-export const shellWord = (text: string): string =>
-  /^[\w/.:@+-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;

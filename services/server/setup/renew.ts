@@ -2,7 +2,7 @@
 import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { StartError } from "../start-error.js";
-import { checkOpenssl, hostsIn, hostsOf, newServerCertificate } from "./certificates.js";
+import { checkOpenssl, hostsIn, hostsOf, hostWarnings, newServerCertificate } from "./certificates.js";
 import { Layout } from "./layout.js";
 import { replaceFile } from "./new-files.js";
 
@@ -21,6 +21,7 @@ export async function renew(directory: string, more: string | undefined): Promis
     return [
       `${file} is valid until ${made.validToDate.toISOString()} for ${hostsOf(made).join(", ")}.`,
       "Running replicas take it within 10 seconds. Clients need no change.",
+      ...hostWarnings(hostsOf(made)),
     ];
   } catch (error) {
     throw new StartError(`${file} was not renewed. ${(error as Error).message}`);

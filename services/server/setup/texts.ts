@@ -9,8 +9,6 @@ const REDIS_USER = "safefile";
 /** Those of docs/redis.md. */
 const REDIS_RIGHTS =
   "~safefile:* resetchannels &safefile:* -@all +@read +@write +@pubsub +@connection -@dangerous +eval +evalsha +info +time";
-const AWS_KEYS = ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"];
-const AWS_OTHERS = ["AWS_REGION", "AWS_DEFAULT_REGION"];
 
 const yaml = (value: object): string => stringify(value, { lineWidth: 0 });
 
@@ -65,7 +63,8 @@ appendfsync always
 save ""
 maxmemory-policy noeviction
 hash-max-ziplist-value 128
-user default off
+# Nobody can log in as this user. Redis reads its files back with that user's rights, and drops what they do not allow.
+user default off resetpass ~* &* +@all
 user ${REDIS_USER} on #${hash("sha256", password)} ${REDIS_RIGHTS}
 `;
 
@@ -79,14 +78,7 @@ export function profileText({ replicas, hosts: [host] }: Plan): string {
   })}`;
 }
 
-/** The variables for a mirror in S3. Keys that come with a session token end within hours, so they are left out. */
-export function awsVariables({ mirrorUrl, mirrorDirectory }: Plan, env: NodeJS.ProcessEnv): [string, string][] {
-  if (mirrorUrl === undefined || mirrorDirectory !== undefined) return [];
-  const names = [...(env.AWS_SESSION_TOKEN ? [] : AWS_KEYS), ...AWS_OTHERS];
-  return names.flatMap((name) => (env[name] ? [[name, env[name]] as [string, string]] : []));
-}
-
-export const environmentText = (variables: readonly [string, string][]): string =>
-  `# Variables of the replicas, such as AWS_* and OTEL_*. Restart the replicas after a change.\n${variables
+export const environmentText = (variables: ReadonlyMap<string, string>): string =>
+  `# Variables of the replicas, such as AWS_* and OTEL_*. Restart the replicas after a change.\n${[...variables]
     .map(([name, value]) => `${name}="${value.replace(/["\\`$]/g, "\\$&")}"\n`)
     .join("")}`;
