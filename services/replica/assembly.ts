@@ -27,7 +27,9 @@ import type { Broken } from "../locks/client-locks/broken.js";
 import { LockFeed } from "../locks/client-locks/feed.js";
 import { LockRecords } from "../locks/client-locks/records.js";
 import { Leases } from "../locks/leases/leases.js";
+import { assertNotLost } from "../mirror/lost-volume.js";
 import type { Mirror } from "../mirror/mirror.js";
+import { openMirrorStore } from "../mirror/stores/open-store.js";
 import { type Audit, buildAudit } from "../monitoring/audit/audit.js";
 import { Ledger } from "../monitoring/incidents/ledger.js";
 import { watchLeases } from "../monitoring/telemetry/locks.js";
@@ -65,7 +67,7 @@ import { clockNotices, noticeHeld } from "./clock-notices.js";
 import { Dependencies } from "./dependencies.js";
 import { buildEngine, type Engine } from "./engine.js";
 import { KeySpace } from "./key-space.js";
-import { buildMirror, openMirrorStore } from "./mirroring.js";
+import { buildMirror } from "./mirroring.js";
 import { Monitoring } from "./monitoring.js";
 import { Notices } from "./notices.js";
 import { readPackKeys } from "./pack-keys.js";
@@ -120,6 +122,7 @@ const VOLUME_RETRY_MS = 500;
 async function openVolume(config: Config, log: Logger, onDurabilityError: OnDurabilityError): Promise<PosixVolume> {
   for (let isFirst = true; ; isFirst = false) {
     try {
+      await assertNotLost(config);
       return await PosixVolume.open(config.volumeRoot, config.volumeKind, onDurabilityError);
     } catch (error) {
       if (meaningOf(codeOf(error) ?? "") !== "disconnected") throw error;

@@ -1,21 +1,11 @@
 import type { Logger } from "pino";
 import type { Config } from "../config/config.js";
-import { mirrorProblem } from "../config/mirror.js";
-import { NamedFileError } from "../config/named-files.js";
 import { Mirror } from "../mirror/mirror.js";
-import { openStore } from "../mirror/stores/open-store.js";
 import type { MirrorStore } from "../mirror/stores/store.js";
 import type { DependencyReport } from "../model/dependency-report.js";
 import type { Incidents } from "../monitoring/incidents/incidents.js";
 import { onExport } from "../monitoring/telemetry/gauges.js";
 import type { Engine } from "./engine.js";
-
-/** The store of `mirrorUrl`, which is not called yet; none without that setting. Throws NamedFileError. */
-export async function openMirrorStore(config: Config): Promise<MirrorStore | undefined> {
-  const problem = mirrorProblem(config);
-  if (problem) throw new NamedFileError("mirrorUrl", problem);
-  return config.mirrorUrl === undefined ? undefined : await openStore(config.mirrorUrl, config.volumeRoot);
-}
 
 interface Around {
   readonly store: MirrorStore;

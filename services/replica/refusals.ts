@@ -3,6 +3,7 @@ import { ListenError } from "../api/grpc/server.js";
 import { NamedFileError } from "../config/named-files.js";
 import { PackKeyError } from "../history/locked-packs.js";
 import { ManifestLostError } from "../history/witness.js";
+import { NewVolumeRefusedError } from "../mirror/lost-volume.js";
 import { EXIT_CONFIG, EXIT_FAILED } from "../model/exit-codes.js";
 import { repairAdvice } from "../model/repair-advice.js";
 import { RedisSettingError } from "../redis/examination.js";
@@ -26,6 +27,7 @@ export interface Refusal {
 /** Errors after which the operator has to act, the line of the log for each, and whether a repair may be the way out. */
 const REFUSALS = [
   [VolumeRefusedError, "volumeRoot cannot be used", false],
+  [NewVolumeRefusedError, "no new volume was started", false],
   [UnfinishedRebuildError, "a rebuild has not ended", false],
   [FormatError, "volumeRoot cannot be used", true],
   [UnfinishedRepairError, "a repair has not ended", true],

@@ -8,8 +8,10 @@ import { surveyManifests } from "../history/repair/manifest-survey.js";
 import type { PackOptions } from "../history/repair/pack-choice.js";
 import { repair } from "../history/repair/repair.js";
 import { RepairRefusedError, Report } from "../history/repair/report.js";
+import { rebuildAdvice } from "../mirror/lost-volume.js";
 import { MirrorReader } from "../mirror/reader.js";
 import { MirrorRepair } from "../mirror/repair.js";
+import { openMirrorStore } from "../mirror/stores/open-store.js";
 import { type MirrorStore, MirrorStoreError } from "../mirror/stores/store.js";
 import type { OperationId } from "../model/operation.js";
 import type { HeadEntry } from "../storage/journal/packed.js";
@@ -23,7 +25,6 @@ import { PosixVolume } from "../volume/posix.js";
 import { Reserve } from "../volume/reserve.js";
 import { fromReserve } from "../volume/spending.js";
 import { unless, type Volume } from "../volume/volume.js";
-import { openMirrorStore } from "./mirroring.js";
 import { readPackKeys } from "./pack-keys.js";
 import { Visit } from "./visit.js";
 
@@ -36,15 +37,18 @@ export interface RepairOptions extends PackOptions {
  * repeated. `print` gets each line of the report at once. Throws RepairRefusedError.
  */
 export async function repairVolume(config: Config, options: RepairOptions, print: (line: string) => void) {
-  const noVolume = new RepairRefusedError("it holds no volume. If it is a mount point, mount the volume first");
+  const noVolume = async () =>
+    new RepairRefusedError(
+      `it holds no volume. If it is a mount point, mount the volume first. A repair cannot bring back a .safefile that is gone, but a mirror can. ${await rebuildAdvice(config)}`,
+    );
   // To open the directory would turn it into a volume.
-  if (!(await unless(["ENOENT", "ENOTDIR"], hasControl(config.volumeRoot)))) throw noVolume;
+  if (!(await unless(["ENOENT", "ENOTDIR"], hasControl(config.volumeRoot)))) throw await noVolume();
   const keys = await readPackKeys(config);
   const store = await openMirrorStore(config);
   // A failed flush also rejects its call, which ends the repair.
   const real = await PosixVolume.open(config.volumeRoot, config.volumeKind, () => undefined);
   try {
-    if (!(await wasServed(real))) throw noVolume;
+    if (!(await wasServed(real))) throw await noVolume();
     const members = await membersLeft(real);
     const other = await livingReplica(real, config.incarnationDeadMs);
     if (other) throw new RepairRefusedError(`${other} serves it. Stop all replicas first`);

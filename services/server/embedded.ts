@@ -1,6 +1,8 @@
 import { existsSync } from "node:fs";
 import path from "node:path";
 import type { Config } from "../config/config.js";
+import { NamedFileError } from "../config/named-files.js";
+import { assertNotLost, NewVolumeRefusedError } from "../mirror/lost-volume.js";
 import { repairAdvice } from "../model/repair-advice.js";
 import { FormatError, openFormat, UnfinishedRebuildError } from "../storage/protocol/format.js";
 import { livingReplica } from "../storage/recovery/living-replica.js";
@@ -31,7 +33,8 @@ export async function serveEmbedded(config: Config): Promise<void> {
   const runFile = await takeVolume(config, volume, state).catch((error: Error) => {
     if (error instanceof UnfinishedRebuildError) throw new StartError(`${error.message}.`);
     if (error instanceof FormatError) throw new StartError(`${error.message}. ${repairAdvice(volume)}`);
-    if (error instanceof VolumeRefusedError) throw new StartError(error.message);
+    if ([VolumeRefusedError, NewVolumeRefusedError, NamedFileError].some((type) => error instanceof type))
+      throw new StartError(error.message);
     if (codeOf(error) === undefined) throw error;
     throw new StartError(
       `${state} cannot be written (${codeOf(error)}). The server's own Redis keeps its files there: ` +
@@ -45,6 +48,7 @@ export async function serveEmbedded(config: Config): Promise<void> {
 
 /** Replicas with different Redis servers would share neither leases nor the index, so this one must be alone. */
 async function takeVolume(config: Config, root: string, state: string): Promise<RunFile> {
+  await assertNotLost(config);
   // A failed flush also rejects its call, and nothing is acknowledged here.
   const volume = await PosixVolume.open(root, config.volumeKind, () => undefined);
   await openFormat(volume);

@@ -1,10 +1,11 @@
-import { stat } from "node:fs/promises";
+import { opendir, stat } from "node:fs/promises";
 import path from "node:path";
 import { CONTROL } from "./root.js";
 import { unless } from "./volume.js";
 
 /** Whether `directory` has `.safefile`, which opening it as a volume would make. Throws ENOENT when it is not there itself. */
 export async function hasControl(directory: string): Promise<boolean> {
-  await stat(path.join(directory, "."));
+  // To open a directory makes a client of NFS forget the names that it has found missing there.
+  await (await unless(["EACCES"], opendir(directory)))?.close();
   return (await unless(["ENOENT"], stat(path.join(directory, CONTROL)))) !== undefined;
 }

@@ -1,4 +1,7 @@
+import type { Config } from "../../config/config.js";
+import { mirrorProblem } from "../../config/mirror.js";
 import { parseMirrorUrl } from "../../config/mirror-url.js";
+import { NamedFileError } from "../../config/named-files.js";
 import { DirectoryStore } from "./directory-store.js";
 import type { MirrorStore } from "./store.js";
 
@@ -9,4 +12,11 @@ export async function openStore(url: string, volumeRoot?: string): Promise<Mirro
   // The client of S3 takes time and memory, which only its users should pay.
   const { S3Store } = await import("./s3-store.js");
   return new S3Store(location);
+}
+
+/** The store of `mirrorUrl`, which is not called yet; none without that setting. Throws NamedFileError. */
+export async function openMirrorStore(config: Config): Promise<MirrorStore | undefined> {
+  const problem = mirrorProblem(config);
+  if (problem) throw new NamedFileError("mirrorUrl", problem);
+  return config.mirrorUrl === undefined ? undefined : await openStore(config.mirrorUrl, config.volumeRoot);
 }

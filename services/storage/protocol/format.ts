@@ -51,6 +51,9 @@ async function hasTraces(volume: Volume): Promise<boolean> {
 export const wasServed = async (volume: Volume): Promise<boolean> =>
   (await volume.stat(volume.control("format"))) !== undefined || (await hasTraces(volume));
 
+/** The volumes whose format this process has read. If `.safefile` is emptied under it, it must not begin a new one. */
+const opened = new WeakSet<Volume>();
+
 /**
  * Reads the format, or creates it on a new volume, with `version`. Throws FormatError if this version cannot serve the
  * volume.
@@ -58,9 +61,12 @@ export const wasServed = async (volume: Volume): Promise<boolean> =>
 export async function openFormat(volume: Volume, version = VERSION): Promise<Format> {
   const name = volume.control("format");
   const existing = await volume.readSmall(name);
-  if (existing !== undefined) return checkFormat(existing);
+  if (existing !== undefined) {
+    opened.add(volume);
+    return checkFormat(existing);
+  }
   // A new format would give an old volume another id, and a version that its files may not have.
-  if (await hasTraces(volume)) {
+  if (opened.has(volume) || (await hasTraces(volume))) {
     // Another replica may have made the volume since the first look.
     const made = (await volume.isThere(name)) ? await volume.readSmall(name) : undefined;
     if (made === undefined) throw new FormatDamagedError(".safefile/format is missing");
@@ -68,6 +74,7 @@ export async function openFormat(volume: Volume, version = VERSION): Promise<For
   }
   for (const directory of TOP_DIRECTORIES) await succeeded(volume.makeDirectory(volume.control(directory)), ["EEXIST"]);
   await createFormat(volume, version);
+  opened.add(volume);
   return checkFormat((await volume.readSmall(name)) ?? "");
 }
 
