@@ -1,4 +1,5 @@
 import type { OperationId } from "./operation.js";
+import type { FilePath } from "./path.js";
 import type { OperationRecord } from "./record.js";
 
 /** The stages of the pipeline. Files, spans, metrics and errors use the same names. */
@@ -18,6 +19,8 @@ export interface Receipt {
   readonly record: OperationRecord | undefined;
   /** True when an earlier call with the same request_id made the change. */
   readonly replayed: boolean;
+  /** The paths that could not get their owner or group. No record has that, so a replayed receipt lacks it. */
+  readonly unowned?: ReadonlySet<FilePath> | undefined;
   /** The error for the caller, if the operation is committed and a live path does not show it yet. */
   readonly unpublished?: Error;
 }

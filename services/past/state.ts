@@ -1,4 +1,3 @@
-import { meaningOf } from "../errors/index.js";
 import type { FileInfo, RevisionInfo } from "../model/file-info.js";
 import { typeOfContent } from "../model/link.js";
 import type { FilePath } from "../model/path.js";
@@ -6,7 +5,7 @@ import { isUnknown, type PastPath } from "../restore/past.js";
 import type { SourceRevision } from "../restore/selected.js";
 import { rightsOf } from "../restore/step.js";
 import { etagOf, externalEtagOf } from "../storage/protocol/heads.js";
-import { codeOf } from "../volume/volume.js";
+import { isDenied } from "../volume/denied.js";
 
 /** A file, link or directory that a path held. */
 export interface Entry {
@@ -38,7 +37,6 @@ export type State = Entry | Unknown;
 
 export const isEntry = (state: State | undefined): state is Entry => state !== undefined && "file" in state;
 
-export const isDenied = (error: unknown): boolean => meaningOf(codeOf(error) ?? "") === "denied";
 export const DENIED = "may not be read by the service";
 
 const PLAIN = {

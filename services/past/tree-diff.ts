@@ -8,6 +8,7 @@ import { mapBatches } from "../restore/batches.js";
 import { PastTree } from "../restore/past.js";
 import { rightsOf } from "../restore/step.js";
 import type { HeadEntry } from "../storage/journal/packed.js";
+import { isDenied } from "../volume/denied.js";
 import type { Stat } from "../volume/volume.js";
 import type { PastDependencies, Reader } from "./dependencies.js";
 import { OvertakenReadError } from "./errors.js";
@@ -15,7 +16,7 @@ import { statsOf } from "./live-stats.js";
 import { PackedHeads } from "./packed-heads.js";
 import { PastListing } from "./past-listing.js";
 import { type Side, sideOf } from "./side.js";
-import { DENIED, type Entry, isDenied, isEntry, type State, stateOf } from "./state.js";
+import { DENIED, type Entry, isEntry, type State, stateOf } from "./state.js";
 import { isObstacle, type Node, type Obstacle, TreeWalk } from "./tree-walk.js";
 
 const BATCH = 128;

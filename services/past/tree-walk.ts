@@ -8,11 +8,11 @@ import { isLeftOut, type LeftOut, type ListedPath } from "../read/query/listing.
 import type { Point } from "../read/query/timeline.js";
 import { globsOf } from "../restore/snapshot-scope.js";
 import type { TreeGlobs } from "../restore/tree-globs.js";
+import { isDenied } from "../volume/denied.js";
 import type { EntryType } from "../volume/volume.js";
 import type { PastDependencies, Reader } from "./dependencies.js";
 import { KnownPaths } from "./known-paths.js";
 import { statOf } from "./live-stats.js";
-import { isDenied } from "./state.js";
 
 const NO_NAME = Buffer.alloc(0);
 

@@ -6,13 +6,14 @@ import { hasContent, sameTarget } from "../model/link.js";
 import type { FilePath } from "../model/path.js";
 import { digestOf } from "../storage/objects/store.js";
 import { checkExpectedLink } from "../write/pipeline/link-rule.js";
+import { isUnowned } from "../write/pipeline/rights.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import { hasRights, whyNotInPlace } from "./directory.js";
 import type { FoundDirectories } from "./found-directories.js";
 import type { Intents } from "./intents.js";
 import type { Job } from "./job.js";
 import type { Selected, SourceRevision } from "./selected.js";
-import { failed, left, type Step, stateOf } from "./step.js";
+import { failed, left, type Step, stateOf, unowned } from "./step.js";
 
 const SINCE_START =
   "It was changed after the restore had started, and was left as it is. Restore it again to replace that change.";
@@ -73,13 +74,9 @@ export class Comparison {
   /** A directory that is there gets back the rights that its own history has. A copy or an import leaves it alone. */
   private async withRights({ mode, rights }: SourceRevision, live: FileInfo, idle: Step): Promise<Step> {
     const { overwrite, target, archive } = this.job.request;
-    if (
-      target !== undefined ||
-      archive ||
-      !rights ||
-      (await hasRights(this.dependencies.volume, live, { mode, rights }))
-    )
-      return idle;
+    if (target !== undefined || archive || !rights) return idle;
+    if (await hasRights(this.dependencies.volume, live, { mode, rights }))
+      return live.owner && isUnowned(rights.owner, live.owner) ? unowned(idle) : idle;
     if (overwrite !== "always") return { ...idle, action: "KEPT" };
     const note = whyNotInPlace(this.dependencies, mode);
     if (note) return { ...idle, action: "KEPT", note };
@@ -88,6 +85,7 @@ export class Comparison {
 
   private async toward(source: SourceRevision, live: FileInfo | undefined, idle: Step): Promise<Step> {
     const action = live ? await this.byPolicy(source, live) : "RESTORED";
+    if (action === "unowned") return unowned(idle);
     if (action !== "RESTORED") return { ...idle, action };
     const { type, path, mode, rights, operation, at, stamp } = source;
     const kind = hasContent(type) ? "RESTORE" : "MAKE_DIRECTORY";
@@ -98,14 +96,18 @@ export class Comparison {
     };
   }
 
-  private async byPolicy(source: SourceRevision, live: FileInfo): Promise<"RESTORED" | "UNCHANGED" | "KEPT"> {
+  private async byPolicy(
+    source: SourceRevision,
+    live: FileInfo,
+  ): Promise<"RESTORED" | "UNCHANGED" | "unowned" | "KEPT"> {
     const { overwrite } = this.job.request;
     if (overwrite === "never") return "KEPT";
     // A comparison would tell a caller that may only write the target whether it has guessed its content, or its time.
     const mayRead = this.dependencies.allows(this.job, "read", live.path);
     if (!mayRead && overwrite === "if-newer") this.dependencies.demand(this.job, "read", live.path);
     if (!mayRead) return "RESTORED";
-    if (await this.isSame(source, live)) return "UNCHANGED";
+    const isSame = await this.isSame(source, live);
+    if (isSame) return isSame === true ? "UNCHANGED" : isSame;
     if (overwrite === "if-changed" && (await this.hasBytes(source, live))) return "KEPT";
     const mtimeNs = source.mtimeNs ?? BigInt(source.timeMs) * 1_000_000n;
     return overwrite === "if-newer" && (mtimeNs < live.mtimeNs || sameTime(mtimeNs, live.mtimeNs))
@@ -114,7 +116,7 @@ export class Comparison {
   }
 
   /** Whether the live file has all that the restore would give it. Only root can restore the owner. */
-  private async isSame(source: SourceRevision, live: FileInfo): Promise<boolean> {
+  private async isSame(source: SourceRevision, live: FileInfo): Promise<boolean | "unowned"> {
     const { sha256, mtimeNs = live.mtimeNs } = source;
     const { keepTimes, archive } = this.job.request;
     if (!sha256 || !live.sha256 || !sameBytes(sha256, live.sha256) || source.mode !== live.mode) return false;
@@ -128,7 +130,7 @@ export class Comparison {
     // The bits come back only at the file's own path, and only for its own user and group.
     const restored = { specialBits: source.path === live.path ? specialBitsFor(then, now.owner) : 0 };
     if (!sameSpecialBits(now, then) && !sameSpecialBits(now, restored)) return false;
-    return (now.owner.uid === then.owner.uid && now.owner.gid === then.owner.gid) || process.geteuid?.() !== 0;
+    return !isUnowned(then.owner, now.owner) || (process.geteuid?.() !== 0 && "unowned");
   }
 
   /** An import sets the owner and the extended attributes that its entry names, and leaves all others as they are. */

@@ -2,13 +2,14 @@ import { RestoreError, SafeOperationError } from "../errors/index.js";
 import { eachOf } from "../model/each.js";
 import type { LargeProgress, TreeIntent } from "../model/large-change.js";
 import type { FilePath } from "../model/path.js";
+import type { Receipt } from "../model/receipt.js";
 import type { OperationRecord } from "../model/record.js";
 import { BATCH } from "./batches.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import { inGroup } from "./groups.js";
 import { groupIdOf, type Job } from "./job.js";
 import { isInDoubt, mayPassAfterMs, type Restoring } from "./restoring.js";
-import { failed, isFileState, type Step } from "./step.js";
+import { failed, isFileState, type Step, unowned } from "./step.js";
 
 /** How often a group begins again without the path for which it was refused. */
 const REPEATS_MAX = 2;
@@ -49,9 +50,9 @@ export class Grouping {
     if (steps.length < restoreGroupMin || this.rests.left-- > 0) return new Map();
     const intents = await this.intentsOf(steps);
     for (let repeats = 0; intents.size >= restoreGroupMin; repeats++) {
-      let record: OperationRecord;
+      let receipt: Receipt;
       try {
-        record = await restoring.withRetries(() => this.submit(group, [...intents.values()], signal), signal, false);
+        receipt = await restoring.withRetries(() => this.submit(group, [...intents.values()], signal), signal, false);
       } catch (error) {
         if (restoring.isEndedBy(error, signal)) throw error;
         if (isInDoubt(error) || (error instanceof SafeOperationError && error.outcome === "COMMITTED"))
@@ -63,9 +64,13 @@ export class Grouping {
       }
       this.rests = { left: 0, next: 1 };
       // From the receipt, since an earlier runner may have committed this group with other steps (I5).
-      const revisions = await revisionsBy(dependencies, record);
+      const revisions = await revisionsBy(dependencies, receipt.record as OperationRecord);
       const done = steps.filter(({ path }) => revisions.has(path));
-      return new Map(done.map((step) => [step, { ...step, revision: revisions.get(step.path) as number }]));
+      const resultOf = (step: Step): Step => ({
+        ...(receipt.unowned?.has(step.path) ? unowned(step) : step),
+        revision: revisions.get(step.path) as number,
+      });
+      return new Map(done.map((step) => [step, resultOf(step)]));
     }
     return new Map();
   }
@@ -84,7 +89,7 @@ export class Grouping {
     return intents;
   }
 
-  private async submit(group: number, intents: TreeIntent[], signal: AbortSignal): Promise<OperationRecord> {
+  private async submit(group: number, intents: TreeIntent[], signal: AbortSignal): Promise<Receipt> {
     const { dependencies, job, restoring } = this;
     const waitMs = WAIT_SHARE * dependencies.limits.lockWaitMs;
     const late = new AbortController();
@@ -102,7 +107,7 @@ export class Grouping {
         asked: [requestId],
         lockWaitMs: waitMs / 5,
       });
-      return receipt.record as OperationRecord;
+      return receipt;
     } finally {
       clearTimeout(timer);
     }

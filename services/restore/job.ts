@@ -31,6 +31,7 @@ export type RestoreProgress = typeof NO_COUNTS & {
   state: RestoreState;
   currentPath: string;
   counting: boolean;
+  ownersNotKept?: number;
   remainingMs?: number | undefined;
 };
 

@@ -11,6 +11,7 @@ import { recentPast } from "../read/query/recent-past.js";
 import { RevisionRemovedError } from "../read/query/removed.js";
 import type { Point, Then } from "../read/query/timeline.js";
 import { isDamage, outsideSinceMs } from "../storage/protocol/heads.js";
+import { isDenied } from "../volume/denied.js";
 import { unless } from "../volume/volume.js";
 import { BATCH, mapBatches } from "./batches.js";
 import type { RestoreDependencies } from "./dependencies.js";
@@ -27,6 +28,8 @@ import { type PathScope, TreeGlobs } from "./tree-globs.js";
 const NO_HISTORY: Then = { revision: undefined, next: undefined, undated: undefined };
 const WRITTEN_LATER = "was written by another program later, so what it held and whether it existed then is not known";
 export const UNCAPTURED = "could not be captured, so the snapshot has only what was recorded of it before";
+const UNREADABLE = "is a directory that the service may not list, so its entries are not known";
+const OUT_OF_REACH = "lies in a directory that the service may not enter";
 const BACKDATED =
   "Another program changed it after that point, and dated it earlier. It gets the last content that is known for certain.";
 
@@ -82,7 +85,8 @@ export class PastTree {
     const { snapshot } = this;
     const kept = snapshot && globsOf(snapshot);
     const selects = async (path: string) => (await globs.selects(path)) && (!kept || (await kept.selects(path)));
-    const lists = isWhole(snapshot) && !this.isInPlace ? [] : [this.livePaths(scope.path, selects, unnamed)];
+    const enters = (directory: string) => !globs.excludesAllBelow(directory) && !kept?.excludesAllBelow(directory);
+    const lists = isWhole(snapshot) && !this.isInPlace ? [] : [this.livePaths(scope.path, selects, enters, unnamed)];
     const managed = this.point && this.parts.managed.within(scope.path);
     // A copy takes no lease, so it walks first: a file that is deleted before the walk reaches it has revisions by then.
     if (managed) lists.splice(this.isInPlace ? 0 : 1, 0, managed);
@@ -120,6 +124,7 @@ export class PastTree {
   private async *livePaths(
     tree: FilePath | "",
     selects: (path: string) => Promise<boolean>,
+    enters: (directory: string) => boolean,
     unnamed: PastPath[],
   ): AsyncGenerator<FilePath> {
     const add = (path: string, held: Held) => unnamed.push({ path: path as FilePath, held, live: undefined });
@@ -134,7 +139,12 @@ export class PastTree {
         // Snapshots, trash cans and the like belong to the file system.
         if (this.isInPlace && isReserved(Buffer.from(found.name).toString())) continue;
         const prefix = found.directory && `${found.directory}/`;
-        if (await selects(`${prefix}${Buffer.from(found.name)}`))
+        const path = `${prefix}${Buffer.from(found.name)}`;
+        if (found.isUnreadable) {
+          // The directory itself is reported if the snapshot lacks it.
+          const isTold = this.snapshot?.hasCapture && this.snapshot.uncaptured.includes(path) && (await selects(path));
+          if (enters(path) && !isTold) add(path, { is: "unknown", why: UNREADABLE });
+        } else if (await selects(path))
           add(`${prefix}${shownName(found.name)}`, { is: "unknown", why: `has a name that ${found.problem}` });
       }
     } catch (error) {
@@ -162,6 +172,7 @@ export class PastTree {
         const held = await this.heldAt(path, live, then);
         return { path, live, held, revision: held.is === "content" ? then.revision : undefined };
       } catch (error) {
+        if (isDenied(error)) return { path, live: undefined, held: { is: "unknown", why: OUT_OF_REACH } };
         const damage = error instanceof RevisionLostError ? "is lost" : "is damaged";
         const what = error instanceof RevisionRemovedError ? "retention has removed" : damage;
         return { path, live: undefined, held: { is: "unknown", why: `had a revision then that ${what}`, error } };

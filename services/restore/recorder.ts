@@ -52,6 +52,7 @@ export class Recorder {
       pace.files += 1;
       pace.bytes += step.sizeBytes;
     }
+    if (result.isUnowned) progress.ownersNotKept = (progress.ownersNotKept ?? 0) + 1;
     if (!step.serves) {
       this.items.push(itemOf(result));
       progress.filesDone += 1;

@@ -15,7 +15,7 @@ import type { RestoreDependencies } from "./dependencies.js";
 import { Intents } from "./intents.js";
 import { type Job, requestIdOf, requestPrefixOf } from "./job.js";
 import { NOT_EMPTY } from "./layout.js";
-import { failed, isFileState, left, type Step, type StepChange, stateOf } from "./step.js";
+import { failed, isFileState, left, type Step, type StepChange, stateOf, unowned } from "./step.js";
 import { UNDO_TO } from "./undo-history.js";
 
 /** How long changes are repeated while every one is refused for a reason that may pass, such as a silent Redis. */
@@ -141,7 +141,8 @@ export class Restoring {
         asked: [requestId, path],
         labels: this.labelsOf(step),
       });
-      return doneBy(step, receipt.record);
+      const done = doneBy(step, receipt.record);
+      return receipt.unowned?.has(path) ? unowned(done) : done;
     };
     if (change.kind !== "REMOVE_DIRECTORY") return await submit(this.guarded(intent, seen), this.standing);
     // No precondition says "empty", so a lease keeps writers out between the look and the removal.

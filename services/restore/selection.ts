@@ -2,7 +2,7 @@ import { ArgumentInvalidError, PathNotPlainError } from "../errors/index.js";
 import { hasContent } from "../model/link.js";
 import { ancestorsOf, type FilePath, parentOf, problemOfPath } from "../model/path.js";
 import { isCaptured } from "../model/snapshot.js";
-import type { PastPath, PastTree } from "./past.js";
+import { type PastPath, type PastTree, UNCAPTURED } from "./past.js";
 import type { RestoreRequest } from "./request.js";
 import type { Selected } from "./selected.js";
 
@@ -81,6 +81,9 @@ export class Selection {
     const { source, note } = held;
     const isPlainDirectory =
       source.type === "directory" && source.revision === 0 && !source.rights && live?.type === "directory";
+    // An older record must not open a directory that was closed to the capture.
+    if (isInPlace && held.isDoubtful && source.type === "directory" && live?.type === "directory")
+      return { ...plain, left: `It ${UNCAPTURED}. It keeps its rights.` };
     if (isInPlace) return { ...plain, source, note, isAsThen: isPlainDirectory || source.stamp !== undefined };
     const what = problemOfPath(target);
     const problem = what && new ArgumentInvalidError({ field: "target_path", problem: `leads to a path that ${what}` });

@@ -15,6 +15,8 @@ export interface RestoreItem {
   readonly sizeBytes: number;
   readonly error?: StoredError | undefined;
   readonly note?: string | undefined;
+  /** It lacks the owner or the group that it had. */
+  readonly isUnowned?: true;
 }
 
 /** An item, with the one operation that brings it about. */
@@ -69,6 +71,7 @@ export const itemOf = ({
   ...item
 }: Step): RestoreItem => item;
 export const left = (step: Step, note: string): Step => ({ ...itemOf(step), action: "LEFT", note });
+export const unowned = (step: Step): Step => ({ ...step, isUnowned: true });
 export const failed = (step: Step, error: unknown): Step => ({
   ...itemOf(step),
   action: "FAILED",

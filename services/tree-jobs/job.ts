@@ -25,6 +25,7 @@ export interface TreeJobStatus extends jobs.JobStatus {
     readonly entriesTotal: number;
     readonly entriesDone: number;
     readonly batchesDone: number;
+    readonly ownersNotKept?: number;
   };
   /** The batch that a runner was about to submit. Its request id tells whether it has committed, `attempt` which one did. */
   readonly pending?: { readonly attempt: number; readonly entries: number; readonly isLast: boolean } | undefined;

@@ -46,6 +46,8 @@ export class TreeJobRunner {
   private isCancelled = false;
   /** The pending batch has committed, and no entry says so yet. */
   private isCommitted = false;
+  /** How many entries of that batch lack their owner. */
+  private unowned = 0;
 
   constructor(
     private readonly dependencies: TreeJobDependencies,
@@ -221,6 +223,7 @@ export class TreeJobRunner {
       signal: standing ? AbortSignal.any([aborting, this.halt.signal]) : aborting,
     });
     this.isCommitted = true;
+    this.unowned = finished.receipt.unowned?.size ?? 0;
     assertPublished(finished);
     // The last batch stays pending until the end: a later runner must not walk what others have put there since.
     if (recorder.status.pending?.isLast) return;
@@ -232,7 +235,8 @@ export class TreeJobRunner {
     const { progress, pending } = this.recorder.status;
     const entriesDone = progress.entriesDone + (this.isCommitted ? (pending?.entries ?? 0) : 0);
     const batchesDone = progress.batchesDone + Number(this.isCommitted);
-    return { entriesDone, batchesDone, entriesTotal: Math.max(progress.entriesTotal, entriesDone) };
+    const ownersNotKept = (progress.ownersNotKept ?? 0) + (this.isCommitted ? this.unowned : 0);
+    return { entriesDone, batchesDone, ownersNotKept, entriesTotal: Math.max(progress.entriesTotal, entriesDone) };
   }
 }
 

@@ -5,6 +5,7 @@ import { Throttle } from "../history/packs/throttle.js";
 import { eachOf } from "../model/each.js";
 import type { LargeChange, LargeProgress } from "../model/large-change.js";
 import type { Lease, Operation } from "../model/operation-request.js";
+import type { FilePath } from "../model/path.js";
 import type { OperationRecord } from "../model/record.js";
 import { toClientError } from "../storage/protocol/client-error.js";
 import { timeAfter } from "../storage/protocol/clock.js";
@@ -35,6 +36,8 @@ const LOOK_MS = 1_000;
  *   committed   Its packs count. `Claims.finish` publishes it, in this replica or any other.
  */
 export class LargeAttempt {
+  /** As in `Receipt`. */
+  unowned: ReadonlySet<FilePath> | undefined;
   private committing: Commit | undefined;
   private receipt: OperationRecord | undefined;
   private lookedMs = performance.now();
@@ -98,6 +101,7 @@ export class LargeAttempt {
         if (performance.now() > this.lookedMs + LOOK_MS) await this.assertHeld();
       },
     );
+    this.unowned = places.unowned;
     const pages = await workplace.plan.end();
     const receipt = await drafts.end();
     // The staged files and the plan must outlive a power cut, and no retired baton may come back.

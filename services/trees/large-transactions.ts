@@ -125,6 +125,10 @@ export class LargeTransactions {
     const attempt = new LargeAttempt(this.dependencies, operation, change, trees, lease, (each) =>
       change.onProgress?.(each),
     );
+    const receiptOf = async (record: OperationRecord): Promise<Receipt> => ({
+      ...(await this.published(operation, record, change)),
+      unowned: attempt.unowned,
+    });
     using held = new DisposableStack();
     let earlier: OperationRecord | undefined;
     try {
@@ -138,10 +142,10 @@ export class LargeTransactions {
           return listed;
         });
         await stage("execute", () => attempt.execute(intents));
-        return await stage("commit", async () => this.published(operation, await attempt.commit(), change));
+        return await stage("commit", async () => receiptOf(await attempt.commit()));
       }
     } catch (failure) {
-      return await stage("recover", async () => this.published(operation, await attempt.recover(failure), change));
+      return await stage("recover", async () => receiptOf(await attempt.recover(failure)));
     }
     // The upkeep repeats this after a failure.
     await this.dependencies.claims.discard(operation.id).catch(() => undefined);

@@ -4,7 +4,7 @@ import { type DirectoryRights, hasEntries, NO_ACL, sameDirectoryRights, withMode
 import { TREE_PATHS_MAX, type TreeIntent } from "../model/large-change.js";
 import { baseNameOf, type FilePath, parentOf } from "../model/path.js";
 import { NotPlainError, type Stat, unless, type Volume } from "../volume/volume.js";
-import { FilePermissions, own } from "../write/pipeline/rights.js";
+import { FilePermissions, isUnowned, own } from "../write/pipeline/rights.js";
 import type { Intents } from "./intents.js";
 import { pathLimitError } from "./loads.js";
 
@@ -35,6 +35,8 @@ export class Places {
   readonly permissions: FilePermissions;
   /** The directories whose rights are set when they are published. */
   readonly late: [path: FilePath, mode: number, rights: DirectoryRights][] = [];
+  /** The paths that could not get their owner or group. */
+  readonly unowned = new Set<FilePath>();
   private readonly known = new Map<string, Promise<Place>>();
 
   constructor(
@@ -115,6 +117,7 @@ export class Places {
       // The kernel would hand a default ACL on to files that bring their own rights.
       const first = { ...rights, acl: withMode(rights.acl, mode | OWN_BITS), defaultAcl: NO_ACL };
       const { owner, setgid } = await volume.setRights(name, mode | OWN_BITS, first);
+      if (isUnowned(rights.owner, owner)) this.unowned.add(path);
       rights = { ...rights, owner, setgid };
     }
     if ((mode & OWN_BITS) !== OWN_BITS || hasEntries(rights.defaultAcl)) this.late.push([path, mode, rights]);

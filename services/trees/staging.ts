@@ -18,6 +18,7 @@ import { ContentCorruptError, ownerOf, readHandle } from "../storage/objects/sto
 import { appendWithHoles } from "../volume/holes.js";
 import { type Attributes, type Handle, type Inspected, type Name, type Stat, succeeded } from "../volume/volume.js";
 import { checkLink } from "../write/pipeline/link-rule.js";
+import { isUnowned } from "../write/pipeline/rights.js";
 import {
   type Bases,
   type Holding,
@@ -216,6 +217,7 @@ export class Staging {
       mtimeNs,
       owner: given,
     } = await volume.makeLink(name, target, { owner, mtimeNs: this.mtimeOf(unit) });
+    if (isUnowned(owner, given)) this.places.unowned.add(intent.path);
     assert(sameTarget(await volume.readLink(name), target), "the staged link reads back another target");
     return { content: linkContent(target, given), inode, mtimeNs, read: () => [target] };
   }
@@ -248,6 +250,7 @@ export class Staging {
     const { stat } = inspected;
     if (!sameBytes(inspected.sha256, sha256)) throw this.mismatch(unit);
     assert.equal(stat.mode, mode, "the staged file has another mode than asked for");
+    if (isUnowned(wanted.owner, stat.owner)) this.places.unowned.add(intent.path);
     // On a local volume one flush of the file system follows. It must find little to write, or other flushes would wait.
     if (!bytes || volume.kind === "network") await handle.sync();
     if (!bytes) held.use(own.move());

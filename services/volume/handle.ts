@@ -142,6 +142,8 @@ export class PosixHandle implements Handle {
       // By descriptor: by its name, a staged file that was fenced meanwhile would be created a second time.
       const target = `/proc/self/fd/${this.fd}`;
       await this.writing(copyFile(`/proc/self/fd/${from}`, target, constants.COPYFILE_FICLONE));
+      // The copy has got the mode of its source, which may forbid to set extended attributes.
+      await this.calls.fchmod(this.fd, 0o600);
     } finally {
       await release(this.calls, from);
     }

@@ -328,7 +328,10 @@ export class PosixVolume implements Volume {
     } finally {
       await release(this.calls, from);
     }
-    await using copy = await this.openRead(target);
+    // The copy has the mode of its source, by which another user may let all but the owner read.
+    const opened = await unless(["EACCES"], this.openRead(target));
+    if (!opened) await this.calls.chmod(target.at, 0o600);
+    await using copy = opened ?? (await this.openRead(target));
     await copy.sync();
     await this.syncDirectory({ at: nodePath.dirname(target.at) });
   }

@@ -34,6 +34,7 @@ export function leftOutDocument(entry: LeftOutEntry) {
     name: text ?? { base64: Buffer.from(entry.name).toString("base64") },
     type: typeOf(entry.type),
     reason: entry.reason,
+    ...(entry.unreadable && { unreadable: true }),
   };
 }
 

@@ -1,9 +1,10 @@
+import type { MutationResult } from "@safefile/client";
 import { type CommandContext, count } from "./command-context.js";
 import { CliError, EXIT, failureOf } from "./failure.js";
 import { type LeftOut, leftOutLine, leftOutSentence } from "./left-out.js";
 import type { LocalFile, LocalLink, LocalTree } from "./local-tree.js";
 import { shellWord } from "./names.js";
-import { sizeText } from "./shown.js";
+import { ownersDocument, sizeText } from "./shown.js";
 
 export const sizeOf = (entry: LocalFile | LocalLink): number => ("target" in entry ? 0 : entry.sizeBytes);
 
@@ -16,6 +17,7 @@ export class PutReport {
   /** How many calls in a row the service has not answered. */
   unanswered = 0;
   readonly operationIds: string[] = [];
+  #ownersNotKept = 0n;
   readonly #counts = { written: 0, unchanged: 0, failed: 0, leftOut: 0 };
   #exitCode: number = EXIT.ok;
 
@@ -66,6 +68,10 @@ export class PutReport {
     await this.context.output.item(document, isPlanned ? `would write ${path}` : undefined);
   }
 
+  countOwners(result: MutationResult): void {
+    this.#ownersNotKept += result.ownersNotKept;
+  }
+
   /** Counts an entry as dealt with. */
   pass(entry: LocalFile | LocalLink): void {
     this.filesDone++;
@@ -92,6 +98,7 @@ export class PutReport {
         // Scripts may read this field. Empty directories are made.
         skippedEmptyDirectories: 0,
         ...{ collisions, interrupted: signal.aborted || hasGivenUp, requestId: run, operationIds: this.operationIds },
+        ...ownersDocument({ ownersNotKept: this.#ownersNotKept }),
         ...(this.isDryRun && { dryRun: true }),
       },
       `${parts.join(", ")}; ${sizeText(this.bytesTotal)}`,

@@ -116,6 +116,7 @@ class TreePut {
         keepFormat: true,
       });
       this.report.operationIds.push(result.operationId);
+      this.report.countOwners(result);
     } catch (error) {
       // The id stands for these very files. They are written, and that has made directories which now need no step.
       if (!isReason(error, "REQUEST_ID_REUSED")) throw error;

@@ -99,6 +99,12 @@ export function revisionDocument(revision: Revision) {
 
 const moveEndDocument = ({ path, revision }: MoveEnd) => ({ path, revision: Number(revision) });
 
+/** The count of entries that lack their owner, if there are any. `Output` also tells people of it. */
+export function ownersDocument(...counted: readonly ({ readonly ownersNotKept: bigint } | undefined)[]) {
+  const ownersNotKept = counted.reduce((sum, each) => sum + Number(each?.ownersNotKept ?? 0), 0);
+  return ownersNotKept > 0 ? { ownersNotKept } : {};
+}
+
 export function resultDocument(result: MutationResult) {
   return {
     file: result.file === undefined ? null : fileDocument(result.file),
@@ -109,6 +115,7 @@ export function resultDocument(result: MutationResult) {
     traceId: result.traceId,
     replayed: result.replayed,
     validatedOnly: result.validatedOnly,
+    ...ownersDocument(result),
   };
 }
 
@@ -122,6 +129,7 @@ export function progressDocument(progress: RestoreProgress) {
     filesDeleted: Number(progress.filesDeleted),
     filesFailed: Number(progress.filesFailed),
     filesLeft: Number(progress.filesLeft),
+    ...ownersDocument(progress),
     bytesTotal: Number(progress.bytesTotal),
     bytesDone: Number(progress.bytesDone),
     currentPath: progress.currentPath,

@@ -6,7 +6,7 @@ import { CliError, EXIT } from "./failure.js";
 import { shownName } from "./names.js";
 import type { Output } from "./output.js";
 import { Progress } from "./progress.js";
-import { nameOf, timeText } from "./shown.js";
+import { nameOf, ownersDocument, timeText } from "./shown.js";
 
 export interface BatchFlags {
   readonly inBatches?: boolean;
@@ -99,6 +99,7 @@ function documentOf(job: TreeJob) {
     entriesTotal: Number(progress?.entriesTotal),
     entriesDone: Number(progress?.entriesDone),
     batchesDone: Number(progress?.batchesDone),
+    ...ownersDocument(progress),
     createTime: timeText(job.createTime),
     endTime: timeText(job.endTime),
     identity,

@@ -1126,6 +1126,9 @@ type MutationResult struct {
 	Replayed bool `protobuf:"varint,8,opt,name=replayed,proto3" json:"replayed,omitempty"`
 	// True when nothing was changed because the request said `validate_only`.
 	ValidatedOnly bool `protobuf:"varint,9,opt,name=validated_only,json=validatedOnly,proto3" json:"validated_only,omitempty"`
+	// How many files, links and directories did not get the owner or the group that they should have kept, because the
+	// service does not run as root. Zero when `replayed` or `validated_only`, and from a server up to version 0.3.0.
+	OwnersNotKept int64 `protobuf:"varint,10,opt,name=owners_not_kept,json=ownersNotKept,proto3" json:"owners_not_kept,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1221,6 +1224,13 @@ func (x *MutationResult) GetValidatedOnly() bool {
 		return x.ValidatedOnly
 	}
 	return false
+}
+
+func (x *MutationResult) GetOwnersNotKept() int64 {
+	if x != nil {
+		return x.OwnersNotKept
+	}
+	return 0
 }
 
 // The first message of a download: describes the content that follows.
@@ -1766,7 +1776,7 @@ const file_safefile_v1_common_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"n\n" +
 	"\vStageTiming\x12(\n" +
 	"\x05stage\x18\x01 \x01(\x0e2\x12.safefile.v1.StageR\x05stage\x125\n" +
-	"\bduration\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\bduration\"\xe9\x02\n" +
+	"\bduration\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\bduration\"\x91\x03\n" +
 	"\x0eMutationResult\x12)\n" +
 	"\x04file\x18\x01 \x01(\v2\x15.safefile.v1.FileInfoR\x04file\x121\n" +
 	"\brevision\x18\x02 \x01(\v2\x15.safefile.v1.RevisionR\brevision\x12'\n" +
@@ -1777,7 +1787,9 @@ const file_safefile_v1_common_proto_rawDesc = "" +
 	"\btrace_id\x18\x06 \x01(\tR\atraceId\x120\n" +
 	"\x06stages\x18\a \x03(\v2\x18.safefile.v1.StageTimingR\x06stages\x12\x1a\n" +
 	"\breplayed\x18\b \x01(\bR\breplayed\x12%\n" +
-	"\x0evalidated_only\x18\t \x01(\bR\rvalidatedOnly\"\xc0\x01\n" +
+	"\x0evalidated_only\x18\t \x01(\bR\rvalidatedOnly\x12&\n" +
+	"\x0fowners_not_kept\x18\n" +
+	" \x01(\x03R\rownersNotKept\"\xc0\x01\n" +
 	"\rContentHeader\x12)\n" +
 	"\x04file\x18\x01 \x01(\v2\x15.safefile.v1.FileInfoR\x04file\x121\n" +
 	"\brevision\x18\x02 \x01(\v2\x15.safefile.v1.RevisionR\brevision\x12\x16\n" +

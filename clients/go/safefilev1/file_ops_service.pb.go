@@ -210,7 +210,7 @@ func (x *ListFilesRequest) GetPageToken() string {
 	return ""
 }
 
-// An entry whose name is not valid in a path. AdoptFile gives it another name.
+// An entry whose name is not valid in a path; AdoptFile gives it another name. Or a directory that is `unreadable`.
 type LeftOutEntry struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The path of its directory. Empty for the root.
@@ -219,8 +219,10 @@ type LeftOutEntry struct {
 	Name []byte `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	// The type. Nothing below such a directory is listed.
 	Type FileType `protobuf:"varint,3,opt,name=type,proto3,enum=safefile.v1.FileType" json:"type,omitempty"`
-	// The problem with the name, for people.
-	Reason        string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
+	// The problem, for people.
+	Reason string `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
+	// True for a directory in a recursive listing that the service's user may not list. The directory itself is in `files`.
+	Unreadable    bool `protobuf:"varint,5,opt,name=unreadable,proto3" json:"unreadable,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -283,6 +285,13 @@ func (x *LeftOutEntry) GetReason() string {
 	return ""
 }
 
+func (x *LeftOutEntry) GetUnreadable() bool {
+	if x != nil {
+		return x.Unreadable
+	}
+	return false
+}
+
 // One page of entries.
 type ListFilesResponse struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -291,7 +300,8 @@ type ListFilesResponse struct {
 	Files []*FileInfo `protobuf:"bytes,1,rep,name=files,proto3" json:"files,omitempty"`
 	// The `page_token` for the next page. Empty means that this was the last page.
 	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
-	// Entries that cannot be in `files` because of their names, sorted in the same way. Each is on one page only.
+	// Entries that cannot be in `files` because of their names, and directories whose entries cannot, sorted in the same
+	// way. Each is on one page only.
 	LeftOut       []*LeftOutEntry `protobuf:"bytes,3,rep,name=left_out,json=leftOut,proto3" json:"left_out,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3636,12 +3646,15 @@ const file_safefile_v1_file_ops_service_proto_rawDesc = "" +
 	"\trecursive\x18\x03 \x01(\bR\trecursive\x12\x1b\n" +
 	"\tpage_size\x18\x04 \x01(\x05R\bpageSize\x12\x1d\n" +
 	"\n" +
-	"page_token\x18\x05 \x01(\tR\tpageToken\"\x83\x01\n" +
+	"page_token\x18\x05 \x01(\tR\tpageToken\"\xa3\x01\n" +
 	"\fLeftOutEntry\x12\x1c\n" +
 	"\tdirectory\x18\x01 \x01(\tR\tdirectory\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\fR\x04name\x12)\n" +
 	"\x04type\x18\x03 \x01(\x0e2\x15.safefile.v1.FileTypeR\x04type\x12\x16\n" +
-	"\x06reason\x18\x04 \x01(\tR\x06reason\"\x9e\x01\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x1e\n" +
+	"\n" +
+	"unreadable\x18\x05 \x01(\bR\n" +
+	"unreadable\"\x9e\x01\n" +
 	"\x11ListFilesResponse\x12+\n" +
 	"\x05files\x18\x01 \x03(\v2\x15.safefile.v1.FileInfoR\x05files\x12&\n" +
 	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\x124\n" +

@@ -1883,8 +1883,11 @@ type RestoreProgress struct {
 	BytesPerSecond float64 `protobuf:"fixed64,15,opt,name=bytes_per_second,json=bytesPerSecond,proto3" json:"bytes_per_second,omitempty"`
 	// An estimate of the time to the end. Unset while there is none, and after the end.
 	RemainingDuration *durationpb.Duration `protobuf:"bytes,16,opt,name=remaining_duration,json=remainingDuration,proto3" json:"remaining_duration,omitempty"`
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	// How many of the restored and unchanged entries lack the owner or the group that they had, because the service does
+	// not run as root. A dry run counts only unchanged ones.
+	OwnersNotKept int64 `protobuf:"varint,17,opt,name=owners_not_kept,json=ownersNotKept,proto3" json:"owners_not_kept,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *RestoreProgress) Reset() {
@@ -2027,6 +2030,13 @@ func (x *RestoreProgress) GetRemainingDuration() *durationpb.Duration {
 		return x.RemainingDuration
 	}
 	return nil
+}
+
+func (x *RestoreProgress) GetOwnersNotKept() int64 {
+	if x != nil {
+		return x.OwnersNotKept
+	}
+	return 0
 }
 
 // One file or directory of a restore. Missing directories are created; existing ones stay as they are.
@@ -5835,7 +5845,7 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\arestore\x18\x02 \x01(\v2\x14.safefile.v1.RestoreR\arestore\x12\x1d\n" +
 	"\n" +
 	"request_id\x18\x03 \x01(\tR\trequestId\x12\x19\n" +
-	"\btrace_id\x18\x04 \x01(\tR\atraceId\"\xf9\x04\n" +
+	"\btrace_id\x18\x04 \x01(\tR\atraceId\"\xa1\x05\n" +
 	"\x0fRestoreProgress\x12/\n" +
 	"\x05state\x18\x01 \x01(\x0e2\x19.safefile.v1.RestoreStateR\x05state\x12\x1f\n" +
 	"\vfiles_total\x18\x02 \x01(\x03R\n" +
@@ -5858,7 +5868,8 @@ const file_safefile_v1_recovery_service_proto_rawDesc = "" +
 	"\x0efiles_examined\x18\r \x01(\x03R\rfilesExamined\x12(\n" +
 	"\x10files_per_second\x18\x0e \x01(\x01R\x0efilesPerSecond\x12(\n" +
 	"\x10bytes_per_second\x18\x0f \x01(\x01R\x0ebytesPerSecond\x12H\n" +
-	"\x12remaining_duration\x18\x10 \x01(\v2\x19.google.protobuf.DurationR\x11remainingDuration\"\xa2\x02\n" +
+	"\x12remaining_duration\x18\x10 \x01(\v2\x19.google.protobuf.DurationR\x11remainingDuration\x12&\n" +
+	"\x0fowners_not_kept\x18\x11 \x01(\x03R\rownersNotKept\"\xa2\x02\n" +
 	"\vRestoreItem\x12\x12\n" +
 	"\x04path\x18\x01 \x01(\tR\x04path\x122\n" +
 	"\x06action\x18\x02 \x01(\x0e2\x1a.safefile.v1.RestoreActionR\x06action\x12\x1a\n" +

@@ -27,11 +27,12 @@ export const listFiles =
       : await new SeenListing(listing, live, rights, recursive, id).page(directory, { after, count });
     return create(ListFilesResponseSchema, {
       files: files.map((info) => toFileInfo(volumeName, info)),
-      leftOut: leftOut.map(({ directory: path, name, type, problem }) => ({
+      leftOut: leftOut.map(({ directory: path, name, type, problem, isUnreadable = false }) => ({
         directory: path,
         name,
         type: FileType[type.toUpperCase() as Uppercase<EntryType>],
         reason: problem,
+        unreadable: isUnreadable,
       })),
       nextPageToken: next ? toListingToken(next, id) : "",
     });

@@ -3,7 +3,15 @@ import { batchesOf } from "../../model/each.js";
 import type { FileInfo } from "../../model/file-info.js";
 import { type FilePath, problemOfPath } from "../../model/path.js";
 import type { Files } from "../../read/query/files.js";
-import type { LeftOut, ListedPath, Listing, Page } from "../../read/query/listing.js";
+import {
+  bytesOfPath,
+  type LeftOut,
+  type ListedPath,
+  type Listing,
+  type Page,
+  unreadableAfter,
+} from "../../read/query/listing.js";
+import { isDenied } from "../../volume/denied.js";
 import type { Rights } from "../grpc/rights.js";
 
 /** How many entries are looked at together. */
@@ -44,7 +52,7 @@ export class SeenListing {
     return {
       files: page.flatMap((each) => (isLeftOut(each) ? [] : [each])),
       leftOut: page.filter(isLeftOut),
-      next: last && (isLeftOut(last) ? within(last.directory, last.name) : Buffer.from(last.path)),
+      next: last && bytesOfPath(last),
     };
   }
 
@@ -73,6 +81,11 @@ export class SeenListing {
     try {
       yield* this.below(path as FilePath, after);
     } catch (error) {
+      if (isDenied(error)) {
+        if (this.rights.mayRead(path))
+          yield* unreadableAfter(path as FilePath, after.subarray(Buffer.byteLength(path) + 1));
+        return;
+      }
       // It is no directory, or has gone meanwhile.
       if (!(error instanceof PathNotFoundError || error instanceof PathNotPlainError)) throw error;
     }

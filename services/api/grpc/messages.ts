@@ -156,6 +156,7 @@ export function toResult(
     stages: toStageTimings(timings),
     replayed: receipt.replayed,
     validatedOnly: record === undefined,
+    ownersNotKept: BigInt(receipt.unowned?.size ?? 0),
   });
 }
 

@@ -63,6 +63,7 @@ export const toProgress = (progress: RestoreProgress, rights: Rights): v1.Restor
     filesDeleted: BigInt(progress.filesDeleted),
     filesFailed: BigInt(progress.filesFailed),
     filesLeft: BigInt(progress.filesLeft),
+    ownersNotKept: BigInt(progress.ownersNotKept ?? 0),
     bytesTotal: BigInt(progress.bytesTotal),
     bytesDone: BigInt(progress.bytesDone),
     currentPath: rights.mayRead(progress.currentPath) ? progress.currentPath : "",

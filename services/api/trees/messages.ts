@@ -15,7 +15,7 @@ export const ACTIONS = {
 
 export function toTreeJob(volume: string, { job, status }: TreeJobView, rights: Rights): v1.TreeJob {
   const { action, path, target: targetPath, merge, priority, labels, identity } = job.request;
-  const { state, counting, entriesTotal, entriesDone, batchesDone } = status.progress;
+  const { state, counting, entriesTotal, entriesDone, batchesDone, ownersNotKept = 0 } = status.progress;
   const requestId = job.requestId || job.id;
   return create(v1.TreeJobSchema, {
     jobId: job.id,
@@ -27,6 +27,7 @@ export function toTreeJob(volume: string, { job, status }: TreeJobView, rights: 
       entriesTotal: BigInt(entriesTotal),
       entriesDone: BigInt(entriesDone),
       batchesDone: BigInt(batchesDone),
+      ownersNotKept: BigInt(ownersNotKept),
     },
     error: status.error && toStatus(shownStored(errorOf(status.error), rights)),
     createTime: timestampFromMs(job.createTimeMs),

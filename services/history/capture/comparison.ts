@@ -192,6 +192,9 @@ export function judge(item: Item, looked: NonNullable<Item["looked"]>, settledNs
   const { head } = item;
   item.looked = looked;
   if (looked.is === "missing") item.verdict = typeOfHead(head) ? "differs" : "same";
+  // The walk reports it, since it cannot be listed either.
+  else if (looked.is === "unreadable" && looked.code === "EACCES" && item.walked?.stat?.type === "directory")
+    item.verdict = "same";
   else if (looked.is !== "entry") {
     item.verdict = "left out";
     item.leftOut = leftOutBy(looked, item.path, item.key);

@@ -1,7 +1,8 @@
 import { PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
 import { problemOfName } from "../../model/entry-name.js";
 import type { FileInfo } from "../../model/file-info.js";
-import { type FilePath, problemOfPath } from "../../model/path.js";
+import { baseNameOf, type FilePath, parentOf, problemOfPath } from "../../model/path.js";
+import { isDenied } from "../../volume/denied.js";
 import { bytesOf, type LiveEntry } from "../../volume/live-entries.js";
 import { type EntryType, NotPlainError, unless, type Volume } from "../../volume/volume.js";
 import { Directories } from "./directories.js";
@@ -18,6 +19,8 @@ export interface LeftOut {
   readonly type: EntryType;
   /** What is wrong with the name, worded to follow "it". */
   readonly problem: string;
+  /** Stands for the entries of a directory that the service may not list, and follows that directory. */
+  readonly isUnreadable?: true;
 }
 
 export interface Page {
@@ -99,6 +102,7 @@ export class Listing {
   ): AsyncGenerator<ListedPath[]> {
     const [from = NOTHING, ...rest] = after;
     const entries = await this.entries(directory, from, isTop, id);
+    if (entries === "unreadable") return yield unreadableAfter(directory as FilePath, from);
     let isFirst = true;
     const run: ListedPath[] = [];
     for (const entry of entries) {
@@ -118,11 +122,12 @@ export class Listing {
     from: Uint8Array,
     isTop: boolean,
     id: string | undefined,
-  ): Promise<Iterable<LiveEntry>> {
+  ): Promise<Iterable<LiveEntry> | "unreadable"> {
     try {
       return (await unless(isTop ? [] : ["ENOENT", "ENOTDIR"], this.directories.read(directory, from, id))) ?? [];
     } catch (error) {
       if (error instanceof NotPlainError && !isTop) return [];
+      if (isDenied(error) && !isTop) return "unreadable";
       if (error instanceof NotPlainError) throw new PathNotPlainError({ path: directory, what: error.what });
       if (error instanceof Error && "code" in error) {
         if (error.code === "ENOENT") throw new PathNotFoundError({ path: directory });
@@ -146,10 +151,29 @@ function inDirectory(directory: FilePath | "", entry: LiveEntry): ListedPath {
   return { directory, name: bytesOf(entry), type: entry.type, problem };
 }
 
-function bytesOfPath(found: ListedPath): Uint8Array {
-  if (!isLeftOut(found)) return Buffer.from(found.path);
-  const { directory, name } = found;
-  return directory === "" ? name : Buffer.concat([Buffer.from(`${directory}/`), name]);
+/** The name under which a page token remembers that an unreadable directory was reported. It sorts before all others. */
+const REPORTED = Buffer.from([1]);
+
+/** What is left to list of an unreadable directory after its entry `name`. */
+export const unreadableAfter = (path: FilePath, name: Uint8Array): LeftOut[] =>
+  REPORTED.equals(name)
+    ? []
+    : [
+        {
+          directory: parentOf(path) as FilePath | "",
+          name: Buffer.from(baseNameOf(path)),
+          type: "directory",
+          problem: "the service's user may not list it",
+          isUnreadable: true,
+        },
+      ];
+
+/** The place of an entry in a listing. */
+export function bytesOfPath(found: LeftOut | Pick<FileInfo, "path">): Uint8Array {
+  if (!("problem" in found)) return Buffer.from(found.path);
+  const { directory, name, isUnreadable } = found;
+  const below = isUnreadable ? [Buffer.from("/"), REPORTED] : [];
+  return Buffer.concat([Buffer.from(directory && `${directory}/`), name, ...below]);
 }
 
 /** Splits a path into its components. */

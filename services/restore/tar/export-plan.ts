@@ -2,6 +2,7 @@ import { LimitExceededError, PathNotFoundError } from "../../errors/index.js";
 import { eachOf } from "../../model/each.js";
 import { ancestorsOf, type FilePath } from "../../model/path.js";
 import type { Point } from "../../read/query/timeline.js";
+import { isDenied } from "../../volume/denied.js";
 import { isUnknown, type PastParts, type PastPath, PastTree, UNCAPTURED } from "../past.js";
 import type { SourceRevision } from "../selected.js";
 import { rightsOf } from "../step.js";
@@ -12,6 +13,7 @@ import type { WrittenEntry } from "./tar-writer.js";
 import { Warnings } from "./warnings.js";
 
 const PARALLEL = 16;
+const READ_BY_ALL = 0o444;
 
 export interface ExportRequest {
   readonly path: FilePath | "";
@@ -35,7 +37,7 @@ export class ExportPlan {
   private readonly past: PastTree;
 
   constructor(
-    parts: PastParts,
+    private readonly parts: PastParts,
     private readonly request: ExportRequest,
     private readonly signal: AbortSignal,
   ) {
@@ -67,7 +69,8 @@ export class ExportPlan {
     const sources: { target: FilePath; source: SourceRevision }[] = [];
     const missing: PastPath[] = [];
     for await (const batch of this.past.within({ ...this.request, tree: true }, () => this.signal.throwIfAborted())) {
-      for (const each of batch) {
+      for (const found of batch) {
+        const each = await this.ifReadable(found);
         const { path, held } = each;
         if (held.is === "content") sources.push({ target: path, source: held.source });
         if (held.is === "content" ? held.isDoubtful : held.is !== "nothing") missing.push(each);
@@ -77,6 +80,22 @@ export class ExportPlan {
     }
     for (const each of missing.sort((one, other) => (one.path < other.path ? -1 : 1))) this.leaveOut(each);
     return sources;
+  }
+
+  /** A live file that the service may not read must be known before the size of the archive is. */
+  private async ifReadable(found: PastPath): Promise<PastPath> {
+    const { path, held } = found;
+    const { stamp, type, mode = 0 } = held.is === "content" ? held.source : {};
+    if (!stamp || type !== "file" || (mode & READ_BY_ALL) === READ_BY_ALL) return found;
+    const { volume } = this.parts;
+    try {
+      await using live = await volume.locate(path);
+      await using _file = await volume.openRead(live);
+    } catch (error) {
+      // The export meets any other error again.
+      if (isDenied(error)) return { ...found, held: { is: "unknown", why: "may not be read by the service" } };
+    }
+    return found;
   }
 
   private plan({ type, path, revision, stamp, ...source }: SourceRevision): Planned {

@@ -205,6 +205,11 @@ export class Heads {
       );
     if (stats?.type !== "file" || stats.sizeBytes !== content.sizeBytes || !sameRights(content, stats)) return false;
     if (this.hasSeen(head, stats)) return true;
+    // What the service may not read cannot be shown to be the head. So it is not replaced, and is listed all the same.
+    return (await unless(["EACCES"], this.hasContentOf(head, content, live, stats))) ?? false;
+  }
+
+  private async hasContentOf(head: Head, content: Content, live: Name, stats: Stat): Promise<boolean> {
     const { path, inode, mtimeNs } = head.change;
     const { operation } = head.record;
     const seen = this.seen.get(path);

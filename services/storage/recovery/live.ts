@@ -5,6 +5,7 @@ import { NO_OPERATION, type OperationId } from "../../model/operation.js";
 import { type FilePath, pathHash } from "../../model/path.js";
 import { type Left, leavesNothing } from "../../model/record.js";
 import {
+  codeOf,
   ignoreNotPlain,
   type LiveName,
   type Name,
@@ -82,9 +83,12 @@ export class Live {
     const examined = this.volume.examine(path, content?.sizeBytes ?? 0);
     const live = await unless(["ENOENT"], examined).catch((error: unknown) => {
       if (error instanceof NotPlainError) return "outside" as const;
+      if (codeOf(error) === "EACCES") return "unreadable" as const;
       throw error;
     });
     if (live === "outside") return true;
+    // It cannot be compared, so it is published again. That fails, too, if its directory is the obstacle.
+    if (live === "unreadable") return false;
     if (!live) return leavesNothing(left);
     const { stat, xattrs, acl, sha256 } = live;
     if (stat.type === "directory" && left.directoryBefore) return await this.hasRights(path, left, stat);
@@ -120,7 +124,7 @@ export class Live {
   }
 
   private async digestAt(live: LiveName, sizeBytes: number): Promise<Buffer | undefined> {
-    const handle = await unless(["ENOENT"], this.volume.openRead(live)).catch(ignoreNotPlain);
+    const handle = await unless(["ENOENT", "EACCES"], this.volume.openRead(live)).catch(ignoreNotPlain);
     if (!handle) return undefined;
     await using open = handle;
     return await digestOf(open, sizeBytes);

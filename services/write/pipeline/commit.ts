@@ -72,7 +72,9 @@ export class Commit {
     else announcement.finished();
     locked.committed();
     for (const [part, file] of verified.files.entries()) if (file) this.remember(file, operation.id, published[part]);
-    return { operation: operation.id, requestId: operation.requestId, record, replayed: false };
+    const unowned = base.paths.filter((_, part) => (verified.files[part] ?? verified.directories[part])?.isUnowned);
+    const paths = unowned.length > 0 && { unowned: new Set(unowned.map(({ intent }) => intent.path)) };
+    return { operation: operation.id, requestId: operation.requestId, record, replayed: false, ...paths };
   }
 
   /**

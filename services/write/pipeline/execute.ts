@@ -18,12 +18,13 @@ import { LinkMetError } from "./link-met.js";
 import type { LockedOperation } from "./locked-operation.js";
 import type { Plan } from "./plan.js";
 import type { Prepared, PreparedPath } from "./prepare.js";
-import { FilePermissions, type NewDirectory } from "./rights.js";
+import { FilePermissions, isUnowned, type NewDirectory } from "./rights.js";
 import type { Staged, StagedFile } from "./staged.js";
 import { stageLink } from "./staged-link.js";
 
 /** Files of one operation that are filled at once. Each keeps one or two chunks in memory. */
 const PARALLEL = 16;
+const OWNER_READS = 0o400;
 
 /** What was written into a staged file. */
 interface Written {
@@ -109,11 +110,9 @@ export class Execute {
     const kept = before && { mode: intent.mode ?? before.mode, rights: intent.rights ?? before.rights };
     const { mode, rights } = await this.rights.ofDirectory({ ...intent, ...kept });
     const name = this.volume.control(`${attempt.stagedAt}/${directoryLeaf(part)}`);
-    return {
-      mode,
-      before,
-      rights: await this.volume.setRights(name, mode, { ...rights, owner: intent.owner ?? rights.owner }),
-    };
+    const owner = intent.owner ?? rights.owner;
+    const given = await this.volume.setRights(name, mode, { ...rights, owner });
+    return { mode, before, rights: given, isUnowned: isUnowned(owner, given.owner) };
   }
 
   private async fill(
@@ -165,17 +164,21 @@ export class Execute {
     for (const name of intent.xattrs?.remove ?? []) delete xattrs[name];
     const wanted = { ...rights, owner: intent.owner ?? owner, xattrs, mtimeNs, isNow: intent.mtimeNs === undefined };
     const filled = held && (await draft.fill(held, wanted));
-    if (!held) await handle.setAttributes(wanted);
+    // The store copies the staged file by its name, so a mode that shuts out its owner has to wait for that.
+    const isShut = !written.body && !(mode & OWNER_READS);
+    if (!held) await handle.setAttributes(isShut ? { ...wanted, mode: mode | OWNER_READS } : wanted);
     // Only on a local volume, and only for contents in the journal, does the record make the change durable. All other
     // staged files are flushed themselves (I1), on a network volume while the record is journaled.
     if (written.body && !("inline" in written.body)) await handle.sync();
     else if (written.body && this.volume.kind === "network") handle.beginSync();
     // The commit point needs the bytes on the disk. Waiting there would also hold up the calls of other operations.
     else if (written.body && !held) await handle.writeBack();
-    const { body: kept, inspected } = written.body
+    const { body: kept, inspected: readBack } = written.body
       ? { body: written.body, inspected: filled }
       : await this.keep(plan, locked, handle, part, bases.length, sizeBytes);
     const body = borrowing && "object" in kept ? { ...kept, loan: borrowing.loan } : kept;
+    if (isShut) await handle.setAttributes({ ...wanted, xattrs: {}, acl: undefined }).then(() => handle.sync());
+    const inspected = isShut ? readBack && { ...readBack, stat: await handle.stat() } : readBack;
     const stats = inspected?.stat ?? (await handle.stat());
     const content: Content = {
       sha256,
@@ -187,7 +190,8 @@ export class Execute {
       xattrs,
       body,
     };
-    return { base, live, handle, content, prefixes, inode: stats.inode, mtimeNs: stats.mtimeNs, inspected };
+    const made = { inode: stats.inode, mtimeNs: stats.mtimeNs, isUnowned: isUnowned(wanted.owner, stats.owner) };
+    return { base, live, handle, content, prefixes, inspected, ...made };
   }
 
   private mtimeOf({ intent, mtimeNs }: PathBase, bases: readonly PathBase[], timeMs: number): bigint {

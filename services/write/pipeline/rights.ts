@@ -26,10 +26,15 @@ const isSameFile = ({ path, kind, source, owner }: Placed): boolean =>
       ? kind === "MOVE"
       : source?.from === "base");
 
+/** Whether the kernel has refused the owner or the group that an entry was to get. */
+export const isUnowned = (wanted: FileOwner | undefined, given: FileOwner): boolean =>
+  wanted !== undefined && (wanted.uid !== given.uid || wanted.gid !== given.gid);
+
 /** Permission bits and rights of a new directory. */
 export interface NewDirectory {
   readonly mode: number;
   readonly rights: DirectoryRights;
+  readonly isUnowned?: boolean;
   /** Those that the directory has now, if it exists and is changed in place. */
   readonly before?: Omit<NewDirectory, "before"> | undefined;
 }

@@ -3,7 +3,7 @@ import type { Attributes, Volume } from "../../volume/volume.js";
 import type { PathBase } from "./base.js";
 import { LinkMetError } from "./link-met.js";
 import type { LockedOperation } from "./locked-operation.js";
-import { FilePermissions } from "./rights.js";
+import { FilePermissions, isUnowned } from "./rights.js";
 import type { StagedFile } from "./staged.js";
 
 /**
@@ -28,5 +28,13 @@ export async function stageLink(
   if (volume.kind === "network") await volume.syncDirectory(volume.control(attempt.stagedAt));
   const content = linkContent(target, stat.owner);
   const made = { inode: stat.inode, mtimeNs: stat.mtimeNs, readBack: await volume.readLink(name) };
-  return { base, live: undefined, handle: undefined, content, inspected: undefined, ...made };
+  return {
+    base,
+    live: undefined,
+    handle: undefined,
+    content,
+    inspected: undefined,
+    isUnowned: isUnowned(wanted, stat.owner),
+    ...made,
+  };
 }

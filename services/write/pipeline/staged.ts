@@ -15,6 +15,8 @@ export interface StagedFile {
   readonly content: Content;
   /** For the appends of a group: the digests of the file up to the end of each rider's. */
   readonly prefixes?: readonly Uint8Array[] | undefined;
+  /** It could not get the owner or the group that it should have. */
+  readonly isUnowned: boolean;
   readonly inode: bigint;
   readonly mtimeNs: bigint;
   /** What was read back after the last write; undefined if the stage `verify` has to read it. */

@@ -90,7 +90,7 @@ export class Walk {
   }
 
   passLeftOut(entry: LeftOutEntry): void {
-    this.pass(leftOutOf(entry).path, "has a name that is no valid path");
+    this.pass(leftOutOf(entry).path, entry.unreadable ? entry.reason : "has a name that is no valid path");
   }
 
   /** The facts that end an answer. Without `next`, the walk has come to its end. */
@@ -123,7 +123,11 @@ export class Walk {
 
   private stopAtLeftOut(leftOut: LeftOutEntry, pageToken: string): Stop {
     const { directory, name } = leftOut;
-    const key = Buffer.concat([Buffer.from(directory && `${directory}/`), name]).toString("latin1");
+    const key = Buffer.concat([
+      Buffer.from(directory && `${directory}/`),
+      name,
+      Buffer.from(leftOut.unreadable ? "/" : ""),
+    ]).toString("latin1");
     return { position: { pageToken, key }, relative: relativeOfLeftOut(leftOut, this.top), leftOut };
   }
 }

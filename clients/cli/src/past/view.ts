@@ -46,7 +46,14 @@ export function viewOf({ client, output, signal }: CommandContext, flags: PointF
 function leftOutOf({ path, note }: PathNote): LeftOutEntry {
   const at = path.lastIndexOf("/");
   const [directory, name] = [path.slice(0, Math.max(0, at)), Buffer.from(path.slice(at + 1) || ".")];
-  return { $typeName: "safefile.v1.LeftOutEntry", directory, name, type: FileType.UNSPECIFIED, reason: note };
+  return {
+    $typeName: "safefile.v1.LeftOutEntry",
+    directory,
+    name,
+    type: FileType.UNSPECIFIED,
+    reason: note,
+    unreadable: false,
+  };
 }
 
 const withoutHistorySentence = (files: number): string =>

@@ -1,10 +1,11 @@
 import { randomUUID } from "node:crypto";
 import { posix } from "node:path";
-import { FileType, SafefileError, type TreeStep } from "@safefile/client";
+import { FileType, type MutationResult, SafefileError, type TreeStep } from "@safefile/client";
 import { type CommandContext, filePath } from "../command-context.js";
 import { type ExcludeFlags, excludesOf, type IsExcluded, NONE_EXCLUDED } from "../excludes.js";
 import { CliError, EXIT, failureOf } from "../failure.js";
 import { timeOf } from "../put-file.js";
+import { ownersDocument } from "../shown.js";
 import { isEmpty, readBoth } from "./comparison.js";
 import { planOf, stepOf } from "./plan.js";
 import { isOvertaken, Releases } from "./releases.js";
@@ -68,14 +69,15 @@ export async function deploy(context: CommandContext, local: string, typed: stri
   const switching = [releases.linkStep(release), releases.noteStep(release, previous)];
   if (isAdopted)
     switching.push(...adoptionSteps(target, releases.pathOf(previous!)), releases.noteStep(previous!, undefined));
+  const results: MutationResult[] = [];
   try {
     // A switch that the caller may not make is refused before anything is sent.
     await transfer(context, "", switching, { ...flags, dryRun: true });
     const { lockId } = flags;
     const checking = { validateOnly: true, signal: context.signal, ...(lockId && { lockId }) };
     await context.client.remove(releases.markOf(release), checking).catch(unlessNotFound);
-    await build(context, releases, steps, flags);
-    if (!flags.dryRun) await switchTo(context, releases, release, switching, flags);
+    results.push(...(await build(context, releases, steps, flags)));
+    if (!flags.dryRun) results.push(await switchTo(context, releases, release, switching, flags));
   } catch (error) {
     if (!isOvertaken(error)) throw explained(error, context);
     const details = [failureOf(error, context.address).message];
@@ -95,7 +97,14 @@ export async function deploy(context: CommandContext, local: string, typed: stri
       `safefile: ${path} led to ${Buffer.from(found.linkTarget)}, which is no release; its log has that link`,
     );
   await output.item(
-    { ...document, release, previous: previous ?? null, switched: !flags.dryRun, removed },
+    {
+      ...document,
+      ...ownersDocument(...results),
+      release,
+      previous: previous ?? null,
+      switched: !flags.dryRun,
+      removed,
+    },
     `${path} ${flags.dryRun ? "would be" : "is"} release ${release}: ${line}${removalText(removed, flags)}${back}`,
   );
   if (failure) throw new CliError(`The switch is done, but an old release stays: ${failure}`, EXIT.partial);
@@ -150,8 +159,9 @@ async function build(
   releases: Releases,
   all: readonly TreeStep[],
   flags: DeployFlags,
-): Promise<void> {
+): Promise<MutationResult[]> {
   const { client, signal } = context;
+  const results: MutationResult[] = [];
   const label = `deploy ${releases.path}`;
   const batches = batchesOf(all);
   let salt = "";
@@ -161,13 +171,16 @@ async function build(
         ...flags,
         requestId: flags.dryRun ? randomUUID() : resumableId(steps, flags, releases.found?.etag, salt),
       });
-    if (!(await send()).result.replayed) continue;
+    const { result } = await send();
+    results.push(result);
+    if (!result.replayed) continue;
     // An earlier run has built the same, and that may have been deleted since.
     const last = steps.at(-1)!;
     if (await client.stat(last.action === "copy" ? last.target : last.path, { signal }).catch(unlessNotFound)) continue;
     salt = randomUUID();
-    await send();
+    results.push((await send()).result);
   }
+  return results;
 }
 
 async function switchTo(
@@ -176,10 +189,10 @@ async function switchTo(
   release: number,
   steps: readonly TreeStep[],
   flags: DeployFlags,
-): Promise<void> {
+): Promise<MutationResult> {
   const quiet = { ...context, progress: false };
   try {
-    await transfer(quiet, "", [...steps, releases.unmarkStep(release)], flags);
+    return (await transfer(quiet, "", [...steps, releases.unmarkStep(release)], flags)).result;
   } catch (error) {
     // If this fails, too, the next deploy removes the release.
     if (error instanceof SafefileError && isOvertaken(error))

@@ -8,8 +8,8 @@ import { piecesOf } from "./digests.js";
 import type { SourceEntry, SourceTree } from "./source-tree.js";
 import type { TargetTree } from "./target-tree.js";
 
-/** The owner keeps these rights to a directory, or a replica that is not root could put nothing into it. */
-export const OWNER = 0o700;
+/** The owner keeps these rights to a directory, or a replica that is not root could not list it. */
+export const OWNER = 0o500;
 /** The service sets a time to within this many nanoseconds. */
 const TIME_ERROR_NS = 2_000n;
 /** Some file systems cut a time down to one of these units. */
@@ -34,17 +34,18 @@ export interface Plan {
   /** In an order that also works in batches. Each step holds only while its path is as it was listed. */
   readonly changes: readonly Change[];
   readonly unchanged: number;
-  /** Entries that `delete` should remove, and that the service cannot. */
+  /** Entries that `delete` should remove and the service cannot, and directories that it may not list. */
   readonly leftOut: readonly LeftOut[];
 }
 
 /** The changes that make `target` equal to `source`. Throws when something in their way has to stay. */
 export function planOf(source: SourceTree, target: TargetTree, options: PlanOptions): Plan {
-  const { removals, occupied, leftOut } = extrasOf(source, target, options);
+  const { removals, occupied, leftOut, unreadable } = extrasOf(source, target, options);
   const changes: Change[] = [];
   const replaced = new Set<string>();
   let unchanged = 0;
   for (const [relative, entry] of source) {
+    if (unreadable.size > 0 && [relative, ...ancestorsOf(relative)].some((each) => unreadable.has(each))) continue;
     const path = target.pathOf(relative);
     const there = target.entries.get(relative);
     if (there && nameOf(FileType, there.type) !== entry.type) {
@@ -65,6 +66,7 @@ export function planOf(source: SourceTree, target: TargetTree, options: PlanOpti
 /** Decides about all that only the target has. `occupied` has the directories in which some of that stays. */
 function extrasOf(source: SourceTree, target: TargetTree, { delete: deletes, isExcluded }: PlanOptions) {
   const occupied = new Set<string>();
+  const unreadable = new Set<string>();
   const leftOut: LeftOut[] = [];
   const removals: Change[] = [];
   const keepAbove = (relative: string): void => {
@@ -79,7 +81,9 @@ function extrasOf(source: SourceTree, target: TargetTree, { delete: deletes, isE
         EXIT.conflict,
       );
     keepAbove(relative);
-    if (deletes && !isExcluded(relative, entry.type === FileType.DIRECTORY)) leftOut.push(leftOutOf(entry));
+    if (entry.unreadable) for (const set of [occupied, unreadable]) set.add(relative);
+    const isNeeded = deletes || (entry.unreadable && source.has(relative));
+    if (isNeeded && !isExcluded(relative, entry.type === FileType.DIRECTORY)) leftOut.push(leftOutOf(entry));
   }
   for (const [relative, there] of [...target.entries].reverse()) {
     if (source.has(relative)) continue;
@@ -90,7 +94,7 @@ function extrasOf(source: SourceTree, target: TargetTree, { delete: deletes, isE
     if (!isUnwanted || type === "other" || occupied.has(relative)) keepAbove(relative);
     else removals.push({ action: "delete", path, type, step: { action: "remove", path, ...conditionOf(there) } });
   }
-  return { removals, occupied, leftOut };
+  return { removals, occupied, leftOut, unreadable };
 }
 
 function checkReplaceable({ path, type }: FileInfo, relative: string, isOccupied: boolean, options: PlanOptions): void {

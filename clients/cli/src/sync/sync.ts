@@ -4,6 +4,7 @@ import { type CommandContext, volumePath } from "../command-context.js";
 import { type ExcludeFlags, excludesOf } from "../excludes.js";
 import { CliError, EXIT } from "../failure.js";
 import { leftOutLine, leftOutSentence } from "../left-out.js";
+import { ownersDocument } from "../shown.js";
 import { filesOf, isEmpty, readBoth } from "./comparison.js";
 import { type Plan, planOf } from "./plan.js";
 import { listChanges, type ReportFlags, summaryOf } from "./report.js";
@@ -90,10 +91,13 @@ async function report(
   const operationIds = flags.dryRun ? [] : results.map(({ operationId }) => operationId);
   const undos = operationIds.toReversed().map((id) => output.proposal`undo --operation ${id} --keep-times`);
   const undo = undos.length > 0 ? `; undo with ${undos.join(", then ")}` : "";
-  await output.item({ ...document, leftOut: plan.leftOut.length, operationIds }, `${root || "."}: ${line}${undo}`);
+  await output.item(
+    { ...document, ...ownersDocument(...results), leftOut: plan.leftOut.length, operationIds },
+    `${root || "."}: ${line}${undo}`,
+  );
   if (plan.leftOut.length > 0)
     throw new CliError(
-      `${leftOutSentence(plan.leftOut.length)} \`safefile adopt\` gives such an entry a valid name.`,
+      `${leftOutSentence(plan.leftOut.length)} \`safefile adopt\` mends a name that is not valid.`,
       EXIT.partial,
     );
 }

@@ -40,16 +40,18 @@ class ListFilesRequest(_message.Message):
     def __init__(self, volume: _Optional[str] = ..., path: _Optional[str] = ..., recursive: _Optional[bool] = ..., page_size: _Optional[int] = ..., page_token: _Optional[str] = ...) -> None: ...
 
 class LeftOutEntry(_message.Message):
-    __slots__ = ("directory", "name", "type", "reason")
+    __slots__ = ("directory", "name", "type", "reason", "unreadable")
     DIRECTORY_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
     TYPE_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
+    UNREADABLE_FIELD_NUMBER: _ClassVar[int]
     directory: str
     name: bytes
     type: _common_pb2.FileType
     reason: str
-    def __init__(self, directory: _Optional[str] = ..., name: _Optional[bytes] = ..., type: _Optional[_Union[_common_pb2.FileType, str]] = ..., reason: _Optional[str] = ...) -> None: ...
+    unreadable: bool
+    def __init__(self, directory: _Optional[str] = ..., name: _Optional[bytes] = ..., type: _Optional[_Union[_common_pb2.FileType, str]] = ..., reason: _Optional[str] = ..., unreadable: _Optional[bool] = ...) -> None: ...
 
 class ListFilesResponse(_message.Message):
     __slots__ = ("files", "next_page_token", "left_out")

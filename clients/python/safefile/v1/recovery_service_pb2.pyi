@@ -337,7 +337,7 @@ class StartRestoreResponse(_message.Message):
     def __init__(self, restore_id: _Optional[str] = ..., restore: _Optional[_Union[Restore, _Mapping]] = ..., request_id: _Optional[str] = ..., trace_id: _Optional[str] = ...) -> None: ...
 
 class RestoreProgress(_message.Message):
-    __slots__ = ("state", "files_total", "files_done", "files_restored", "files_skipped", "files_deleted", "files_failed", "bytes_total", "bytes_done", "current_path", "counting", "files_left", "files_examined", "files_per_second", "bytes_per_second", "remaining_duration")
+    __slots__ = ("state", "files_total", "files_done", "files_restored", "files_skipped", "files_deleted", "files_failed", "bytes_total", "bytes_done", "current_path", "counting", "files_left", "files_examined", "files_per_second", "bytes_per_second", "remaining_duration", "owners_not_kept")
     STATE_FIELD_NUMBER: _ClassVar[int]
     FILES_TOTAL_FIELD_NUMBER: _ClassVar[int]
     FILES_DONE_FIELD_NUMBER: _ClassVar[int]
@@ -354,6 +354,7 @@ class RestoreProgress(_message.Message):
     FILES_PER_SECOND_FIELD_NUMBER: _ClassVar[int]
     BYTES_PER_SECOND_FIELD_NUMBER: _ClassVar[int]
     REMAINING_DURATION_FIELD_NUMBER: _ClassVar[int]
+    OWNERS_NOT_KEPT_FIELD_NUMBER: _ClassVar[int]
     state: RestoreState
     files_total: int
     files_done: int
@@ -370,7 +371,8 @@ class RestoreProgress(_message.Message):
     files_per_second: float
     bytes_per_second: float
     remaining_duration: _duration_pb2.Duration
-    def __init__(self, state: _Optional[_Union[RestoreState, str]] = ..., files_total: _Optional[int] = ..., files_done: _Optional[int] = ..., files_restored: _Optional[int] = ..., files_skipped: _Optional[int] = ..., files_deleted: _Optional[int] = ..., files_failed: _Optional[int] = ..., bytes_total: _Optional[int] = ..., bytes_done: _Optional[int] = ..., current_path: _Optional[str] = ..., counting: _Optional[bool] = ..., files_left: _Optional[int] = ..., files_examined: _Optional[int] = ..., files_per_second: _Optional[float] = ..., bytes_per_second: _Optional[float] = ..., remaining_duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
+    owners_not_kept: int
+    def __init__(self, state: _Optional[_Union[RestoreState, str]] = ..., files_total: _Optional[int] = ..., files_done: _Optional[int] = ..., files_restored: _Optional[int] = ..., files_skipped: _Optional[int] = ..., files_deleted: _Optional[int] = ..., files_failed: _Optional[int] = ..., bytes_total: _Optional[int] = ..., bytes_done: _Optional[int] = ..., current_path: _Optional[str] = ..., counting: _Optional[bool] = ..., files_left: _Optional[int] = ..., files_examined: _Optional[int] = ..., files_per_second: _Optional[float] = ..., bytes_per_second: _Optional[float] = ..., remaining_duration: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., owners_not_kept: _Optional[int] = ...) -> None: ...
 
 class RestoreItem(_message.Message):
     __slots__ = ("path", "action", "revision", "source_revision", "size_bytes", "error", "type", "note")

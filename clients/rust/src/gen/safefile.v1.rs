@@ -227,6 +227,10 @@ pub struct MutationResult {
     /// True when nothing was changed because the request said `validate_only`.
     #[prost(bool, tag="9")]
     pub validated_only: bool,
+    /// How many files, links and directories did not get the owner or the group that they should have kept, because the
+    /// service does not run as root. Zero when `replayed` or `validated_only`, and from a server up to version 0.3.0.
+    #[prost(int64, tag="10")]
+    pub owners_not_kept: i64,
 }
 /// The first message of a download: describes the content that follows.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -1994,7 +1998,7 @@ pub struct ListFilesRequest {
     #[prost(string, tag="5")]
     pub page_token: ::prost::alloc::string::String,
 }
-/// An entry whose name is not valid in a path. AdoptFile gives it another name.
+/// An entry whose name is not valid in a path; AdoptFile gives it another name. Or a directory that is `unreadable`.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct LeftOutEntry {
     /// The path of its directory. Empty for the root.
@@ -2006,9 +2010,12 @@ pub struct LeftOutEntry {
     /// The type. Nothing below such a directory is listed.
     #[prost(enumeration="FileType", tag="3")]
     pub r#type: i32,
-    /// The problem with the name, for people.
+    /// The problem, for people.
     #[prost(string, tag="4")]
     pub reason: ::prost::alloc::string::String,
+    /// True for a directory in a recursive listing that the service's user may not list. The directory itself is in `files`.
+    #[prost(bool, tag="5")]
+    pub unreadable: bool,
 }
 /// One page of entries.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -2020,7 +2027,8 @@ pub struct ListFilesResponse {
     /// The `page_token` for the next page. Empty means that this was the last page.
     #[prost(string, tag="2")]
     pub next_page_token: ::prost::alloc::string::String,
-    /// Entries that cannot be in `files` because of their names, sorted in the same way. Each is on one page only.
+    /// Entries that cannot be in `files` because of their names, and directories whose entries cannot, sorted in the same
+    /// way. Each is on one page only.
     #[prost(message, repeated, tag="3")]
     pub left_out: ::prost::alloc::vec::Vec<LeftOutEntry>,
 }
@@ -4049,6 +4057,10 @@ pub struct RestoreProgress {
     /// An estimate of the time to the end. Unset while there is none, and after the end.
     #[prost(message, optional, tag="16")]
     pub remaining_duration: ::core::option::Option<::prost_types::Duration>,
+    /// How many of the restored and unchanged entries lack the owner or the group that they had, because the service does
+    /// not run as root. A dry run counts only unchanged ones.
+    #[prost(int64, tag="17")]
+    pub owners_not_kept: i64,
 }
 /// One file or directory of a restore. Missing directories are created; existing ones stay as they are.
 #[derive(Clone, PartialEq, ::prost::Message)]
@@ -5554,6 +5566,9 @@ pub struct TreeJobProgress {
     /// The batches that are committed. Zero means that the job has changed nothing so far.
     #[prost(int64, tag="5")]
     pub batches_done: i64,
+    /// As in MutationResult, for all batches. It lacks a batch whose replica died right after the commit.
+    #[prost(int64, tag="6")]
+    pub owners_not_kept: i64,
 }
 /// A job that moves, deletes or copies a tree in batches.
 #[derive(Clone, PartialEq, ::prost::Message)]
