@@ -15,7 +15,6 @@ import {
 } from "../storage/journal/packed.js";
 import type { Checkpoint } from "../storage/journal/record.js";
 import { ContentCorruptError, ownerOf, type PackedContents } from "../storage/objects/store.js";
-import { codeOf } from "../volume/volume.js";
 import { HeadTables } from "./heads/head-tables.js";
 import { isScattered, Layouts } from "./loans/layouts.js";
 import { type ListedPack, type Manifest, newestFirst, packsOf } from "./manifest.js";
@@ -228,7 +227,7 @@ export class Archive implements Packed, PackedContents {
           for (const { first, last, firstTimeMs, isRemoved } of await this.packs.ranges(pack, path))
             if (isRemoved) found.push({ first, last, fromMs: firstTimeMs });
         } catch (error) {
-          if (!isPackDamage(error) && codeOf(error) !== "ESTALE") throw fromPack(error);
+          if (!isPackDamage(error)) throw fromPack(error);
           isWhole = false;
         }
       }

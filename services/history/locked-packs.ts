@@ -17,7 +17,7 @@ async function lockedPacks<Pack extends Pick<ListedPack, "name">>(
   const locked: Pack[] = [];
   for (const pack of packs) {
     const name = volume.control(`${PACKS_DIRECTORY}/${pack.name}`);
-    const header = await unless(["ENOENT", "ESTALE", "EIO"], volume.readPiece(name, HEADER_BYTES, 0));
+    const header = await unless(["ENOENT", "EIO"], volume.readPiece(name, HEADER_BYTES, 0));
     const id = header && keyIdOf(Buffer.from(header));
     if (id !== undefined && !keys.some((key) => key.id === id)) locked.push(pack);
   }

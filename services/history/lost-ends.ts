@@ -58,7 +58,7 @@ export async function hasLostEnd(dependencies: HistoryDependencies, incarnation:
 }
 
 async function* lastOperations(volume: Volume, isFormat2: boolean): AsyncGenerator<OperationId> {
-  const list = async (name: string) => (await unless(["ESTALE", "ENOTDIR"], volume.list(volume.control(name)))) ?? [];
+  const list = async (name: string) => (await unless(["ENOTDIR"], volume.list(volume.control(name)))) ?? [];
   for (const shard of (await namesIn(volume, "batons")).filter((name) => SHARD.test(name)))
     for (const leaf of (await list(`batons/${shard}`)).filter((name) => SHARD.test(name) === isFormat2))
       for (const name of await list(`batons/${shard}/${leaf}`)) {

@@ -3,7 +3,8 @@ import type { OperationId } from "../model/operation.js";
 import { removeTree } from "../storage/protocol/names.js";
 import { renameOnce } from "../volume/repeats.js";
 import { orFromReserve } from "../volume/spending.js";
-import { succeeded, unless, type Volume } from "../volume/volume.js";
+import { readWhole } from "../volume/stale-names.js";
+import { succeeded, type Volume } from "../volume/volume.js";
 import { decodeManifest, EMPTY, encodeManifest, type Manifest } from "./manifest.js";
 import { treesFreed, withDue } from "./retention/due.js";
 import { spoilsInstant } from "./snapshots/keeping.js";
@@ -226,13 +227,8 @@ export class Manifests {
   }
 
   private async read(name: string, copy: string): Promise<Manifest | undefined> {
-    const read = async (): Promise<Manifest | undefined> => {
-      await using handle = await this.volume.openRead(this.volume.control(copy));
-      const bytes = Buffer.alloc((await handle.stat()).sizeBytes);
-      await handle.read(bytes, 0);
-      return decodeManifest(name, bytes);
-    };
-    return await unless(["ENOENT", "ESTALE"], read());
+    const bytes = await readWhole(this.volume, this.volume.control(copy));
+    return bytes && decodeManifest(name, bytes);
   }
 
   private async write(name: string, manifest: Manifest, directory: string): Promise<void> {

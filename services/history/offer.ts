@@ -6,7 +6,7 @@
 import { eachOf } from "../model/each.js";
 import { type FilePath, pathHash } from "../model/path.js";
 import { shardOf } from "../storage/protocol/baton.js";
-import { unless, type Volume } from "../volume/volume.js";
+import type { Volume } from "../volume/volume.js";
 import { isClaimed } from "./claims/tree-claim.js";
 import type { HistoryDependencies } from "./dependencies.js";
 import type { Manifest } from "./manifest.js";
@@ -25,10 +25,7 @@ export const declineOffer = (manifests: Manifests, path: FilePath): Promise<bool
 
 /** Those of `paths` that have a directory for a baton. */
 export async function hotAmong(volume: Volume, paths: readonly FilePath[]): Promise<Set<FilePath>> {
-  const list = async (name: string): Promise<Set<string>> => {
-    const once = () => volume.list(volume.control(name));
-    return new Set((await unless(["ESTALE"], once())) ?? (await once()));
-  };
+  const list = async (name: string): Promise<Set<string>> => new Set(await volume.list(volume.control(name)));
   const hot = new Set<FilePath>();
   // A shard that is made after this listing has only batons that are made after it.
   const shards = await list("batons");

@@ -4,7 +4,7 @@ import { NO_OPERATION } from "../model/operation.js";
 import { batonName } from "../storage/protocol/baton.js";
 import { GONE } from "../storage/protocol/baton-files.js";
 import { namesIn, removeTree } from "../storage/protocol/names.js";
-import { succeeded, unless } from "../volume/volume.js";
+import { succeeded } from "../volume/volume.js";
 import type { HistoryDependencies } from "./dependencies.js";
 
 const PARALLEL = 16;
@@ -51,6 +51,6 @@ export async function removeOldBatons(
       if (await succeeded(volume.rename(volume.control(batonName(baton)), volume.control(kept)), GONE))
         warn(`a baton of format 2 is kept as ${kept}`, new Error(`no pack has its operation ${baton.last}`));
     }
-    await unless(["ESTALE"], removeTree(volume, directory));
+    await removeTree(volume, directory);
   });
 }

@@ -211,7 +211,7 @@ export class Sweep {
     for (const name of await this.list(directory)) {
       if (!(await isGarbage(name))) continue;
       // An NFS client keeps an open file under a hidden name until it is closed. The next sweep meets what is left.
-      if (await isRedundant(name)) await unless(["EBUSY", "ESTALE"], removeTree(volume, `${directory}/${name}`));
+      if (await isRedundant(name)) await unless(["EBUSY"], removeTree(volume, `${directory}/${name}`));
       else found.push((await keepFound(volume, `${directory}/${name}`).catch(unlessFull)) ?? "");
       isChanged = true;
     }

@@ -41,9 +41,9 @@ export class Witness {
     const nameOf = (each: number) => volume.control(`witness.${each}`);
     const [newest = 0, ...older] = await this.epochs();
     if (newest >= epoch) return;
-    const isMoved = newest > 0 && (await succeeded(volume.rename(nameOf(newest), nameOf(epoch)), ["ENOENT", "ESTALE"]));
+    const isMoved = newest > 0 && (await succeeded(volume.rename(nameOf(newest), nameOf(epoch)), ["ENOENT"]));
     if (!isMoved) await succeeded(volume.createWith(nameOf(epoch), "", false), ["EEXIST"]);
-    for (const each of older) await succeeded(volume.unlink(nameOf(each)), ["ENOENT", "ESTALE"]);
+    for (const each of older) await succeeded(volume.unlink(nameOf(each)), ["ENOENT"]);
   }
 
   /** Highest first. There are several after two replicas have raised it at once. */

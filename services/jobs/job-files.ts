@@ -3,7 +3,8 @@ import { ulid } from "ulid";
 import { SafeOperationError } from "../errors/index.js";
 import { removeTree } from "../storage/protocol/names.js";
 import { linkOnce, renameOnce } from "../volume/repeats.js";
-import { type Name, succeeded, unless, type Volume } from "../volume/volume.js";
+import { readWhole } from "../volume/stale-names.js";
+import { type Name, succeeded, type Volume } from "../volume/volume.js";
 import type { JobKind } from "./job.js";
 
 const DIGEST_LETTERS = 64;
@@ -93,10 +94,8 @@ export class JobFiles {
 
   /** Undefined when there is no such file. Throws JobDamagedError. */
   async find<Value>(name: string): Promise<Value | undefined> {
-    await using handle = await unless(["ENOENT"], this.volume.openRead(this.at(name)));
-    if (!handle) return undefined;
-    const bytes = Buffer.alloc((await handle.stat()).sizeBytes);
-    await handle.read(bytes, 0);
+    const bytes = await readWhole(this.volume, this.at(name));
+    if (!bytes) return undefined;
     const json = bytes.subarray(DIGEST_LETTERS + 1);
     if (bytes.toString("latin1", 0, DIGEST_LETTERS) !== hash("sha256", json))
       throw new JobDamagedError(this.kind, name);

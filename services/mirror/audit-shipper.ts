@@ -74,7 +74,7 @@ export class AuditShipper {
       await using handle = await volume.openFollowed(volume.control(place));
       return await readAt(handle, from, to - from);
     };
-    const bytes = await unless(["ENOENT", "ESTALE"], read());
+    const bytes = await unless(["ENOENT"], read());
     if (bytes?.length !== to - from) return false;
     const key = pieceKey(place, from, to);
     await store.put(key, sealed(sealer, key, [bytes]), signal);
@@ -95,7 +95,7 @@ export class AuditShipper {
           await using handle = await volume.openFollowed(volume.control(segment.name));
           return await handle.stat();
         };
-        const sizeBytes = (await unless(["ENOENT", "ESTALE"], stat()))?.sizeBytes ?? 0;
+        const sizeBytes = (await unless(["ENOENT"], stat()))?.sizeBytes ?? 0;
         if (sizeBytes > from) tails.push({ segment, from, sizeBytes, isOpen });
         else if (!isOpen) shipped.set(segment.name, Number.POSITIVE_INFINITY);
       }

@@ -1,10 +1,8 @@
-import { buffer } from "node:stream/consumers";
 import type { Current } from "../history/manifests.js";
 import { beatMs } from "../history/members.js";
-import { bytesOf } from "../history/verify/scope.js";
 import { isIncarnationId } from "../model/operation.js";
 import { namesIn } from "../storage/protocol/names.js";
-import { unless } from "../volume/volume.js";
+import { readWhole } from "../volume/stale-names.js";
 import type { MirroredParts } from "./dependencies.js";
 import type { State } from "./state.js";
 
@@ -54,7 +52,7 @@ export class Cuts {
     for (const leaf of ((await volume.list(volume.control(SCHEDULES))) ?? []).sort()) {
       if (!/^[0-9a-f]{64}$/.test(leaf)) continue;
       const place = `${SCHEDULES}/${leaf}`;
-      const bytes = await unless(["ENOENT", "ESTALE"], buffer(bytesOf(volume, volume.control(place))));
+      const bytes = await readWhole(volume, volume.control(place));
       if (bytes) schedules.push({ place, text: bytes.toString() });
     }
     return { manifestName: name, manifest, schedules, timeMs, cutMs: Math.max(timeMs, Date.now()) };

@@ -1,6 +1,7 @@
 import type { FilePath } from "../model/path.js";
 import { readHandle } from "../storage/objects/store.js";
 import { outsideEtagOf } from "../storage/protocol/heads.js";
+import { isStale } from "../volume/stale-names.js";
 import { type Stat, unless, type Volume } from "../volume/volume.js";
 
 /** Names one state of a file that has no revision. Its etag is not enough: a program can set the modification time back. */
@@ -19,8 +20,12 @@ export async function liveFile(volume: Volume, path: FilePath, stamp: string, ch
   const read = async function* (): AsyncGenerator<Uint8Array> {
     await using again = await locate();
     await using handle = again && (await unless(["ENOENT"], volume.openRead(again)));
-    if (handle) yield* readHandle(handle, 0, stat.sizeBytes);
-    if (!handle || !hasStamp(await handle.stat(), stamp)) throw changed();
+    try {
+      if (handle) yield* readHandle(handle, 0, stat.sizeBytes);
+      if (!handle || !hasStamp(await handle.stat(), stamp)) throw changed();
+    } catch (error) {
+      throw isStale(error) ? changed() : error;
+    }
   };
   const link = stat.type === "symlink" ? await volume.readLink(name) : undefined;
   const after = link && (await volume.stat(name));

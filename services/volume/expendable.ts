@@ -1,5 +1,6 @@
-import { mkdir, readdir, readFile, rename, unlink, writeFile } from "node:fs/promises";
+import { mkdir, readdir, rename, unlink, writeFile } from "node:fs/promises";
 import { pulse } from "./pulse.js";
+import { readWhole } from "./stale-names.js";
 import { succeeded, unless, type Volume } from "./volume.js";
 
 /**
@@ -9,7 +10,10 @@ import { succeeded, unless, type Volume } from "./volume.js";
 export class ExpendableFiles {
   private readonly at: string;
 
-  constructor(volume: Volume, directory: string) {
+  constructor(
+    private readonly volume: Volume,
+    directory: string,
+  ) {
     this.at = volume.control(directory).at;
   }
 
@@ -19,9 +23,9 @@ export class ExpendableFiles {
 
   /** Throws ENOENT for a file that is missing. */
   async read(name: string): Promise<string> {
-    const read = (): Promise<string> => pulse.watch(readFile(`${this.at}/${name}`, "utf8"));
-    // On a network volume the first attempt may meet the file that another host has just replaced.
-    return (await unless(["ESTALE", "ENOENT"], read())) ?? (await read());
+    const bytes = await readWhole(this.volume, { at: `${this.at}/${name}` });
+    if (!bytes) throw Object.assign(new Error(`ENOENT: ${name} is missing`), { code: "ENOENT" });
+    return bytes.toString();
   }
 
   /** Creates or overwrites a file, and makes the directory where it is missing. */

@@ -1,13 +1,16 @@
 import type { FileCalls } from "./calls.js";
 import { release } from "./handle.js";
 import { OPEN_PLAIN } from "./native.js";
-import { isStale } from "./steady.js";
+import { staleIfDropped } from "./stale-names.js";
+import { again } from "./steady.js";
 import { codeOf, type Name, NotPlainError } from "./volume.js";
 
-const OPEN_ATTEMPTS_MAX = 5;
-
 /** Opens a plain file. Throws NotPlainError for anything else, without following a symlink or waiting for a FIFO (I12). */
-export async function openPlainFd(calls: FileCalls, name: Name, access: number, attempt = 1): Promise<number> {
+export async function openPlainFd(calls: FileCalls, name: Name, access: number): Promise<number> {
+  return await again(() => openOnce(calls, name, access))(name.at);
+}
+
+async function openOnce(calls: FileCalls, name: Name, access: number): Promise<number> {
   const fd = await calls.open(name.at, access | OPEN_PLAIN).catch((error: unknown) => {
     const code = codeOf(error);
     if (code === "ELOOP") throw new NotPlainError(name.at, "symlink");
@@ -21,8 +24,6 @@ export async function openPlainFd(calls: FileCalls, name: Name, access: number, 
     throw new NotPlainError(name.at, type === "directory" ? "directory" : "special");
   } catch (error) {
     await release(calls, fd);
-    // Another host has replaced the file since it was opened.
-    if (isStale(error) && attempt < OPEN_ATTEMPTS_MAX) return await openPlainFd(calls, name, access, attempt + 1);
-    throw error;
+    throw staleIfDropped(error);
   }
 }

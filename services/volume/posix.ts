@@ -23,8 +23,9 @@ import { giveRights, readAcl, setRights } from "./rights.js";
 import { CONTROL, openRoot } from "./root.js";
 import { NFS, withoutSillyRenames } from "./silly-renames.js";
 import { PosixSpace } from "./space.js";
+import { isStale, staleIfDropped, withoutStaleNames } from "./stale-names.js";
 import { secondsOf } from "./stat.js";
-import { steady } from "./steady.js";
+import { again, steady } from "./steady.js";
 import { makeLink, readLink } from "./symlinks.js";
 import { thread, threadVolumes } from "./thread.js";
 import {
@@ -102,7 +103,8 @@ export class PosixVolume implements Volume {
       caches,
     );
     if (calls === thread) threadVolumes.set(volume, { root, control, onDurabilityError });
-    return caches && type === NFS ? withoutSillyRenames(volume) : volume;
+    if (!caches) return volume;
+    return withoutStaleNames(type === NFS ? withoutSillyRenames(volume) : volume);
   }
 
   control(name: string): Name {
@@ -308,11 +310,18 @@ export class PosixVolume implements Volume {
   }
 
   async syncDirectory(name: Name): Promise<void> {
-    const fd = await this.calls.open(name.at, constants.O_RDONLY | constants.O_DIRECTORY);
+    const sync = (at: string): Promise<void> => this.syncDirectoryOnce(at);
+    await (this.caches ? again(sync) : sync)(name.at);
+  }
+
+  private async syncDirectoryOnce(at: string): Promise<void> {
+    const fd = await this.calls.open(at, constants.O_RDONLY | constants.O_DIRECTORY);
     try {
       await fsync(fd);
-    } catch (error) {
-      throw failed(this.onDurabilityError, error);
+    } catch (cause) {
+      // A directory that another host has removed has no names to lose.
+      const error = this.caches ? staleIfDropped(cause) : undefined;
+      throw isStale(error) ? error : failed(this.onDurabilityError, cause);
     } finally {
       await release(this.calls, fd);
     }

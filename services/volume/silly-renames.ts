@@ -5,18 +5,20 @@
  */
 import { dirname } from "node:path";
 import { NameGates } from "./name-gates.js";
+import { isLive } from "./stale-names.js";
 import { type Handle, type LiveName, type Name, succeeded, type Volume } from "./volume.js";
 
 /** The type of NFS in statfs(2). */
 export const NFS = 0x6969;
 
-const isLive = (name: Name): name is LiveName => "path" in name;
+const keyOf = (name: Name): string => (isLive(name) ? name.path : name.at);
 
-/** Wraps a volume, so that this process never uses a live file while it replaces it. */
+/** Wraps a volume, so that this process never uses a file while it replaces it: a live one, or one such as its checkpoint. */
 export function withoutSillyRenames<Real extends Volume>(real: Real): Real {
   const gates = new NameGates();
-  const use = <T>(name: Name, call: () => Promise<T>): Promise<T> =>
-    isLive(name) ? gates.use(name.path, call) : call();
+  const use = <T>(name: Name, call: () => Promise<T>): Promise<T> => gates.use(keyOf(name), call);
+  const open = (name: Name, call: () => Promise<Handle>): Promise<Handle> =>
+    use(name, async () => revocable(gates, keyOf(name), await call()));
   const guarded: Partial<Volume> = {
     find: (path) => gates.use(path, () => real.find(path)),
     refresh: (path) => gates.use(path, () => real.refresh(path)),
@@ -28,13 +30,10 @@ export function withoutSillyRenames<Real extends Volume>(real: Real): Real {
     readLink: (name) => use(name, () => real.readLink(name)),
     acl: (name) => use(name, () => real.acl(name)),
     copyDurably: (source, target) => use(source, () => real.copyDurably(source, target)),
-    openRead: (name) =>
-      use(name, async () => {
-        const handle = await real.openRead(name);
-        return isLive(name) ? revocable(gates, name.path, handle) : handle;
-      }),
+    openRead: (name) => open(name, () => real.openRead(name)),
+    openFollowed: (name) => open(name, () => real.openFollowed(name)),
     rename: (source, target) =>
-      isLive(target) ? gates.change(target.path, () => replace(real, source, target)) : real.rename(source, target),
+      gates.change(keyOf(target), () => (isLive(target) ? replace(real, source, target) : real.rename(source, target))),
   };
   return Object.assign(Object.create(real) as Real, guarded);
 }

@@ -21,7 +21,7 @@ export interface LiveName extends Name, AsyncDisposable {
  * The calls that make or remove a live name also work in a read-only directory of the service's user (lifts.ts). With
  * this form of the name, and with `isGuarded`, they fail there.
  */
-export const guarded = ({ at, path }: LiveName): Name & Pick<LiveName, "path"> => ({ at, path });
+export const guarded = (live: LiveName): Name & Pick<LiveName, "path"> => ({ ...live });
 
 /** Which way a change renames a file: from `.safefile` to its live path, or from there into `.safefile` to delete it. */
 export type Direction = "in" | "out";

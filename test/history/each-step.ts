@@ -10,7 +10,8 @@ import { openFormat } from "../../services/storage/protocol/format.js";
 import type { VolumeKind } from "../../services/volume/kind.js";
 import { FakeDisk, failure } from "../sim/fake-disk.js";
 import { FakeRedis, FakeRedisClient } from "../sim/fake-redis.js";
-import { FakeVolume, type Meddling, UNDISTURBED } from "../sim/fake-volume.js";
+import { FakeVolume } from "../sim/fake-volume.js";
+import { type Meddling, UNDISTURBED } from "../sim/meddling.js";
 import { randomFrom } from "../storage/protocol/scheduler.js";
 import { INLINE } from "./kept.js";
 

@@ -6,13 +6,14 @@ import { open, readdir, readFile } from "node:fs/promises";
 import type { Intent } from "../../services/model/operation-request.js";
 import type { FilePath } from "../../services/model/path.js";
 import { setXattr } from "../../services/volume/native.js";
-import { isStale } from "../../services/volume/steady.js";
+import { isStale } from "../../services/volume/stale-names.js";
 import type { Handle, Name } from "../../services/volume/volume.js";
 import { Cleanup } from "../support/cleanup.js";
 import { type Core, refusal, type Tamper, toRemove, toWrite, World } from "../support/core.js";
 import { startRedis } from "../support/redis.js";
 import { BATON_CASES } from "./batons.js";
 import { newDirectory, type SharedVolume } from "./shared-volume.js";
+import { STALE_CASES } from "./stale-names.js";
 
 /** The cores of two replicas, each with its own mount of an empty volume. */
 export interface Pair {
@@ -78,6 +79,7 @@ async function fencedWhileOpen(
 
 export const CASES: Readonly<Record<string, (pair: Pair) => Promise<void>>> = {
   ...BATON_CASES,
+  ...STALE_CASES,
 
   async "I3: a create that was fenced before its link publishes nothing"({ one, rival, roots }) {
     const other = await rival();

@@ -3,7 +3,7 @@ import { DrainingError, SafeOperationError } from "../../services/errors/index.j
 import type { Intent, Source } from "../../services/model/operation-request.js";
 import type { FilePath } from "../../services/model/path.js";
 import type { Engine } from "../../services/replica/engine.js";
-import { codeOf } from "../../services/volume/volume.js";
+import { codeOf, unless } from "../../services/volume/volume.js";
 import { type Simulation, Violation } from "./cluster.js";
 import type { Asked, Attempt, Request } from "./ledger.js";
 import { LINK, PATHS } from "./paths.js";
@@ -167,6 +167,7 @@ export class Client {
   }
 
   private judge(error: unknown): void {
+    this.world.judgeStale(error);
     // Another change that failed has removed the directory it had made, just when this change was about to use it.
     if (error instanceof SafeOperationError && error.outcome === "NOT_COMMITTED" && VANISHED.test(String(error.cause)))
       this.world.count("a directory vanished");
@@ -181,7 +182,10 @@ export class Client {
         const { handle, info } = await engine.files.open(path as FilePath);
         await using open = handle;
         const buffer = Buffer.alloc(8192);
-        const content = buffer.toString("utf8", 0, await open.read(buffer, 0));
+        const sizeBytes = await unless(["ESTALE"], open.read(buffer, 0));
+        // Another host has replaced the file. A real call goes on in the store (services/api/reading.ts).
+        if (sizeBytes === undefined) return { revision: info.revision, etag: info.etag };
+        const content = buffer.toString("utf8", 0, sizeBytes);
         if (!info.externallyChanged && info.revision > 0) {
           this.world.count("read a revision");
           const { content: kept } = await engine.revisions.find(path as FilePath, info.revision);

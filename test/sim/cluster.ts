@@ -4,14 +4,16 @@ import { isOperationId, isRepair, type OperationId } from "../../services/model/
 import { JournalCorruptError } from "../../services/storage/journal/reader.js";
 import { isDamage } from "../../services/storage/protocol/heads.js";
 import type { ProcessIdentity } from "../../services/volume/process.js";
+import { withoutStaleNames } from "../../services/volume/stale-names.js";
 import type { DurabilityError } from "../../services/volume/volume.js";
 import { randomFrom } from "../storage/protocol/scheduler.js";
 import { BatonWatch } from "./baton-watch.js";
 import { FakeDisk, type Flavour, failure, type LiveChange } from "./fake-disk.js";
 import { FakeRedis } from "./fake-redis.js";
-import { FakeVolume, type Meddling } from "./fake-volume.js";
+import { FakeVolume } from "./fake-volume.js";
 import { textOf } from "./inode.js";
 import { Ledger } from "./ledger.js";
+import { DroppedError, type Meddling } from "./meddling.js";
 import { type Happening, Mishaps } from "./mishaps.js";
 import { PATHS } from "./paths.js";
 import { Replica } from "./replica.js";
@@ -139,6 +141,12 @@ export class Simulation {
     this.failure ??= error;
   }
 
+  /** No mishap makes a mount stale. So a file that lost its name while it was open must fail no call and no background work. */
+  judgeStale(error: unknown): void {
+    for (let cause = error; cause instanceof Error; cause = cause.cause)
+      if (cause instanceof DroppedError) this.fail(new Violation("a stale name has failed a reader", { cause: error }));
+  }
+
   /** The replicas that serve now. */
   get serving(): Replica[] {
     return this.slots.filter((each): each is Replica => each?.isServing === true && each.isAlive);
@@ -185,6 +193,11 @@ export class Simulation {
       // The protocol handles a lost reply to a rename or link. For other calls the server remembers its answers for a
       // while.
       losesReply: (call) => (call === "rename" || call === "link") && this.mishaps.strikes("reply", "reply lost"),
+      // NFS says ESTALE, and GlusterFS says either.
+      dropsOpenFile: () => {
+        this.happen("open file dropped");
+        return this.chance(0.7) ? "ESTALE" : "ENOENT";
+      },
       splitsListing: (name) => HOT_DIRECTORY.test(name) && this.chance(0.5),
       onDurabilityError: (error: DurabilityError) => leave(String(error.cause)),
     };
@@ -193,9 +206,10 @@ export class Simulation {
       this.note(`${actor.name} redis ${command}`);
       if (this.isRedisAway) throw new Error("Connection is closed.");
     };
+    const volume = new FakeVolume(this.disk, this.kind, bootId, meddling);
     replica = new Replica(slot, {
       actor,
-      volume: new FakeVolume(this.disk, this.kind, bootId, meddling),
+      volume: this.kind === "network" ? withoutStaleNames(volume) : volume,
       redis: this.redis,
       redisMeddling: {
         turn: redisTurn,
@@ -221,6 +235,7 @@ export class Simulation {
         const isTrue = error instanceof JournalCorruptError && this.unflushed.has(error.at.incarnation);
         if (error instanceof assert.AssertionError || error instanceof TypeError || (isDamage(error) && !isTrue))
           this.fail(error);
+        this.judgeStale(error);
         this.count(`warned: ${what.replace(/ [0-9A-Z]{26}/, "")}`);
         this.note(`${actor.name} warns: ${what}: ${String(error)}`);
       },

@@ -16,7 +16,7 @@ export const statOf = (disk: FakeDisk, inode: Inode): Stat => ({
   ctimeNs: inode.ctimeNs,
 });
 
-/** An open file of the fake disk, which stays usable when its names are gone. */
+/** An open file of the fake disk, which on a local volume stays usable when its names are gone. */
 export class FakeHandle implements Handle {
   private syncing: Promise<void> | undefined;
 
@@ -56,7 +56,7 @@ export class FakeHandle implements Handle {
   }
 
   read(into: Uint8Array, position: number): Promise<number> {
-    return this.volume.step("read", this.name, () =>
+    return this.volume.onOpen("read", this.name, this.inode, () =>
       position < this.inode.content.length ? this.inode.content.copy(into, 0, position) : 0,
     );
   }
@@ -90,7 +90,7 @@ export class FakeHandle implements Handle {
   }
 
   stat(): Promise<Stat> {
-    return this.volume.step("fstat", this.name, () => statOf(this.disk, this.inode));
+    return this.volume.onOpen("fstat", this.name, this.inode, () => statOf(this.disk, this.inode));
   }
 
   async inspect(sizeBytes: number): Promise<Inspected> {

@@ -20,29 +20,10 @@ import {
 import { type FakeDisk, failure, type Place } from "./fake-disk.js";
 import { FakeHandle, statOf } from "./fake-handle.js";
 import { DirectoryInode, FileInode, LinkInode } from "./inode.js";
-
-/** Disturbs the calls of one replica, as the seed decides. */
-export interface Meddling {
-  /** Called before each call. Waits for its turn, and may throw so that the call is not made. */
-  turn(call: string, name: string): Promise<void>;
-  /** Whether this flush fails. */
-  failsFlush(name: string): boolean;
-  /** Whether the reply to this change of a name is lost, so that the client sends it again. */
-  losesReply(call: string): boolean;
-  /** Whether this listing takes two steps. Then it may miss a name that changes meanwhile, or show both ends of a rename. */
-  splitsListing?(name: string): boolean;
-  /** Called after a failed flush, when nothing more may be acknowledged. */
-  onDurabilityError(error: DurabilityError): void;
-}
-
-export const UNDISTURBED: Meddling = {
-  turn: async () => undefined,
-  failsFlush: () => false,
-  losesReply: () => false,
-  onDurabilityError: () => undefined,
-};
+import { DroppedError, type Meddling, UNDISTURBED } from "./meddling.js";
 
 const WALK_ATTEMPTS_MAX = 16;
+const SMALL_BYTES_MAX = 4096;
 
 /** A name: a directory, and the names to follow from there at each call. */
 interface FakeName extends Name {
@@ -87,8 +68,20 @@ export class FakeVolume implements Volume {
    */
   private naming(call: string, name: Name, work: () => void): Promise<void> {
     return this.step(call, name.at, () => {
+      const before = this.disk.find(this.place(name));
       work();
+      if (before?.links === 0) before.lastUnlinker = this.bootId;
       if (this.meddling.losesReply(call)) work();
+    });
+  }
+
+  /** Makes one system call on an open file. A file server keeps a file without a name only for the host that removed it. */
+  onOpen<T>(call: string, name: string, file: FileInode, work: () => T): Promise<T> {
+    return this.step(call, name, () => {
+      const isDropped = this.kind === "network" && file.links === 0 && file.lastUnlinker !== this.bootId;
+      const code = isDropped ? this.meddling.dropsOpenFile?.() : undefined;
+      if (code) throw new DroppedError(code, `${call} ${name}`);
+      return work();
     });
   }
 
@@ -234,8 +227,8 @@ export class FakeVolume implements Volume {
   }
 
   async readSmall(name: Name): Promise<string | undefined> {
-    const file = await unless(["ENOENT"], this.plainFile(name));
-    return file && this.step("read", name.at, () => file.content.toString());
+    const bytes = await unless(["ENOENT"], this.readPiece(name, SMALL_BYTES_MAX, 0));
+    return bytes && Buffer.from(bytes).toString();
   }
 
   touch(name: Name): Promise<void> {

@@ -20,6 +20,8 @@ export class Inode {
   mtimeNs: bigint;
   ctimeNs: bigint;
   flushedMtimeNs: bigint | undefined;
+  /** The boot id of the host that took its last name; undefined for another program. */
+  lastUnlinker: string | undefined;
   /** The rights that survive a power cut for certain. */
   durableRights: Rights;
 

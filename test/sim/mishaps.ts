@@ -18,6 +18,7 @@ export const HAPPENINGS = [
   "read failed",
   "flush failed",
   "reply lost",
+  "open file dropped",
   "outside write",
   "outside delete",
   "time jumped",

@@ -1,10 +1,12 @@
 /** The files of a large transaction below `trees/<operation>/`, and the plan by which any replica can publish it. */
+
 import { hash } from "node:crypto";
 import type { DirectoryRights } from "../../model/acl.js";
 import type { OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import { rightsFromText, rightsToText } from "../../storage/journal/record.js";
-import { type Stat, unless, type Volume } from "../../volume/volume.js";
+import { readWhole } from "../../volume/stale-names.js";
+import type { Stat, Volume } from "../../volume/volume.js";
 import type { Pages } from "./tree-claim.js";
 
 export const TREES = "trees";
@@ -98,13 +100,7 @@ export async function readPage<Each extends Phase>(
   page: number,
 ): Promise<Steps[Each][]> {
   const name = pageName(operation, phase, page);
-  const read = async (): Promise<string> => {
-    await using handle = await volume.openRead(volume.control(name));
-    const bytes = Buffer.alloc((await handle.stat()).sizeBytes);
-    await handle.read(bytes, 0);
-    return bytes.toString();
-  };
-  const text = (await unless(["ENOENT", "ESTALE"], read())) ?? "";
+  const text = (await readWhole(volume, volume.control(name)))?.toString() ?? "";
   const json = text.slice(DIGEST_LENGTH);
   if (!text.startsWith(`${hash("sha256", json)}\n`)) throw new PlanLostError(`.safefile/${name} is missing or damaged`);
   return phase === "rights" ? JSON.parse(json).map(rightsOf) : JSON.parse(json);

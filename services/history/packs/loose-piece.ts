@@ -10,6 +10,6 @@ export async function readLoose(volume: Volume, piece: Piece, at: number, into: 
     await using handle = await volume.openRead(volume.control(name));
     return await handle.read(wanted, piece.offset + at);
   };
-  if ((await unless(["ENOENT", "ESTALE"], read())) === wanted.length) return wanted.length;
+  if ((await unless(["ENOENT"], read())) === wanted.length) return wanted.length;
   throw new PackDamagedError(piece.pack.name, 0, `a content that it has left in ${name} is missing or cut short`);
 }

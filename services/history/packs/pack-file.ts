@@ -1,6 +1,7 @@
 import { fromBinary } from "@bufbuild/protobuf";
 import { PackDirectorySchema } from "../../gen/safefile/storage/v1/pack_pb.js";
 import { freeBuffer } from "../../model/spent-buffers.js";
+import { untilFresh } from "../../volume/stale-names.js";
 import { codeOf, type Handle, type Name, type Volume } from "../../volume/volume.js";
 import { BlockKind, rawBytesOf, type Unreadable, unseal } from "./block.js";
 import { headersOf, isHeaderOf, walkBlocks } from "./block-walk.js";
@@ -218,10 +219,9 @@ async function onFile<T>(volume: Volume, { name }: Pick<PackRef, "name">, use: (
   // A repair also reads packs in `found/`.
   const file = volume.control(name.includes("/") ? name : `${PACKS_DIRECTORY}/${name}`);
   try {
-    return await use(file);
+    // A repair replaces a pack under its name.
+    return await untilFresh(() => use(file));
   } catch (error) {
-    // ESTALE: another host has removed the file while it was open here. If it is still there, that proves no loss.
-    const isGone = codeOf(error) === "ENOENT" || (codeOf(error) === "ESTALE" && !(await volume.isThere(file)));
-    throw isGone ? new PackMissingError(name) : error;
+    throw codeOf(error) === "ENOENT" ? new PackMissingError(name) : error;
   }
 }

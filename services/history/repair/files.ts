@@ -1,4 +1,5 @@
 /** Looks at a volume of which anything may be missing or unreadable. */
+import { readWhole } from "../../volume/stale-names.js";
 import { unless, type Volume } from "../../volume/volume.js";
 import { GONE, isUnreadable } from "../verify/scope.js";
 
@@ -9,10 +10,7 @@ export const listed = async (volume: Volume, directory: string): Promise<string[
 /** Undefined for a file that is missing. One on a bad sector counts as empty. */
 export async function readAll(volume: Volume, name: string): Promise<Buffer | undefined> {
   try {
-    await using handle = await unless(GONE, volume.openRead(volume.control(name)));
-    if (!handle) return undefined;
-    const bytes = Buffer.alloc((await handle.stat()).sizeBytes);
-    return bytes.subarray(0, await handle.read(bytes, 0));
+    return await unless(GONE, readWhole(volume, volume.control(name)));
   } catch (error) {
     if (!isUnreadable(error)) throw error;
     return Buffer.alloc(0);

@@ -40,7 +40,7 @@ async function* batonsBelow(scope: VerifyContext, shard: string): AsyncGenerator
     for (const inner of await shardsIn(scope, shard)) yield* await batons.format2.allIn(inner);
     return;
   }
-  const list = async (name: string) => (await unless(["ESTALE", "ENOTDIR"], volume.list(volume.control(name)))) ?? [];
+  const list = async (name: string) => (await unless(["ENOTDIR"], volume.list(volume.control(name)))) ?? [];
   for (const hash of (await list(shard)).filter(isPathHash)) {
     const baton = newestBaton({ hash }, await list(`${shard}/${hash}`));
     if (baton) yield baton;

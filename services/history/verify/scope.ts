@@ -69,6 +69,7 @@ export function heldIn({
   );
 }
 
+/** ESTALE: another file has taken the name of the one that was being read. */
 export const GONE = ["ENOENT", "ENOTDIR", "ESTALE"];
 
 /** A bad sector, or a checksum of the file system that does not match. */

@@ -1,7 +1,8 @@
 import { ulid } from "ulid";
 import type { LeaseId } from "../../model/operation.js";
 import { renameOnce } from "../../volume/repeats.js";
-import { type Name, succeeded, unless, type Volume } from "../../volume/volume.js";
+import { readWhole } from "../../volume/stale-names.js";
+import { type Name, succeeded, type Volume } from "../../volume/volume.js";
 import { type LockServer, textOf, tuplesOf } from "../leases/server.js";
 import { conflict, type Target } from "../leases/target.js";
 import { listServer } from "../leases/view.js";
@@ -68,11 +69,7 @@ export class LockRecords {
   }
 
   private async textOf(leaf: string): Promise<string | undefined> {
-    const handle = await unless(["ENOENT"], this.volume.openRead(this.name(leaf)));
-    if (!handle) return undefined;
-    await using open = handle;
-    const buffer = Buffer.alloc((await open.stat()).sizeBytes);
-    return buffer.toString("utf8", 0, await open.read(buffer, 0));
+    return (await readWhole(this.volume, this.name(leaf)))?.toString();
   }
 
   /** Whether the lock has its file at this moment. */

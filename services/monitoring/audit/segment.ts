@@ -55,13 +55,9 @@ export interface SegmentContents {
 
 /** Reads a segment from `offset` on; a negative one counts from the end. Undefined when the segment has been removed. */
 export async function readSegment(volume: Volume, segment: Segment, offset = 0): Promise<SegmentContents | undefined> {
-  const handle = await unless(["ENOENT"], volume.openFollowed(volume.control(segment.name)));
-  if (!handle) return undefined;
-  await using open = handle;
-  const { sizeBytes } = await open.stat();
-  const from = offset < 0 ? Math.max(0, sizeBytes + offset) : Math.min(offset, sizeBytes);
-  const room = Buffer.allocUnsafe(Math.min(sizeBytes - from, READ_BYTES_MAX));
-  const bytes = room.subarray(0, await open.read(room, from));
+  const read = await unless(["ENOENT"], readFrom(volume, segment, offset));
+  if (!read) return undefined;
+  const { sizeBytes, from, bytes } = read;
   const found: { frame: Frame; at: number }[] = [];
   for await (const each of inTurns(framesIn(bytes, segment))) found.push(each);
   const durableSequence = found.at(-1)?.frame.durableSequence ?? 0;
@@ -76,6 +72,14 @@ export async function readSegment(volume: Volume, segment: Segment, offset = 0):
     end = at + FRAME_HEADER_BYTES + frame.payload.length;
   }
   return { frames, sizeBytes, endOffset: from + end, isDamaged };
+}
+
+async function readFrom(volume: Volume, { name }: Segment, offset: number) {
+  await using open = await volume.openFollowed(volume.control(name));
+  const { sizeBytes } = await open.stat();
+  const from = offset < 0 ? Math.max(0, sizeBytes + offset) : Math.min(offset, sizeBytes);
+  const room = Buffer.allocUnsafe(Math.min(sizeBytes - from, READ_BYTES_MAX));
+  return { sizeBytes, from, bytes: room.subarray(0, await open.read(room, from)) };
 }
 
 /** All valid frames, also those behind damage. No text of a caller can pass for one, since JSON has no zero bytes. */

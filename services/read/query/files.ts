@@ -6,7 +6,7 @@ import type { FilePath } from "../../model/path.js";
 import { type Baton, batonDirectory } from "../../storage/protocol/baton.js";
 import type { Batons } from "../../storage/protocol/batons.js";
 import { etagOf, type Head, type Heads, ignoreDamage, outsideEtagOf } from "../../storage/protocol/heads.js";
-import { isStale } from "../../volume/steady.js";
+import { isStale } from "../../volume/stale-names.js";
 import { type Handle, type LiveName, NotPlainError, type Stat, unless, type Volume } from "../../volume/volume.js";
 import type { Lineage } from "./lineage.js";
 

@@ -1,6 +1,7 @@
 import { type IncarnationId, incarnationBytes, type OperationId, partsOf } from "../../model/operation.js";
 import { renameOnce } from "../../volume/repeats.js";
 import { orFromReserve } from "../../volume/spending.js";
+import { readWhole } from "../../volume/stale-names.js";
 import { type Name, succeeded, unless, type Volume } from "../../volume/volume.js";
 import { decodeFrame, encodeHeader, FrameType } from "../journal/frame.js";
 import type { Packed } from "../journal/packed.js";
@@ -34,13 +35,9 @@ export class Checkpoints {
   }
 
   private async readFile(incarnation: IncarnationId): Promise<Checkpoint | undefined> {
-    const handle = await unless(["ENOENT"], this.volume.openRead(this.volume.control(checkpointName(incarnation))));
-    if (!handle) return undefined;
-    await using open = handle;
-    const { sizeBytes } = await open.stat();
-    if (sizeBytes > 2 * this.recordBytesMax) return undefined;
-    const bytes = Buffer.alloc(sizeBytes);
-    await open.read(bytes, 0);
+    const name = this.volume.control(checkpointName(incarnation));
+    const bytes = await readWhole(this.volume, name, 2 * this.recordBytesMax);
+    if (!bytes) return undefined;
     const frame = decodeFrame(bytes, 0, incarnationBytes(incarnation), this.recordBytesMax);
     if (typeof frame !== "object" || frame.type !== FrameType.checkpoint) return undefined;
     return decodeCheckpoint(frame.sequence, frame.payload);

@@ -33,7 +33,7 @@ export class Holes {
   async behind(incarnation: IncarnationId, from: Place): Promise<Place | undefined> {
     for (const segment of await this.segmentsOf(incarnation, from.segment)) {
       const start = { ...from, segment, offset: segment === from.segment ? from.offset : 0 };
-      const found = await this.search(incarnation, start);
+      const found = await unless(["ENOENT"], this.search(incarnation, start));
       if (found) return found;
     }
     return undefined;
@@ -44,8 +44,7 @@ export class Holes {
     const { segment, sequence = 0 } = from;
     const id = incarnationBytes(incarnation);
     const name = volume.control(segmentName(incarnation, segment));
-    await using handle = await unless(["ENOENT"], volume.openFollowed(name));
-    if (!handle) return undefined;
+    await using handle = await volume.openFollowed(name);
     // Windows overlap by the largest record, so that none hides on a seam.
     const window = Buffer.allocUnsafe(WINDOW_BYTES + FRAME_HEADER_BYTES + recordBytesMax);
     for (let { offset } = from; ; offset += WINDOW_BYTES) {

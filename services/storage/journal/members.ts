@@ -33,7 +33,7 @@ export const touchMember = (volume: Volume, incarnation: IncarnationId): Promise
 /** The incarnations that are not closed, oldest first. */
 export async function membersOf(volume: Volume): Promise<IncarnationId[]> {
   const lists = [];
-  for (const each of MEMBER_DIRECTORIES) lists.push(await unless(["ESTALE"], volume.list(volume.control(each))));
+  for (const each of MEMBER_DIRECTORIES) lists.push(await volume.list(volume.control(each)));
   assert(lists.some(Boolean), ".safefile/incarnations is missing, so the volume is damaged");
   return [...new Set(lists.flatMap((names) => names ?? []))].filter(isIncarnationId).sort();
 }

@@ -95,7 +95,8 @@ export class JournalReader {
   private async readWindow(windowBytes: number): Promise<LocatedFrame[]> {
     const frames: LocatedFrame[] = [];
     try {
-      return await this.readInto(frames, windowBytes);
+      // A segment that compaction removes meanwhile ends as one that was gone before.
+      return (await unless(["ENOENT"], this.readInto(frames, windowBytes))) ?? [];
     } catch (error) {
       const last = frames.at(-1);
       if (!last || !(error instanceof JournalCorruptError)) throw error;
@@ -107,9 +108,7 @@ export class JournalReader {
 
   private async readInto(frames: LocatedFrame[], windowBytes: number): Promise<LocatedFrame[]> {
     const name = this.volume.control(segmentName(this.incarnation, this.segment));
-    const handle = await unless(["ENOENT"], this.volume.openFollowed(name));
-    if (!handle) return [];
-    await using open = handle;
+    await using open = await this.volume.openFollowed(name);
     const window = Buffer.allocUnsafe(windowBytes);
     const bytes = window.subarray(0, await open.read(window, this.offset));
     let at = 0;

@@ -114,7 +114,7 @@ export class Store {
     const object = `${operation}.${suffix}`;
     const shard = await this.makeShard(object);
     const linked = linkOnce(this.volume, this.objectName(body.object), this.objectName(object));
-    if (!(await succeeded(linked, ["ENOENT", "ESTALE", "EMLINK", "EPERM"]))) return undefined;
+    if (!(await succeeded(linked, ["ENOENT", "EMLINK", "EPERM"]))) return undefined;
     await this.volume.syncDirectory(shard);
     return object;
   }
@@ -227,8 +227,7 @@ export class Store {
         yield chunk;
       }
     } catch (error) {
-      const code = codeOf(error);
-      if (code !== "ENOENT" && !(code === "ESTALE" && (await this.packed.holds(content)))) throw error;
+      if (codeOf(error) !== "ENOENT") throw error;
       yield* this.packed.read(content, position, to);
     }
   }

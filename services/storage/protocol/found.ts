@@ -14,8 +14,7 @@ export async function keepFound(volume: Volume, name: string): Promise<string | 
   await makeFound(volume);
   // The same name may come twice, and a rename would replace the first.
   const kept = `${FOUND}/${ulid()}.${name.replaceAll("/", ".")}`;
-  if (!(await succeeded(volume.rename(volume.control(name), volume.control(kept)), ["ENOENT", "ESTALE"])))
-    return undefined;
+  if (!(await succeeded(volume.rename(volume.control(name), volume.control(kept)), ["ENOENT"]))) return undefined;
   await volume.syncDirectory(volume.control(FOUND));
   return kept;
 }

@@ -6,6 +6,7 @@ import { sameTarget } from "../../model/link.js";
 import { NO_OPERATION, type OperationId, UNKNOWN_OPERATION } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import { changeOf, leavesNothing, type OperationRecord, type PathChange, withoutBytes } from "../../model/record.js";
+import { untilFresh } from "../../volume/stale-names.js";
 import { ignoreNotPlain, type Name, type Stat, unless, type Volume } from "../../volume/volume.js";
 import type { ChangeKey, Journals } from "../journal/journals.js";
 import { type Gap, gapAt, HistoryDamagedError, type Packed, type Period } from "../journal/packed.js";
@@ -219,18 +220,25 @@ export class Heads {
     if (!sameXattrs(xattrs, content.xattrs) || !sameAcl(content, acl)) return false;
     const isOther = seen?.operation === operation || inode !== stats.inode || mtimeNs !== stats.mtimeNs;
     if (isOther || (await this.isTouched(head, stats))) {
-      const handle = await unless(["ENOENT"], this.volume.openRead(live)).catch(ignoreNotPlain);
-      if (!handle) return false;
-      await using open = handle;
-      // Another program has replaced the file meanwhile; the new one may have the same inode number.
-      const now = await open.stat();
-      if (now.inode !== stats.inode || now.mtimeNs !== stats.mtimeNs) return false;
-      const matches = sameBytes(await digestOf(open, stats.sizeBytes), content.sha256);
+      const sha256 = await unless(
+        ["ENOENT"],
+        untilFresh(() => this.digestAt(live, stats)),
+      ).catch(ignoreNotPlain);
+      if (!sha256) return false;
+      const matches = sameBytes(sha256, content.sha256);
       this.see(path, operation, stats, matches);
       return matches;
     }
     this.remember(path, operation, stats);
     return true;
+  }
+
+  /** Undefined when another program has replaced the file since `stats`. The new one may have the same inode number. */
+  private async digestAt(live: Name, stats: Stat): Promise<Uint8Array | undefined> {
+    await using open = await this.volume.openRead(live);
+    const now = await open.stat();
+    if (now.inode !== stats.inode || now.mtimeNs !== stats.mtimeNs) return undefined;
+    return await digestOf(open, stats.sizeBytes);
   }
 
   /** Programs may write into a file and keep its size and modification time. Only its change time shows that. */

@@ -81,7 +81,7 @@ export class Incarnation {
     this.isIdentified ||= await atMember(this.volume, this.id, (name) => this.identify(name));
     if (!this.isIdentified) throw new Error(".safefile/incarnations is missing, so the volume is damaged");
     for (const each of MEMBER_DIRECTORIES)
-      if (await succeeded(this.volume.syncDirectory(this.volume.control(each)), ["ENOENT", "ESTALE"])) break;
+      if (await succeeded(this.volume.syncDirectory(this.volume.control(each)), ["ENOENT"])) break;
     // Made only once. If it is gone, this incarnation was declared dead, which the next `beat` finds.
     if (!this.hasStaging) await this.volume.makeDirectory(this.volume.control(stagingOf(this.id)));
     this.hasStaging = true;
@@ -93,7 +93,7 @@ export class Incarnation {
   private async identify(name: Name): Promise<boolean> {
     const identity = JSON.stringify({ ...this.host.identity, format: VERSION });
     try {
-      return await succeeded(this.volume.createWith(name, identity, true), ["ENOENT", "ESTALE"]);
+      return await succeeded(this.volume.createWith(name, identity, true), ["ENOENT"]);
     } catch (error) {
       await this.volume.unlink(name).catch(() => undefined);
       throw error;

@@ -1,5 +1,5 @@
 import type { IncarnationId } from "../../model/operation.js";
-import { succeeded, unless, type Volume } from "../../volume/volume.js";
+import { succeeded, type Volume } from "../../volume/volume.js";
 import { identityOf } from "../protocol/incarnation.js";
 import { namesIn, removeTree } from "../protocol/names.js";
 
@@ -30,7 +30,7 @@ export class Generations {
   /** Records durably that the volume is recovered for this start. */
   async record(): Promise<void> {
     // The directory may have been moved in between.
-    if (!(await succeeded(this.recordOnce(), ["ENOENT", "ESTALE"]))) await this.recordOnce();
+    if (!(await succeeded(this.recordOnce(), ["ENOENT"]))) await this.recordOnce();
   }
 
   private async recordOnce(): Promise<void> {
@@ -62,7 +62,7 @@ export class Generations {
   private async read(): Promise<{ directory: string; newest: number; isCurrent: boolean }> {
     const { volume } = this;
     // In the order in which names move, so that none is missed.
-    const first = await unless(["ESTALE"], volume.list(volume.control("generations")));
+    const first = await volume.list(volume.control("generations"));
     const moved = await volume.list(volume.control(MOVED));
     const names = moved ? [...(first ?? []), ...moved] : (first ?? (await namesIn(volume, "generations")));
     const generations = names.map(parse);

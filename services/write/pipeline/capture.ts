@@ -66,9 +66,7 @@ async function keep(
   const [xattrs, acl] = await allOf([volume.xattrs(live), volume.acl(live)]);
   const attributes = { mode, owner, xattrs, acl };
   if (before.sizeBytes <= options.inlineBytesMax) {
-    await using handle = await volume.openRead(live);
-    const buffer = Buffer.alloc(options.inlineBytesMax + 1);
-    const bytes = buffer.subarray(0, await handle.read(buffer, 0));
+    const bytes = await volume.readPiece(live, options.inlineBytesMax + 1, 0);
     if (bytes.length <= options.inlineBytesMax) {
       const sha256 = createHash("sha256").update(bytes).digest();
       return { sha256, sizeBytes: bytes.length, ...attributes, body: { inline: Buffer.from(bytes) } };

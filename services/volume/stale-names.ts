@@ -1,0 +1,88 @@
+/**
+ * On a local disk, an open file outlives its name. On a network volume it does not: once another host has replaced or
+ * removed the file, the server drops it, and each call on it fails with ESTALE, or on GlusterFS also with ENOENT.
+ * Replicas replace their checkpoints and remove each other's journals and packs all the time.
+ *
+ * This file is the one answer. A reader of the store gets the file that has the name now, or ENOENT if none has.
+ */
+import { setTimeout as sleep } from "node:timers/promises";
+import { codeOf, type Handle, type LiveName, type Name, unless, type Volume } from "./volume.js";
+
+/** The pauses before each repeat. They outlast the second for which GlusterFS remembers a small file. */
+const PAUSES_MS = [0, 0, 0, 5, 10, 20, 40, 80, 160, 320, 640];
+
+/** Repeats lie within each other, and must not multiply. */
+const givenUp = new WeakSet<Error>();
+
+export const isLive = (name: Name): name is LiveName => "path" in name;
+
+export const isStale = (error: unknown): boolean => codeOf(error) === "ESTALE";
+
+/** For the error of a call on an open file or directory, where ENOENT cannot be about a name. */
+export const staleIfDropped = (cause: unknown): unknown =>
+  codeOf(cause) === "ENOENT" ? failure("ESTALE", "an open file has lost its name", cause) : cause;
+
+const failure = (code: string, what: string, cause: unknown): Error =>
+  Object.assign(new Error(`${code}: ${what}`, { cause }), { code });
+
+/** Makes `call` again while it meets a file that another host has replaced. A mount that stays stale throws ESTALE. */
+export async function untilFresh<T>(call: () => Promise<T>): Promise<T> {
+  for (let repeats = 0; ; repeats++)
+    try {
+      return await call();
+    } catch (error) {
+      if (!isStale(error) || givenUp.has(error as Error)) throw error;
+      const pauseMs = PAUSES_MS[repeats];
+      if (pauseMs === undefined) {
+        givenUp.add(error as Error);
+        throw error;
+      }
+      if (pauseMs > 0) await sleep(pauseMs);
+    }
+}
+
+/**
+ * All bytes of one version of a file below `.safefile/`; undefined when there is none, or one of more than `bytesMax`.
+ * Every file that is replaced under its name is read so.
+ */
+export function readWhole(volume: Volume, name: Name, bytesMax = Infinity): Promise<Buffer | undefined> {
+  const read = async (): Promise<Buffer | undefined> => {
+    await using handle = await volume.openRead(name);
+    const { sizeBytes } = await handle.stat();
+    if (sizeBytes > bytesMax) return undefined;
+    const bytes = Buffer.alloc(sizeBytes);
+    return bytes.subarray(0, await handle.read(bytes, 0));
+  };
+  return unless(["ENOENT"], untilFresh(read));
+}
+
+/**
+ * Wraps a network volume. A call on an open file of the store throws ENOENT when the file was removed. ESTALE says that
+ * another file has its name, or that a live file is gone. Calls that read in one go then begin again.
+ */
+export function withoutStaleNames<Real extends Volume>(real: Real): Real {
+  const wrapped: Real = Object.create(real);
+  const guarded: Partial<Volume> = {
+    openRead: async (name) => guard(real, name, await real.openRead(name)),
+    openFollowed: async (name) => guard(real, name, await untilFresh(() => real.openFollowed(name))),
+    // On `wrapped`, so that they open their file by the calls above.
+    readPiece: (...values) => untilFresh(() => real.readPiece.apply(wrapped, values)),
+    examine: (...values) => untilFresh(() => real.examine.apply(wrapped, values)),
+  };
+  return Object.assign(wrapped, guarded);
+}
+
+function guard(volume: Volume, name: Name, real: Handle): Handle {
+  const explain = async (cause: unknown): Promise<never> => {
+    const error = staleIfDropped(cause);
+    if (!isStale(error) || isLive(name) || (await volume.isThere(name))) throw error;
+    throw failure("ENOENT", `${name.at} was removed while it was open`, cause);
+  };
+  const guarded: Partial<Handle> = {
+    read: (into, position) => real.read(into, position).catch(explain),
+    stat: () => real.stat().catch(explain),
+    inspect: (sizeBytes) => real.inspect(sizeBytes).catch(explain),
+    [Symbol.asyncDispose]: () => real[Symbol.asyncDispose](),
+  };
+  return Object.assign(Object.create(real) as Handle, guarded);
+}

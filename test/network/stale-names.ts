@@ -1,0 +1,90 @@
+/** Files and directories of the store that one host replaces or removes while the other one uses them. */
+
+import assert from "node:assert/strict";
+import { removeTree } from "../../services/storage/protocol/names.js";
+import { readWhole } from "../../services/volume/stale-names.js";
+import { codeOf, type Name, unless, type Volume } from "../../services/volume/volume.js";
+import type { Pair } from "./cases.js";
+
+const VERSIONS = 40;
+
+/** Its first byte says how long it is, so a reader can tell a whole version from a mixture. */
+const versionOf = (number: number): string => String.fromCharCode(48 + number).repeat(100 + 10 * number);
+
+export const STALE_CASES: Readonly<Record<string, (pair: Pair) => Promise<void>>> = {
+  async "a file of the store that is replaced all the time is always read whole, on both hosts"({ one, other }) {
+    const replace = async (number: number): Promise<void> => {
+      const { volume } = one;
+      await volume.createWith(volume.control("fenced/draft"), versionOf(number), true);
+      await volume.rename(volume.control("fenced/draft"), volume.control("fenced/note"));
+    };
+    await replace(0);
+    let isOver = false;
+    const replacing = (async () => {
+      for (let number = 1; number < VERSIONS; number++) await replace(number);
+    })().finally(() => {
+      isOver = true;
+    });
+    const reading = [one, other].flatMap(({ volume }) => {
+      const name = volume.control("fenced/note");
+      return [async () => (await readWhole(volume, name))?.toString(), () => volume.readSmall(name)].map(
+        async (read) => {
+          while (!isOver) {
+            const text = (await read()) ?? "missing";
+            assert.equal(text, versionOf(text.charCodeAt(0) - 48));
+          }
+        },
+      );
+    });
+    for (const each of await Promise.allSettled([replacing, ...reading]))
+      if (each.status === "rejected") throw each.reason;
+  },
+
+  async "an open file of the store that the other host removes is read to its end, or is missing"({ one, other }) {
+    const text = "x".repeat(3_000_000);
+    for (const open of ["openRead", "openFollowed"] as const) {
+      await one.volume.createWith(one.volume.control(`fenced/${open}`), text, true);
+      await using handle = await other.volume[open](other.volume.control(`fenced/${open}`));
+      await handle.read(Buffer.alloc(10), 0);
+      await one.volume.unlink(one.volume.control(`fenced/${open}`));
+      assert.equal((await unless(["ENOENT"], handle.read(Buffer.alloc(10), text.length - 10))) ?? 10, 10);
+      assert.equal((await unless(["ENOENT"], handle.stat()))?.sizeBytes ?? text.length, text.length);
+    }
+  },
+
+  async "no call is stale in a directory of the store that the other host has removed, or made again"({ one, other }) {
+    const calls: Record<string, (volume: Volume, at: (below: string) => Name) => Promise<unknown>> = {
+      list: (volume, at) => volume.list(at("")),
+      stat: (volume, at) => volume.stat(at("/file")),
+      read: (volume, at) => readWhole(volume, at("/file")),
+      create: (volume, at) => volume.createWith(at("/new"), "", false),
+      unlink: (volume, at) => volume.unlink(at("/file")),
+      mkdir: (volume, at) => volume.makeDirectory(at("/new")),
+      rmdir: (volume, at) => volume.removeDirectory(at("")),
+      sync: (volume, at) => volume.syncDirectory(at("")),
+      renameFrom: (volume, at) => volume.rename(at("/file"), at(".moved")),
+      renameTo: (volume, at) => volume.rename(at(".source"), at("/new")),
+      linkFrom: (volume, at) => volume.link(at("/file"), at(".linked")),
+      linkTo: (volume, at) => volume.link(at(".source"), at("/new")),
+    };
+    const wrong: string[] = [];
+    for (const [call, make] of Object.entries(calls))
+      for (const isMadeAgain of [false, true]) {
+        const top = `fenced/${call}-${isMadeAgain}`;
+        const fill = async ({ volume } = one): Promise<void> => {
+          for (const each of [top, `${top}/in`]) await volume.makeDirectory(volume.control(each));
+          for (const each of ["in/file", "in.source"])
+            await volume.createWith(volume.control(`${top}/${each}`), "a", true);
+        };
+        const at = (below: string): Name => other.volume.control(`${top}/in${below}`);
+        await fill();
+        assert.equal((await readWhole(other.volume, at("/file")))?.toString(), "a");
+        await removeTree(one.volume, top);
+        if (isMadeAgain) await fill();
+        const code = await make(other.volume, at).then(() => undefined, codeOf);
+        const allowed = isMadeAgain ? [undefined, "ENOTEMPTY"] : [undefined, "ENOENT"];
+        if (!allowed.includes(code)) wrong.push(`${top}: ${code}`);
+      }
+    assert.deepEqual(wrong, []);
+  },
+};

@@ -1,0 +1,64 @@
+/** Two hosts on the fake disk. test/network/stale-names.ts shows the same on real file servers. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { readWhole, withoutStaleNames } from "../../services/volume/stale-names.js";
+import { FakeDisk, failure } from "../sim/fake-disk.js";
+import { FakeVolume } from "../sim/fake-volume.js";
+import { UNDISTURBED } from "../sim/meddling.js";
+
+/** `meanwhile` runs once, on the other host, before the reader's first call of the kind `before`. */
+async function site(code: string, before: string, meanwhile: (other: FakeVolume) => Promise<void>) {
+  const disk = new FakeDisk("ordered", Date.now);
+  const other = new FakeVolume(disk, "network", "other");
+  await other.createWith(other.control("note"), "old", false);
+  let isDue = true;
+  const turn = async (call: string): Promise<void> => {
+    if (call !== before || !isDue) return;
+    isDue = false;
+    await meanwhile(other);
+  };
+  const meddling = { ...UNDISTURBED, turn, dropsOpenFile: () => code };
+  const volume = withoutStaleNames(new FakeVolume(disk, "network", "reader", meddling));
+  return { volume, name: volume.control("note") };
+}
+
+async function replace(other: FakeVolume): Promise<void> {
+  await other.createWith(other.control("draft"), "the new one", false);
+  await other.rename(other.control("draft"), other.control("note"));
+}
+
+const remove = (other: FakeVolume): Promise<void> => other.unlink(other.control("note"));
+
+for (const code of ["ESTALE", "ENOENT"]) {
+  test(`a reader gets the whole new file when the one that it has opened answers ${code}`, async () => {
+    for (const before of ["fstat", "read"]) {
+      const { volume, name } = await site(code, before, replace);
+      assert.equal((await readWhole(volume, name))?.toString(), "the new one");
+    }
+    const { volume, name } = await site(code, "read", replace);
+    assert.equal(await volume.readSmall(name), "the new one");
+  });
+
+  test(`an open file that answers ${code} is missing only if it was removed`, async () => {
+    for (const [meanwhile, wanted] of [
+      [remove, "ENOENT"],
+      [replace, "ESTALE"],
+    ] as const) {
+      const { volume, name } = await site(code, "read", meanwhile);
+      await using handle = await volume.openRead(name);
+      await assert.rejects(handle.read(Buffer.alloc(3), 0), { code: wanted });
+    }
+  });
+}
+
+test("a mount that stays stale is no missing file, and repeats within repeats do not multiply", async () => {
+  let opens = 0;
+  const turn = async (): Promise<void> => {
+    opens += 1;
+    throw failure("ESTALE", "open");
+  };
+  const disk = new FakeDisk("ordered", Date.now);
+  const volume = withoutStaleNames(new FakeVolume(disk, "network", "reader", { ...UNDISTURBED, turn }));
+  await assert.rejects(withoutStaleNames(volume).readSmall(volume.control("note")), { code: "ESTALE" });
+  assert.equal(opens, 12);
+});
