@@ -81,6 +81,7 @@ export class Bases {
     const { volume, heads, limits } = this.dependencies;
     const { entry, head } = await this.headOf(path);
     const hadContent = head ? head.change.content !== undefined : entry?.type === "file" || entry?.type === "link";
+    const hadDirectory = head ? head.change.kind === "MAKE_DIRECTORY" : entry?.type === "directory";
     const untouched = !isMissing && head && (await this.untouched(entry));
     if (untouched) return { path, entry, head, stat: untouched, isHead: true };
     const untilMs = performance.now() + limits.baseSettleMs;
@@ -88,10 +89,10 @@ export class Bases {
       const found = isMissing ? undefined : await unless(["ENOENT"], volume.find(path));
       await using live = found?.live;
       const stat = found?.stat;
-      // Directories come and go without revisions.
+      // Parents come and go without revisions. A directory that has one and is gone was removed from outside.
       const isHead = hadContent
         ? Boolean(live && head && (await heads.isLive(head, live, stat)))
-        : !hasContent(stat?.type);
+        : !hasContent(stat?.type) && !(hadDirectory && !stat);
       // The cache of a network volume may show what was there before.
       const isSure = isMissing || volume.kind === "local" || (isHead && hadContent);
       const isOld = !isSure && !isHead && head && performance.now() < untilMs && (await heads.isFromBefore(head, stat));
