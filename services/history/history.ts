@@ -9,6 +9,7 @@ import type { FilePath, PathHash } from "../model/path.js";
 import type { Snapshot } from "../model/snapshot.js";
 import { tightHeap } from "../model/tight-heap.js";
 import { RevisionRemovedError } from "../read/query/removed.js";
+import { membersOf } from "../storage/journal/members.js";
 import { gapAt } from "../storage/journal/packed.js";
 import { openFormat } from "../storage/protocol/format.js";
 import { Barrier } from "./barrier.js";
@@ -211,6 +212,19 @@ export class History {
     signal?: AbortSignal | undefined;
   } = {}): Promise<void> {
     return this.maintain(signal, (run) => run.buildHeads(acceptsLoss));
+  }
+
+  /**
+   * Packs what other replicas have changed since their checkpoints, so that a prune sees it. A failure only warns: a
+   * prune must still empty a full volume, and work beside a replica that hangs.
+   */
+  async catchUp(signal: AbortSignal): Promise<void> {
+    const { volume, batons, warn } = this.dependencies;
+    if (!batons.cold.isOn || (await membersOf(volume)).length < 2) return;
+    await this.settle(signal).catch((error: unknown) => {
+      signal.throwIfAborted();
+      warn("a prune goes on without the latest changes of other replicas", error);
+    });
   }
 
   /** Packs all that is resolved, then removes what the policies do not keep, or only says what that is. */

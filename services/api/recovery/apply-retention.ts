@@ -23,6 +23,7 @@ export const applyRetention =
     // A mistyped path must not pass for one that has nothing to remove.
     if (path !== "" && !(await restores.isKnown(path))) throw new PathNotFoundError({ path });
     const policies = tried.length > 0 ? changedPolicies(await history.policies(), tried) : undefined;
+    await history.catchUp(signal);
     const retained = await history.applyRetention({ path, dryRun, policies, trustsClock: trustClock, signal });
     const ranges = toRanges(retained.removed.filter((range) => rights.mayRead(range.path)));
     const removed = fitting(RevisionRangeSchema, ranges);
