@@ -103,10 +103,11 @@ export class InternalError extends RecoveryError {
 
 /** The caller cancelled the call or its deadline passed. It ends the work under way; the caller rarely sees it. */
 export class CallEndedError extends RecoveryError {
-  constructor() {
+  /** A watch is meant to end so. Its status is CANCELLED, which a trace does not show as a fault. */
+  constructor(isWatch = false) {
     super(
       "LOCK_TIMEOUT",
-      "DEADLINE_EXCEEDED",
+      isWatch ? "CANCELLED" : "DEADLINE_EXCEEDED",
       "The call was cancelled, or its deadline passed, before it was done. Nothing was changed; allow it more time.",
     );
   }

@@ -255,7 +255,7 @@ export class Calls {
     };
     this.open.add(call);
     // grpc-js emits this at the end of every call, also when it was answered.
-    wire.on("cancelled", () => this.open.has(call) && call.ended.abort(new CallEndedError()));
+    wire.on("cancelled", () => this.open.has(call) && call.ended.abort(new CallEndedError(isWatch(method))));
     return call;
   }
 
