@@ -1,0 +1,69 @@
+import { spawnSync } from "node:child_process";
+import { chmod } from "node:fs/promises";
+import path from "node:path";
+import { CephFs } from "../network/cephfs.js";
+import { GlusterFs } from "../network/glusterfs.js";
+import { command } from "../network/hosts.js";
+import { mountOnTwoHosts, type SharedVolume } from "../network/shared-volume.js";
+import type { Cleanup } from "../support/cleanup.js";
+import { IS_ROOT } from "../support/ordinary-user.js";
+import { tempVolume } from "../support/volume.js";
+
+/** One cell of the matrix: where the tour runs, and as whom. */
+export interface Cell {
+  /** One directory, as the host of each replica sees it. */
+  readonly mounts: readonly string[];
+  /** How long a mount may show what another host has changed since, by docs/network-volumes.md. */
+  readonly cacheMs: number;
+  /** Whether replicas and commands run as root, and not as an ordinary user. */
+  readonly asRoot?: boolean;
+  /** Multiplies all deadlines and the pauses of the writers, for an emulated machine. */
+  readonly slowness?: number;
+  /** How many files the large sample takes from a real package. From 64 on, a restore works in groups. */
+  readonly fileCount?: number;
+  /** Settings of the replicas, for an emulated machine. */
+  readonly config?: Readonly<Record<string, unknown>>;
+}
+
+export const CELLS = {
+  ext4: (cleanup) => localCell(cleanup, 1),
+  "ext4-two": (cleanup) => localCell(cleanup, 2),
+  "ext4-as-root": async (cleanup) => ({ ...(await localCell(cleanup, 2)), asRoot: true }),
+  glusterfs: async (cleanup) =>
+    sharedCell((await mountOnTwoHosts(cleanup, GlusterFs.start)).volume, { cacheMs: 1_000 }),
+  cephfs: async (cleanup) => sharedCell((await mountOnTwoHosts(cleanup, CephFs.start)).volume, { cacheMs: 0 }),
+} satisfies Record<string, (cleanup: Cleanup) => Promise<Cell>>;
+
+export type CellName = keyof typeof CELLS;
+
+/** The programs that a cell needs beside root's rights. Cells that are not listed need neither. */
+const NEEDS: Partial<Record<CellName, readonly string[]>> = {
+  "ext4-as-root": [],
+  glusterfs: ["glusterd", "glusterfs", "gluster"],
+  cephfs: ["ceph-mon", "ceph-osd", "ceph-mds", "ceph-fuse", "ceph"],
+};
+
+export function whyNoCell(name: CellName): string | false {
+  if (NEEDS[name] && !IS_ROOT) return "needs root";
+  const missing = NEEDS[name]?.filter((program) => spawnSync("which", [program]).status !== 0) ?? [];
+  return missing.length > 0 && `not installed: ${missing.join(", ")}`;
+}
+
+async function localCell(cleanup: Cleanup, replicaCount: number): Promise<Cell> {
+  const directory = await removableDirectory(cleanup);
+  return { mounts: Array.from({ length: replicaCount }, () => directory), cacheMs: 0 };
+}
+
+export async function sharedCell({ mounts }: SharedVolume, options: Omit<Cell, "mounts">): Promise<Cell> {
+  // The mount points lie in a directory that only root may enter.
+  for (const mount of mounts) await chmod(path.dirname(mount), 0o755);
+  return { mounts, ...options };
+}
+
+/** A local directory that everybody may enter, and that is removed in the end even with read-only directories in it. */
+export async function removableDirectory(cleanup: Cleanup): Promise<string> {
+  const directory = await tempVolume(cleanup);
+  await chmod(directory, 0o755);
+  cleanup.defer(() => command("chmod", "-R", "u+rwX", directory));
+  return directory;
+}

@@ -1,0 +1,55 @@
+import assert from "node:assert/strict";
+import { isReason } from "@safefile/client";
+import { CALLERS, type Caller } from "../stage.js";
+import { file } from "../tree.js";
+import type { Chapter, Visit } from "../visit.js";
+
+/** Gives each caller a token, before the replicas start. */
+export async function tokens({ run, stage }: Visit): Promise<void> {
+  for (const [name, group] of Object.entries(CALLERS)) {
+    const output = stage.tokenFile(name as Caller);
+    await run(["token", "create", name, "--group", group, "--identity-file", stage.identityFile, "-o", output]);
+  }
+}
+
+export const access: Chapter = {
+  "an administrator checks the volume and the policies": async ({ run, stage }) => {
+    assert.notEqual((await run(["doctor", stage.shares[0]!, "--json"])).json.checks.length, 0);
+    const { stdout } = await run(["policy", "check", stage.policyFile, "--group", "guests"]);
+    assert.match(stdout, /public and below +read by guests/);
+    const { json } = await run("version --json");
+    assert.equal(json.server, json.client);
+    assert.match((await run("completion bash")).stdout, /^complete .* safefile$/m);
+  },
+
+  "a guest reads what the policies permit, and the audit trail has the refusal": async ({ run, admin, shows }) => {
+    await run("put - public/notice.txt", { stdin: "open\n" });
+    assert.equal((await run("cat public/notice.txt", { as: "guest" })).stdout, "open\n");
+    const refused = await run("rm public/notice.txt --json", { as: "guest", code: 1 });
+    assert.equal(JSON.parse(refused.stderr).error.reason, "PERMISSION_DENIED");
+    await shows("public/notice.txt", file("open\n"));
+    // The entries of another replica may come 100 ms late.
+    const { lines } = await admin("audit --path public --json", { host: 0 });
+    assert.deepEqual(
+      lines.map(({ identity, method }) => `${identity} ${method}`),
+      ["token:guest FileOpsService/DeleteFile", "token:alice FileOpsService/UploadFile"],
+    );
+  },
+
+  "an administrator revokes a token": async ({ run, stage }) => {
+    await run(["token", "revoke", "guest", "--identity-file", stage.identityFile]);
+    const { lines } = await run(["token", "list", "--identity-file", stage.identityFile, "--json"]);
+    assert.deepEqual(lines.map(({ name }) => name).sort(), ["admin", "alice"]);
+  },
+};
+
+/** Comes late in the tour, since a replica may take ten seconds to notice. */
+export const revocation: Chapter = {
+  "every replica refuses the revoked token": async ({ stage, client, until }) => {
+    for (let host = 0; host < stage.hostCount; host++) {
+      const guest = await client("guest", host);
+      const answer = () => guest.stat("public/notice.txt").catch((error: unknown) => error);
+      await until("the token is refused", async () => isReason(await answer(), "UNAUTHENTICATED"));
+    }
+  },
+};

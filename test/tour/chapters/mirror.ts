@@ -1,0 +1,34 @@
+import assert from "node:assert/strict";
+import { readFile } from "node:fs/promises";
+import { treeAt } from "../tree.js";
+import type { Chapter } from "../visit.js";
+import { BUSY } from "../writers.js";
+import { UNREADABLE } from "./owners.js";
+
+export const mirror: Chapter = {
+  "the mirror catches up, verifies and is pruned": async ({ stage, admin }) => {
+    for (let host = 0; host < stage.hostCount; host++) await admin("mirror wait");
+    assert.equal((await admin("mirror status --json")).json.problem, "");
+    assert.equal((await admin("mirror verify --all --json")).last.repaired, 0);
+    await admin("mirror prune --yes");
+    assert.equal((await admin("mirror verify --json")).last.repaired, 0);
+  },
+
+  "the drill rebuilds the volume from the mirror, and a replica serves it": async (visit) => {
+    const { stage, admin, server, shows, client } = visit;
+    await admin(`capture --exclude ${UNREADABLE}`);
+    const journal = (await (await client()).readText(`${BUSY}/journal.log`)).text;
+    await admin("mirror wait");
+    const drill = (host: number) => `${stage.shares[host % stage.hostCount]}/drill`;
+    await server(["rebuild", drill(1), "--from", stage.mirrorUrl], { host: 1 });
+    const ignored = [".safefile", BUSY, UNREADABLE];
+    await shows("../drill", await treeAt(stage.root(0), ignored), ignored);
+    assert.ok((await readFile(`${drill(1)}/${BUSY}/journal.log`, "utf8")).startsWith(journal));
+    assert.match((await server(["repair", drill(0), "--dry-run"], { host: 0 })).stdout, /Nothing is lost/);
+
+    const replica = await stage.startReplica({ volume: drill(0), main: "services/server/main.js" });
+    const reader = await stage.client("alice", replica);
+    assert.equal(Buffer.from((await reader.readRevision("wiki/page", 1)).bytes).toString(), "first\n");
+    assert.equal((await replica.stop()).code, 0);
+  },
+};

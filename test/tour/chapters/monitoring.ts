@@ -1,0 +1,47 @@
+import assert from "node:assert/strict";
+import type { Chapter, Visit } from "../visit.js";
+
+/** The tour itself causes these. */
+const EXPECTED_INCIDENTS = ["external_change", "lock_broken"];
+
+/** Every replica serves, no incident is open, and there has been none but those that the tour has caused. */
+export async function assertHealthy({ stage, run, admin }: Visit, alsoExpected: readonly string[] = []): Promise<void> {
+  for (let host = 0; host < stage.hostCount; host++)
+    assert.equal((await run("health --json", { host })).json.status, "serving");
+  const { lines } = await admin("incidents --json");
+  assert.deepEqual(
+    lines.filter(({ kind, resolveTime }) => !resolveTime || ![...EXPECTED_INCIDENTS, ...alsoExpected].includes(kind)),
+    [],
+  );
+}
+
+export const monitoring: Chapter = {
+  "the store and the audit trail verify": async ({ run, admin, watching }) => {
+    await watching("audit follow --json", { as: "admin" }, async (follow) => {
+      await run("put - audited", { stdin: "seen\n" });
+      await follow.prints(/"audited"/);
+    });
+    assert.equal((await admin("audit verify --json")).json.intact, true);
+    const { damaged, repaired } = (await admin("verify --json")).last;
+    assert.deepEqual([damaged, repaired], [0, 0]);
+  },
+
+  "the report shows all replicas, and no call that failed": async ({ stage, admin }) => {
+    const { replicas, activity, warnings } = (await admin("report --json")).json;
+    assert.equal(replicas.length, stage.hostCount);
+    assert.deepEqual(
+      [activity.calls.failed, activity.operations.failed, warnings],
+      [0, 0, []],
+      JSON.stringify(activity),
+    );
+    assert.match((await admin("top --count 1")).stdout, /serving/);
+  },
+
+  // After the report: a rebuild refuses changes for a moment, and the clients repeat them by themselves.
+  "the index is rebuilt": async ({ run, admin }) => {
+    await admin("rebuild-index");
+    assert.equal((await run("log audited --json")).last.revision, 1);
+  },
+
+  "the service is healthy": assertHealthy,
+};

@@ -1,0 +1,100 @@
+/** One tour of the whole product, as a user works with it. docs/internals/testing.md says how to add to it. */
+
+import type { TestContext } from "node:test";
+import { inspect } from "node:util";
+import type { SharedVolume } from "../network/shared-volume.js";
+import { Cleanup } from "../support/cleanup.js";
+import { CELLS, type Cell, type CellName, sharedCell } from "./cell.js";
+import { access, revocation, tokens } from "./chapters/access.js";
+import { agents } from "./chapters/agents.js";
+import { archives } from "./chapters/archives.js";
+import { captures } from "./chapters/captures.js";
+import { files } from "./chapters/files.js";
+import { history } from "./chapters/history.js";
+import { locks } from "./chapters/locks.js";
+import { maintenance } from "./chapters/maintenance.js";
+import { mirror } from "./chapters/mirror.js";
+import { monitoring } from "./chapters/monitoring.js";
+import { owners } from "./chapters/owners.js";
+import { restores } from "./chapters/restores.js";
+import { snapshots } from "./chapters/snapshots.js";
+import { trees } from "./chapters/trees.js";
+import { completeness } from "./completeness.js";
+import { makeSamples } from "./samples.js";
+import { Stage } from "./stage.js";
+import { type Chapter, Visit } from "./visit.js";
+import { Writers } from "./writers.js";
+
+/** The chapters that run beside the writers, in their order. */
+const CHAPTERS: readonly Chapter[] = [
+  access,
+  files,
+  trees,
+  captures,
+  history,
+  snapshots,
+  restores,
+  archives,
+  locks,
+  agents,
+  owners,
+  mirror,
+  revocation,
+  monitoring,
+];
+
+/** Runs one step and records whether it fails. It does not throw, so that one tour shows all faults. */
+export type Check = (title: string, step: () => Promise<void>) => Promise<unknown>;
+
+export async function tour(cleanup: Cleanup, cell: Cell, check: Check): Promise<void> {
+  // The chapters expect the modes that this mask gives.
+  process.umask(0o022);
+  const stage = await Stage.build(cleanup, cell);
+  await makeSamples(stage);
+  let stepCount = 0;
+  const visit = async (step: Chapter[string]) => visitOnce(stage, `${stage.home}/step-${stepCount++}`, step);
+  const go = async (chapter: Chapter): Promise<void> => {
+    for (const [title, step] of Object.entries(chapter)) await check(title, () => visit(step));
+  };
+  const writers = new Writers();
+
+  await visit(tokens);
+  await stage.startReplicas();
+  await writers.start(stage);
+  for (const chapter of CHAPTERS) await go(chapter);
+  await go({ "the steady writers have met no error, and all their changes are there": (each) => writers.judge(each) });
+  await go(maintenance);
+  await go(completeness);
+}
+
+/** The tour with a replica on each mount of a network volume. */
+export async function tourOn(volume: SharedVolume, options: Omit<Cell, "mounts">, check: Check): Promise<void> {
+  const cleanup = new Cleanup();
+  try {
+    await tour(cleanup, await sharedCell(volume, options), check);
+  } finally {
+    await cleanup.end();
+  }
+}
+
+/** The tour as a test, with a subtest for each step. */
+export async function testTour(t: TestContext, cell: CellName): Promise<void> {
+  const cleanup = Cleanup.of(t);
+  await tour(cleanup, await CELLS[cell](cleanup), (title, step) => t.test(title, step));
+}
+
+/** Adds to a failure what a person needs to understand it. */
+async function visitOnce(stage: Stage, local: string, step: Chapter[string]): Promise<void> {
+  const startMs = Date.now();
+  await stage.makeDirectory(local);
+  const visit = new Visit(stage, local);
+  try {
+    await step(visit);
+  } catch (error) {
+    const warnings = stage.warnings(startMs).join("\n") || "none";
+    const what = error instanceof Error && error.name === "AssertionError" ? error.stack : inspect(error);
+    throw new Error(`${what}\n\nThe last commands:\n${visit.transcript()}\n\nWarnings of the replicas:\n${warnings}`);
+  } finally {
+    await visit.end();
+  }
+}
