@@ -93,7 +93,7 @@ check-docs: build ## made pages are current, and no link or path in docs and com
 check-version: build ## every package, lock file, deployment file and page has the version of package.json
 	@node dist/scripts/version/main.js --check
 
-# test/tiers.ts says which tests are slow. TESTS=test/locks/leases runs whole files, of either tier.
+# The name of a test file says its tier. TESTS=test/locks/leases runs the files of every tier there.
 test: build ## the fast tier: every RPC and every promise, without root or other toolchains; or the files whose path holds $TESTS
 	@$(redis) && node scripts/test.mjs $(or $(TESTS),--tier fast)
 
@@ -101,15 +101,20 @@ quick = $(addprefix test/,locks config errors index/feed storage/journal write/p
 test-quick: build ## of the fast tier, the tests of the parts, of fixed bugs and of the most used calls
 	@$(redis) && node scripts/test.mjs --tier fast $(quick)
 
-test-slow: build ## what `make test` leaves out: high counts, power cuts, installations, the clients of all languages
+test-slow: build ## what CI runs beside `make test`: power cuts, network volumes, kills, the clients that are quick to build
 	@$(redis) && node scripts/test.mjs --tier slow
 
-test-release: build ## what CI has no time for: installs of the clients, repeated builds, containers, several hosts, all planted bugs, fsspec's suite
-	@$(redis) && SAFEFILE_TEST_LANGUAGES_REQUIRED=1 node scripts/test.mjs test/install test/conformance test/plants test/faults/kill-points test/faults/error-points
-	@clients/python/dev.sh test tests/test_fsspec_abstract.py
+# PART=plants runs one of the parts in scripts/test/tiers.ts. Each takes at most 30 minutes.
+long = SAFEFILE_TEST_MINUTES=$${SAFEFILE_TEST_MINUTES:-360}
+test-release: build ## the rest: old versions, planted bugs, installs, all clients, NFS, high counts
+	@$(redis) && $(long) SAFEFILE_TEST_LANGUAGES_REQUIRED=1 node scripts/test.mjs --tier release $(if $(PART),--part "$(PART)")
 
-test-all: build ## both tiers, and the tests for a release
-	@$(redis) && node scripts/test.mjs
+test-all: build ## all three tiers
+	@$(redis) && $(long) node scripts/test.mjs
+
+.PHONY: test-times
+test-times: ## record in test/times.txt how long each file took in the latest runs
+	@cp dist/test-times.txt test/times.txt
 
 # LANGUAGES=go,rust for some; PLANTS=all plants each case's bug for each language, too.
 conformance: build ## run one table of cases with the clients of all languages

@@ -59,7 +59,7 @@ async function runAll(files: readonly TestFile[]): Promise<Counts> {
   const wantsMemory = ({ source }: TestFile) => IN_MEMORY.test(source);
   const memory = files.some(wantsMemory) ? scratchInMemory() : undefined;
   // Where files keep what several of them would build.
-  if (files.length > FEW_FILES) process.env.SAFEFILE_TEST_SHARED ??= scratchIn(memory ?? tmpdir());
+  if (files.length > 1) process.env.SAFEFILE_TEST_SHARED ??= scratchIn(memory ?? tmpdir());
   const lowest = process.env.SAFEFILE_TEST_LOWEST_NODE;
   // A file that runs alone, as after a failure, tells which of its tests an uncaught error belongs to.
   const execArgv = files.length > 1 ? UNTRACKED_PROMISES : [];

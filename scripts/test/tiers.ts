@@ -4,7 +4,7 @@ export type Tier = (typeof TIERS)[number];
 
 export const tierOf = (source: string): Tier => TIERS.find((tier) => source.endsWith(`.${tier}.test.ts`)) ?? "fast";
 
-export const keepsRoot = (source: string): boolean => /\.root(\.slow|\.release)?\.test\.ts$/.test(source);
+export const keepsRoot = (file: string): boolean => /\.root(\.slow|\.release)?\.test\.[jt]s$/.test(file);
 
 /** The parts of the release tier. A file belongs to the first part that has the beginning of its path. */
 export const PARTS: Readonly<Record<string, readonly string[]>> = {

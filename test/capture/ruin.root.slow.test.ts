@@ -10,7 +10,10 @@ import { fileURLToPath } from "node:url";
 import { Cleanup } from "../support/cleanup.js";
 import { safefile, tempDir } from "../support/cli.js";
 import { startRedis } from "../support/redis.js";
-import { startReplica } from "../support/replica.js";
+import { runReplicasAsRoot, startReplica } from "../support/replica.js";
+
+// The tree has files of several owners, which only root can put back.
+runReplicasAsRoot();
 
 const TREE = process.env.SAFEFILE_TEST_TREE;
 const PACKAGES = fileURLToPath(new URL("../../../node_modules", import.meta.url));

@@ -1,5 +1,6 @@
 import { spawnSync } from "node:child_process";
 import path from "node:path";
+import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 
 const ROOT = fileURLToPath(new URL("../../../", import.meta.url));
@@ -86,3 +87,13 @@ export function languages(): readonly Language[] {
 
 /** Set in CI, where a missing toolchain is a failure. */
 export const ALL_REQUIRED = process.env.SAFEFILE_TEST_LANGUAGES_REQUIRED === "1";
+
+/** The clients that CI tests. The first build of each other one takes minutes. */
+const QUICK: readonly string[] = ["typescript-lowest", "python", "python-aio"];
+
+/** Declares the tests of a suite for the clients of one tier. */
+export function withClientsOf(tier: "slow" | "release", declare: (clients: readonly Language[]) => void): void {
+  const clients = languages().filter(({ name }) => QUICK.includes(name) === (tier === "slow"));
+  if (clients.length > 0) declare(clients);
+  else test("the clients", { skip: "SAFEFILE_TEST_LANGUAGES names none of this tier" });
+}

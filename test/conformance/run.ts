@@ -1,6 +1,9 @@
-import { mkdir, readFile, writeFile } from "node:fs/promises";
+import { execFile } from "node:child_process";
+import { readFile } from "node:fs/promises";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { promisify } from "node:util";
+import { asUser } from "../support/ordinary-user.js";
 import { type CallStep, type Case, GOLDEN, type Step } from "./case.js";
 import type { Answer, Driver } from "./driver.js";
 import type { Fault } from "./fault.js";
@@ -24,6 +27,8 @@ const NOBODY = "127.0.0.1:1";
 /** Ends a step that hangs. A snapshot may take long: it packs what all earlier cases wrote, beside other tests. */
 const STEP_MS_MAX = 120_000;
 const POLL_MS = 20;
+/** Another program of the replicas' user writes a file. */
+const WRITE = 'mkdir -p "$(dirname "$1")" && printf %s "$2" >"$1"';
 /** The arguments that hold a path, and those that hold a name that is valid for the whole volume. */
 const PATHS = ["path", "target", "targetPath", "basePath", "removePaths"];
 const IDS = ["requestId", "uploadId", "handle", "name", "snapshot", "asOfSnapshot"];
@@ -123,8 +128,8 @@ class Run {
     if ("until" in step) return await this.#until(step.until);
     const name = path.join(this.service.volume, this.directory, ("outside" in step ? step.outside : step.file).path);
     if ("outside" in step) {
-      await mkdir(path.dirname(name), { recursive: true });
-      return await writeFile(name, step.outside.text);
+      const [program, ...words] = [...asUser(), "sh", "-c", WRITE, "sh", name, step.outside.text];
+      return void (await promisify(execFile)(program!, words));
     }
     const found = await readFile(name, "utf8").catch(() => null);
     if (found !== step.file.text) throw new Failed(`${step.file.path} holds ${JSON.stringify(found)}`);

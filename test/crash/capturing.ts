@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
-import { mkdir, open, readdir, readFile, rename, writeFile } from "node:fs/promises";
+import { chown, mkdir, open, readdir, readFile, rename, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { CaptureState, RevisionKind, type SafefileClient, SafefileError } from "@safefile/client";
 import { eachOf } from "../../services/model/each.js";
 import { unless } from "../../services/volume/volume.js";
+import { giveToOrdinaryUser, ORDINARY_USER } from "../support/ordinary-user.js";
 import type { Cluster } from "./cluster.js";
 import { contentOf, nameIn } from "./content.js";
 import { Caller, Ledger } from "./ledger.js";
@@ -56,6 +57,7 @@ export class Capturing {
       await mkdir(path.dirname(path.join(this.root, file)), { recursive: true });
       await this.writeOutside(file, false);
     }
+    giveToOrdinaryUser(path.join(this.root, TREE));
   }
 
   /** Rejects when a promise is broken. */
@@ -98,6 +100,7 @@ export class Capturing {
     if (isInPlace && (await unless(["ESTALE", "ENOENT"], overwrite(name, bytes)))) return;
     const draft = path.join(this.root, `draft-${nameIn(bytes)}`);
     await writeFile(draft, bytes, { flush: true });
+    await chown(draft, ORDINARY_USER.uid, ORDINARY_USER.gid);
     await rename(draft, name);
   }
 

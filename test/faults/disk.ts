@@ -1,8 +1,9 @@
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import type { Cleanup } from "../support/cleanup.js";
+import { ordinaryTemp } from "../support/ordinary-user.js";
 
 export type FileSystem = "ext4" | "xfs" | "btrfs";
 
@@ -56,7 +57,7 @@ export class Disk {
   private cuts = 0;
 
   private constructor(private readonly fileSystem: FileSystem) {
-    this.base = mkdtempSync(path.join(tmpdir(), "safefile-disk-"));
+    this.base = ordinaryTemp(path.join(tmpdir(), "safefile-disk-"));
   }
 
   static make(cleanup: Cleanup, fileSystem: FileSystem, sizeGib = 1): Disk {

@@ -1,8 +1,9 @@
 import { execFileSync, spawn } from "node:child_process";
-import { mkdtempSync, rmSync } from "node:fs";
+import { rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import type { Cleanup } from "../support/cleanup.js";
+import { ordinaryTemp } from "../support/ordinary-user.js";
 
 /** A file system that stays frozen would leave processes that no signal can kill. */
 const THAW_SECONDS_MAX = 120;
@@ -28,7 +29,7 @@ export class Freezable {
   private constructor(readonly root: string) {}
 
   static make(cleanup: Cleanup, size = "512M"): Freezable {
-    const base = mkdtempSync(path.join(tmpdir(), "safefile-frozen-"));
+    const base = ordinaryTemp(path.join(tmpdir(), "safefile-frozen-"));
     cleanup.defer(() => rmSync(base, { recursive: true, force: true }));
     const image = path.join(base, "image");
     const root = path.join(base, "volume");

@@ -1,6 +1,7 @@
 import { rm, symlink, writeFile } from "node:fs/promises";
 import path from "node:path";
 import type { SafefileClient } from "@safefile/client";
+import type { Tier } from "../../scripts/test/tiers.js";
 import { contentOf } from "../crash/content.js";
 import { bytesOf, type Held, link } from "./held.js";
 import type { Site } from "./site.js";
@@ -59,7 +60,7 @@ const changed = (held: Held, change: Partial<Exclude<Held, string>>): Held => ({
 const more = contentOf("more", SMALL);
 
 /** One line for each operation. */
-const OPERATIONS: readonly Operation[] = [
+export const OPERATIONS: readonly Operation[] = [
   { name: "overwrite", before: old, after: fresh, act: write(fresh.f) },
   { name: "create", before: none, after: { f: made("new", SMALL) }, act: write(made("new", SMALL)) },
   {
@@ -191,10 +192,21 @@ const OPERATIONS: readonly Operation[] = [
   },
 ];
 
-/** All operations, or those that SAFEFILE_TEST_OPERATIONS names, separated by commas. */
-export function chosen(): readonly Operation[] {
+/** The operations whose fault points CI tries. The calls of each other one differ little from those of one of these. */
+const TIERS: Readonly<Record<string, Tier>> = {
+  overwrite: "fast",
+  create: "slow",
+  upload: "slow",
+  delete: "slow",
+  append: "slow",
+  "a transaction": "slow",
+  "move a directory": "slow",
+};
+
+/** All operations or those of a tier, and of them those that SAFEFILE_TEST_OPERATIONS names, separated by commas. */
+export function chosen(tier?: Tier): readonly Operation[] {
   const names = process.env.SAFEFILE_TEST_OPERATIONS?.split(",");
   const found = OPERATIONS.filter(({ name }) => names?.includes(name) ?? true);
   if (found.length === 0) throw new Error(`there is no operation called ${names}`);
-  return found;
+  return found.filter(({ name }) => tier === undefined || (TIERS[name] ?? "release") === tier);
 }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { mkdtemp, readdir, rm } from "node:fs/promises";
+import { readdir, rm } from "node:fs/promises";
 import { connect, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import path from "node:path";
@@ -10,6 +10,7 @@ import { SafefileClient } from "@safefile/client";
 import { Redis as Client } from "ioredis";
 import { Cleanup } from "../support/cleanup.js";
 import { endLeases } from "../support/leases.js";
+import { ordinaryTemp } from "../support/ordinary-user.js";
 import { type Redis, startRedis } from "../support/redis.js";
 import { type Replica, startReplica } from "../support/replica.js";
 import { tempVolume } from "../support/volume.js";
@@ -145,7 +146,7 @@ export class Site {
 }
 
 async function temporary(cleanup: Cleanup, what: string): Promise<string> {
-  const directory = await mkdtemp(path.join(tmpdir(), `safefile-${what}-`));
+  const directory = ordinaryTemp(path.join(tmpdir(), `safefile-${what}-`));
   cleanup.defer(() => rm(directory, { recursive: true, force: true, maxRetries: 3 }));
   return directory;
 }

@@ -1,8 +1,9 @@
 import { execFileSync } from "node:child_process";
-import { closeSync, mkdirSync, mkdtempSync, openSync, rmSync, writeSync } from "node:fs";
+import { closeSync, mkdirSync, openSync, rmSync, writeSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import type { Cleanup } from "../support/cleanup.js";
+import { ordinaryTemp } from "../support/ordinary-user.js";
 import type { FileSystem } from "./disk.js";
 
 const MIB = 1024 * 1024;
@@ -14,7 +15,8 @@ const run = (command: string, ...options: string[]): string =>
  * The smallest size for each mkfs. With its usual layout a small btrfs would need 30,000 files to use up the metadata.
  */
 const MADE = {
-  ext4: { sizeMiB: 64, options: ["-qF"] },
+  // Root fills the disk. With blocks that are reserved for root, those that a replica frees would not be its to use.
+  ext4: { sizeMiB: 64, options: ["-qF", "-m", "0"] },
   xfs: { sizeMiB: 300, options: ["-qf"] },
   btrfs: { sizeMiB: 64, options: ["-qf", "--mixed"] },
 };
@@ -29,7 +31,7 @@ export class SmallDisk {
   }
 
   static make(cleanup: Cleanup, fileSystem: FileSystem, more: { mkfs?: string[]; mount?: string[] } = {}): SmallDisk {
-    const base = mkdtempSync(path.join(tmpdir(), "safefile-small-"));
+    const base = ordinaryTemp(path.join(tmpdir(), "safefile-small-"));
     cleanup.defer(() => rmSync(base, { recursive: true, force: true }));
     const image = path.join(base, "image");
     const { sizeMiB, options } = MADE[fileSystem];

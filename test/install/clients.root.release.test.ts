@@ -12,7 +12,7 @@ import { served } from "../clients/served.js";
 import { ALL_REQUIRED, languages } from "../conformance/languages.js";
 import { endWithParent } from "../support/cleanup.js";
 import { tempDir } from "../support/cli.js";
-import { builtPackages, REBUILDS, ROOT, WEB_ADDRESS } from "./machine.js";
+import { builtPackages, ROOT, WEB_ADDRESS } from "./machine.js";
 
 /** Go and Rust compile gRPC from its sources. */
 const INSTALL_MS_MAX = 15 * 60_000;
@@ -93,7 +93,7 @@ for (const { name, missing, cwd } of languages()) {
       ...process.env,
       BUILT: await builtPackages(cleanup, [name]),
     });
-    if (REBUILDS) await commitWorkTree(repository);
+    await commitWorkTree(repository);
 
     await t.test(
       "has its licence, repository and supported versions, and no link that needs the repository",
@@ -113,9 +113,7 @@ for (const { name, missing, cwd } of languages()) {
     const GOCACHE =
       name === "go" ? (await shell('PATH="$PATH:/usr/local/go/bin" go env GOCACHE', ROOT)).trim() : undefined;
     const caches = IS_TIMED ? {} : { GOCACHE, CARGO_TARGET_DIR: compiled };
-    // Rust finds no compiled gRPC, so even its package is a build from the sources.
-    const sources = REBUILDS ? { package: fromPackage, git: fromGit } : name === "rust" ? {} : { package: fromPackage };
-    for (const [source, install] of Object.entries(sources)) {
+    for (const [source, install] of Object.entries({ package: fromPackage, git: fromGit })) {
       await t.test(`installs from ${source} and runs its first program`, { timeout: INSTALL_MS_MAX }, async (t) => {
         await mkdir(home);
         // Go makes its cache read-only.

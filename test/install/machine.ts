@@ -14,8 +14,6 @@ import { tempVolume } from "../support/volume.js";
 export const ROOT = path.resolve(import.meta.dirname, "../../..");
 /** For tests that download and compile. */
 export const SLOW = { timeout: 30 * 60_000 };
-/** Whether the tests run that compile the sources again, for minutes each. The slow tier leaves them to `make test-release`. */
-export const REBUILDS = process.env.SAFEFILE_TEST_REBUILDS !== "0";
 /** The repository that the packages name. */
 export const WEB_ADDRESS = "https://git.example/team/safefile";
 const WAIT_MS_MAX = 120_000;

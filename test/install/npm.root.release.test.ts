@@ -6,19 +6,7 @@ import test, { type TestContext } from "node:test";
 import { VERSION } from "../../services/model/version.js";
 import { startCommand } from "../demo/program.js";
 import { Cleanup } from "../support/cleanup.js";
-import {
-  BASH,
-  builtPackages,
-  codeOf,
-  freshClone,
-  newUser,
-  type Place,
-  REBUILDS,
-  ROOT,
-  report,
-  SLOW,
-  shell,
-} from "./machine.js";
+import { BASH, builtPackages, codeOf, freshClone, newUser, type Place, ROOT, report, SLOW, shell } from "./machine.js";
 
 const CLIENT_README = "clients/typescript/README.md";
 const [FROM_CLONE = "", SERVE = ""] = codeOf("README.md", "npm install").split("\n");
@@ -26,7 +14,7 @@ const [FROM_CLONE = "", SERVE = ""] = codeOf("README.md", "npm install").split("
 test("a new user installs", SLOW, async (t) => {
   const shared = Cleanup.of(t);
   const PACKAGES = await builtPackages(shared, ["server", "cli", "client", "archive"]);
-  const REPOSITORY = REBUILDS ? `file://${await freshClone(shared)}` : "";
+  const REPOSITORY = `file://${await freshClone(shared)}`;
   const install = async (t: TestContext, cleanup: Cleanup, name: string, script: string): Promise<Place> => {
     const user = await newUser(cleanup, { PACKAGES, REPOSITORY });
     const beginMs = performance.now();
@@ -52,30 +40,28 @@ test("a new user installs", SLOW, async (t) => {
     await shell("safefile export long | safefile import - copy; cmp data/{,copy/}long/numbers", host);
   });
 
-  if (REBUILDS)
-    await t.test("the server from a clone, as the README says", SLOW, async (t) => {
-      const cleanup = Cleanup.of(t);
-      // `make packages` has a variable of that name, and bash would pass over a failure before `&&`.
-      const script = `git clone -q "$REPOSITORY" clone; cd clone; unset REPOSITORY\n${FROM_CLONE.replace(" && ", "\n")}`;
-      const user = await install(t, cleanup, "server, from clone", script);
-      await quickStart(user, await serve(cleanup, user));
-    });
+  await t.test("the server from a clone, as the README says", SLOW, async (t) => {
+    const cleanup = Cleanup.of(t);
+    // `make packages` has a variable of that name, and bash would pass over a failure before `&&`.
+    const script = `git clone -q "$REPOSITORY" clone; cd clone; unset REPOSITORY\n${FROM_CLONE.replace(" && ", "\n")}`;
+    const user = await install(t, cleanup, "server, from clone", script);
+    await quickStart(user, await serve(cleanup, user));
+  });
 
-  if (REBUILDS)
-    await t.test("the server from git", SLOW, async (t) => {
-      const cleanup = Cleanup.of(t);
-      const user = await install(t, cleanup, "server, from git", codeOf("docs/install.md", "git+"));
-      await quickStart(user, await serve(cleanup, user));
-      const list =
-        "cd global/lib/node_modules/@safefile/server; find . -name node_modules -prune -o -type f -print | sort";
-      assert.equal(await shell(list, user), await shell(list, host));
+  await t.test("the server from git", SLOW, async (t) => {
+    const cleanup = Cleanup.of(t);
+    const user = await install(t, cleanup, "server, from git", codeOf("docs/install.md", "git+"));
+    await quickStart(user, await serve(cleanup, user));
+    const list =
+      "cd global/lib/node_modules/@safefile/server; find . -name node_modules -prune -o -type f -print | sort";
+    assert.equal(await shell(list, user), await shell(list, host));
 
-      // In one step, npm either succeeds or says what to do. It must not leave a broken link and report success.
-      await shell('npm install --global --prefix other --allow-git=all --prefer-offline "git+$REPOSITORY"', user).then(
-        async () => assert.equal(await shell("other/bin/safefile-server -V", user), `${VERSION}\n`),
-        (error: Error) => assert.match(error.message, /Run 'npm pack' with the URL/),
-      );
-    });
+    // In one step, npm either succeeds or says what to do. It must not leave a broken link and report success.
+    await shell('npm install --global --prefix other --allow-git=all --prefer-offline "git+$REPOSITORY"', user).then(
+      async () => assert.equal(await shell("other/bin/safefile-server -V", user), `${VERSION}\n`),
+      (error: Error) => assert.match(error.message, /Run 'npm pack' with the URL/),
+    );
+  });
 
   await t.test("the archive, whose commands say what they lack", SLOW, async (t) => {
     const cleanup = Cleanup.of(t);
@@ -93,7 +79,7 @@ test("a new user installs", SLOW, async (t) => {
     await loadsEverything(user);
   });
 
-  for (const [source, words] of Object.entries({ package: "$PACKAGES", ...(REBUILDS && { git: "$REPOSITORY" }) }))
+  for (const [source, words] of Object.entries({ package: "$PACKAGES", git: "$REPOSITORY" }))
     await t.test(`the TypeScript client from ${source}`, SLOW, async (t) => {
       const user = await install(t, Cleanup.of(t), `typescript client, from ${source}`, codeOf(CLIENT_README, words));
       user.env.SAFEFILE_ADDRESS = address;

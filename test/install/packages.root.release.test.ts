@@ -12,7 +12,6 @@ import {
   everyPackage,
   freshClone,
   outside,
-  REBUILDS,
   ROOT,
   run,
   SLOW,
@@ -28,7 +27,7 @@ test("make packages", SLOW, async (t) => {
   const cleanup = Cleanup.of(t);
   const names = everyPackage();
   const packages = await builtPackages(cleanup, names);
-  const clone = { cwd: REBUILDS ? await freshClone(cleanup) : "", env: outside() };
+  const clone = { cwd: await freshClone(cleanup), env: outside() };
   const unpack = async (file: string, top: string): Promise<string> => {
     const cwd = await tempVolume(cleanup);
     await run(["tar", "-xf", path.join(packages, file)], { cwd });
@@ -37,11 +36,10 @@ test("make packages", SLOW, async (t) => {
 
   for (const [name, directory] of Object.entries({ client: "clients/typescript", cli: "clients/cli", server: "." })) {
     const file = `safefile-${name}-${VERSION}.tgz`;
-    if (REBUILDS)
-      await t.test(`npm pack builds the same files for the ${name} from an unbuilt tree`, SLOW, async () => {
-        await shell(`umask 077; cd ${directory}; npm pack --pack-destination "$1"`, clone, clone.cwd);
-        assert.equal(await filesIn(path.join(clone.cwd, file)), await filesIn(path.join(packages, file)));
-      });
+    await t.test(`npm pack builds the same files for the ${name} from an unbuilt tree`, SLOW, async () => {
+      await shell(`umask 077; cd ${directory}; npm pack --pack-destination "$1"`, clone, clone.cwd);
+      assert.equal(await filesIn(path.join(clone.cwd, file)), await filesIn(path.join(packages, file)));
+    });
 
     await t.test(`the ${name} has its metadata, declares what it imports, and holds nothing else`, SLOW, async () => {
       const cwd = await unpack(file, "package");
@@ -60,27 +58,21 @@ test("make packages", SLOW, async (t) => {
     });
   }
 
-  if (REBUILDS)
-    await t.test(
-      "gives the same bytes in another directory, time zone and umask, with stale output",
-      SLOW,
-      async () => {
-        await shell(
-          `umask 077; touch dist/services/deleted.js
+  await t.test("gives the same bytes in another directory, time zone and umask, with stale output", SLOW, async () => {
+    await shell(
+      `umask 077; touch dist/services/deleted.js
       TZ=Pacific/Auckland make packages ONLY="${names.join(" ")}" REPOSITORY=${WEB_ADDRESS}`,
-          clone,
-        );
-        assert.equal(read(clone.cwd, "dist/packages/SHA256SUMS"), read(packages, "SHA256SUMS"));
-        const checked = await shell("sha256sum --check --strict SHA256SUMS", { cwd: packages });
-        assert.equal(checked.trim().split("\n").length, readdirSync(packages).length - 1);
-      },
+      clone,
     );
+    assert.equal(read(clone.cwd, "dist/packages/SHA256SUMS"), read(packages, "SHA256SUMS"));
+    const checked = await shell("sha256sum --check --strict SHA256SUMS", { cwd: packages });
+    assert.equal(checked.trim().split("\n").length, readdirSync(packages).length - 1);
+  });
 
-  if (REBUILDS)
-    await t.test("a tree that does not compile is not packed", SLOW, async () => {
-      const script = "cd clients/typescript; echo 'export const x: number = true;' >src/broken.ts; npm pack";
-      await assert.rejects(shell(script, clone), /error TS2322/);
-    });
+  await t.test("a tree that does not compile is not packed", SLOW, async () => {
+    const script = "cd clients/typescript; echo 'export const x: number = true;' >src/broken.ts; npm pack";
+    await assert.rejects(shell(script, clone), /error TS2322/);
+  });
 
   await t.test("the bill of materials has every package, and exactly what is in the archive", SLOW, async () => {
     const graph: { ref: string; dependsOn: string[] }[] = JSON.parse(read(packages, "sbom.cdx.json")).dependencies;

@@ -6,6 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { TreeStep } from "@safefile/client";
 import { Cluster } from "../crash/cluster.js";
 import { Cleanup } from "../support/cleanup.js";
+import { giveToOrdinaryUser } from "../support/ordinary-user.js";
 import { manyIn, plant, shown, write } from "../trees/scene.js";
 import { GlusterFs } from "./glusterfs.js";
 import { mountOnTwoHosts, newDirectory } from "./shared-volume.js";
@@ -41,6 +42,7 @@ test("I17: on GlusterFS, the other host ends the large transaction of a killed r
   const roots = await newDirectory(mounted.volume);
   const cluster = await Cluster.start(cleanup, 2, { leaseMs: 5_000 }, placesOf(mounted, roots));
   await plant(roots[0], filesOf(0));
+  giveToOrdinaryUser(`${roots[0]}/www`);
   const change = (at: number, round: number) =>
     cluster.clients[at]!.changeTree(stepsOf(round), { requestId: `round-${round}`, lockWaitMs: 120_000 });
   const assertRound = async (at: number, round: number) => {

@@ -2,6 +2,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename } from "node:path";
 import type { Cleanup } from "../support/cleanup.js";
+import { ordinaryTemp } from "../support/ordinary-user.js";
 import { Hosts } from "./hosts.js";
 
 /** A network file system that several hosts have mounted. */
@@ -25,7 +26,7 @@ export interface Mounted {
 
 /** Starts a file server, and mounts its files on two hosts. */
 export async function mountOnTwoHosts(cleanup: Cleanup, start: Start): Promise<Mounted> {
-  const directory = await mkdtemp(`${tmpdir()}/safefile-network-`);
+  const directory = ordinaryTemp(`${tmpdir()}/safefile-network-`);
   cleanup.defer(() => rm(directory, { recursive: true, force: true }));
   const hosts = await Hosts.start(cleanup, 2);
   return { hosts, volume: await start(cleanup, hosts, directory), directory };

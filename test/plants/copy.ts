@@ -1,12 +1,13 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { existsSync } from "node:fs";
-import { cp, mkdtemp, readFile, rename, rm, symlink, writeFile } from "node:fs/promises";
+import { cp, readFile, rename, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import type { Cleanup } from "../support/cleanup.js";
+import { ordinaryTemp } from "../support/ordinary-user.js";
 
 /** A planted bug: one replacement in a compiled file. */
 export interface Edit {
@@ -25,12 +26,23 @@ function project(): string {
     if (existsSync(path.join(at, "package.json"))) return at;
 }
 
+/** Returns the text of a file of this output directory with the bug in it. */
+export async function plantedIn(output: string, { file, text, planted }: Edit): Promise<string> {
+  const parts = (await readFile(path.join(output, file), "utf8")).split(text);
+  assert.equal(
+    parts.length,
+    2,
+    `${file} holds ${JSON.stringify(text)} ${parts.length - 1} times: adapt the planted bug to the code`,
+  );
+  return parts.join(planted);
+}
+
 /** A copy of the whole compiled output, so that a bug can be planted without touching the original. */
 export class Copy {
   private constructor(readonly root: string) {}
 
   static async make(cleanup: Cleanup): Promise<Copy> {
-    const root = await mkdtemp(path.join(tmpdir(), "safefile-plants-"));
+    const root = ordinaryTemp(path.join(tmpdir(), "safefile-plants-"));
     cleanup.defer(() => rm(root, { recursive: true, force: true }));
     await cp(built, path.join(root, "dist"), { recursive: true });
     await cp(path.join(project(), "package.json"), path.join(root, "package.json"));
@@ -46,15 +58,10 @@ export class Copy {
   }
 
   /** Plants a bug, and returns the function that removes it. Replicas run the bundle, so for them that is made again. */
-  async plant({ file, text, planted }: Edit, isForReplicas = true): Promise<() => Promise<void>> {
+  async plant(edit: Edit, isForReplicas = true): Promise<() => Promise<void>> {
+    const { file } = edit;
     const source = await readFile(this.of(file), "utf8");
-    const parts = source.split(text);
-    assert.equal(
-      parts.length,
-      2,
-      `${file} holds ${JSON.stringify(text)} ${parts.length - 1} times: adapt the planted bug to the code`,
-    );
-    await writeFile(this.of(file), parts.join(planted));
+    await writeFile(this.of(file), await plantedIn(this.of(""), edit));
     const undo = () => writeFile(this.of(file), source);
     if (!isForReplicas) return undo;
     const [bundle, sound] = [this.of("bundle"), this.of("sound-bundle")];

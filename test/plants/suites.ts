@@ -54,11 +54,11 @@ export const SUITES = {
   },
   readers: { file: "test/crash/kill.test.js", env: { SAFEFILE_TEST_KILLS: "2" } },
   kills: {
-    file: "test/faults/kill-points.slow.test.js",
+    file: "test/faults/kill-points.test.js",
     env: { SAFEFILE_TEST_OPERATIONS: "overwrite", SAFEFILE_TEST_POINTS: "rename,ftruncate" },
   },
   errors: {
-    file: "test/faults/error-points.slow.test.js",
+    file: "test/faults/error-points.test.js",
     env: { SAFEFILE_TEST_OPERATIONS: "overwrite", SAFEFILE_TEST_POINTS: "fdatasync" },
   },
   histories: { file: "test/linear/linear.root.slow.test.js", env: {} },

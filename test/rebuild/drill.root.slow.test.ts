@@ -9,8 +9,11 @@ import { startCommand } from "../demo/program.js";
 import { Cleanup } from "../support/cleanup.js";
 import { MAIN } from "../support/cli.js";
 import { startRedis } from "../support/redis.js";
-import { startReplica } from "../support/replica.js";
+import { runReplicasAsRoot, startReplica } from "../support/replica.js";
 import { tempVolume } from "../support/volume.js";
+
+// The drill gives files their owners, as root.
+runReplicasAsRoot();
 
 const SERVER = fileURLToPath(new URL("../../services/server/main.js", import.meta.url));
 const PAGE = new URL("../../../docs/mirror.md", import.meta.url);

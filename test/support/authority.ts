@@ -1,8 +1,9 @@
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import type { Cleanup } from "./cleanup.js";
+import { giveToOrdinaryUser, ordinaryTemp } from "./ordinary-user.js";
 
 /** A certificate and its key, as files in PEM. */
 export interface Pair {
@@ -23,7 +24,7 @@ const NEW_KEY = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes
 
 /** An authority that signs certificates for one test, with openssl. Its files vanish with the test. */
 export class Authority {
-  readonly #directory = mkdtempSync(path.join(tmpdir(), "safefile-authority-"));
+  readonly #directory = ordinaryTemp(path.join(tmpdir(), "safefile-authority-"));
   readonly #own: Pair;
   #count = 0;
 
@@ -52,6 +53,8 @@ export class Authority {
     this.#openssl("req", "-new", ...NEW_KEY, "-utf8", "-subj", subject, "-keyout", pair.key, "-out", request);
     const signer = ["-CA", this.#own.cert, "-CAkey", this.#own.key, "-days", String(days), "-extfile", extensions];
     this.#openssl("x509", "-req", "-in", request, ...signer, "-out", pair.cert);
+    // Only its owner may read a key.
+    giveToOrdinaryUser(pair.key);
     return pair;
   }
 

@@ -1,4 +1,5 @@
 import { execFileSync } from "node:child_process";
+import { chownSync, mkdtempSync } from "node:fs";
 
 export const IS_ROOT = process.geteuid!() === 0;
 
@@ -10,6 +11,13 @@ export const ORDINARY_USER: { readonly uid: number; readonly gid: number } = IS_
 /** Gives the ordinary user all that root owns in these trees. It follows no link, and other owners keep their files. */
 export function giveToOrdinaryUser(...trees: string[]): void {
   if (IS_ROOT) execFileSync("chown", ["-Rh", "--from=0", `${ORDINARY_USER.uid}:${ORDINARY_USER.gid}`, ...trees]);
+}
+
+/** As `mkdtemp`, for a directory that a replica must enter. */
+export function ordinaryTemp(prefix: string): string {
+  const directory = mkdtempSync(prefix);
+  if (IS_ROOT) chownSync(directory, ORDINARY_USER.uid, ORDINARY_USER.gid);
+  return directory;
 }
 
 /** The beginning of a command that runs a program as this user, in the group of the same number. */

@@ -65,7 +65,13 @@ export async function startRedis(options: RedisOptions): Promise<Redis> {
 
 async function startOn(port: number, dir: string, options: RedisOptions): Promise<Redis> {
   const { appendonly, socket, args = [], sentinel } = options;
-  const listen = ["--bind", "127.0.0.1", "--port", String(port), ...(socket ? ["--unixsocket", socket] : [])];
+  const listen = [
+    "--bind",
+    "127.0.0.1",
+    "--port",
+    String(port),
+    ...(socket ? ["--unixsocket", socket, "--unixsocketperm", "666"] : []),
+  ];
   const durable = appendonly ? ["--appendonly", "yes", "--appendfsync", "always"] : ["--appendonly", "no"];
   if (sentinel) await writeFile(path.join(dir, "sentinel.conf"), sentinel.join("\n"));
   const role = sentinel ? ["sentinel.conf", "--sentinel"] : ["--save", "", ...durable];

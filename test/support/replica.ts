@@ -160,9 +160,17 @@ export async function startReplica(options: ReplicaOptions): Promise<Replica> {
   };
 }
 
+let isAboutRoot = false;
+
+/** For a whole file that is about root: its replicas keep the user of the test. */
+export function runReplicasAsRoot(): void {
+  isAboutRoot = true;
+}
+
 /** Benchmarks start their replicas here, too, and keep their own user. */
 function defaultUser(volume: string): number {
-  if (!IS_ROOT || !process.env.NODE_TEST_CONTEXT) return process.geteuid!();
+  const isTest = process.env.NODE_TEST_CONTEXT !== undefined || process.argv[1]?.endsWith(".test.js");
+  if (!IS_ROOT || !isTest || isAboutRoot) return process.geteuid!();
   if (statSync(volume, { throwIfNoEntry: false })?.uid === 0) giveToOrdinaryUser(volume);
   return ORDINARY_USER.uid;
 }

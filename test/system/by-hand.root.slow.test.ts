@@ -5,10 +5,13 @@ import { after, before, test } from "node:test";
 import type { SafefileClient } from "@safefile/client";
 import { Cleanup } from "../support/cleanup.js";
 import { startRedis } from "../support/redis.js";
-import { startReplica } from "../support/replica.js";
+import { runReplicasAsRoot, startReplica } from "../support/replica.js";
 import { type AclEntry, hand, rightsAt, setAcl } from "../support/rights.js";
 import { tempVolume } from "../support/volume.js";
 import { connect, startWorld, type World } from "../support/world.js";
+
+// Only root may give a file any owner and group.
+runReplicasAsRoot();
 
 const TEAM = 2000;
 const SOMEBODY = 1234;

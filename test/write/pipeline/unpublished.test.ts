@@ -1,22 +1,13 @@
 /** Obstacles that no look foresees, and that show only after the commit point. */
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
-import { existsSync, mkdirSync, readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { SafeOperationError } from "../../../services/errors/index.js";
 import type { FilePath } from "../../../services/model/path.js";
-import { whyNoDisk } from "../../faults/disk.js";
-import { SmallDisk } from "../../faults/small-disk.js";
-import { listOf } from "../../history/packs/shelf.js";
 import { findingsOf, revisionOf } from "../../history/verify/store.js";
 import { beforeCut } from "../../storage/recovery/after-cut.js";
-import { Cleanup } from "../../support/cleanup.js";
-import { safefile } from "../../support/cli.js";
 import { type Core, ioError, refusal, type Tamper, toRemove, toWrite, World } from "../../support/core.js";
-import { startRedis } from "../../support/redis.js";
-import { startReplica } from "../../support/replica.js";
-import { connect } from "../../support/world.js";
 
 const MOVE = [toRemove("source"), toWrite("target", "only copy")];
 
@@ -83,29 +74,4 @@ test("I1: a move that a replay cannot publish keeps its revision and its file, a
   const { record } = await next.write("target", "later");
   assert.deepEqual([record?.changes[0]?.revision, record?.changes[0]?.external], [2, undefined]);
   assert.equal(String(await revisionOf(next, "target", 1)), "only copy");
-});
-
-test("a quota that only the file server knows fails the command, and is an incident until it is removed", {
-  skip: whyNoDisk("xfs"),
-}, async (t) => {
-  const cleanup = Cleanup.of(t);
-  const volume = SmallDisk.make(cleanup, "xfs").live;
-  mkdirSync(`${volume}/team`);
-  const xfs = (command: string) => execFileSync("xfs_io", ["-c", command, `${volume}/team`]);
-  const redis = await startRedis({ cleanup });
-  // On a network volume the replica cannot read the projects of the server's file system.
-  const replica = await startReplica({ cleanup, volume, redis: [redis.url], config: { volumeKind: "network" } });
-  const { client } = connect(cleanup, replica);
-  await client.write("a", Buffer.from("only copy"));
-  for (const command of ["chproj 42", "chattr +P"]) xfs(command);
-  const moved = await safefile(["mv", "a", "team/a"], replica);
-  assert.equal(moved.code, 1);
-  assert.match(moved.stderr, /committed and in the history, but not visible at "team\/a".*EXDEV/);
-  assert.equal(readFileSync(`${volume}/a`, "utf8"), "only copy");
-  const open = async () => (await listOf(client.incidents({ unresolvedOnly: true }))).map(({ path }) => path);
-  await until(t, async () => (await open()).includes("team/a"));
-  assert.equal((await safefile(["verify"], replica)).code, 1);
-  xfs("chattr -P");
-  await until(t, async () => (await open()).length === 0);
-  assert.equal(readFileSync(`${volume}/team/a`, "utf8"), "only copy");
 });

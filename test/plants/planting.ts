@@ -9,8 +9,6 @@ import { SUITES, type Suite } from "./suites.js";
 
 const SUITE_MS_MAX = 240_000;
 const OUTPUT_CHARS_MAX = 4 * 1024 * 1024;
-/** The suites that also run without a bug; by default all. The tiers run each anyway, so one shows that the copy works. */
-const UNPLANTED = process.env.SAFEFILE_TEST_UNPLANTED?.split(",") ?? Object.keys(SUITES);
 /**
  * The kernel decides in which order the processes of a suite act. So a bug may, rarely, show in another way first, or
  * a fault may meet the call beside the one that it was aimed at. A suite within one process gets a single try.
@@ -18,16 +16,8 @@ const UNPLANTED = process.env.SAFEFILE_TEST_UNPLANTED?.split(",") ?? Object.keys
 const TRIES_MAX = 3;
 const UNTRACKED_PROMISES = "scripts/test/untracked-promises.js";
 
-const cleanup = new Cleanup();
-let copy: Copy;
-
-before(async () => {
-  copy = await Copy.make(cleanup);
-});
-after(() => cleanup.end());
-
 /** Runs a suite against the copy. */
-async function run({ file, env, only }: Suite): Promise<{ code: number | null; output: string }> {
+async function run(copy: Copy, { file, env, only }: Suite): Promise<{ code: number | null; output: string }> {
   const inherited = Object.entries(process.env).filter(([name]) => !/^(SAFEFILE_TEST_|NODE_TEST_CONTEXT$)/.test(name));
   const options = ["--import", copy.of(UNTRACKED_PROMISES), "--test-reporter=tap"];
   if (only) options.push(`--test-name-pattern=${only}`);
@@ -51,37 +41,42 @@ async function run({ file, env, only }: Suite): Promise<{ code: number | null; o
 
 const excerpt = (output: string): string => output.slice(-3_000);
 
-// CI plants only some, and the others must not go stale.
-test("each planted bug fits the code", async () => {
-  for (const each of PLANTS) await (await copy.plant(each, false))();
-});
+/** Plants the bugs of these suites in a copy of the compiled code, one at a time. */
+export function testPlants(isWanted: (suite: Suite) => boolean): void {
+  const cleanup = new Cleanup();
+  let copy: Copy;
+  before(async () => {
+    copy = await Copy.make(cleanup);
+  });
+  after(() => cleanup.end());
 
-for (const [name, suite] of Object.entries(SUITES) as [keyof typeof SUITES, Suite][]) {
-  const skip = suite.needsDisk ? (whyNoDisk("ext4") ?? false) : false;
-  describe(`bugs that ${suite.file} must find`, { skip, timeout: 3_600_000 }, () => {
-    if (UNPLANTED.includes(name))
+  for (const [name, suite] of Object.entries(SUITES) as [keyof typeof SUITES, Suite][]) {
+    if (!isWanted(suite)) continue;
+    const skip = suite.needsDisk ? (whyNoDisk("ext4") ?? false) : false;
+    describe(`bugs that ${suite.file} must find`, { skip, timeout: 3_600_000 }, () => {
       test("it passes without a planted bug", { timeout: SUITE_MS_MAX + 10_000 }, async () => {
-        const { code, output } = await run(suite);
+        const { code, output } = await run(copy, suite);
         assert.equal(code, 0, `the suite fails without a planted bug:\n${excerpt(output)}`);
         assert.match(output, /^# pass [1-9]/m, `no test ran:\n${excerpt(output)}`);
         assert.match(output, /^# skipped 0/m, `a test was skipped:\n${excerpt(output)}`);
       });
-    for (const each of PLANTS.filter((plant) => plant.suite === name)) {
-      test(each.name, { timeout: TRIES_MAX * SUITE_MS_MAX + 10_000 }, async (t) => {
-        const undo = await copy.plant(each, !suite.isInProcess);
-        try {
-          let { code, output } = await run({ ...suite, ...each.by });
-          for (let tries = 1; tries < TRIES_MAX && !suite.isInProcess; tries++) {
-            if (code !== 0 && each.says.test(output)) break;
-            t.diagnostic(`try ${tries} has not found it:\n${excerpt(output)}`);
-            ({ code, output } = await run({ ...suite, ...each.by }));
+      for (const each of PLANTS.filter((plant) => plant.suite === name)) {
+        test(each.name, { timeout: TRIES_MAX * SUITE_MS_MAX + 10_000 }, async (t) => {
+          const undo = await copy.plant(each, !suite.isInProcess);
+          try {
+            let { code, output } = await run(copy, { ...suite, ...each.by });
+            for (let tries = 1; tries < TRIES_MAX && !suite.isInProcess; tries++) {
+              if (code !== 0 && each.says.test(output)) break;
+              t.diagnostic(`try ${tries} has not found it:\n${excerpt(output)}`);
+              ({ code, output } = await run(copy, { ...suite, ...each.by }));
+            }
+            assert.notEqual(code, 0, "the suite passes in spite of the planted bug: a test is missing");
+            assert.match(output, each.says, `the suite fails for another reason:\n${excerpt(output)}`);
+          } finally {
+            await undo();
           }
-          assert.notEqual(code, 0, "the suite passes in spite of the planted bug: a test is missing");
-          assert.match(output, each.says, `the suite fails for another reason:\n${excerpt(output)}`);
-        } finally {
-          await undo();
-        }
-      });
-    }
-  });
+        });
+      }
+    });
+  }
 }

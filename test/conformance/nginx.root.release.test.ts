@@ -1,0 +1,4 @@
+import { testBehindNginx } from "./behind-nginx.js";
+import { withClientsOf } from "./languages.js";
+
+withClientsOf("release", testBehindNginx);

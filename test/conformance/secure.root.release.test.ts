@@ -1,0 +1,4 @@
+import { withClientsOf } from "./languages.js";
+import { testSecure } from "./secure.js";
+
+withClientsOf("release", testSecure);

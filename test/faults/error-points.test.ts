@@ -1,0 +1,3 @@
+import { testErrorPoints } from "./error-points.js";
+
+testErrorPoints("fast");

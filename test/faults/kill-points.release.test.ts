@@ -1,0 +1,3 @@
+import { testKillPoints } from "./kill-points.js";
+
+testKillPoints("release");

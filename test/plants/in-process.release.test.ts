@@ -1,0 +1,3 @@
+import { testPlants } from "./planting.js";
+
+testPlants(({ isInProcess }) => isInProcess === true);

@@ -1,0 +1,4 @@
+import { keepsRoot } from "../../scripts/test/tiers.js";
+import { testPlants } from "./planting.js";
+
+testPlants(({ file, isInProcess }) => !isInProcess && !keepsRoot(file));

@@ -1,0 +1,42 @@
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { mkdirSync, readFileSync } from "node:fs";
+import { type TestContext, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { whyNoDisk } from "../../faults/disk.js";
+import { SmallDisk } from "../../faults/small-disk.js";
+import { listOf } from "../../history/packs/shelf.js";
+import { Cleanup } from "../../support/cleanup.js";
+import { safefile } from "../../support/cli.js";
+import { startRedis } from "../../support/redis.js";
+import { startReplica } from "../../support/replica.js";
+import { connect } from "../../support/world.js";
+
+async function until(t: TestContext, isDone: () => boolean | Promise<boolean>): Promise<void> {
+  while (!(await isDone())) await sleep(20, undefined, { signal: t.signal });
+}
+
+test("a quota that only the file server knows fails the command, and is an incident until it is removed", {
+  skip: whyNoDisk("xfs"),
+}, async (t) => {
+  const cleanup = Cleanup.of(t);
+  const volume = SmallDisk.make(cleanup, "xfs").live;
+  mkdirSync(`${volume}/team`);
+  const xfs = (command: string) => execFileSync("xfs_io", ["-c", command, `${volume}/team`]);
+  const redis = await startRedis({ cleanup });
+  // On a network volume the replica cannot read the projects of the server's file system.
+  const replica = await startReplica({ cleanup, volume, redis: [redis.url], config: { volumeKind: "network" } });
+  const { client } = connect(cleanup, replica);
+  await client.write("a", Buffer.from("only copy"));
+  for (const command of ["chproj 42", "chattr +P"]) xfs(command);
+  const moved = await safefile(["mv", "a", "team/a"], replica);
+  assert.equal(moved.code, 1);
+  assert.match(moved.stderr, /committed and in the history, but not visible at "team\/a".*EXDEV/);
+  assert.equal(readFileSync(`${volume}/a`, "utf8"), "only copy");
+  const open = async () => (await listOf(client.incidents({ unresolvedOnly: true }))).map(({ path }) => path);
+  await until(t, async () => (await open()).includes("team/a"));
+  assert.equal((await safefile(["verify"], replica)).code, 1);
+  xfs("chattr -P");
+  await until(t, async () => (await open()).length === 0);
+  assert.equal(readFileSync(`${volume}/team/a`, "utf8"), "only copy");
+});
