@@ -16,6 +16,8 @@ trap 'rm -rf "$counts"' EXIT
 suites=("$@")
 [ "$#" -gt 0 ] || suites=(test/storage/journal test/write/pipeline test/storage/recovery test/regress test/index/redis test/index/feed test/write/uploads test/read/watch test/sim test/storage/protocol)
 
+# The tests may run as another user.
+chmod 1777 "$counts"
 export SAFEFILE_TEST_SEEDS=${SAFEFILE_TEST_SEEDS:-150} SAFEFILE_TEST_INTERLEAVINGS=${SAFEFILE_TEST_INTERLEAVINGS:-30}
 NODE_V8_COVERAGE=$counts node scripts/test.mjs "${suites[@]}"
 

@@ -2,8 +2,9 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
+import { parse } from "yaml";
 import { ROOT, testFiles } from "../scripts/test/files.js";
-import { tierOf } from "../scripts/test/tiers.js";
+import { PARTS, partOf, tierOf } from "../scripts/test/tiers.js";
 
 const read = (file: string): string => readFileSync(path.join(ROOT, file), "utf8");
 const sources = testFiles().map(({ source }) => source);
@@ -28,4 +29,10 @@ test("the fast tier has a test of each promise", () => {
     promises.filter((promise) => !shown.has(promise)),
     [],
   );
+});
+
+test("the nightly workflow runs each part of the release tier, and each part has a file", () => {
+  assert.deepEqual(parse(read(".github/workflows/nightly.yml")).jobs.release.strategy.matrix.part, Object.keys(PARTS));
+  const used = sources.filter((source) => tierOf(source) === "release").map(partOf);
+  assert.deepEqual(new Set(used), new Set(Object.keys(PARTS)));
 });

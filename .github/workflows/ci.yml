@@ -17,7 +17,7 @@ concurrency:
 jobs:
   ci:
     runs-on: ubuntu-24.04
-    timeout-minutes: 75
+    timeout-minutes: 50
     steps:
       - uses: actions/checkout@v5
         with:
@@ -29,6 +29,8 @@ jobs:
         with:
           go-version-file: clients/go/go.mod
           cache: false
+      # It installs the server of S3.
+      - uses: mamba-org/setup-micromamba@v2
       # Root mounts disk images and installs the tools of the tests. Git refuses root a clone that another user owns.
       - name: Check and test
         run: |

@@ -13,6 +13,7 @@ export const PARTS: Readonly<Record<string, readonly string[]>> = {
   installs: ["test/install/"],
   clients: ["test/conformance/"],
   plants: ["test/plants/"],
+  versions: ["test/formats/", "test/redis/upgrade", "test/clients/previous"],
   nfs: ["test/network/nfs", "test/tour/nfs"],
   network: ["test/network/", "test/tour/"],
   faults: ["test/faults/", "test/crash/"],

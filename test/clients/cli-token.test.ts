@@ -1,4 +1,4 @@
-/** `safefile token`. test/install/production.root.slow.test.ts sees running replicas follow it. */
+/** `safefile token`. test/install/production.root.release.test.ts sees running replicas follow it. */
 import assert from "node:assert/strict";
 import { chmod, chown, link, lstat, readdir, readFile, stat, symlink, writeFile } from "node:fs/promises";
 import test, { type TestContext } from "node:test";

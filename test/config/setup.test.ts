@@ -1,4 +1,4 @@
-/** The files that `init`, `renew` and `add-replica` write. test/install/production.root.slow.test.ts starts them. */
+/** The files that `init`, `renew` and `add-replica` write. test/install/production.root.release.test.ts starts them. */
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { copyFileSync, mkdirSync, readFileSync, readlinkSync, statSync, symlinkSync, writeFileSync } from "node:fs";

@@ -1,10 +1,9 @@
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
 import { readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { test } from "node:test";
 import type { FilePath } from "../../services/model/path.js";
-import { policy, prune, read, upTo } from "../history/kept.js";
+import { policy, prune, read } from "../history/kept.js";
 import { firstVersion } from "../redis/first-version.js";
 import { Cleanup } from "../support/cleanup.js";
 import { World } from "../support/core.js";
@@ -13,33 +12,8 @@ import { startReplica } from "../support/replica.js";
 import { tempVolume } from "../support/volume.js";
 import { connect } from "../support/world.js";
 import { allCold, compacted } from "./compacted.js";
-import { CONTENTS, LOG } from "./contents.js";
-
-async function unpacked(cleanup: Cleanup, name: string) {
-  const volume = await tempVolume(cleanup);
-  execFileSync("tar", ["-xpzf", path.join(import.meta.dirname, `../../../test/formats/${name}.tar.gz`), "-C", volume]);
-  return { cleanup, volume, redis: [(await startRedis({ cleanup })).url] };
-}
-
-for (const name of ["1", "1-spread-staging", "2", "3"])
-  for (const volumeKind of ["local", "network"])
-    test(`a volume of format ${name} opens whole as a ${volumeKind} volume, and keeps its format`, async (t) => {
-      const site = await unpacked(Cleanup.of(t), name);
-      const format = () => readFile(path.join(site.volume, ".safefile/format"), "utf8");
-      const before = await format();
-      const { client } = connect(site.cleanup, await startReplica({ ...site, config: { volumeKind, leaseMs: 1_000 } }));
-      for (const [file, texts] of Object.entries(CONTENTS)) {
-        await client.append(file, Buffer.from("more\n"));
-        assert.equal(await readFile(path.join(site.volume, file), "utf8"), `${texts.at(-1) ?? ""}more\n`);
-        for (const [at, text] of texts.entries())
-          if (text) assert.equal(Buffer.from((await client.readRevision(file, at + 1)).bytes).toString(), text);
-      }
-      for (const revision of name === "3" ? upTo(LOG.parts.length) : []) {
-        const { bytes } = await client.readRevision(LOG.path, revision);
-        assert.equal(Buffer.from(bytes).toString(), LOG.parts.slice(0, revision).join(""));
-      }
-      assert.equal(await format(), before);
-    });
+import { CONTENTS } from "./contents.js";
+import { unpacked } from "./unpacked.js";
 
 test("I3: version 0.1 refuses a volume whose staged names it would not find", async (t) => {
   const site = await unpacked(Cleanup.of(t), "1-spread-staging");

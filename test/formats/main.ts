@@ -1,5 +1,5 @@
 /**
- * Writes a volume for formats.release.test.ts: `node dist/test/formats/main.js ARCHIVE local|network [first]`, as root. With
+ * Writes a volume for formats.slow.test.ts: `node dist/test/formats/main.js ARCHIVE local|network [first]`, as root. With
  * `first`, version 0.1 writes it. The replica is killed in the end, so that the next one has something to recover.
  */
 import assert from "node:assert/strict";

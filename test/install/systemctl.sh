@@ -1,5 +1,5 @@
 #!/bin/bash
-# Stands in for `systemctl enable --now UNIT...` in production.root.slow.test.ts. It runs the commands of each service with its
+# Stands in for `systemctl enable --now UNIT...` in production.root.release.test.ts. It runs the commands of each service with its
 # user, variables and directories. It knows no sandbox, no timer, and no path that needs quotes.
 set -euo pipefail
 [[ "$1 $2" == "enable --now" ]]

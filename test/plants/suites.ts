@@ -37,10 +37,15 @@ export const SUITES = {
   "recent past": { file: "test/read/query/recent-past.test.js", env: {}, isInProcess: true },
   checkpoints: { file: "test/storage/recovery/checkpoint-order.test.js", env: {}, isInProcess: true },
   "cold races": { file: "test/history/cold/races.test.js", env: {}, isInProcess: true },
-  retirement: { file: "test/history/cold/retirement.test.js", env: {}, only: "^I[13]:", isInProcess: true },
+  retirement: { file: "test/history/cold/retirement.slow.test.js", env: {}, only: "^I[13]:", isInProcess: true },
   instants: { file: "test/history/snapshots/instants.slow.test.js", env: {}, only: "H17", isInProcess: true },
-  captures: { file: "test/history/capture/races.test.js", env: {}, only: "gets a baton|successor", isInProcess: true },
-  shipping: { file: "test/mirror/shipping.test.js", env: {}, only: "^I22:", isInProcess: true },
+  captures: {
+    file: "test/history/capture/races.slow.test.js",
+    env: {},
+    only: "gets a baton|successor",
+    isInProcess: true,
+  },
+  shipping: { file: "test/mirror/shipping.slow.test.js", env: {}, only: "^I22:", isInProcess: true },
   "stale guess": { file: "test/storage/protocol/stale-guess.test.js", env: {}, isInProcess: true },
   interleavings: {
     file: "test/storage/protocol/interleaving.test.js",

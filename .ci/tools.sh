@@ -1,0 +1,33 @@
+# What the tests need beside `make setup`, for .ci/run and .ci/release. Installing needs root.
+
+# The programs, and Debian's package of each.
+declare -A package_of=([mkfs.xfs]=xfsprogs [mkfs.btrfs]=btrfs-progs [strace]=strace [ip]=iproute2
+  [glusterd]=glusterfs-server [glusterfs]=glusterfs-client [gluster]=glusterfs-cli
+  [ceph-mon]=ceph-mon [ceph-osd]=ceph-osd [ceph-mds]=ceph-mds [ceph-fuse]=ceph-fuse [ceph]=ceph-common
+  [zsh]=zsh [fish]=fish
+  [chromium]=chromium [promtool]=prometheus [nginx]=nginx [setfacl]=acl [setfattr]=attr [rsync]=rsync)
+
+install_packages() {
+  local tool missing=()
+  for tool in "${!package_of[@]}"; do command -v "$tool" >/dev/null || missing+=("${package_of[$tool]}"); done
+  ((${#missing[@]} > 0)) && [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null || return 0
+  # Without unsafe-io, dpkg flushes each file that it unpacks.
+  apt-get update && apt-get install -y --no-install-recommends -o Dpkg::Options::=--force-unsafe-io "${missing[@]}"
+}
+
+# The tests of the mirror need a server of S3, which Debian lacks.
+if ! command -v "${SAFEFILE_TEST_WEED:-weed}" >/dev/null && command -v micromamba >/dev/null; then
+  export SAFEFILE_TEST_WEED=$PWD/.tools/seaweedfs/bin/weed
+fi
+install_weed() {
+  [ -n "${SAFEFILE_TEST_WEED:-}" ] && [ ! -x "$SAFEFILE_TEST_WEED" ] || return 0
+  micromamba create -y -q -p "$PWD/.tools/seaweedfs" -c conda-forge seaweedfs
+}
+
+install_tools() {
+  install_packages
+  install_weed
+}
+
+# A person's machine may lack a tool or the toolchain of a client. Here that is a failure.
+export SAFEFILE_TEST_SKIPS=listed SAFEFILE_TEST_LANGUAGES_REQUIRED=1
