@@ -48,7 +48,8 @@ clients/cli/bundle/licenses.txt: $(bundled) clients/cli/package.json $(shell fin
 	@node dist/scripts/bundle/main.js command
 
 console-pictures: build ## make the pictures of docs/console.md, by the console's tests in Chromium
-	@$(redis) && SAFEFILE_TEST_PICTURES=docs/console node scripts/test.mjs test/console/browser
+	@$(redis) && made=$$(mktemp -d) && trap 'rm -r "$$made"' EXIT && chmod 1777 "$$made" && \
+		SAFEFILE_TEST_PICTURES=$$made node scripts/test.mjs test/console/browser && cp "$$made"/* docs/console
 
 # ONLY="server client" for some; REPOSITORY=https://HOST/PATH names the repository in them. See docs/install.md.
 packages: setup ## build all packages into dist/packages, with checksums and a bill of materials
@@ -122,8 +123,10 @@ conformance: build ## run one table of cases with the clients of all languages
 
 # KILLS, ZOMBIES, COMMITS, CUTS (for each of FILE_SYSTEMS, as ext4,xfs,btrfs) say how much; POINTS=all, every error at every call.
 crash_counts = $(foreach name,KILLS ZOMBIES COMMITS CUTS FILE_SYSTEMS POINTS,$(if $($(name)),SAFEFILE_TEST_$(name)="$($(name))"))
+# The release tier repeats these files at higher counts.
+repeated = crash/kill.test contended.slow power-cut.root.slow power-cut-links.root.slow unrecovered.root.slow
 crash: build ## kill it, stop it, cut its power, fail each of its calls: make crash KILLS=200 CUTS=50 POINTS=all
-	@$(redis) && $(crash_counts) SAFEFILE_TEST_MINUTES=$${SAFEFILE_TEST_MINUTES:-240} node scripts/test.mjs test/crash test/faults
+	@$(redis) && $(crash_counts) SAFEFILE_TEST_MINUTES=$${SAFEFILE_TEST_MINUTES:-240} node scripts/test.mjs $(addprefix --without ,$(repeated)) test/crash test/faults
 
 plants: build ## plant bugs, one at a time, that the tests must find
 	@$(redis) && node scripts/test.mjs test/plants

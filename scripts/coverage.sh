@@ -19,7 +19,7 @@ suites=("$@")
 # The tests may run as another user.
 chmod 1777 "$counts"
 export SAFEFILE_TEST_SEEDS=${SAFEFILE_TEST_SEEDS:-150} SAFEFILE_TEST_INTERLEAVINGS=${SAFEFILE_TEST_INTERLEAVINGS:-30}
-NODE_V8_COVERAGE=$counts node scripts/test.mjs "${suites[@]}"
+NODE_V8_COVERAGE=$counts node scripts/test.mjs --without .release. --without sim.slow "${suites[@]}"
 
 folders={storage/journal,storage/checkpoint,storage/recovery,index/feed}
 failed=0

@@ -30,7 +30,7 @@ case "${1:-}" in
     "$lowest" --test "${own[@]}"
     # With this variable, the runner of all tests does the same.
     [[ -z ${SAFEFILE_TEST_LOWEST_NODE:-} ]] || exit 0
-    SAFEFILE_TEST_COMMAND_NODE="$lowest" node --test --test-concurrency=2 dist/test/clients/cli*.test.js
+    SAFEFILE_TEST_LOWEST_NODE="$lowest" node scripts/test.mjs test/clients/cli
     ;;
   *)
     echo "usage: lowest-node.sh install | run FILE... | test" >&2

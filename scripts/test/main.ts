@@ -1,7 +1,9 @@
 /**
  * Runs the compiled tests. The last line of the output is `N passed, N failed, N skipped`.
  *
- *   node scripts/test.mjs [--tier fast|slow|release] [--part NAME] [words]     only files whose path contains one of the words
+ *   node scripts/test.mjs [--tier fast|slow|release] [--part NAME] [--without WORD]... [WORD]...
+ *
+ * Words choose the files whose path contains one of them.
  *
  * Fails if a test fails, if no test ran, or if a test's source is not compiled. Otherwise a test could silently stop
  * running.
@@ -38,12 +40,19 @@ const OF_COMMAND = "test/clients/cli";
  */
 const IN_MEMORY = /^test\/(install\/(clients|npm|packages)|history\/repair\/)/;
 
+interface Choice {
+  readonly tier?: string;
+  readonly part?: string;
+  readonly without?: readonly string[];
+}
+
 /** The files to run, the longest first, so that no long file runs alone in the end. A new file may be long. */
-function plan(tier: string | undefined, part: string | undefined, words: readonly string[]): TestFile[] {
+function plan({ tier, part, without = [] }: Choice, words: readonly string[]): TestFile[] {
   const recorded = new Map(recordedTimes().map(({ file, seconds }) => [file, seconds]));
   const seconds = ({ source }: TestFile) => recorded.get(source) ?? Number.MAX_SAFE_INTEGER;
   return testFiles()
     .filter(({ source }) => words.length === 0 || words.some((word) => source.includes(word)))
+    .filter(({ source }) => !without.some((word) => source.includes(word)))
     .filter(({ source }) => tier === undefined || tierOf(source) === tier)
     .filter(({ source }) => part === undefined || partOf(source) === part)
     .sort((left, right) => seconds(right) - seconds(left));
@@ -112,13 +121,17 @@ async function runAll(files: readonly TestFile[]): Promise<Counts> {
 }
 
 async function main(): Promise<Counts> {
-  const options = { tier: { type: "string" }, part: { type: "string" } } as const;
+  const options = {
+    tier: { type: "string" },
+    part: { type: "string" },
+    without: { type: "string", multiple: true },
+  } as const;
   const { values, positionals } = parseArgs({ options, allowPositionals: true });
   const { tier, part } = values;
   if (tier !== undefined && !TIERS.some((each) => each === tier)) throw new Error(`There is no tier "${tier}".`);
   if (part !== undefined && !(part in PARTS))
     throw new Error(`There is no part "${part}". The parts are ${Object.keys(PARTS).join(", ")}.`);
-  const files = plan(tier, part, positionals);
+  const files = plan(values, positionals);
   const missing = files.filter(({ compiled }) => !existsSync(path.join(ROOT, compiled)));
   if (files.length > 0 && missing.length === 0) return await runAll(files);
   for (const { source } of missing) console.error(`Not compiled: ${source}. Run \`make build\`.`);

@@ -6,6 +6,7 @@ import path from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
+import { keepsRoot } from "../../scripts/test/tiers.js";
 import { NODE_ARGUMENTS, REPLICA_MAIN } from "../../services/node-arguments.js";
 import { type Cleanup, endWithParent } from "./cleanup.js";
 import { asUser, giveToOrdinaryUser, IS_ROOT, ORDINARY_USER } from "./ordinary-user.js";
@@ -33,7 +34,7 @@ export interface ReplicaOptions {
   /** Another program to run instead of the server, relative to dist/. */
   readonly main?: string;
   /**
-   * The user to run as, by number; 0 in a test about root. Without it, a test that is root starts the replica as the
+   * The user to run as, by number; 0 in a test about root. Without it, a `.root` file starts the replica as the
    * ordinary user, and gives that user a volume that root still owns.
    */
   readonly uid?: number;
@@ -169,8 +170,7 @@ export function runReplicasAsRoot(): void {
 
 /** Benchmarks start their replicas here, too, and keep their own user. */
 function defaultUser(volume: string): number {
-  const isTest = process.env.NODE_TEST_CONTEXT !== undefined || process.argv[1]?.endsWith(".test.js");
-  if (!IS_ROOT || !isTest || isAboutRoot) return process.geteuid!();
+  if (!IS_ROOT || isAboutRoot || !keepsRoot(process.argv[1] ?? "")) return process.geteuid!();
   if (statSync(volume, { throwIfNoEntry: false })?.uid === 0) giveToOrdinaryUser(volume);
   return ORDINARY_USER.uid;
 }
