@@ -72,7 +72,7 @@ test("a capture stops before the volume is full, keeps what it has, and leaves r
   skip,
 }, async (t) => {
   const world = await World.start(t);
-  const { live } = SmallDisk.make(world.cleanup, "ext4");
+  const { live } = SmallDisk.make(world.cleanup, "ext4", { mkfs: ["-m", "5"] });
   const core = await world.on(live).core({ isUnwrapped: true });
   await core.reserve.fill();
   for (let at = 10; at < 40; at++) plant(live, { [`tree/${at}`]: randomBytes(at % 10 === 9 ? 3 * MIB : MIB / 2) });
