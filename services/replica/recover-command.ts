@@ -21,7 +21,7 @@ function sentenceOf(recovered: Recovered): string {
     case "KEPT":
       return "is a network volume: its server keeps what it acknowledged, and there is nothing to recover. For a disk of this host, set volumeKind to local";
     case "NO_VOLUME":
-      return "holds no volume: no replica has served it yet";
+      return "holds no volume, so there is nothing to recover";
     default: {
       const { paths, republished, leftOut, refused = [] } = recovered;
       const left = leftOut > 0 ? `, and left out ${leftOut} changes that were never acknowledged` : "";

@@ -161,7 +161,7 @@ async function together(cleanup: Cleanup, images: Images, specs: readonly Contai
   await admin(0, "put", "one", "a");
   assert.equal(await admin(1, "cat", "a"), "one");
   await assert.rejects(stranger(1, "cat", "a", "--json"), /UNAUTHENTICATED/);
-  assert.match(await containers[3]!.shell("redis-cli dbsize"), /NOPERM/);
+  assert.match(await containers[3]!.shell("redis-cli dbsize"), /NOAUTH/);
   await containers[0]!.kill();
   await containers[5]!.kill();
   await eventually(() => admin(1, "put", "two", "a", "--if-revision=1", "--request-id=second"));

@@ -170,7 +170,7 @@ test("`recover` explains what is wrong, and does not create a volume", async (t)
   cleanup.defer(() => rm(empty, { recursive: true, force: true }));
   assert.deepEqual(await recover(empty), {
     code: 0,
-    output: `${empty} holds no volume: no replica has served it yet\n`,
+    output: `${empty} holds no volume, so there is nothing to recover\n`,
   });
   assert.deepEqual(await readdir(empty), []);
 
