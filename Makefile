@@ -132,6 +132,7 @@ plants: build ## plant bugs, one at a time, that the tests must find
 	@$(redis) && node scripts/test.mjs test/plants
 
 # Needs root. MINUTES (2) is its length; where this kernel has no NFS, it runs in an emulated machine and takes longer.
+# TOUR=1 runs the tour there instead.
 test-nfs: build ## two hosts on a real NFS client of the kernel: kills, a restarted server, a host cut off
 	@$(redis) && scripts/test-nfs.sh
 

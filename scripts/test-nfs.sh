@@ -10,7 +10,7 @@ need() {
   command -v "$1" >/dev/null || { echo "$1 is missing. On Debian: apt-get install $2" >&2 && exit 1; }
 }
 need rpc.nfsd nfs-kernel-server
-test/linear/judge/build.sh >/dev/null
+[ -n "${TOUR:-}" ] || test/linear/judge/build.sh >/dev/null
 
 if { modprobe -a nfsd nfsv4 2>/dev/null || true; } && grep -q nfsd /proc/filesystems; then exec "${run[@]}"; fi
 
@@ -53,9 +53,9 @@ cat >"$first/inside" <<INSIDE
 export PATH='$PATH' HOME=/root LANG=C.UTF-8 REDIS_SERVER_BIN='${REDIS_SERVER_BIN:-}'
 mkdir -p /lib/modules && mount --bind '$kernel/lib/modules' /lib/modules
 modprobe -a ext4 nfsd nfsv4 veth; ip link set lo up; hostname emulated
-mkfs.ext4 -q -F /dev/vda; mount /dev/vda /mnt; mkdir /mnt/tmp; export TMPDIR=/mnt/tmp
-cd '$here'
-export MINUTES=${MINUTES:-8} ONLY=$(printf %q "${ONLY:-}") SLOWNESS=8 NODE_COMPILE_CACHE=/run/compiled
+mkfs.ext4 -q -F /dev/vda; mount /dev/vda /mnt; mkdir -m 1777 /mnt/tmp; export TMPDIR=/mnt/tmp
+cd '$here'; mkdir -m 1777 /run/compiled
+export TOUR=${TOUR:-} MINUTES=${MINUTES:-8} ONLY=$(printf %q "${ONLY:-}") SLOWNESS=8 NODE_COMPILE_CACHE=/run/compiled
 ${run[@]} </dev/null
 echo "exit code \$?"
 sync; echo o >/proc/sysrq-trigger; sleep 10
