@@ -4,6 +4,7 @@ import type { Edit } from "./copy.js";
 import { GROUP_PLANTS } from "./groups.js";
 import { MIRROR_PLANTS } from "./mirror.js";
 import { SNAPSHOT_PLANTS } from "./snapshots.js";
+import { STALE_NAME_PLANTS } from "./stale-names.js";
 import type { SUITES, Suite } from "./suites.js";
 
 export interface Plant extends Edit {
@@ -61,6 +62,7 @@ export const PLANTS: readonly Plant[] = [
   ...SNAPSHOT_PLANTS,
   ...CAPTURE_PLANTS,
   ...MIRROR_PLANTS,
+  ...STALE_NAME_PLANTS,
   ...GROUP_PLANTS,
   {
     name: "the kernel writes new contents back whenever it likes",

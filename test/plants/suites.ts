@@ -76,6 +76,13 @@ export const SUITES = {
     only: "simulated runs",
     isInProcess: true,
   },
+  "network simulation": {
+    file: "test/sim/sim.test.js",
+    env: { SAFEFILE_TEST_SEEDS: "250", KIND: "network", COMPACT: "1" },
+    only: "simulated runs",
+    isInProcess: true,
+  },
+  "tour on GlusterFS": { file: "test/tour/glusterfs.root.slow.test.js", env: {}, needsDisk: true },
   tokens: { file: "test/locks/client-locks/fence.test.js", env: {}, only: "durabl", isInProcess: true },
   locks: { file: "test/system/locks.test.js", env: {}, only: "changes under the lock|a request_id|takes the place" },
   survival: {
