@@ -17,12 +17,12 @@ export interface Plant extends Edit {
 }
 
 /** Writes new contents over the live file in place, instead of renaming the staged file onto it. */
-const PUBLISH = "return this.publishOnLane({ by, live }, keepsBaton);";
+const PUBLISH = "const published = this.publishOnLane({ by, live }, keepsBaton);";
 /**
  * It pauses, so that a file under load is mostly torn. It writes in many pieces, because the number of a call shifts a
  * little from run to run.
  */
-const IN_PLACE = `return this.volume.openWrite(live).then(async (into) => {
+const IN_PLACE = `const published = this.volume.openWrite(live).then(async (into) => {
           const bytes = Buffer.alloc((await this.files[0].stat()).sizeBytes);
           await this.files[0].read(bytes, 0);
           await into.truncate(0);

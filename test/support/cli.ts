@@ -1,10 +1,11 @@
 import { spawn } from "node:child_process";
-import { chmod, mkdtemp, realpath, rm } from "node:fs/promises";
+import { chmod, mkdtemp, realpath } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
 import { type Cleanup, endWithParent } from "./cleanup.js";
 import { IS_ROOT } from "./ordinary-user.js";
+import { removeTree } from "./volume.js";
 
 /** The Node that runs the command. scripts/lowest-node.sh sets an older one than runs the tests. */
 export const NODE = process.env.SAFEFILE_TEST_COMMAND_NODE ?? process.execPath;
@@ -68,7 +69,7 @@ export function jsonLines(stdout: string): Record<string, unknown>[] {
 
 export async function tempDir(cleanup: Cleanup): Promise<string> {
   const dir = await mkdtemp(path.join(await realpath(tmpdir()), "safefile-local-"));
-  cleanup.defer(() => rm(dir, { recursive: true, force: true }));
+  cleanup.defer(() => removeTree(dir));
   // A replica must reach the files there.
   if (IS_ROOT) await chmod(dir, 0o755);
   return dir;

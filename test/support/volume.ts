@@ -1,3 +1,4 @@
+import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { lstat, mkdtemp, readdir, readlink, realpath, rm } from "node:fs/promises";
@@ -12,8 +13,19 @@ import type { Cleanup } from "./cleanup.js";
 export async function tempVolume(cleanup: Cleanup): Promise<string> {
   const parent = await realpath(process.env.SAFEFILE_TEST_DIR ?? tmpdir());
   const dir = await mkdtemp(path.join(parent, "safefile-volume-"));
-  cleanup.defer(() => rm(dir, { recursive: true, force: true, maxRetries: 3 }));
+  cleanup.defer(() => removeTree(dir));
   return dir;
+}
+
+/** Removes a tree, also one with directories that its owner may not change or enter. */
+export async function removeTree(dir: string): Promise<void> {
+  const remove = () => rm(dir, { recursive: true, force: true, maxRetries: 3 });
+  await remove().catch((error: NodeJS.ErrnoException) => {
+    if (error.code !== "EACCES") throw error;
+    // The failed removal may still take entries away under chmod, so its status says nothing.
+    spawnSync("chmod", ["-R", "u+rwX", dir]);
+    return remove();
+  });
 }
 
 export interface Entry {

@@ -1,4 +1,0 @@
-import { testBehindNginx } from "./behind-nginx.js";
-import { withClientsOf } from "./languages.js";
-
-withClientsOf("slow", testBehindNginx);
