@@ -91,12 +91,18 @@ export class ColdHeads implements ColdPaths {
 
   async headForWriter(path: FilePath): Promise<ColdHead> {
     const { manifests } = this.archive;
+    /** A transaction that cannot be published, and has nothing to do with this path. */
+    let passed: OperationId | undefined;
+    const rivalIn = (manifest: Manifest): OperationId | undefined => {
+      const operation = claimAt(manifest, path)?.operation;
+      return operation === passed ? undefined : operation;
+    };
     for (;;) {
       const { manifest } = await manifests.current();
       // The owner of the claim may have looked for batons before the blank one was there.
-      const claim = claimAt(manifest, path);
-      if (claim) {
-        await this.claims.resolve(claim.operation);
+      const rival = rivalIn(manifest);
+      if (rival) {
+        if (!(await this.claims.resolveFor(path, rival))) passed = rival;
         continue;
       }
       // So may the maker of an offer.
@@ -105,7 +111,7 @@ export class ColdHeads implements ColdPaths {
       if (manifests.known.name !== this.durableName) this.durableName = (await manifests.durable()).name;
       const { durableName } = this;
       const head = await this.headOf(path);
-      if (manifests.known.name === durableName && !isClaimed(this.known, path)) return head;
+      if (manifests.known.name === durableName && !rivalIn(this.known)) return head;
     }
   }
 

@@ -109,7 +109,15 @@ export class Mirror {
 
   async status(): Promise<MirrorStatus> {
     await this.follow();
-    return { ...this.note, ...(this.term && { pendingBytes: this.shipper.pendingBytes }), lagMs: this.lagMs };
+    const own = this.term && { pendingBytes: this.shipper.pendingBytes, problem: this.problem };
+    return { ...this.note, ...own, lagMs: this.lagMs };
+  }
+
+  /** Of the shipper. A wait counts once it has lasted longer than a dead replica could cause. */
+  private get problem(): string | undefined {
+    const { awaited } = this.shipper.cuts;
+    if (!awaited || performance.now() - awaited.sinceMs < this.limits.incarnationDeadMs) return this.note.problem;
+    return `The mirror waits for the replica ${awaited.incarnation} to end its changes under way, or its snapshot.`;
   }
 
   /** Call this at each heartbeat. It begins what is due, and does not wait for that. */
@@ -294,7 +302,8 @@ export class Mirror {
 
   private report(): void {
     const { mirrorMs } = this.limits;
-    const { problem, takenMs } = this.note;
+    const { problem } = this;
+    const { takenMs } = this.note;
     // After a restart of all replicas, the first round gets its time.
     const isLate = this.lagMs > mirrorMs && Date.now() - takenMs > mirrorMs / 2;
     const slow = `The mirror ${this.url} lags by more than mirrorMs. \`safefile mirror status\` shows what is left to send.`;

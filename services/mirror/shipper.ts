@@ -52,7 +52,7 @@ export class Shipper {
   onEmpty: () => void = () => undefined;
   readonly lineage: Lineage;
   readonly audit: AuditShipper;
-  private readonly cuts: Cuts;
+  readonly cuts: Cuts;
   private inventory: Inventory | undefined;
   /** The keys of files that the volume has lost. They are read again only after `forget`. */
   private readonly lost = new Set<string>();

@@ -33,6 +33,7 @@ import type { Part } from "../storage/protocol/part.js";
 import { Resolver } from "../storage/protocol/resolver.js";
 import { stagedNameIn } from "../storage/protocol/staging.js";
 import { Takeover } from "../storage/protocol/takeover.js";
+import { Waiting } from "../storage/protocol/waiting.js";
 import { LostBatons } from "../storage/recovery/lost-batons.js";
 import { Replay } from "../storage/recovery/replay.js";
 import { Survivor } from "../storage/recovery/survivor.js";
@@ -144,6 +145,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   if (dependencies.timeNotes) await time.look();
   index.restOn(journals.packed);
   const resolver = new Resolver(volume, journals);
+  const waiting = new Waiting(volume, journals, batons);
   const lostBatons = new LostBatons(volume, journals, batons, incarnation, listener.batonMended);
   batons.onLost = (path, operation) => lostBatons.check(path, operation);
   const announcer = new Announcer(index, openOperations, incarnation.id, config, (error) =>
@@ -160,6 +162,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   const recover = new Recover(
     volume,
     store,
+    waiting,
     (error) => {
       listener.unfinished?.();
       listener.warn("a change has ended, but what it left on the volume is not finished yet", error);
@@ -323,6 +326,7 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     batons,
     lostBatons,
     resolver,
+    waiting,
     heads,
     store,
     announcer,

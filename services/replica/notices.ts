@@ -9,6 +9,7 @@ import { type IncidentLimits, Incidents } from "../monitoring/incidents/incident
 import type { Ledger } from "../monitoring/incidents/ledger.js";
 import { volumeError } from "../storage/protocol/client-error.js";
 import { DoubtError } from "../storage/protocol/found.js";
+import { UnpublishedError } from "../storage/protocol/unpublished.js";
 import type { Replayed } from "../storage/recovery/replay.js";
 import type { Observer } from "../write/pipeline/pipeline.js";
 
@@ -32,6 +33,10 @@ export class Notices {
   allResolved = true;
 
   readonly incidents: Incidents;
+  /** What keeps committed changes from being visible, by their owners. */
+  readonly obstacles = new Map<string, SafeOperationError>();
+  /** Hears whether all committed changes are visible. */
+  onPublication: (isPublished: boolean) => void = () => undefined;
 
   constructor(ledger: Ledger, limits: IncidentLimits, onError: (incident: string, error: unknown) => void) {
     this.incidents = new Incidents(ledger, limits, onError);
@@ -81,12 +86,19 @@ export class Notices {
   }
 
   /** Records that a committed change is not visible. `owner` is its operation, or the dead incarnation that made it. */
-  unpublished(owner: string, { message, metadata }: SafeOperationError, traceId = ""): void {
+  unpublished(owner: string, error: SafeOperationError, traceId = ""): void {
+    const known = this.obstacles.get(owner);
+    if (known && !isOutdatedBy(known, error)) return;
+    this.incidents.close(`unpublished ${owner}`);
+    this.obstacles.set(owner, error);
+    this.onPublication(false);
+    const { message, metadata } = error;
     const about = { path: metadata.path ?? "", operation: metadata.operation_id ?? "", traceId };
     this.incidents.open(`unpublished ${owner}`, { kind: "VOLUME", message, outcome: "COMMITTED", ...about });
   }
 
   published(owner: string): void {
+    if (this.obstacles.delete(owner)) this.onPublication(this.obstacles.size === 0);
     this.incidents.close(`unpublished ${owner}`);
   }
 
@@ -210,6 +222,14 @@ export class Notices {
       });
     }
   }
+}
+
+/** Whether the advice of `known` no longer holds. Of several obstacles, each try may meet another one first. */
+function isOutdatedBy(known: SafeOperationError, now: SafeOperationError): boolean {
+  const [before, after] = [known.cause, now.cause];
+  if (!(before instanceof UnpublishedError && after instanceof UnpublishedError)) return false;
+  const [path] = before.paths;
+  return path === after.paths[0] ? before.remedy !== after.remedy : !after.paths.includes(path);
 }
 
 /** A further sentence with what a Redis server has answered, or why it cannot be reached. */

@@ -135,6 +135,7 @@ export class Replica implements ReplicaState {
       FILES_MS,
     );
     this.components.monitoring.start();
+    this.components.notices.onPublication = (isPublished) => server.setPublished(isPublished);
     // A volume that was made with a later format has never admitted version 0.1.0.
     const old = (await isFromFormat1(engine.volume))
       ? new OldReplicas(engine.volume, engine.incarnation.host, this.config.incarnationDeadMs)

@@ -1,5 +1,8 @@
 import type { Logger } from "pino";
 import type { Config } from "../config/config.js";
+import { claimOf } from "../history/claims/tree-claim.js";
+import { isOperationId } from "../model/operation.js";
+import { committedName } from "../storage/protocol/names.js";
 import { UnpublishedError } from "../storage/protocol/unpublished.js";
 import { notPublished } from "../write/pipeline/published.js";
 import type { Components } from "./assembly.js";
@@ -20,6 +23,7 @@ export class Upkeep {
     loops.repeat("recovery", signal, () => this.recoverOthers());
     loops.repeat("the end of large transactions", signal, () => this.endLarge());
     loops.repeat("the lowering of modes", signal, async () => await this.components.engine.volume.lowerModes?.());
+    loops.repeat("the publication of waiting changes", signal, () => this.publishWaiting());
     loops.repeat("repair of the index", signal, () => this.repairIndex());
     loops.repeat("the budget of the index", signal, () => this.components.engine.budget.tend(signal));
     loops.repeat("the takeover of restores", signal, () => restores.look());
@@ -57,9 +61,20 @@ export class Upkeep {
     await engine.large
       .tend((operation) => notices.published(operation))
       .catch((error: unknown) => {
-        if (error instanceof UnpublishedError) notices.unpublished(error.record.operation, notPublished(error));
-        throw error;
+        if (!(error instanceof UnpublishedError)) throw error;
+        notices.unpublished(error.record.operation, notPublished(error));
       });
+  }
+
+  /** Tries the committed changes of all replicas that have met an obstacle, and keeps their incidents up to date. */
+  private async publishWaiting(): Promise<void> {
+    const { engine, notices } = this.components;
+    const { volume, archive, waiting } = engine;
+    for (const error of await waiting.retryAll()) notices.unpublished(error.record.operation, notPublished(error));
+    for (const operation of [...notices.obstacles.keys()].filter(isOperationId)) {
+      const isClaimed = claimOf(archive.manifests.known.manifest, operation)?.state === "committed";
+      if (!isClaimed && !(await volume.isThere(volume.control(committedName(operation))))) notices.published(operation);
+    }
   }
 
   private async repairIndex(): Promise<void> {

@@ -1,11 +1,13 @@
-import { createFileRegistry, type DescMessage, type DescMethodUnary, fromJson, type Message } from "@bufbuild/protobuf";
+import { createFileRegistry, type DescMethodUnary, fromJson, type Message } from "@bufbuild/protobuf";
 import type { GenMessage } from "@bufbuild/protobuf/codegenv2";
 import { FileDescriptorProtoSchema } from "@bufbuild/protobuf/wkt";
 
 /** The value of `HealthCheckResponse.ServingStatus`. */
 export const SERVING = 1;
+/** The name that is not serving while a committed change cannot be published. */
+export const PUBLICATION = "safefile.publication";
 
-type HealthCheck = DescMethodUnary<DescMessage, GenMessage<Message & { status: number }>>;
+type HealthCheck = DescMethodUnary<GenMessage<Message & { service: string }>, GenMessage<Message & { status: number }>>;
 
 /** Describes `grpc.health.v1.Health/Check` as far as the command uses it. An empty request means the whole server. */
 export function healthCheck(): HealthCheck {
@@ -14,7 +16,7 @@ export function healthCheck(): HealthCheck {
     package: "grpc.health.v1",
     syntax: "proto3",
     messageType: [
-      { name: "Request" },
+      { name: "Request", field: [{ name: "service", number: 1, type: "TYPE_STRING" }] },
       { name: "Response", field: [{ name: "status", number: 1, type: "TYPE_INT32" }] },
     ],
     service: [

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { SafefileError } from "@safefile/client";
+import { IncidentKind, Outcome, SafefileError } from "@safefile/client";
 import type { CommandContext } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
-import { healthCheck, SERVING } from "./health-check.js";
+import { healthCheck, PUBLICATION, SERVING } from "./health-check.js";
 
 const WAIT_MS = 30_000;
 const POLL_MS = 200;
@@ -18,7 +18,43 @@ export async function health(context: CommandContext, { wait = false }: { readon
     problem = await problemOf(context, endMs - performance.now());
   }
   if (problem !== undefined) throw problem;
-  await output.result({ address, status: "serving" }, `${address} is serving`);
+  const unpublished = await unpublishedAt(context, timeoutMs);
+  if (!unpublished) return await output.result({ address, status: "serving" }, `${address} is serving`);
+  // The exit code stays 0: a probe must not take a replica away that serves all other paths.
+  const lines = unpublished.map(({ message }) => message);
+  await output.result(
+    { address, status: "serving", unpublished },
+    `${address} is serving, but a committed change cannot be published:`,
+    ...(lines.length > 0
+      ? lines
+      : ["`safefile incidents --unresolved` shows an administrator where, and what ends that."]),
+  );
+}
+
+/** The changes that cannot be published, as far as the caller may see their incidents. Undefined if there are none. */
+async function unpublishedAt({ client, signal }: CommandContext, deadlineMs: number) {
+  const options = { signal, deadlineMs };
+  // An older replica does not know the name.
+  const answer = await client.call(healthCheck(), { service: PUBLICATION }, options).catch(ignoreRefusal);
+  if (!answer || answer.status === SERVING) return undefined;
+  // Each replica records an incident of its own.
+  const found = new Map<string, { path: string; operationId: string; message: string }>();
+  try {
+    for await (const { kind, outcome, path, operationId, message } of client.incidents({
+      unresolvedOnly: true,
+      ...options,
+    }))
+      if (kind === IncidentKind.VOLUME && outcome === Outcome.COMMITTED && !found.has(operationId))
+        found.set(operationId, { path, operationId, message });
+  } catch (error) {
+    ignoreRefusal(error);
+  }
+  return [...found.values()];
+}
+
+function ignoreRefusal(error: unknown): undefined {
+  if (!(error instanceof SafefileError)) throw error;
+  return undefined;
 }
 
 /** Why the replica does not serve; undefined when it does. Throws errors that waiting does not cure. */

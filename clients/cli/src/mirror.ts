@@ -1,9 +1,12 @@
-import type { Mirror, MirrorCounts } from "@safefile/client";
+import { type Mirror, type MirrorCounts, SafefileError } from "@safefile/client";
 import { type CommandContext, count } from "./command-context.js";
 import { CliError, EXIT } from "./failure.js";
 import { Progress } from "./progress.js";
 import { agrees } from "./purge.js";
 import { msOf, sizeText, timeText } from "./shown.js";
+
+/** How long a wait that has run out asks what the mirror waits for. */
+const STATUS_MS = 5_000;
 
 const secondsText = (ms: number): string => `${Math.ceil(ms / 1_000)} s`;
 
@@ -39,7 +42,18 @@ export async function mirrorStatus({ client, output, signal }: CommandContext): 
 
 /** `mirror wait` */
 export async function waitForMirror({ client, output, timeoutMs, signal }: CommandContext): Promise<void> {
-  const mirror = documentOf(await client.waitForMirror({ deadlineMs: timeoutMs, signal }));
+  const explain = async (error: unknown): Promise<never> => {
+    if (!(error instanceof SafefileError) || error.status !== "DEADLINE_EXCEEDED") throw error;
+    const status = await client.getMirror({ deadlineMs: STATUS_MS, signal }).catch(() => Promise.reject(error));
+    const { problem, bytesPending } = documentOf(status);
+    const work =
+      bytesPending > 0
+        ? `${sizeText(bytesPending)} are left to send.`
+        : "The replica is packing the newest changes, or listing the mirror.";
+    const sentence = `The mirror is not up to date yet. ${problem || work} Give it more time with --timeout.`;
+    throw new CliError(sentence, EXIT.unavailable, { cause: error });
+  };
+  const mirror = documentOf(await client.waitForMirror({ deadlineMs: timeoutMs, signal }).catch(explain));
   await output.result(mirror, `${mirror.url} has all that was acknowledged before ${mirror.completeTime}`);
 }
 

@@ -33,6 +33,9 @@ const KEEPALIVE_TIMEOUT_MS = 10_000;
 /** Memory of one HTTP/2 session, besides the received bytes that no call has read yet (`receiveWindowBytes`). */
 const SESSION_MEGABYTES_MAX = 64;
 
+/** A name for health checks. It is NOT_SERVING while a committed change cannot be published, and all others serve. */
+const PUBLICATION = "safefile.publication";
+
 const PLAIN = grpc.ServerCredentials.createInsecure();
 
 export type FileOpsHandlers = Handlers<typeof FileOpsService>;
@@ -76,6 +79,7 @@ export class Server {
       this.server.addService(definitionOf(service), calls.implement(service, handlers));
       routes.push(...routesOf(service, handlers));
     }
+    this.setPublished(true);
     this.health.addToServer(this.server);
     this.health.addToServer(this.healthServer);
     addReflection(this.server);
@@ -98,6 +102,10 @@ export class Server {
   setServing(serving: boolean): void {
     const status = serving ? "SERVING" : "NOT_SERVING";
     for (const name of ["", ...SERVICES.map((service) => service.typeName)]) this.health.setStatus(name, status);
+  }
+
+  setPublished(isPublished: boolean): void {
+    this.health.setStatus(PUBLICATION, isPublished ? "SERVING" : "NOT_SERVING");
   }
 
   /** Takes no new calls, and waits up to `ms` for those under way. Then it answers the rest with an error. */

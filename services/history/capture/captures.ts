@@ -1,4 +1,5 @@
 import { VolumeFullError } from "../../errors/index.js";
+import { isWithin } from "../../model/path.js";
 import { tightHeap } from "../../model/tight-heap.js";
 import { volumeError } from "../../storage/protocol/client-error.js";
 import { isFull } from "../../volume/spending.js";
@@ -44,6 +45,7 @@ export class Captures {
       await dependencies.archive.refresh();
       if (!dependencies.batons.cold.isOn) await dependencies.history.upgrade(request.signal);
       await tidings.catchUp();
+      await this.retryClaims(request.tree);
       return await new CaptureRun(dependencies, comparison, request, tidings, () => this.running).run();
     } catch (error) {
       await tidings.catchUp().catch(() => undefined);
@@ -52,6 +54,14 @@ export class Captures {
     } finally {
       this.running -= 1;
     }
+  }
+
+  /** Reads do not try a large transaction again that has met an obstacle. That may be gone, so each capture does, once. */
+  private async retryClaims(tree: string): Promise<void> {
+    const { archive, batons } = this.dependencies;
+    const claimed = archive.manifests.known.manifest.claims?.flatMap(({ trees }) => trees) ?? [];
+    if (claimed.some((each) => isWithin(each, tree) || isWithin(tree, each)))
+      await batons.cold.claims?.retryObstructed();
   }
 
   /** Where the live tree is not what its heads have left, in the byte order of the paths. It stores nothing. */

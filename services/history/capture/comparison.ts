@@ -13,7 +13,7 @@ import { claimAt } from "../claims/tree-claim.js";
 import { entryOf } from "../heads/entry.js";
 import { hotAmong } from "../offer.js";
 import type { CaptureDependencies } from "./dependencies.js";
-import { type Item, isProven, leaveOut, leftOutBy, typeOfHead } from "./item.js";
+import { type Item, isProven, leaveUnpublished, leftOutBy, typeOfHead } from "./item.js";
 
 const PARALLEL = 16;
 /** How often a path is compared whose head changes meanwhile. After that the service is at work there, and keeps it. */
@@ -48,9 +48,13 @@ export class Comparison {
     const { manifest } = await this.dependencies.archive.manifests.current();
     for (const item of open) item.isHot ||= claimAt(manifest, item.path)?.state === "committed";
     await this.readHeads(open);
-    this.leaveUnpublished(open);
+    const unpublished = this.unpublishedAmong(open);
     await this.look(open, examining);
     await this.lookBehindCaches(open, examining);
+    for (const item of unpublished)
+      if (item.verdict === "differs")
+        leaveUnpublished(item, this.dependencies.batons.cold.claims?.obstacleOf(item.head!.operation));
+      else if (item.verdict === "touched") item.verdict = "same";
   }
 
   /** Gives the hot ones their heads. */
@@ -77,14 +81,13 @@ export class Comparison {
     return ((await statMember(volume, incarnation.id))?.ctimeNs ?? 0n) - TICK_NS[volume.kind];
   }
 
-  /** Where that publication has failed, the live file is older than its head, and must not become its successor. */
-  private leaveUnpublished(items: readonly Item[]): void {
+  /** The paths of large transactions whose publication has failed. */
+  private unpublishedAmong(items: readonly Item[]): Item[] {
     const { manifest } = this.dependencies.archive.manifests.known;
-    for (const item of items) {
-      const claim = claimAt(manifest, item.path);
-      if (claim?.state === "committed" && claim.operation === item.head?.operation)
-        leaveOut(item, "locked", "waits for a large transaction that cannot be published");
-    }
+    return items.filter(({ path, head }) => {
+      const claim = claimAt(manifest, path);
+      return claim?.state === "committed" && claim.operation === head?.operation;
+    });
   }
 
   private async outdated(items: readonly Item[]): Promise<Item[]> {

@@ -1,7 +1,9 @@
 /** One path on its way through a comparison. */
 import type { FilePath } from "../../model/path.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
+import { obstacleAndRemedyOf, obstacleOf } from "../../storage/protocol/client-error.js";
 import type { Head } from "../../storage/protocol/heads.js";
+import type { UnpublishedError } from "../../storage/protocol/unpublished.js";
 import type { Looked, Obstacle } from "../../volume/scan/scanner.js";
 import type { Stat } from "../../volume/volume.js";
 import type { Difference, LeftOutEntry } from "./outcome.js";
@@ -72,6 +74,16 @@ export function leftOutBy({ is, code }: Obstacle, path: string, position: string
 export function leaveOut(item: Item, reason: "locked" | "changing", why: string): void {
   item.verdict = "left out";
   item.leftOut = { state: "left out", path: item.path, reason, why, position: item.key };
+}
+
+/** The live entry is older than its head, and must not become its successor. */
+export function leaveUnpublished(item: Item, error: UnpublishedError | undefined): void {
+  // The caller need not have the right to read the path with the obstacle, if that is another one.
+  const more =
+    error?.paths[0] === item.path
+      ? obstacleAndRemedyOf(error).replace(/\.$/, "")
+      : `${error ? `${obstacleOf(error.cause).obstacle} ` : ""}\`safefile health\` says where, and what ends that`;
+  leaveOut(item, "locked", `waits for a committed change that cannot be published. ${more}`);
 }
 
 /** Undefined for a path that holds nothing, as its head says. */

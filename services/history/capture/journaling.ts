@@ -5,6 +5,7 @@ import { NO_OPERATION } from "../../model/operation.js";
 import type { Operation } from "../../model/operation-request.js";
 import { byTime, type OperationRecord, onlyPath, type PathChange } from "../../model/record.js";
 import { isFinished } from "../../storage/protocol/baton.js";
+import { UnpublishedError } from "../../storage/protocol/unpublished.js";
 import { appendWithHoles } from "../../volume/holes.js";
 import { isUnchanged } from "../../volume/scan/scanner.js";
 import { readSteadily } from "../../volume/scan/steady-read.js";
@@ -15,7 +16,7 @@ import type { Plan } from "../../write/pipeline/plan.js";
 import { changeOf, contentOf, recordOf } from "./changes.js";
 import { type Comparison, judge } from "./comparison.js";
 import type { CaptureDependencies } from "./dependencies.js";
-import { type Item, leaveOut } from "./item.js";
+import { type Item, leaveOut, leaveUnpublished } from "./item.js";
 import type { CaptureRequest } from "./outcome.js";
 import { assertRoom } from "./room.js";
 
@@ -134,6 +135,8 @@ export class Journaling {
       return await this.record(items, items.length > 1 ? 0 : LOCK_WAIT_MS);
     } catch (error) {
       if (error instanceof LockFencedError || error instanceof LockLostError) return [...items];
+      const { cause } = error as Error;
+      if (cause instanceof UnpublishedError) return await this.recordBeside(items, cause);
       if (!(error instanceof LockTimeoutError || error instanceof LockDeadlockError)) throw error;
     }
     const outdated = new Set<Item>();
@@ -143,6 +146,19 @@ export class Journaling {
         if ((await this.recordAll([item])).length > 0) outdated.add(item);
       });
     return items.filter((item) => outdated.has(item));
+  }
+
+  /** Leaves out the paths that wait for an unpublished change, and records the others. */
+  private async recordBeside(items: readonly Item[], error: UnpublishedError): Promise<Item[]> {
+    const paths = new Set(error.paths);
+    const waiting = items.length === 1 ? items : items.filter(({ path }) => paths.has(path));
+    for (const item of waiting) leaveUnpublished(item, error);
+    const rest = items.filter((item) => !waiting.includes(item));
+    if (waiting.length > 0) return rest.length > 0 ? await this.recordAll(rest) : [];
+    // A large transaction also holds up the paths above and below its own.
+    const outdated: Item[] = [];
+    for (const item of items) outdated.push(...(await this.recordAll([item])));
+    return outdated;
   }
 
   private async record(items: readonly Item[], lockWaitMs: number): Promise<Item[]> {

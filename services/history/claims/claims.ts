@@ -1,20 +1,28 @@
 import { restoreAdvice } from "../../errors/index.js";
 import { type IncarnationId, type OperationId, partsOf } from "../../model/operation.js";
-import { type FilePath, isWithin } from "../../model/path.js";
+import { ancestorsOf, type FilePath, isWithin } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import type { TreeClaims } from "../../storage/protocol/cold-paths.js";
 import { DoubtError, FOUND, keepFound, noteFound } from "../../storage/protocol/found.js";
 import { ignoreDamage } from "../../storage/protocol/heads.js";
 import { removeTree } from "../../storage/protocol/names.js";
-import { UnpublishedError } from "../../storage/protocol/unpublished.js";
+import { remedyOf } from "../../storage/protocol/remedy.js";
+import { blankRecord, UnpublishedError } from "../../storage/protocol/unpublished.js";
 import { orFromReserve } from "../../volume/spending.js";
 import type { Volume } from "../../volume/volume.js";
 import type { Archive } from "../archive.js";
 import type { Manifests } from "../manifests.js";
 import { PACKS_DIRECTORY } from "../packs/pack.js";
 import { ObstacleError, Publication } from "./publication.js";
-import { claimAt, claimOf, isInForce, isPackOf, type TreeClaim, withClaim } from "./tree-claim.js";
+import { claimAt, claimOf, isInForce, isPackOf, type Pages, type TreeClaim, withClaim } from "./tree-claim.js";
 import { PlanLostError, workplaceOf } from "./workplace.js";
+
+/** Made in the workplace by a publisher that meets an obstacle. It tells other replicas that the transaction is not just slow. */
+const OBSTRUCTED = "obstructed";
+/** Each try goes through the whole plan. After one with more pages, the next waits ten times as long as it took. */
+const CHEAP_PAGES_MAX = 4;
+const PAUSE_FACTOR = 10;
+const PAUSE_MS_MAX = 60_000;
 
 const givenUpName = (operation: OperationId): string => `unpublished.${operation}`;
 
@@ -27,6 +35,8 @@ export class Claims implements TreeClaims {
   announce: ((claim: TreeClaim) => Promise<void>) | undefined;
   private readonly manifests: Manifests;
   private readonly finishing = new Map<OperationId, Promise<void>>();
+  /** What the last try of each transaction has met, and until when that stands for the next. */
+  private readonly obstacles = new Map<OperationId, { readonly error: UnpublishedError; readonly untilMs: number }>();
 
   constructor(
     private readonly volume: Volume,
@@ -86,29 +96,83 @@ export class Claims implements TreeClaims {
     const claim = claimOf((await this.manifests.durable()).manifest, operation);
     if (claim?.state !== "committed" || !claim.pages) return;
     const { pages } = claim;
+    const [met, startMs] = [this.obstacles.get(operation), performance.now()];
+    if (met && startMs < met.untilMs) throw met.error;
     const onDoubt = (error: DoubtError): void => this.archive.onDamage(error);
     const run = () =>
-      new Publication(this.volume, operation, pages, onDoubt, onSteps).run().catch((error: unknown) => {
-        throw error instanceof ObstacleError ? this.unpublished(operation, error) : error;
+      new Publication(this.volume, operation, pages, onDoubt, onSteps).run().catch(async (error: unknown) => {
+        throw error instanceof ObstacleError ? await this.unpublished(operation, error) : error;
       });
     try {
       await orFromReserve(run);
     } catch (error) {
       // Another replica has ended the claim, and removed the files under this one.
       if (claimOf((await this.manifests.current()).manifest, operation)?.state !== "committed") return;
+      if (error instanceof UnpublishedError) await this.noteObstacle(error, pages, performance.now() - startMs);
       if (!(error instanceof PlanLostError)) throw error;
       await this.giveUp(operation, error);
     }
     await this.end(claim);
   }
 
-  private unpublished(operation: OperationId, { paths, cause }: ObstacleError): UnpublishedError {
-    // No request id: an ordinary change that meets this error must not take it for its own first run.
-    const record: OperationRecord = {
-      ...{ operation, requestId: "", identity: "", requestSha256: new Uint8Array() },
-      ...{ timeMs: 0, changes: [], labels: {}, traceId: "" },
-    };
-    return new UnpublishedError(record, paths, cause);
+  private async unpublished(operation: OperationId, { paths, cause }: ObstacleError): Promise<UnpublishedError> {
+    return new UnpublishedError(blankRecord(operation), paths, cause, await remedyOf(this.volume, paths[0], cause));
+  }
+
+  private async noteObstacle(error: UnpublishedError, pages: Pages, tookMs: number): Promise<void> {
+    const { volume } = this;
+    const { operation } = error.record;
+    const isCheap = pages.clear + pages.put + pages.gone + pages.rights <= CHEAP_PAGES_MAX;
+    const untilMs = isCheap ? 0 : performance.now() + Math.min(PAUSE_MS_MAX, PAUSE_FACTOR * tookMs);
+    this.obstacles.set(operation, { error, untilMs });
+    // Without the mark, this replica still reports the obstacle.
+    await volume.makeDirectory(volume.control(`${workplaceOf(operation)}/${OBSTRUCTED}`)).catch(() => undefined);
+  }
+
+  /** What this replica's last try to publish the transaction has met. */
+  obstacleOf(operation: OperationId): UnpublishedError | undefined {
+    return this.obstacles.get(operation)?.error;
+  }
+
+  async retryObstructed(): Promise<UnpublishedError[]> {
+    const { volume, obstacles } = this;
+    const { manifest } = await this.manifests.current();
+    for (const operation of obstacles.keys()) if (!claimOf(manifest, operation)) obstacles.delete(operation);
+    const left: UnpublishedError[] = [];
+    for (const { operation, state } of manifest.claims ?? []) {
+      if (state !== "committed") continue;
+      if (!obstacles.has(operation) && !(await volume.stat(volume.control(`${workplaceOf(operation)}/${OBSTRUCTED}`))))
+        continue;
+      await this.finish(operation).catch((error: unknown) => {
+        if (!(error instanceof UnpublishedError)) throw error;
+        left.push(error);
+      });
+    }
+    return left;
+  }
+
+  /**
+   * Resolves a transaction for a writer of `path`, which it has claimed. False if it cannot be published, and changes
+   * nothing at, above or below that path: the claim stays then, and the writer may pass it. Throws UnpublishedError.
+   */
+  async resolveFor(path: FilePath, operation: OperationId): Promise<boolean> {
+    if (this.obstacles.has(operation) && !(await this.concerns(operation, path))) return false;
+    try {
+      await this.resolve(operation);
+      return true;
+    } catch (error) {
+      if (!(error instanceof UnpublishedError) || (await this.concerns(operation, path))) throw error;
+      return false;
+    }
+  }
+
+  /** While a committed claim stands, the transaction is the head of all its paths. */
+  private async concerns(operation: OperationId, path: FilePath): Promise<boolean> {
+    const { archive } = this;
+    for (const each of [path, ...ancestorsOf(path)])
+      if ((await archive.headOf(each))?.operation === operation) return true;
+    for await (const head of archive.headsIn(path)) if (head.operation === operation) return true;
+    return false;
   }
 
   /** Only the plan tells where the staged files belong. Their bytes are revisions, so a restore can finish the work (I18). */
@@ -178,7 +242,8 @@ export class Claims implements TreeClaims {
 
   async publishAt(path: FilePath): Promise<void> {
     const claim = claimAt(this.manifests.known.manifest, path);
-    if (claim?.state === "committed") await this.finish(claim.operation);
+    // A listing would go through the whole plan for each of its paths. The upkeep tries again.
+    if (claim?.state === "committed" && !this.obstacles.has(claim.operation)) await this.finish(claim.operation);
   }
 
   async stopAllOf(incarnation: IncarnationId): Promise<void> {

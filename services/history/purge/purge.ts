@@ -1,8 +1,9 @@
 import { ArgumentInvalidError, SafeOperationError } from "../../errors/index.js";
 import { keyOf, type RevisionId } from "../../model/loan.js";
-import { type FilePath, type PathHash, pathHash } from "../../model/path.js";
+import { type FilePath, isWithin, type PathHash, pathHash } from "../../model/path.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { toClientError } from "../../storage/protocol/client-error.js";
+import { Waiting } from "../../storage/protocol/waiting.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import type { Lapse } from "../forgetting.js";
 import { holdersOf } from "../loans/borrowers.js";
@@ -55,6 +56,7 @@ export class Purge {
   ) {}
 
   async plan(): Promise<Purged> {
+    await this.assertPublished();
     await this.steps.settle();
     const { selection, sharers } = await this.survey(await this.heads());
     const removed = new Removals();
@@ -64,11 +66,19 @@ export class Purge {
   }
 
   async carryOut(): Promise<Purged> {
+    await this.assertPublished();
     try {
       return await this.remove();
     } catch (error) {
       throw this.run.removed.revisions > 0 ? unfinished(error) : error;
     }
+  }
+
+  /** A path whose last change is not published still shows what the purge is to remove. */
+  private async assertPublished(): Promise<void> {
+    const { volume, journals, batons } = this.dependencies;
+    for (const error of await new Waiting(volume, journals, batons).retryAll())
+      if (error.paths.some((path) => isWithin(path, this.target.path))) throw toClientError(error);
   }
 
   private async remove(): Promise<Purged> {

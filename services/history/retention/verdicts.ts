@@ -92,7 +92,12 @@ export class Verdicts {
       this.signal?.throwIfAborted();
       await this.step(walk, walk.at, known);
     }
-    return walk.committed.has(operation);
+    if (walk.committed.has(operation)) return true;
+    const { baton } = walk;
+    if (isFinished(baton) || !isRepair(baton.owner)) return false;
+    // An unfinished repair may name the last operation from before a power cut, which refutes only what came before it.
+    const last = await this.dependencies.heads.lastOf(path, baton.last);
+    return last && last.change.epoch > epoch ? false : undefined;
   }
 
   private async step(walk: Walk, at: Link, known: Known): Promise<void> {
@@ -151,8 +156,8 @@ export class Verdicts {
     const { batons } = this.dependencies;
     const none = batons.cold.isOn ? coldBaton(pathHash(path), { last: NO_OPERATION, epochFloor: 0 }) : undefined;
     const baton = (await batons.look(path, () => recorded)) ?? none;
-    // An unfinished repair names the last operation from before a power cut, and needs the path's records itself.
-    if (!baton || (isRepair(baton.owner) && !isFinished(baton))) return undefined;
+    // The upgrade would drop the baton of an unfinished repair once its records are packed.
+    if (!baton || (baton.isFormat2 && isRepair(baton.owner) && !isFinished(baton))) return undefined;
     const at = { path, baseOperation: baton.last, baseRevision: Number.POSITIVE_INFINITY };
     return { baton, committed: new Set(), at: baton.last === NO_OPERATION ? undefined : at, reads: 0 };
   }

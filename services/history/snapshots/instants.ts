@@ -7,6 +7,7 @@ import { type Barrier, BarrierHeldError } from "../barrier.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import type { Manifest } from "../manifest.js";
 import { isClosed } from "../members.js";
+import { Turns } from "../turns.js";
 
 /** A replica that dies, or a capture that ends a batch, spoils an attempt. */
 const ATTEMPTS_MAX = 20;
@@ -41,7 +42,7 @@ type Ends = ReadonlyMap<string, number>;
  * No writer waits for another replica, and no clock or lease takes part. Any replica may end an instant at any step.
  */
 export class Instants {
-  private queue: Promise<unknown> = Promise.resolve();
+  private readonly turns = new Turns();
   private isTaking = false;
   /** Whether this replica takes an instant in place of a spoiled one. */
   isRepeating = false;
@@ -53,7 +54,9 @@ export class Instants {
 
   /** Throws BarrierHeldError. */
   take(steps: InstantSteps): Promise<void> {
-    const taken = this.queue.then(async () => {
+    if (this.turns.size > 0) steps.onWait?.(this.dependencies.incarnation.id);
+    return this.turns.run(steps.signal, async () => {
+      using _repeats = { [Symbol.dispose]: () => (this.isRepeating = false) };
       for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
         steps.signal?.throwIfAborted();
         this.isTaking = true;
@@ -68,8 +71,6 @@ export class Instants {
       }
       throw new OverloadedError({ what: "attempts at a snapshot beside other replicas", limit: ATTEMPTS_MAX });
     });
-    this.queue = taken.catch(() => undefined).then(() => (this.isRepeating = false));
-    return taken;
   }
 
   /** Ends an instant at which no replica works any more. It would hold compaction back. */

@@ -1,7 +1,7 @@
 import { isOperationId } from "../../model/operation.js";
 import { isWithin } from "../../model/path.js";
 import { changeOf } from "../../model/record.js";
-import { obstacleOf } from "../../storage/protocol/client-error.js";
+import { obstacleAndRemedyOf } from "../../storage/protocol/client-error.js";
 import { isDamage } from "../../storage/protocol/heads.js";
 import { namesIn } from "../../storage/protocol/names.js";
 import { UnpublishedError } from "../../storage/protocol/unpublished.js";
@@ -17,7 +17,7 @@ export async function* checkPublished({ volume, resolver, tree }: VerifyContext)
       // The check of its journal reports a damaged record.
       if (isDamage(error)) continue;
       if (!(error instanceof UnpublishedError)) throw error;
-      const message = `This revision is committed, but the path does not show it. ${obstacleOf(error.cause).obstacle} It is published once that is corrected.`;
+      const message = `This revision is committed, but the path does not show it. ${obstacleAndRemedyOf(error)} It is published once that is corrected.`;
       for (const path of error.paths.filter((each) => isWithin(each, tree)))
         yield { problem: "MISSING", path, revision: changeOf(error.record, path)?.revision ?? 0, message };
     }

@@ -7,7 +7,7 @@ import { changeOf, type OperationRecord, onlyPath } from "../../model/record.js"
 import type { Checkpoints } from "../../storage/checkpoint/checkpoints.js";
 import type { Journals } from "../../storage/journal/journals.js";
 import { JOURNAL_START, type Mark } from "../../storage/journal/position.js";
-import { type Batons, isFinished } from "../../storage/protocol/batons.js";
+import { type Batons, isFinished, isWaiting } from "../../storage/protocol/batons.js";
 import { type Heads, ignoreDamage } from "../../storage/protocol/heads.js";
 import type { Resolver } from "../../storage/protocol/resolver.js";
 import type { Index } from "../redis/index.js";
@@ -194,7 +194,7 @@ export class Rebuild {
     const baton = await this.batons.look(path, () => recorded);
     let operation = baton?.last ?? NO_OPERATION;
     // The owner of an unfinished baton has committed if its staged name is gone and it was not stopped.
-    if (baton && !isFinished(baton) && (await this.resolver.hasCommitted(baton.owner))) {
+    if (baton && !isFinished(baton) && !isWaiting(baton) && (await this.resolver.hasCommitted(baton.owner))) {
       const record = await this.journals.find(baton.owner).catch(ignoreDamage);
       // The operation may only have checked this path.
       if (record && changeOf(record, path)) operation = baton.owner;

@@ -1,7 +1,7 @@
 import { typeOfContent } from "../../model/link.js";
 import { changeOf } from "../../model/record.js";
 import type { Journals } from "../../storage/journal/journals.js";
-import { type Baton, type Batons, isFinished } from "../../storage/protocol/batons.js";
+import { type Baton, type Batons, isFinished, isWaiting } from "../../storage/protocol/batons.js";
 import { type Head, type Heads, ignoreDamage, isDamage, sameRights } from "../../storage/protocol/heads.js";
 import type { LiveName, Stat, Volume } from "../../volume/volume.js";
 
@@ -58,10 +58,14 @@ export class Lineage {
   /** The changes that may have left the live file: the last finished one, and one published but not finished yet. */
   private async newest(baton: Baton, { path }: LiveName): Promise<Head[]> {
     const last = await this.heads.headAt(path, baton.last);
-    // A large transaction commits before it publishes.
-    const before = last && this.batons.cold.claims?.isPublishing(path) && (await this.heads.before(last.change));
+    // A large transaction commits before it publishes, and a waiting baton names a change that is not published.
+    const isAhead = isWaiting(baton) || this.batons.cold.claims?.isPublishing(path);
+    const before = last && isAhead && (await this.heads.before(last.change));
     if (last && before) return [before, last];
-    const record = isFinished(baton) ? undefined : await this.journals.find(baton.owner, path).catch(ignoreDamage);
+    const record =
+      isFinished(baton) || isWaiting(baton)
+        ? undefined
+        : await this.journals.find(baton.owner, path).catch(ignoreDamage);
     const change = record && changeOf(record, path);
     return [...(last ? [last] : []), ...(record && change ? [{ record, change }] : [])];
   }

@@ -7,7 +7,7 @@ import type { FilePath } from "../../model/path.js";
 import { changeOf, contentAt, type OperationRecord, type PathChange } from "../../model/record.js";
 import type { Snapshot } from "../../model/snapshot.js";
 import { type Gap, gapAt, type Period } from "../../storage/journal/packed.js";
-import { type Baton, type Batons, batonName, isFinished } from "../../storage/protocol/batons.js";
+import { type Baton, type Batons, batonName, isFinished, isWaiting } from "../../storage/protocol/batons.js";
 import { type Head, type Heads, ignoreDamage, MissingRecordError } from "../../storage/protocol/heads.js";
 import type { Resolver } from "../../storage/protocol/resolver.js";
 import type { Files } from "./files.js";
@@ -38,7 +38,7 @@ export class Revisions {
   /** The newest committed change of `path`, or its stand-in; undefined when the service never changed it. */
   async head(path: FilePath): Promise<Head | undefined> {
     let baton = await this.batons.see(path, undefined, () => this.index.headOf(path));
-    for (let looks = 1; baton && !isFinished(baton) && looks < LOOKS_MAX; looks++) {
+    for (let looks = 1; baton && !isFinished(baton) && !isWaiting(baton) && looks < LOOKS_MAX; looks++) {
       const decided = await this.decidedBy(baton.owner, path);
       if (decided) return decided;
       // When the owner's incarnation was closed meanwhile, its names are gone and do not tell whether it committed. But

@@ -18,6 +18,10 @@ export interface Place {
  *     taken      owner ≠ last: the owner is at work, or died at it; the next operation has to resolve it first
  *        ↓       the baton is passed on: last := owner if the owner committed, else owner := last
  *     finished
+ *
+ * If the owner has committed and the path refuses its change, a state comes in between (waiting.ts):
+ *
+ *     waiting    last is that operation, and owner is its id with an `r`. The next operation has to publish it first
  */
 export interface Baton extends Place {
   /** Grows with every owner: the fencing token of the path. */
@@ -41,6 +45,16 @@ const BATON = new RegExp(`^([0-9]+)\\.${OPERATION}\\.${OPERATION}$`);
 export const BLANK = "blank.";
 
 export const isFinished = (baton: Baton): boolean => baton.owner === baton.last;
+
+export const isWaiting = (baton: Baton): boolean => baton.owner === `${baton.last}r`;
+
+/** Older versions take the `r` for an unfinished repair, so they never take the live file for the head either. */
+export const waitingBaton = (taken: Baton): Baton => ({
+  ...taken,
+  epoch: taken.epoch + 1,
+  owner: `${taken.owner}r` as OperationId,
+  last: taken.owner,
+});
 
 export const isPathHash = (name: string): name is PathHash => /^[0-9a-f]{40}$/.test(name);
 

@@ -11,7 +11,7 @@ import { Gate } from "./gate.js";
 import { KeptBatons } from "./kept-batons.js";
 import type { Unseen } from "./lane/jobs.js";
 
-export { type Baton, batonName, isFinished } from "./baton.js";
+export { type Baton, batonName, isFinished, isWaiting } from "./baton.js";
 
 /** An operation that has changed the path, as far as the index or a record tells. It is asked for only if that is cold. */
 export type Hint = () => OperationId | undefined | Promise<OperationId | undefined>;

@@ -31,12 +31,30 @@ const isOfSocket = ({ syscall, code, message }: NodeJS.ErrnoException): boolean 
 export function toClientError(failure: unknown): unknown {
   if (failure instanceof SafeOperationError || failure instanceof EarlierOutcome) return failure;
   if (failure instanceof NotGroupedError) return failure;
-  if (failure instanceof UnpublishedError) return toClientError(failure.cause);
+  if (failure instanceof UnpublishedError) return heldUpBy(failure);
   if (failure instanceof NotPlainError) return new PathNotPlainError({ path: failure.path, what: failure.what });
   if (failure instanceof XattrRefusedError)
     return new LimitExceededError({ field: "set_xattrs", limit: "what the file system keeps with one file" });
   return volumeError(failure) ?? new InternalError(failure, "NOT_COMMITTED");
 }
+
+/** For a call that needs a path whose last change is not published. It has the reason of the obstacle. */
+function heldUpBy(error: UnpublishedError): SafeOperationError {
+  const { reason, status, facts } = toClientError(error.cause) as SafeOperationError;
+  const [path] = error.paths;
+  const sentence = `An earlier change is committed, but cannot be published at ${JSON.stringify(path)}. ${obstacleAndRemedyOf(error)} Nothing was changed; try again when that is corrected.`;
+  const metadata = { ...facts.metadata, path, unpublished_operation_id: error.record.operation };
+  // Jobs repeat a change that names a time to try again, and this obstacle lasts until a person acts.
+  const { retryAfterMs: _, ...lasting } = facts;
+  return new SafeOperationError(reason, status, sentence, {
+    ...(error.remedy ? lasting : facts),
+    metadata,
+    cause: error,
+  });
+}
+
+export const obstacleAndRemedyOf = ({ cause, remedy }: UnpublishedError): string =>
+  `${obstacleOf(cause).obstacle} ${remedy}`.trimEnd();
 
 /** One sentence on what keeps a path from being changed. */
 export function obstacleOf(failure: unknown): { obstacle: string; errno?: string } {

@@ -1,6 +1,7 @@
 import type { IncarnationId, OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import type { ColdHead } from "./baton.js";
+import type { UnpublishedError } from "./unpublished.js";
 
 /** A head that is right as long as the name `witness` exists: that of the manifest from which it was read. */
 export interface ColdGuess extends ColdHead {
@@ -13,6 +14,10 @@ export interface TreeClaims {
   isPublishing(path: FilePath): boolean;
   /** Publishes that head. */
   publishAt(path: FilePath): Promise<void>;
+  /** What this replica's last try to publish the transaction has met. */
+  obstacleOf(operation: OperationId): UnpublishedError | undefined;
+  /** Tries again to publish the transactions at which any replica has met an obstacle. Returns what is still in the way. */
+  retryObstructed(): Promise<UnpublishedError[]>;
   /** Stops the transactions of a dead incarnation that have not committed. */
   stopAllOf(incarnation: IncarnationId): Promise<void>;
   /** Stops or publishes each transaction that `isOver` names, and ends its claim. Returns those. */

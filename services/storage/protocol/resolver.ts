@@ -1,7 +1,7 @@
 import { eachOf } from "../../model/each.js";
 import { type OperationId, partsOf } from "../../model/operation.js";
 import { type FilePath, isBelow } from "../../model/path.js";
-import { changeOf, type PathChange } from "../../model/record.js";
+import { changeOf, type OperationRecord, type PathChange } from "../../model/record.js";
 import {
   codeOf,
   ignoreNotPlain,
@@ -27,6 +27,7 @@ import {
   fencedName,
   writeLeaf,
 } from "./names.js";
+import { remedyOf } from "./remedy.js";
 import { fenceStaged, isStaged } from "./staging.js";
 import { UnpublishedError } from "./unpublished.js";
 
@@ -128,7 +129,7 @@ export class Resolver {
     if (!isFresh && !(await this.volume.stat(this.volume.control(directory)))) return undefined;
     const record = await this.journals.find(operation).catch(ignoreDamage);
     if (!record) return await this.giveUp(operation);
-    const steps = record.changes.flatMap((change, index) => (change.captured ? [] : { ...change, index }));
+    const steps = await this.stepsOf(record);
     const goThrough = (some: Iterable<Step>, parallel: number, take: (step: Step) => Promise<void>): Promise<void> =>
       eachOf(some, parallel, (step) => take(step).catch((error: unknown) => failures.set(step.path, error)));
     // New directories come before what is in them: publishing a file would create them with default permission bits.
@@ -160,9 +161,32 @@ export class Resolver {
     // Another replica may have finished it meanwhile, and a missing name is no obstacle: look for each name this time.
     if (isFresh && failures.size > 0) return this.publishAll(operation);
     const [first, ...others] = failures.keys();
-    if (first) return new UnpublishedError(record, [first, ...others], failures.get(first));
+    if (first) {
+      const cause = failures.get(first);
+      return new UnpublishedError(record, [first, ...others], cause, await remedyOf(this.volume, first, cause));
+    }
     await succeeded(this.volume.removeDirectory(this.volume.control(directory)), ["ENOENT", "ENOTEMPTY", "EEXIST"]);
     return undefined;
+  }
+
+  /** Call this before a waiting baton moves on: a checkpoint has passed its record, so no replay repeats the publication. */
+  async syncPublished(): Promise<void> {
+    if (this.volume.kind === "local") await this.volume.syncAll();
+  }
+
+  private async stepsOf({ operation, changes }: OperationRecord): Promise<Step[]> {
+    const steps = changes.flatMap((change, index) => (change.captured ? [] : { ...change, index }));
+    if (!this.journals.packed.mayHave(operation)) return steps;
+    // A receipt shrinks to an outline. The changes that are not published are heads, so the packs have them whole.
+    const names = new Set(await this.volume.list(this.volume.control(committedName(operation))));
+    const left = steps.filter(({ index }) =>
+      [writeLeaf, directoryLeaf, deleteLeaf].some((leaf) => names.has(leaf(index))),
+    );
+    await eachOf(left, PARALLEL, async (step) => {
+      const packed = await this.journals.find(operation, step.path).catch(ignoreDamage);
+      Object.assign(step, packed && changeOf(packed, step.path));
+    });
+    return left;
   }
 
   /** Only its record tells where the files of an operation belong. Without it they are kept for a person (I18). */

@@ -1,6 +1,6 @@
 import { isRepair, type OperationId } from "../../model/operation.js";
 import { type FilePath, pathHash } from "../../model/path.js";
-import { type Baton, isFinished } from "./baton.js";
+import { type Baton, isFinished, isWaiting } from "./baton.js";
 import type { Batons, Hint } from "./batons.js";
 import type { Resolver } from "./resolver.js";
 
@@ -30,6 +30,11 @@ export class Takeover {
   async take(path: FilePath, taker: Taker): Promise<Baton> {
     let own: Baton | undefined;
     const claim = async (seen: Baton) => {
+      if (isWaiting(seen)) {
+        await this.resolver.finish(seen.last, path);
+        await this.resolver.syncPublished();
+        return { owner: taker.ownerAfter(seen.last), last: seen.last };
+      }
       if (isRepair(seen.owner) && !isFinished(seen)) await this.repair(path);
       else if (await taker.meet(seen)) own = seen;
       else {

@@ -1,3 +1,4 @@
+import type { OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import { codeOf } from "../../volume/volume.js";
@@ -12,9 +13,17 @@ export class UnpublishedError extends Error {
     /** The paths that still show what they held before, the one with the obstacle first. */
     readonly paths: readonly [FilePath, ...FilePath[]],
     cause: unknown,
+    /** One sentence on what removes the obstacle; empty if that is not known. */
+    readonly remedy = "",
   ) {
     super(`${record.operation} is committed, but not published at ${JSON.stringify(paths[0])}: ${cause}`, { cause });
     this.name = "UnpublishedError";
     this.code = codeOf(cause);
   }
 }
+
+/** Stands for a record. It has no request id, so a change that meets the error does not take it for its own first run. */
+export const blankRecord = (operation: OperationId): OperationRecord => ({
+  ...{ operation, requestId: "", identity: "", requestSha256: new Uint8Array() },
+  ...{ timeMs: 0, changes: [], labels: {}, traceId: "" },
+});

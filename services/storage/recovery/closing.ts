@@ -1,4 +1,4 @@
-import { type IncarnationId, isOperationId, partsOf } from "../../model/operation.js";
+import { type IncarnationId, isOperationId, type OperationId, partsOf } from "../../model/operation.js";
 import { codeOf, type Name, succeeded, type Volume } from "../../volume/volume.js";
 import { atMember } from "../journal/members.js";
 import type { Batons } from "../protocol/batons.js";
@@ -17,9 +17,9 @@ export class Closing {
    * Closes the incarnation of this process, so that no other replica has to wait until it counts as dead. All its
    * operations must have ended, and no new one may begin. False if one is not resolved: survivors do the rest.
    */
-  async closeOwn(id: IncarnationId): Promise<boolean> {
+  async closeOwn(id: IncarnationId, isWaiting?: (operation: OperationId) => Promise<boolean>): Promise<boolean> {
     for (const name of await namesIn(this.volume, "committed"))
-      if (isOperationId(name) && partsOf(name).incarnation === id) return false;
+      if (isOperationId(name) && partsOf(name).incarnation === id && !(await isWaiting?.(name))) return false;
     await this.batons?.kept.passAllOn();
     const staging = stagingOf(id);
     const inner = (await this.volume.list(this.volume.control(staging)))?.filter(isInnerDirectory) ?? [];

@@ -12,6 +12,8 @@ export class Leftovers {
     private readonly volume: Volume,
     private readonly journals: Journals,
     private readonly incarnations: ReadonlySet<IncarnationId>,
+    /** The operations that wait to be published, and that no replay repeats. */
+    private readonly kept: ReadonlySet<OperationId>,
   ) {}
 
   /**
@@ -22,7 +24,7 @@ export class Leftovers {
     for (const incarnation of this.incarnations) await removeTree(this.volume, stagingOf(incarnation));
     for (const directory of ["committed", "uploads"] as const)
       for (const name of await namesIn(this.volume, directory))
-        if (isOperationId(name) && this.incarnations.has(partsOf(name).incarnation)) {
+        if (isOperationId(name) && this.incarnations.has(partsOf(name).incarnation) && !this.kept.has(name)) {
           if (directory === "committed") await this.keepIfUnrecorded(name);
           await removeTree(this.volume, `${directory}/${name}`);
         }

@@ -122,6 +122,12 @@ export class Past {
     return historyOf([...this.records.values()], this.aborted, { witnesses: this.witnesses, isUnread });
   }
 
+  /** Whether the record of `operation` lies behind its checkpoint. */
+  isUnresolved(operation: OperationId): boolean {
+    const record = this.records.get(operation);
+    return record !== undefined && !record.isResolved;
+  }
+
   /** What `operation` made of `path`; undefined if its record was not read. */
   waveOf(path: FilePath, operation: OperationId): Wave | undefined {
     return this.steps.get(path)?.get(operation)?.wave;

@@ -7,7 +7,7 @@ import { codeOf, type LiveName, type Name, type Stat, succeeded, unless, type Vo
 import { ContentCorruptError, type Store } from "../objects/store.js";
 import { coldBaton } from "../protocol/baton.js";
 import type { Claim } from "../protocol/baton-files.js";
-import { type Baton, type Batons, isFinished } from "../protocol/batons.js";
+import { type Baton, type Batons, isFinished, isWaiting } from "../protocol/batons.js";
 import { passCommitPoint } from "../protocol/commit-point.js";
 import type { Head, Heads } from "../protocol/heads.js";
 import type { Incarnation } from "../protocol/incarnation.js";
@@ -57,7 +57,7 @@ export class Repairs {
       const seen = await this.see(path);
       if (!seen || (await this.isFromAfterCut(seen))) return;
       const isDone =
-        isRepair(seen.owner) && !isFinished(seen)
+        isRepair(seen.owner) && !isFinished(seen) && !isWaiting(seen)
           ? seen.last === last || (await this.batons.move(seen, { ...seen, last }))
           : await this.take(path, seen, { owner: this.incarnation.nextRepair(), last, aboveEpoch: epoch });
       if (isDone) return;

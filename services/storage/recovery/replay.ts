@@ -10,7 +10,9 @@ import { ContentCorruptError, type Store } from "../objects/store.js";
 import type { Batons } from "../protocol/batons.js";
 import { type Heads, ignoreDamage, isDamage } from "../protocol/heads.js";
 import type { Incarnation } from "../protocol/incarnation.js";
-import { UnpublishedError } from "../protocol/unpublished.js";
+import { remedyOf } from "../protocol/remedy.js";
+import { blankRecord, UnpublishedError } from "../protocol/unpublished.js";
+import { Waiting } from "../protocol/waiting.js";
 import { Boots } from "./boots.js";
 import type { Closing } from "./closing.js";
 import { Generations } from "./generations.js";
@@ -112,13 +114,21 @@ export class Replay {
     const past = await Past.read(this.journals, this.checkpoints, this.batons, "unresolved", this.parallel);
     this.history = past.history();
     const { paths, leftOut } = this.history;
+    const [open, kept] = [new Set(paths.keys()), new Set<OperationId>()];
+    // A checkpoint has made the files and batons of such an operation durable, so it goes on waiting.
+    for await (const [operation, batons] of new Waiting(this.volume, this.journals, this.batons).all()) {
+      if (past.isUnresolved(operation)) continue;
+      kept.add(operation);
+      // A record of a later epoch shows that the path was published, and that the cut has brought its baton back.
+      for (const [path, { epoch }] of batons) if (epoch > (paths.get(path)?.epoch ?? 0)) open.delete(path);
+    }
     return {
       before,
       past,
       history: this.history,
-      leftovers: new Leftovers(this.volume, this.journals, before),
+      leftovers: new Leftovers(this.volume, this.journals, before, kept),
       notAborted: [...leftOut],
-      open: new Set(paths.keys()),
+      open,
       refused: [],
       republished: 0,
     };
@@ -259,6 +269,8 @@ export class Replay {
     try {
       return await this.repairs.repair(path, known, () => this.leftAt(path, known.head));
     } catch (error) {
+      if (REFUSALS.has(meaningOf(codeOf(error) ?? "")))
+        throw new UnpublishedError(blankRecord(known.head), [path], error, await remedyOf(this.volume, path, error));
       if (!(error instanceof ContentCorruptError) && !isDamage(error)) throw error;
       // The content of the head is lost. What lies at the path stays, and counts as a change from outside (I18).
       const revision = (await this.heads.headAt(path, known.head).catch(ignoreDamage))?.change.revision ?? 0;

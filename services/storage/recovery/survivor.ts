@@ -12,6 +12,7 @@ import { type Incarnation, identityOf } from "../protocol/incarnation.js";
 import { namesIn, stagingOf } from "../protocol/names.js";
 import type { Resolver } from "../protocol/resolver.js";
 import { isInnerDirectory } from "../protocol/staging.js";
+import { Waiting } from "../protocol/waiting.js";
 import { Closing } from "./closing.js";
 import type { SurvivorIndex, SurvivorTails } from "./survivor-index.js";
 
@@ -37,6 +38,7 @@ export class Survivor {
   /** When the volume answered the last look, by this process's monotonic clock; undefined if it did not. */
   private answeredMs: number | undefined;
   private readonly closing: Closing;
+  private readonly waiting: Waiting;
 
   constructor(
     private readonly volume: Volume,
@@ -53,6 +55,7 @@ export class Survivor {
     private readonly onDeath: (incarnation: IncarnationId) => Promise<void>,
   ) {
     this.closing = new Closing(volume, batons);
+    this.waiting = new Waiting(volume, journals, batons);
   }
 
   /** Looks once at all other incarnations, and ends the dead ones. Returns those. */
@@ -134,7 +137,7 @@ export class Survivor {
 
   /** As `Closing.closeOwn`. */
   closeOwn(): Promise<boolean> {
-    return this.closing.closeOwn(this.own.id);
+    return this.closing.closeOwn(this.own.id, async (operation) => (await this.waiting.batonsOf(operation)).size > 0);
   }
 
   /**
@@ -161,7 +164,8 @@ export class Survivor {
   private async finishCommitted(incarnation: IncarnationId): Promise<void> {
     for (const name of await namesIn(this.volume, "committed")) {
       if (!isOperationId(name) || partsOf(name).incarnation !== incarnation) continue;
-      await this.resolver.finish(name);
+      const left = await this.resolver.publishAll(name);
+      if (left && !(await this.waiting.begin(left))) throw left;
     }
   }
 

@@ -1,11 +1,19 @@
 import { NotPublishedError } from "../../errors/index.js";
-import { obstacleOf } from "../../storage/protocol/client-error.js";
+import { obstacleAndRemedyOf, obstacleOf } from "../../storage/protocol/client-error.js";
 import type { UnpublishedError } from "../../storage/protocol/unpublished.js";
 import type { Finished } from "./pipeline.js";
 
 /** The client error for a change that is committed, while live paths do not show it. */
 export const notPublished = (error: UnpublishedError): NotPublishedError =>
-  new NotPublishedError({ paths: error.paths, operationId: error.record.operation, ...obstacleOf(error.cause) }, error);
+  new NotPublishedError(
+    {
+      paths: error.paths,
+      operationId: error.record.operation,
+      ...obstacleOf(error.cause),
+      obstacle: obstacleAndRemedyOf(error),
+    },
+    error,
+  );
 
 /**
  * Success means that the files show the change. The pipeline returns a receipt for every commit, so that the audit trail

@@ -6,6 +6,7 @@ import type { Store } from "../../storage/objects/store.js";
 import { toClientError } from "../../storage/protocol/client-error.js";
 import { EarlierOutcome } from "../../storage/protocol/earlier-outcome.js";
 import { UnpublishedError } from "../../storage/protocol/unpublished.js";
+import type { Waiting } from "../../storage/protocol/waiting.js";
 import { DurabilityError, type Volume } from "../../volume/volume.js";
 import type { LockedOperation } from "./locked-operation.js";
 import type { Plan } from "./plan.js";
@@ -23,6 +24,7 @@ export class Recover {
   constructor(
     private readonly volume: Volume,
     private readonly store: Store,
+    private readonly waiting: Waiting,
     private readonly onError: (error: unknown) => void,
     /** Called when an operation is finished whose receipt said that it was not published. */
     private readonly onPublished: (operation: OperationId) => void,
@@ -93,11 +95,26 @@ export class Recover {
       this.onPublished(locked.attempt.operation);
       return undefined;
     } catch (error) {
+      if (error instanceof UnpublishedError && (await this.waiting.begin(error).catch(this.onError))) {
+        // No baton names it as its owner any more, so checkpoints may pass its record.
+        locked.announcement?.finished();
+        this.publishLater(locked.attempt.operation);
+        return error;
+      }
       this.onError(error);
       const again = () => this.finish(locked, Math.min(2 * waitMs, FINISH_RETRY_MS_MAX));
       setTimeout(() => again().catch(this.onError), waitMs).unref();
       return error;
     }
+  }
+
+  /** Most obstacles are gone at once. The upkeep of every replica goes on with the others. */
+  private publishLater(operation: OperationId, waitMs = FINISH_RETRY_MS): void {
+    const retry = async (): Promise<void> => {
+      if (!(await this.waiting.retry(operation).catch(Boolean))) this.onPublished(operation);
+      else if (waitMs < FINISH_RETRY_MS_MAX) this.publishLater(operation, 2 * waitMs);
+    };
+    setTimeout(() => retry().catch(this.onError), waitMs).unref();
   }
 
   private async cleanUp({ attempt }: LockedOperation): Promise<void> {

@@ -126,8 +126,8 @@ test("a capture does not take the old files of a committed large transaction for
   assert.deepEqual([...new Set((await statusOf(other)).map((line) => line.split(" ")[0]))], ["locked"]);
   assert((await capture(other)).includes("locked www/hot"));
   isFailing = false;
-  // The simulated volume gives a new directory no mode.
-  assert.deepEqual(await capture(other, "", { exclude: ["www/to-directory"] }), []);
+  // The simulated volume gives a new directory no mode. Parents that the transaction has made have no revision yet.
+  assert.deepEqual(await capture(other, "", { exclude: ["www/to-directory"] }), ["new www/new", "new www/new/deep"]);
   resumed.resolve();
   await deploying;
   await checkWhole(other, true);

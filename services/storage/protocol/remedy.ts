@@ -1,0 +1,54 @@
+import { meaningOf } from "../../errors/index.js";
+import { ancestorsOf, type FilePath } from "../../model/path.js";
+import { shellWord } from "../../model/shell-word.js";
+import { codeOf, NotPlainError, type Stat, type Volume } from "../../volume/volume.js";
+
+interface Entry {
+  readonly path: string;
+  readonly stat: Stat | undefined;
+}
+
+const quoted = ({ path }: Pick<Entry, "path">): string => shellWord(path.replace(/^-/, "./-"));
+const run = (command: string): string => `To end that, run \`${command}\` in the volume's directory.`;
+const moveAside = (entry: Entry): string => run(`mv ${quoted(entry)} ${quoted({ path: `${entry.path}.aside` })}`);
+
+/** One sentence on what removes the obstacle `cause` at `path`, from a look at that path. Empty if nothing is known. */
+export async function remedyOf(volume: Volume, path: FilePath, cause: unknown): Promise<string> {
+  const code = codeOf(cause) ?? "";
+  const meaning = meaningOf(code);
+  if (meaning === "full") return "To end that, make room on the volume.";
+  if (meaning === "quota") return "To end that, raise the quota, or make room within it.";
+  if (meaning === "readOnly") return "To end that, make the volume writable.";
+  if (!(cause instanceof NotPlainError) && !["denied", "elsewhere", "busy"].includes(meaning ?? "")) return "";
+  const { directory, entry } = await lookAt(volume, path);
+  const uid = process.geteuid?.() ?? 0;
+  const isForeign = ({ stat }: Entry): boolean => uid !== 0 && stat !== undefined && stat.owner.uid !== uid;
+  if (cause instanceof NotPlainError) {
+    if (cause.what !== "mount") return entry ? moveAside(entry) : "";
+    return run(`umount ${quoted(entry ?? directory)}`);
+  }
+  if (meaning === "busy")
+    return entry ? `If something is mounted there, run \`umount ${quoted(entry)}\` in the volume's directory.` : "";
+  // The publication makes a missing directory anew, without the quota or the encryption of the old one.
+  if (meaning === "elsewhere") return directory.stat ? moveAside(directory) : "";
+  if (code === "EACCES") {
+    const chown = isForeign(directory) || !directory.stat ? `chown ${uid} ${quoted(directory)} && ` : "";
+    return run(`${chown}chmod u+rwx ${quoted(directory)}`);
+  }
+  // EPERM is a flag of the entry or its directory, or else a rule that only the entry's owner passes.
+  const flagged = entry?.stat?.type === "file" || entry?.stat?.type === "directory" ? [directory, entry] : [directory];
+  const chown = entry && isForeign(entry) ? `; chown -h ${uid} ${quoted(entry)}` : "";
+  return run(`chattr -ia ${flagged.map(quoted).join(" ")}${chown}`);
+}
+
+/** Goes from the root towards `path`: the last directory on the way, and the entry in it at which the way ends. */
+async function lookAt(volume: Volume, path: FilePath): Promise<{ directory: Entry; entry?: Entry }> {
+  let directory: Entry = { path: ".", stat: undefined };
+  for (const each of [...ancestorsOf(path).reverse(), path]) {
+    const stat = await volume.peek(each).catch(() => undefined);
+    if (!stat) break;
+    if (each === path || stat.type !== "directory") return { directory, entry: { path: each, stat } };
+    directory = { path: each, stat };
+  }
+  return { directory };
+}

@@ -1,0 +1,158 @@
+/** A committed change that cannot be published, beside all else that goes on. */
+import assert from "node:assert/strict";
+import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { test } from "node:test";
+import { outlineOf } from "../../../services/history/receipt.js";
+import type { FilePath } from "../../../services/model/path.js";
+import { beside, FAST, purge } from "../../history/forget/scene.js";
+import { snap, textIn } from "../../history/snapshots/scene.js";
+import { findingsOf } from "../../history/verify/store.js";
+import { beforeCut } from "../../storage/recovery/after-cut.js";
+import { type Core, ioError, refusal, startCore, type Tamper, toRemove, toWrite, World } from "../../support/core.js";
+import { submit, writing } from "../../trees/course.js";
+
+const MOVE = [toWrite("a/free", "new"), toRemove("a/source"), toWrite("a/target", "moved")];
+
+/** A volume that refuses renames onto `a/target` while `obstacle.stands`. */
+function obstructed() {
+  const obstacle = { stands: true };
+  const tamper: Tamper = {
+    rename: (real, from, to) =>
+      obstacle.stands && Reflect.get(to, "path") === "a/target"
+        ? Promise.reject(ioError("EPERM"))
+        : real.rename(from, to),
+  };
+  return { obstacle, tamper };
+}
+
+async function getStuck(core: Core): Promise<void> {
+  await core.write("a/source", "moved");
+  assert.ok((await core.changeAll(MOVE)).unpublished);
+}
+
+async function assertPublished(core: Core, root: string): Promise<void> {
+  assert.deepEqual(readdirSync(`${root}/a`).sort(), ["free", "target"]);
+  assert.equal(readFileSync(`${root}/a/target`, "utf8"), "moved");
+  assert.deepEqual(readdirSync(`${root}/.safefile/committed`), []);
+  assert.deepEqual(await findingsOf(core), []);
+}
+
+const leftOutBy = async ({ captures }: Core, tree: string): Promise<string[]> =>
+  (await captures.capture({ tree: tree as FilePath })).firstLeftOut.map(({ path }) => path).sort();
+
+test("a transaction that waits holds up no barrier, and a snapshot has all of it", async (t) => {
+  const world = await World.start(t);
+  const { obstacle, tamper } = obstructed();
+  const [core, other] = [await world.core({ ...FAST, tamper, deadMs: 5_000 }), await world.core({ ...FAST, tamper })];
+  await getStuck(core);
+  await core.write("secret", "password");
+  await core.remove("secret");
+  assert.deepEqual((await beside([other], purge(core, "secret"))).remaining, []);
+  const snapshot = await beside([core], snap(other, "s"));
+  const texts = await Promise.all(MOVE.map(({ path }) => textIn(other, snapshot, path)));
+  assert.deepEqual(texts, ["new", undefined, "moved"]);
+
+  writeFileSync(`${world.root}/a/outside`, "of another program");
+  assert.deepEqual(await leftOutBy(other, ""), ["a/source", "a/target"]);
+  assert.ok(await other.revisions.head("a/outside" as FilePath));
+  await other.remove("a/outside");
+  const held = {
+    reason: "PERMISSION_DENIED",
+    outcome: "NOT_COMMITTED",
+    message: /"a\/target".*EPERM.*`chattr -ia a`/,
+  };
+  await assert.rejects(other.write("a/source", "too early"), held);
+  await assert.rejects(purge(other, "a", { isRecursive: true }), held);
+  await other.write("a/free", "later");
+
+  // So a receipt looks once its request id has expired.
+  const find = other.journals.find.bind(other.journals);
+  t.mock.method(other.journals, "find", async (...given: Parameters<typeof find>) => {
+    const record = await find(...given);
+    return record && !given[1] ? outlineOf(record) : record;
+  });
+  obstacle.stands = false;
+  assert.deepEqual(await other.waiting.retryAll(), []);
+  t.mock.restoreAll();
+  await assertPublished(other, world.root);
+  assert.equal(readFileSync(`${world.root}/a/free`, "utf8"), "later");
+  assert.deepEqual(await leftOutBy(other, ""), []);
+});
+
+test("a survivor closes an incarnation that died before its transaction began to wait", async (t) => {
+  const world = await World.start(t);
+  const { obstacle, tamper } = obstructed();
+  const dead = await startCore(world.root, world.redis.url, { tamper: obstructed().tamper });
+  t.mock.method(dead.waiting, "begin", async () => false);
+  await getStuck(dead);
+  await dead.close();
+  const core = await world.core({ ...FAST, tamper });
+  await core.survivor.end(dead.incarnation.id);
+  assert.equal(await textIn(core, await snap(core, "s"), "a/target"), "moved");
+  await core.history.compact();
+  assert.equal(readFileSync(`${world.root}/a/source`, "utf8"), "moved");
+  obstacle.stands = false;
+  const { record } = await core.write("a/target", "moved");
+  assert.deepEqual([record?.changes[0]?.revision, record?.changes[0]?.external], [2, undefined]);
+  await assertPublished(core, world.root);
+  // The writer has published `a/source`, too, and left its baton.
+  for (const _round of [1, 2]) await core.history.compact();
+  assert.deepEqual(readdirSync(`${world.root}/.safefile/batons`), []);
+});
+
+for (const last of ["checkpoint", "compaction"] as const)
+  test(`I1: a transaction goes on waiting after a ${last} and a power cut`, async (t) => {
+    const { core, disk, found } = await beforeCut(t, { ...FAST, tamper: obstructed().tamper });
+    await getStuck(core);
+    await (last === "checkpoint" ? core.checkpointer.run() : core.history.compact().then(() => disk.sync()));
+    const root = await disk.cut();
+    const { obstacle, tamper } = obstructed();
+    const next = await found(root, { ...FAST, tamper });
+    await next.replay.runIfNeeded();
+    assert.equal((await next.waiting.retryAll()).length, 1);
+    assert.ok(existsSync(`${root}/a/source`));
+    obstacle.stands = false;
+    assert.deepEqual(await next.waiting.retryAll(), []);
+    await assertPublished(next, root);
+  });
+
+test("I1: what a replay cannot publish holds up no snapshot and no capture, and is not taken for published", async (t) => {
+  const { core, disk, found } = await beforeCut(t, { ...FAST, tamper: obstructed().tamper });
+  await getStuck(core);
+  disk.sync();
+  const root = await disk.cut();
+  const { obstacle, tamper } = obstructed();
+  const next = await found(root, { ...FAST, tamper });
+  assert.deepEqual((await next.replay.runIfNeeded())?.refused, ["a/target"]);
+  assert.equal(await textIn(next, await snap(next, "s"), "a/target"), "moved");
+  await next.history.compact();
+  assert.deepEqual(await leftOutBy(next, "a/target"), ["a/target"]);
+  assert.match((await refusal(next.write("a/target", "too early"))).message, /"a\/target".*EPERM/);
+  obstacle.stands = false;
+  for (const path of ["a/target", "a/source"])
+    assert.equal((await next.write(path, "later")).record?.changes[0]?.external, undefined);
+});
+
+test("a large transaction that waits holds up only its own paths, although it has claimed the volume", async (t) => {
+  const world = await World.start(t);
+  const { obstacle, tamper } = obstructed();
+  const [core, other] = [await world.core({ ...FAST, tamper }), await world.core({ ...FAST, tamper })];
+  await core.write("a/source", "stays");
+  const files = Object.fromEntries(Array.from({ length: 70 }, (_, at) => [`top-${at}`, "new"]));
+  const change = { intents: [], large: writing({ ...files, "a/target": "new" }) };
+  await assert.rejects(submit(core, change, ""), { reason: "NOT_PUBLISHED" });
+  assert.deepEqual(core.archive.manifests.known.manifest.claims?.[0]?.trees, [""]);
+  assert.deepEqual((await other.waiting.retryAll())[0]?.paths, ["a/target"]);
+  await other.write("elsewhere/file", "goes on");
+  await other.write("a/source", "goes on");
+  await assert.rejects(other.write("a/target", "too early"), {
+    outcome: "NOT_COMMITTED",
+    message: /"a\/target".*EPERM/,
+  });
+  writeFileSync(`${world.root}/outside`, "of another program");
+  assert.ok((await leftOutBy(other, "")).includes("a/target"));
+  assert.ok(await other.revisions.head("outside" as FilePath));
+  obstacle.stands = false;
+  assert.deepEqual(await other.waiting.retryAll(), []);
+  assert.deepEqual(await findingsOf(other), []);
+});
