@@ -32,7 +32,7 @@ const RPCS = Object.values<unknown>(api)
 export const completeness: Chapter = {
   "the replicas have served every RPC with success": async ({ stage }) => {
     // A replica sends its last spans when it stops.
-    for (const replica of stage.replicas) assert.equal((await replica.stop()).code, 0);
+    for (const replica of stage.replicas) await stage.stop(replica);
     const spans = stage.traces.spans();
     assert.notDeepEqual(RPCS, []);
     const missing = RPCS.flatMap((rpc) => {

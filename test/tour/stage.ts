@@ -1,3 +1,4 @@
+import assert from "node:assert/strict";
 import { chown, mkdir, mkdtemp, readFile, writeFile } from "node:fs/promises";
 import path from "node:path";
 import { SafefileClient } from "@safefile/client";
@@ -89,6 +90,11 @@ export class Stage {
     return `file://${this.home}/mirror`;
   }
 
+  /** The options that the command needs on a slow machine. */
+  get patience(): string[] {
+    return this.slowness > 1 ? ["--timeout", `${this.stepMsMax}ms`] : [];
+  }
+
   tokenFile(caller: Caller): string {
     return `${this.home}/${caller}.token`;
   }
@@ -125,6 +131,12 @@ export class Stage {
     });
     this.started.push(replica);
     return replica;
+  }
+
+  /** Stops a replica as a supervisor does. It must end in order. */
+  async stop(replica: Replica): Promise<void> {
+    replica.signal("SIGTERM");
+    assert.deepEqual(await replica.exited, { code: 0, signal: null });
   }
 
   /** A client with the defaults that a program gets. */

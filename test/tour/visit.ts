@@ -65,9 +65,11 @@ export class Visit {
     const at = this.hostOf(host);
     const address = stage.replicas[at]?.address;
     const access = address && { SAFEFILE_ADDRESS: address, SAFEFILE_TOKEN_FILE: stage.tokenFile(as) };
-    const patience = stage.slowness > 1 ? ["--timeout", `${stage.stepMsMax}ms`] : [];
     const line = `safefile ${split(words).join(" ")}  # as ${as}`;
-    return this.spawn(at, line, [NODE, MAIN, ...patience, ...split(words)], { stdin, env: { ...access, ...env } });
+    return this.spawn(at, line, [NODE, MAIN, ...stage.patience, ...split(words)], {
+      stdin,
+      env: { ...access, ...env },
+    });
   };
 
   /** Runs a command that goes on until Ctrl-C, from its first line until `meanwhile` has ended. */

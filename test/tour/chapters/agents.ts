@@ -8,16 +8,19 @@ export const agents: Chapter = {
     const { stage, run, outside, shows, changedByClient } = visit;
     const before = await outside("desk", "echo 'port = 80' > web.ini; echo old > old.txt");
     const service = { cleanup: stage.cleanup, address: stage.replicas.at(-1)!.address };
-    const agent = await agentAt(service, ["--agent", "helper", "--token-file", stage.tokenFile("alice")]);
+    const flags = ["--agent", "helper", "--token-file", stage.tokenFile("alice"), ...stage.patience];
+    const agent = await agentAt(service, flags);
     const unused = new Set((await agent.host.listTools()).tools.map(({ name }) => name));
     const call = async (tool: string, input: Record<string, unknown>) => {
       unused.delete(tool);
-      const answer = await agent.call(tool, input);
+      const answer = await agent.host.callTool({ name: tool, arguments: input }, { timeout: stage.stepMsMax });
       changedByClient();
-      return answer;
+      const text = answer.content.map((block) => (block.type === "text" ? block.text : "")).join("\n");
+      assert.ok(!answer.isError, `the tool ${tool} failed: ${text}`);
+      return text;
     };
     const says = async (tool: string, input: Record<string, unknown>, pattern: RegExp) =>
-      assert.match(JSON.stringify(await call(tool, input)), pattern);
+      assert.match(await call(tool, input), pattern);
 
     await call("snapshot", { path: "desk", name: "start" });
     await says("snapshots", {}, /agent:helper:start/);
@@ -30,7 +33,7 @@ export const agents: Chapter = {
     await says("history", { path: "desk/web.ini" }, /token:alice/);
     await call("delete", { path: "desk/old.txt" });
     await call("undo", { path: "desk/old.txt" });
-    await says("read", { path: "desk/old.txt" }, /"old\\n"/);
+    await says("read", { path: "desk/old.txt" }, /^old$/m);
     await call("restore", { snapshot: "agent:helper:start" });
     await shows("desk", before);
 

@@ -12,11 +12,11 @@ export const locks: Chapter = {
       const { locks } = await client();
       await locks.renew(lockId);
       await run(`put - reports/today --lock-id ${lockId}`, { stdin: "by the holder\n" });
-      const waiter = start("lock reports/today --wait 600 --ttl 1", { as: "admin" });
+      const waiter = start("lock reports/today --wait 600 --ttl 600 --json");
       await until("the second lock waits", async () => (await locks.waitGraph()).edges.length > 0);
       assert.match((await run("wait-graph")).stdout, /nightly/);
       await run(`unlock ${lockId}`);
-      await waiter.exits(0);
+      assert.equal(await locks.release((await waiter.exits(0)).json.lockId), true);
       await follow.prints(/"event":"released"/);
     });
     await run(["lock", "reports", "--tree", "--run", `echo by a script | '${NODE}' '${MAIN}' append reports/today`]);

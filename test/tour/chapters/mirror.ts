@@ -29,6 +29,6 @@ export const mirror: Chapter = {
     const replica = await stage.startReplica({ volume: drill(0), main: "services/server/main.js" });
     const reader = await stage.client("alice", replica);
     assert.equal(Buffer.from((await reader.readRevision("wiki/page", 1)).bytes).toString(), "first\n");
-    assert.equal((await replica.stop()).code, 0);
+    await stage.stop(replica);
   },
 };
