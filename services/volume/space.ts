@@ -33,7 +33,9 @@ export class PosixSpace implements Space {
     const { type, bsize, blocks, bavail, files, ffree } = await statfs(`/proc/self/fd/${this.directory}`);
     // A file system that makes inodes as it needs them reports none.
     const [inodes, inodesFree] = files > 0 ? [files, ffree] : [Infinity, Infinity];
-    const whole = { sizeBytes: blocks * bsize, freeBytes: bavail * bsize, inodes, inodesFree };
+    // One that does not know its size reports none either, as CephFS does until a manager has counted. It is not full.
+    const [sizeBytes, freeBytes] = blocks > 0 ? [blocks * bsize, bavail * bsize] : [Infinity, Infinity];
+    const whole = { sizeBytes, freeBytes, inodes, inodesFree };
     // statfs shows the quota of a project, but not that of a user or group.
     const all = [whole, ...(await this.quota(0, process.geteuid?.())), ...(await this.quota(1, process.getegid?.()))];
     const least = (key: Exclude<keyof Room, "renamesNeedRoom">): number =>

@@ -135,7 +135,7 @@ export interface Handle extends AsyncDisposable {
   sync(): Promise<void>;
 }
 
-/** What the file system, or a quota of this process, allows. Without a limit, inodes are infinite. */
+/** What the file system, or a quota of this process, allows. Without a known limit, sizes and inodes are infinite. */
 export interface Room {
   /** A rename needs room that no file can hold for it, as on btrfs. */
   readonly renamesNeedRoom?: boolean;

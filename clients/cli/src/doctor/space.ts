@@ -10,6 +10,11 @@ export const space: Check = {
   name: "space",
   async run({ disk, volume }) {
     const { bavail, blocks, bsize, files, ffree } = await disk.statfs(volume);
+    if (blocks === 0)
+      return warn(
+        "the file system reports no size",
+        "A capture cannot stop before the volume is full. Watch its space by other means.",
+      );
     const freeBytes = bavail * bsize;
     // File systems that create inodes as needed report no count.
     const counted = files > 0;
