@@ -195,7 +195,7 @@ export class Lifts {
     const nowMs = performance.now();
     this.seenMs = new Map(names.flatMap((name) => (own.has(name) ? [] : [[name, this.seenMs.get(name) ?? nowMs]])));
     await eachOf(this.seenMs, PARALLEL, async ([name, sinceMs]) => {
-      const note = parse(await unless(["ESTALE"], volume.readSmall(this.nameOf(name))).catch(ignoreNotPlain));
+      const note = parse(await volume.readSmall(this.nameOf(name)).catch(ignoreNotPlain));
       // Without marks, a mode that a person sets later could pass for the lifted one.
       const isOver = nowMs - sinceMs > ABANDONED_MS || (note && !(note.lifted & MARKS));
       await (isOver ? this.end(name, note) : note && this.lowerAll(note, false));
@@ -220,7 +220,7 @@ export class Lifts {
   /** A note goes only when the lowered mode is durable. */
   private async end(name: string, note: Note | undefined, lowers = true): Promise<void> {
     if (note) await this.lowerAll(lowers ? note : { ...note, lifted: -1 }, true);
-    if (!(await succeeded(succeeded(this.volume.unlink(this.nameOf(name)), ["ENOENT", "ESTALE"]), ["EISDIR"])))
+    if (!(await succeeded(succeeded(this.volume.unlink(this.nameOf(name)), ["ENOENT"]), ["EISDIR"])))
       await succeeded(this.volume.removeDirectory(this.nameOf(name)), ["ENOENT"]);
   }
 
