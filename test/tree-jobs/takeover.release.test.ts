@@ -81,7 +81,8 @@ test("a later runner spares what has come to the path since the last batch", asy
 test("a move takes along what another program adds and deletes between its batches", async (t) => {
   let isChanged = false;
   const { root, tree, state, entriesDone } = await ran(t, WORKS[0] as TreeWork, ({ status }, at) => {
-    if (status.progress.batchesDone === 1 && !isChanged) shell(at, "echo late > a/sub/0; rm a/z");
+    if (status.progress.batchesDone === 1 && !isChanged)
+      shell(at, "chmod u+w a/sub; echo late > a/sub/0; chmod u-w a/sub; rm a/z");
     isChanged ||= status.progress.batchesDone === 1;
     return false;
   });
