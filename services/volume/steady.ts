@@ -1,4 +1,5 @@
 import type { FileCalls } from "./calls.js";
+import { pastLateOwners } from "./late-owners.js";
 import { askForFile } from "./native.js";
 import { fill, pool } from "./pool.js";
 import { isStale, untilFresh } from "./stale-names.js";
@@ -13,19 +14,26 @@ const BELOW_DESCRIPTOR = /^(\/proc\/self\/fd\/\d+)\/(.+)$/;
  */
 export const again =
   <Rest extends unknown[], Result>(call: (path: string, ...rest: Rest) => Promise<Result>) =>
-  (path: string, ...rest: Rest): Promise<Result> =>
-    untilFresh(() =>
+  (path: string, ...rest: Rest): Promise<Result> => {
+    const ways = () => [path, ...rest].filter((each) => typeof each === "string").map(wayTo);
+    const once = () =>
       call(path, ...rest).catch(async (error: unknown) => {
-        if (isStale(error)) for (const each of [path, ...rest]) if (typeof each === "string") await forget(each);
+        // The client looks each part up again: the stale one may be a directory on the way.
+        if (isStale(error)) for (const part of ways().flatMap((way) => way.slice(1))) await askForFile(part);
         throw error;
-      }),
+      });
+    return pastLateOwners(
+      () => ways().flat(),
+      () => untilFresh(once),
     );
+  };
 
-/** Has the client look up each part of `path` again: the stale one may be a directory on the way. */
-async function forget(path: string): Promise<void> {
+/** The open directory at which `path` begins, and each name from there on. */
+function wayTo(path: string): string[] {
   const [, descriptor, below] = BELOW_DESCRIPTOR.exec(path) ?? [];
   const parts = below?.split("/") ?? [];
-  for (const depth of parts.keys()) await askForFile([descriptor, ...parts.slice(0, depth + 1)].join("/"));
+  const names = parts.map((_, depth) => [descriptor, ...parts.slice(0, depth + 1)].join("/"));
+  return descriptor ? [`${descriptor}/`, ...names] : [];
 }
 
 /** The calls of a network volume. One to another host may take long, and in the pool many can wait at once. */
