@@ -7,7 +7,7 @@ export class RecoveryError extends SafeOperationError {}
 export class RestoreError extends RecoveryError {
   constructor(
     details: { problem: string; restoreId?: string },
-    status: "NOT_FOUND" | "UNAVAILABLE" | "INVALID_ARGUMENT",
+    status: "NOT_FOUND" | "UNAVAILABLE" | "INVALID_ARGUMENT" | "CANCELLED",
   ) {
     super("RECOVERY_RESTORE", status, details.problem, {
       metadata: details.restoreId ? { restore_id: details.restoreId } : {},

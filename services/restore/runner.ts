@@ -63,7 +63,7 @@ export class Runner {
   }
 
   cancel(): void {
-    this.cancelled.abort(new RestoreError({ problem: "The restore was cancelled." }, "UNAVAILABLE"));
+    this.cancelled.abort(new RestoreError({ problem: "The restore was cancelled." }, "CANCELLED"));
   }
 
   /** Resolves when the job has ended, and rejects when it has to be taken up again. */
