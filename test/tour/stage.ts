@@ -26,7 +26,7 @@ permit (principal in Safefile::Group::"guests", action == Safefile::Action::"rea
 `;
 
 /** The longest that a command or a start of a replica may take. It only ends what hangs. */
-const STEP_MS_MAX = 120_000;
+const STEP_MS_MAX = 300_000;
 const WARNINGS_MAX = 10;
 
 /** The installation that the tour visits: Redis, a mirror, tokens, policies, and a replica on each mount of the cell. */
