@@ -88,8 +88,8 @@ export function languages(): readonly Language[] {
 /** Set in CI, where a missing toolchain is a failure. */
 export const ALL_REQUIRED = process.env.SAFEFILE_TEST_LANGUAGES_REQUIRED === "1";
 
-/** The clients that CI tests. The first build of each other one takes minutes. */
-const QUICK: readonly string[] = ["typescript-lowest", "python", "python-aio"];
+/** The clients that CI tests. The first builds of Go, Java and Rust take minutes. */
+const QUICK: readonly string[] = ["typescript-lowest", "python"];
 
 /** Declares the tests of a suite for the clients of one tier. */
 export function withClientsOf(tier: "slow" | "release", declare: (clients: readonly Language[]) => void): void {

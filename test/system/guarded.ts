@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import type { DescMethod, MessageInitShape, MessageShape } from "@bufbuild/protobuf";
 import type { Cleanup } from "../support/cleanup.js";
 import { type Answer, ask, RawClient } from "../support/raw.js";
+import { ordinaryTemp } from "../support/ordinary-user.js";
 import { type Redis, startRedis } from "../support/redis.js";
 import { type Replica, startReplica } from "../support/replica.js";
 import { tempVolume } from "../support/volume.js";
@@ -47,7 +48,7 @@ export class Guarded {
 
   /** `callers` has the groups of each caller, by its name. */
   static async prepare(cleanup: Cleanup, rules: string, callers: Readonly<Record<string, string[]>>): Promise<Guarded> {
-    const directory = await mkdtemp(path.join(tmpdir(), "safefile-guarded-"));
+    const directory = ordinaryTemp(path.join(tmpdir(), "safefile-guarded-"));
     cleanup.defer(() => rm(directory, { recursive: true }));
     const [identityFile, policyFile] = [
       path.join(directory, "identities.yaml"),

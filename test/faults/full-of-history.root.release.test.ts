@@ -11,6 +11,7 @@ import { SafefileClient, type SafefileError } from "@safefile/client";
 import { startProgram } from "../demo/program.js";
 import { Cleanup } from "../support/cleanup.js";
 import { safefile } from "../support/cli.js";
+import { giveToOrdinaryUser } from "../support/ordinary-user.js";
 import { startRedis } from "../support/redis.js";
 import { startReplica } from "../support/replica.js";
 import { whyNoDisk } from "./disk.js";
@@ -139,6 +140,8 @@ for (const [fileSystem, what] of [
     await first.command("prune");
     const outside = randomBytes(12 * MIB);
     writeFileSync(path.join(disk.live, "outside"), outside);
+    // The kernel lets a replica link only a file that it may write. A copy would need room.
+    giveToOrdinaryUser(path.join(disk.live, "outside"));
     await first.replica.kill();
     disk.fill(what);
 
