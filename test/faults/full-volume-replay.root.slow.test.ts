@@ -9,6 +9,7 @@ import { SafefileClient } from "@safefile/client";
 import { REPLICA_MAIN } from "../../services/node-arguments.js";
 import { pretendReboot } from "../storage/recovery/copy.js";
 import { Cleanup } from "../support/cleanup.js";
+import { ORDINARY_USER } from "../support/ordinary-user.js";
 import { freePort, type Redis, startRedis } from "../support/redis.js";
 import { type Replica, startReplica } from "../support/replica.js";
 import { whyNoDisk } from "./disk.js";
@@ -119,7 +120,7 @@ test("I1/I11: a file for which there is no room after a power cut is never serve
     run("find", path.join(disk.live, ".safefile", name), "-type", "f", "-delete");
   disk.fill("blocks");
   const env = { PATH: process.env.PATH, SAFEFILE_VOLUME_ROOT: disk.live };
-  const recovery = spawnSync(process.execPath, [REPLICA_MAIN, "recover"], { env, encoding: "utf8" });
+  const recovery = spawnSync(process.execPath, [REPLICA_MAIN, "recover"], { env, ...ORDINARY_USER, encoding: "utf8" });
   assert.equal(recovery.status, 70);
   assert.match(recovery.stderr, /is full \(ENOSPC\): free space on it, so that "\w+" and 1 more can be brought back/);
 
