@@ -4,6 +4,7 @@ import path from "node:path";
 import { promisify } from "node:util";
 import { readXattrs, setXattr } from "../../services/volume/native.js";
 import { contentOf } from "../crash/content.js";
+import { giveToOrdinaryUser } from "../support/ordinary-user.js";
 import type { Operation } from "./operations.js";
 import type { Site } from "./site.js";
 
@@ -40,16 +41,20 @@ const [open, close] = [promisify(fs.open), promisify(fs.close)];
 /** Puts into a directory what `operation` expects: files with a history, a mode and an extended attribute. */
 export async function prepare(site: Site, directory: string, operation: Operation): Promise<void> {
   await mkdir(path.join(site.volume, directory));
+  const give = () => giveToOrdinaryUser(path.join(site.volume, directory));
+  give();
   for (const [name, held] of Object.entries(operation.before)) {
     const at = path.join(site.volume, directory, name);
     if (held === "nothing") continue;
     await mkdir(held === "directory" ? at : path.dirname(at), { recursive: true });
+    give();
     if (held === "directory") continue;
     if (held.isLink) {
       await site.survivor.link(`${directory}/${name}`, operation.prepare ? "base" : held.bytes);
       continue;
     }
     await writeFile(at, contentOf("outside", OUTSIDE_BYTES), { mode: 0o600 });
+    give();
     const fd = await open(at, "r+");
     await setXattr(fd, XATTR, KEPT);
     await promisify(fs.fchmod)(fd, held.mode);

@@ -7,6 +7,7 @@ import { FileDescriptorProtoSchema } from "@bufbuild/protobuf/wkt";
 import { ulid } from "ulid";
 import { FileOpsService } from "#gen/file_ops_service_pb.js";
 import { Cleanup } from "../support/cleanup.js";
+import { giveToOrdinaryUser } from "../support/ordinary-user.js";
 import { startReplica } from "../support/replica.js";
 import { tempVolume } from "../support/volume.js";
 import { startWorld, type World } from "../support/world.js";
@@ -101,6 +102,7 @@ test("an address that is in use is refused, and the incarnation is closed", asyn
 
 test("a directory that cannot be served is refused with a clear message", async () => {
   const directory = await tempVolume(cleanup);
+  giveToOrdinaryUser(directory);
   const refused = (volumeRoot: string) => refusal({ env: { SAFEFILE_VOLUME_ROOT: volumeRoot } });
   assert.match(await refused(`${directory}/missing`), /missing does not exist; create the directory, or mount it/);
   await writeFile(`${directory}/file`, "");
@@ -108,6 +110,7 @@ test("a directory that cannot be served is refused with a clear message", async 
   await mkdir(`${directory}/.safefile`);
   const format = { volumeId: ulid(), version: 99, features: [] };
   await writeFile(`${directory}/.safefile/format`, JSON.stringify(format));
+  giveToOrdinaryUser(directory);
   assert.match(await refused(directory), /the volume has format 99 .* start a newer version/);
 });
 

@@ -8,6 +8,7 @@ import { type FileSystem, whyNoDisk } from "../faults/disk.js";
 import { SmallDisk } from "../faults/small-disk.js";
 import { Cleanup } from "../support/cleanup.js";
 import { safefile } from "../support/cli.js";
+import { giveToOrdinaryUser } from "../support/ordinary-user.js";
 import { startRedis } from "../support/redis.js";
 import { startReplica } from "../support/replica.js";
 import { tempVolume } from "../support/volume.js";
@@ -191,6 +192,7 @@ test("a directory from a lower layer of overlayfs is deleted with all its files"
   tree(lower as string);
   mkdirSync(path.join(lower as string, "closed/d/e"));
   writeFileSync(path.join(lower as string, "closed/d/e/f"), "deep");
+  giveToOrdinaryUser(base);
   // Containers mount like this. Without redirect_dir, a directory from a lower layer cannot be renamed.
   const options = `lowerdir=${lower},upperdir=${upper},workdir=${work},redirect_dir=off`;
   run("mount", "-t", "overlay", "overlay", "-o", options, merged as string);
