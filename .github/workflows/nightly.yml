@@ -17,7 +17,21 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [containers, client-installs, installs, clients, plants, versions, nfs, nfs-tour, network, faults, history, rest]
+        part:
+          [
+            containers,
+            client-installs,
+            installs,
+            clients,
+            plants,
+            versions,
+            nfs,
+            nfs-tour,
+            network,
+            faults,
+            history,
+            rest,
+          ]
     steps:
       - uses: actions/checkout@v5
         with:

@@ -4,9 +4,9 @@ import { readFileSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
 import { CONTENTS } from "../../formats/contents.js";
-import { remove, start, textOf } from "./repairs.js";
 import { IS_ROOT } from "../../support/ordinary-user.js";
 import { runReplicasAsRoot } from "../../support/replica.js";
+import { remove, start, textOf } from "./repairs.js";
 
 // The stored volumes belong to root, and another owner would be a change from outside.
 runReplicasAsRoot();
