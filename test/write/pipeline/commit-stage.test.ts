@@ -79,6 +79,7 @@ function start(path: PathBase, ...looked: [Looked?, NewDirectory?]) {
     },
   });
   const lease = {
+    plan: { operation: {} },
     announcement: undefined as LockedOperation["announcement"],
     assertHeld: () => step("held"),
     committed: () => step("committed"),
