@@ -192,15 +192,12 @@ export const OPERATIONS: readonly Operation[] = [
   },
 ];
 
-/** The operations whose fault points CI tries. The calls of each other one differ little from those of one of these. */
+/** The operations whose fault points CI tries. All others are in the release tier. */
 const TIERS: Readonly<Record<string, Tier>> = {
   overwrite: "fast",
   create: "slow",
-  upload: "slow",
   delete: "slow",
-  append: "slow",
   "a transaction": "slow",
-  "move a directory": "slow",
 };
 
 /** All operations or those of a tier, and of them those that SAFEFILE_TEST_OPERATIONS names, separated by commas. */

@@ -2,4 +2,4 @@
 import { runReplicasAsRoot } from "../support/replica.js";
 
 runReplicasAsRoot();
-await import("./takeover.slow.test.js");
+await import("./takeover.release.test.js");
