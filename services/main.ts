@@ -7,12 +7,13 @@ import { VolumeUnavailableError } from "./errors/index.js";
 import { EXIT_CONFIG, EXIT_CUT_OFF, EXIT_LEFT } from "./model/exit-codes.js";
 import { shutdownTelemetry } from "./monitoring/telemetry/register.js";
 import { runRecover } from "./replica/recover-command.js";
-import { failureOf, refusalOf } from "./replica/refusals.js";
+import { failureOf, foreignFileOf, refusalOf } from "./replica/refusals.js";
 import { REPAIR_FLAGS, runRepair } from "./replica/repair-command.js";
 import { Replica } from "./replica/replica.js";
 import { isUnprotected, UNPROTECTED } from "./replica/unprotected.js";
 import { volumeError } from "./storage/protocol/client-error.js";
 import { keepTrimming } from "./volume/allocator.js";
+import { asControlOwner } from "./volume/control-owner.js";
 import { pulse } from "./volume/pulse.js";
 
 /** When the process ends, it does not wait for file calls that take longer. Its exit code is then that of a kill. */
@@ -68,7 +69,10 @@ async function serve(config: Config): Promise<void> {
     const refusal = refusalOf(error, config.volumeRoot);
     if (!refusal && volumeError(error) instanceof VolumeUnavailableError)
       leave(`the volume was lost during the start: ${String(error)}`);
-    const { what, code, ...facts } = refusal ?? failureOf(error, config.volumeRoot);
+    const { what, code, ...facts } = {
+      ...(refusal ?? failureOf(error, config.volumeRoot)),
+      ...(await foreignFileOf(error, config.volumeRoot)),
+    };
     log.debug({ err: error }, "where the start has failed");
     log.fatal(facts, what);
     // Closes the incarnation, so that no other replica has to resolve it. After damage it stays open, as after a crash:
@@ -110,6 +114,12 @@ if (![undefined, "recover", "repair"].includes(command) || others.some((each) =>
   process.exit(EXIT_CONFIG);
 }
 const config = readConfig();
+const asOwner = command && (await asControlOwner(config.volumeRoot));
+if (asOwner) {
+  // That user may signal the process, and must not get a debugger with root's powers that way.
+  const node = [process.execPath, "--disable-sigusr1", ...process.execArgv];
+  process.execve!(asOwner[0], [...asOwner, ...node, ...process.argv.slice(1)], process.env);
+}
 if (command === "recover") exit(await runRecover(config));
 else if (command === "repair") exit(await runRepair(config, others));
 else await serve(config);

@@ -34,10 +34,13 @@ export class Directories {
   rightsSteps(root: DirectoryRights): FillStep[] {
     const given = new Map<string, DirectoryRights>([["", root]]);
     const steps: FillStep[] = [];
+    // Root rebuilds for the owner of the volume, whose replicas have to write in these directories.
+    const own = { uid: process.geteuid!(), gid: process.getegid!() };
+    const maker = own.uid === 0 && root.owner.uid !== 0 ? root.owner : own;
     for (const path of this.paths) {
       const recorded = this.recorded.get(path);
       const known = recorded === "unread" ? undefined : recorded;
-      const made = madeIn(given.get(parentOf(path))!, known?.directoryMode);
+      const made = madeIn(given.get(parentOf(path))!, known?.directoryMode, maker);
       const rights = known?.directoryRights ?? made.rights;
       given.set(path, rights);
       if (recorded !== "unread") steps.push({ is: "rights", path, mode: made.mode, rights, mtimeNs: known?.mtimeNs });
@@ -46,10 +49,14 @@ export class Directories {
   }
 }
 
-/** What a directory gets that this user makes by hand. */
-function madeIn(parent: DirectoryRights, wanted: number | undefined): { mode: number; rights: DirectoryRights } {
+/** What a directory gets that `maker` makes by hand. */
+function madeIn(
+  parent: DirectoryRights,
+  wanted: number | undefined,
+  maker: DirectoryRights["owner"],
+): { mode: number; rights: DirectoryRights } {
   const { setgid, defaultAcl } = parent;
   const { mode, acl } = permissionsIn(parent, "directory", wanted);
-  const owner = { uid: process.geteuid!(), gid: setgid ? parent.owner.gid : process.getegid!() };
+  const owner = { uid: maker.uid, gid: setgid ? parent.owner.gid : maker.gid };
   return { mode, rights: { owner, setgid, acl, defaultAcl } };
 }

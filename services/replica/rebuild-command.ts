@@ -8,6 +8,7 @@ import { type Rebuilt, rebuild } from "../rebuild/rebuild.js";
 import { many, type Progress, RebuildReport, sizeText, timeText } from "../rebuild/report.js";
 import { RebuildRefusedError, type RebuildRequest } from "../rebuild/request.js";
 import { FormatError } from "../storage/protocol/format.js";
+import { giveControlAway } from "../volume/control-owner.js";
 import { VolumeRefusedError } from "../volume/volume.js";
 import { readPackKeys } from "./pack-keys.js";
 import { causeOf } from "./refusals.js";
@@ -79,6 +80,13 @@ export async function runRebuild(config: Config, request: RebuildRequest): Promi
     const rebuilt = await rebuild({ directory, volumeKind, keys }, request, report).finally(() =>
       clearInterval(showing),
     );
+    // The volume is whole by now, so a failure here must not advise another rebuild.
+    const given = await giveControlAway(directory).then(
+      (uid) =>
+        uid !== undefined && `.safefile belongs to user ${uid}, as the directory does. Run the replicas as that user.`,
+      (error: unknown) => `.safefile still belongs to root. Give it to the replicas' user: ${causeOf(error).trim()}`,
+    );
+    if (given) await print(stdout, given);
     await print(stdout, summaryOf(rebuilt, directory, report.losses, performance.now() - startMs).join("\n"));
     return report.losses > 0 ? EXIT_FAILED : 0;
   } catch (error) {

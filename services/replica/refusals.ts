@@ -1,4 +1,5 @@
 /** What the log says about a start that has failed: the cause and the way out, and no stack. */
+import path from "node:path";
 import { ListenError } from "../api/grpc/server.js";
 import { NamedFileError } from "../config/named-files.js";
 import { PackKeyError } from "../history/locked-packs.js";
@@ -6,13 +7,16 @@ import { ManifestLostError } from "../history/witness.js";
 import { NewVolumeRefusedError } from "../mirror/lost-volume.js";
 import { EXIT_CONFIG, EXIT_FAILED } from "../model/exit-codes.js";
 import { repairAdvice } from "../model/repair-advice.js";
+import { shellWord } from "../model/shell-word.js";
 import { RedisSettingError } from "../redis/examination.js";
 import { segmentName } from "../storage/journal/position.js";
 import { JournalCorruptError } from "../storage/journal/reader.js";
 import { FormatError, UnfinishedRebuildError } from "../storage/protocol/format.js";
 import { isDamage } from "../storage/protocol/heads.js";
 import { UnfinishedRepairError } from "../storage/recovery/repair-mark.js";
-import { VolumeRefusedError } from "../volume/volume.js";
+import { findForeignControl } from "../volume/control-owner.js";
+import { CONTROL } from "../volume/root.js";
+import { codeOf, VolumeRefusedError } from "../volume/volume.js";
 import { OldReplicaError } from "./old-replicas.js";
 
 export interface Refusal {
@@ -54,6 +58,25 @@ export function refusalOf(error: unknown, root: string): Refusal | undefined {
   const at = error instanceof JournalCorruptError ? error.at : undefined;
   const file = at && `.safefile/${segmentName(at.incarnation, at.segment)}`;
   return { what: "the history is damaged", code: EXIT_FAILED, error: (error as Error).message, file, advice };
+}
+
+const isDenied = (error: unknown): boolean =>
+  error instanceof Error && (["EACCES", "EPERM"].includes(codeOf(error) ?? "") || isDenied(error.cause));
+
+/** What to say instead if the start was denied a file, and `.safefile` has one of another user. That is no damage. */
+export async function foreignFileOf(
+  error: unknown,
+  root: string,
+): Promise<Pick<Refusal, "what" | "file" | "advice"> | undefined> {
+  const found = isDenied(error) && (await findForeignControl(root));
+  if (!found) return undefined;
+  const uid = process.geteuid?.();
+  const command = `chown -Rh --from=${found.uid} ${uid} ${shellWord(path.resolve(root, CONTROL))}`;
+  return {
+    what: "volumeRoot cannot be used",
+    file: found.file,
+    advice: `${found.file} belongs to user ${found.uid}, and this replica runs as user ${uid}. If that is the replicas' user, run \`${command}\` as root.`,
+  };
 }
 
 export const failureOf = (error: unknown, root: string): Refusal => ({
