@@ -1,12 +1,17 @@
 import type { Logger } from "pino";
 import type { Config } from "../config/config.js";
+import { SafeOperationError } from "../errors/index.js";
 import { claimOf } from "../history/claims/tree-claim.js";
 import { isOperationId } from "../model/operation.js";
+import { obstacleAndRemedyOf } from "../storage/protocol/client-error.js";
 import { committedName } from "../storage/protocol/names.js";
 import { UnpublishedError } from "../storage/protocol/unpublished.js";
 import { notPublished } from "../write/pipeline/published.js";
 import type { Components } from "./assembly.js";
 import type { Loops } from "./loops.js";
+
+/** Stands for the owner of the changes that a replay could not bring back. */
+const REPLAY = "replay";
 
 /** What a serving replica does for the whole volume: it recovers dead replicas, repairs the index, and cleans up. */
 export class Upkeep {
@@ -24,6 +29,7 @@ export class Upkeep {
     loops.repeat("the end of large transactions", signal, () => this.endLarge());
     loops.repeat("the lowering of modes", signal, async () => await this.components.engine.volume.lowerModes?.());
     loops.repeat("the publication of waiting changes", signal, () => this.publishWaiting());
+    loops.repeat("the look at what a replay has left", signal, () => this.lookAtReplay());
     loops.repeat("repair of the index", signal, () => this.repairIndex());
     loops.repeat("the budget of the index", signal, () => this.components.engine.budget.tend(signal));
     loops.repeat("the takeover of restores", signal, () => restores.look());
@@ -75,6 +81,26 @@ export class Upkeep {
       const isClaimed = claimOf(archive.manifests.known.manifest, operation)?.state === "committed";
       if (!isClaimed && !(await volume.isThere(volume.control(committedName(operation))))) notices.published(operation);
     }
+  }
+
+  /** It only looks: each try to repair a path would write its whole content. */
+  private async lookAtReplay(): Promise<void> {
+    const { engine, notices } = this.components;
+    const error = await engine.replay.firstObstacle();
+    if (notices.obstacles.get(REPLAY)?.cause === error) return;
+    notices.published(REPLAY);
+    if (!error) return;
+    const [path] = error.paths;
+    const message = `${JSON.stringify(path)} is not as acknowledged since the host has restarted. ${obstacleAndRemedyOf(error)} Then roll it back to its newest revision, or repeat its delete. \`safefile verify\` lists all such paths.`;
+    const metadata = { path, operation_id: error.record.operation };
+    notices.unpublished(
+      REPLAY,
+      new SafeOperationError("NOT_PUBLISHED", "FAILED_PRECONDITION", message, {
+        outcome: "COMMITTED",
+        metadata,
+        cause: error,
+      }),
+    );
   }
 
   private async repairIndex(): Promise<void> {

@@ -1,7 +1,7 @@
 /** Real obstacles at three trees, as an operator of two replicas with a mirror meets them after a restart. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { pathToFileURL } from "node:url";
 import { rebuild } from "../../services/rebuild/rebuild.js";
@@ -67,6 +67,10 @@ test("changes that cannot be published stop only themselves, and the commands of
   await run(one, 0, "snapshot", "create", "notes", "notes");
   await run(two, 0, "purge", "notes/c", "--revision", "1", "--yes");
   await run(two, 0, "prune");
+  writeFileSync(`${spare}/new`, "synced");
+  await run(one, 0, "sync", spare, "site");
+  assert.match((await safefile(["sync", spare, "foreign"], two)).stderr, /"foreign\/new".*EACCES.*chown/);
+  await run(two, 0, "capture", "site");
   assert.match(await run(two, 7, "snapshot", "create", "frozen", "frozen"), /frozen\/new.*EPERM.*chattr -ia/);
   await assert.rejects(connect(cleanup, two).client.write("foreign/new", "too early"), /"foreign\/new".*EACCES.*chown/);
   await run(one, 0, "mirror", "wait");
@@ -75,8 +79,11 @@ test("changes that cannot be published stop only themselves, and the commands of
 
   // The incident of a replica that has gone ends with it, and the other one publishes.
   await one.stop();
+  shell("echo outside >old/file");
   for (const command of commands) shell(command);
   await eventually(async () => assert.match(await run(two, 0, "health"), /is serving\n$/));
+  await eventually(async () => assert.match(await run(two, 0, "incidents"), /Another program wrote "old\/file"/));
+  assert.equal(shell("cat .safefile/found/*").toString(), "outside\n");
   await eventually(async () => assert.equal(await run(two, 0, "incidents", "--unresolved"), ""));
   for (const path of ["frozen/new", "foreign/new", "it's/new"])
     assert.deepEqual(readFileSync(`${volume}/${path}`), readFileSync(`${directory}/${path}`));

@@ -39,7 +39,7 @@ export async function noteFound(volume: Volume, name: string): Promise<void> {
   await volume.syncDirectory(volume.control(FOUND));
 }
 
-async function makeFound(volume: Volume): Promise<void> {
+export async function makeFound(volume: Volume): Promise<void> {
   if (await succeeded(volume.makeDirectory(volume.control(FOUND)), ["EEXIST"]))
     await volume.syncDirectory(volume.control("."));
 }

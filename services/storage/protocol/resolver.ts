@@ -27,6 +27,7 @@ import {
   fencedName,
   writeLeaf,
 } from "./names.js";
+import { OutsideFiles } from "./outside-files.js";
 import { remedyOf } from "./remedy.js";
 import { fenceStaged, isStaged } from "./staging.js";
 import { UnpublishedError } from "./unpublished.js";
@@ -46,10 +47,14 @@ export type Resolution = "COMMITTED" | "STOPPED" | "CLOSED";
  * of the same staged name, so exactly one of them happens (docs/internals/commit-protocol.md).
  */
 export class Resolver {
+  private readonly outside: OutsideFiles;
+
   constructor(
     private readonly volume: Volume,
     private readonly journals: Journals,
-  ) {}
+  ) {
+    this.outside = new OutsideFiles(volume, journals);
+  }
 
   /**
    * Fences `operation` unless it has committed; a committed one is finished, at least at `path`. Any replica may do
@@ -139,7 +144,12 @@ export class Resolver {
     await goThrough(
       files.filter(({ content }) => content),
       PARALLEL,
-      ({ index, path }) => this.publish(directory, writeLeaf(index), path, isFresh ? "file" : undefined),
+      (step) =>
+        isFresh
+          ? this.publish(directory, writeLeaf(step.index), step.path, "file")
+          : this.publish(directory, writeLeaf(step.index), step.path, undefined, (leaf, live) =>
+              this.outside.replace(operation, step, leaf, live),
+            ),
     );
     // Deletions come after writes, so that a moved file is always at one of its two paths, also after a power cut (I2).
     // For the same reason they wait for a write that has failed. No other path waits for the obstacle of another.
@@ -147,7 +157,7 @@ export class Resolver {
     await goThrough(
       files.filter(({ content }) => !content),
       PARALLEL,
-      ({ index, path }) => (obstacle ? Promise.reject(obstacle) : this.finishDelete(operation, index, path)),
+      (step) => (obstacle ? Promise.reject(obstacle) : this.finishDelete(operation, step, isFresh)),
     );
     // Directories are removed last, the deepest first, when what was in them is gone.
     await goThrough(steps.filter(removesDirectory).reverse(), 1, async ({ index, path }) => {
@@ -205,7 +215,13 @@ export class Resolver {
   }
 
   /** `type` is what most likely is still at the name; undefined to look first. */
-  private async publish(directory: string, name: string, path: FilePath, type?: Stat["type"]): Promise<void> {
+  private async publish(
+    directory: string,
+    name: string,
+    path: FilePath,
+    type?: Stat["type"],
+    rename = (leaf: Name, live: Name) => this.volume.rename(leaf, live),
+  ): Promise<void> {
     const leaf = this.volume.control(`${directory}/${name}`);
     const parents: FilePath[] = [];
     const look = (): Promise<Pick<Stat, "type"> | undefined> => this.volume.stat(leaf);
@@ -214,7 +230,7 @@ export class Resolver {
       parents.push(...made);
       await using target = live;
       try {
-        await this.volume.rename(leaf, target);
+        await rename(leaf, target);
         return;
       } catch (error) {
         const code = codeOf(error) ?? "";
@@ -265,7 +281,8 @@ export class Resolver {
     return succeeded(this.volume.removeDirectory(name).catch(ignoreMissing), ["ENOTEMPTY", "EEXIST", "ENOTDIR"]);
   }
 
-  private async finishDelete(operation: OperationId, index: number, path: FilePath): Promise<void> {
+  private async finishDelete(operation: OperationId, step: Step, isFresh: boolean): Promise<void> {
+    const { index, path } = step;
     const leaf = `${committedName(operation)}/${deleteLeaf(index)}`;
     const gone = `${leaf}/${DELETED}`;
     const name = this.volume.control(gone);
@@ -278,6 +295,7 @@ export class Resolver {
     }
     // A directory took the place of the file after the look, and is not this operation's to delete.
     if ((await this.volume.stat(name))?.type === "directory") await this.putBack(`${operation}.${index}`, gone, path);
+    if (!isFresh) await this.outside.keepDeleted(operation, step, gone);
     // An NFS client keeps a file that is open under a hidden name in its directory, and this one has to go.
     const last = this.volume.kind === "network" ? this.volume.control(deletedName(operation, index)) : name;
     if (last !== name) await succeeded(this.volume.rename(name, last), ["ENOENT"]);

@@ -1,13 +1,13 @@
 import { type Meaning, meaningOf, RevisionCorruptError } from "../../errors/index.js";
 import { eachOf } from "../../model/each.js";
-import { type IncarnationId, NO_OPERATION, type OperationId, partsOf } from "../../model/operation.js";
+import { type IncarnationId, isRepair, NO_OPERATION, type OperationId, partsOf } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import type { Left } from "../../model/record.js";
 import { codeOf, type Volume } from "../../volume/volume.js";
 import type { Checkpoints } from "../checkpoint/checkpoints.js";
 import type { Journals } from "../journal/journals.js";
 import { ContentCorruptError, type Store } from "../objects/store.js";
-import type { Batons } from "../protocol/batons.js";
+import { type Batons, isFinished } from "../protocol/batons.js";
 import { type Heads, ignoreDamage, isDamage } from "../protocol/heads.js";
 import type { Incarnation } from "../protocol/incarnation.js";
 import { remedyOf } from "../protocol/remedy.js";
@@ -62,6 +62,8 @@ export class Replay {
   private history: CommitHistory | undefined;
   /** The history of all records, read only when a path is not in `history`. */
   private wholeHistory: CommitHistory | undefined;
+  /** What has kept this replica's replay from bringing paths back. */
+  private readonly obstacles = new Map<FilePath, UnpublishedError>();
   private readonly boots: Boots;
   private readonly repairs: Repairs;
   private readonly generations: Generations;
@@ -97,6 +99,16 @@ export class Replay {
     } catch (error) {
       throw refusalIn(error) ? new UnfinishedReplayError([...(this.course?.open ?? [])], error) : error;
     }
+  }
+
+  /** The obstacle of the first path that the replay has left, and that no change has repaired since. */
+  async firstObstacle(): Promise<UnpublishedError | undefined> {
+    for (const [path, error] of this.obstacles) {
+      const baton = await this.batons.look(path);
+      if (baton && isRepair(baton.owner) && !isFinished(baton)) return error;
+      this.obstacles.delete(path);
+    }
+    return undefined;
   }
 
   private async run(): Promise<Replayed> {
@@ -196,6 +208,7 @@ export class Replay {
         if (!REFUSALS.has(meaningOf(codeOf(error) ?? ""))) throw error;
         await this.repairs.putOff(path, history.paths.get(path) as PathHistory);
         refused.push(path);
+        if (error instanceof UnpublishedError) this.obstacles.set(path, error);
       }
       open.delete(path);
     };

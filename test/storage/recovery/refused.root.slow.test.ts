@@ -4,7 +4,11 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { test } from "node:test";
+import { eventually } from "../../monitoring/telemetry/eventually.js";
+import { safefile } from "../../support/cli.js";
 import { refusal, toRemove } from "../../support/core.js";
+import { giveToOrdinaryUser, IS_ROOT } from "../../support/ordinary-user.js";
+import { startReplica } from "../../support/replica.js";
 import { beforeCut } from "./after-cut.js";
 
 const chattr = (...options: string[]): void => void execFileSync("chattr", options, { stdio: "pipe" });
@@ -47,6 +51,30 @@ test("I1: an immutable file does not stop a replica from recovering, and is repa
   } finally {
     chattr("-i", at("closed"));
   }
+});
+
+test("health names a path that the replay could not bring back, until it is changed", async (t) => {
+  if (!IS_ROOT) return t.skip("only root can give a directory away");
+  const { world, core, disk } = await beforeCut(t);
+  const { cleanup, redis } = world;
+  await core.write("foreign/file", "one");
+  disk.sync();
+  await core.write("foreign/file", "two");
+  const volume = await disk.cut();
+  giveToOrdinaryUser(volume);
+  const shell = (command: string) => execFileSync("sh", ["-ec", command], { cwd: volume });
+  shell("chmod 755 ..; chown 4321 foreign");
+  const replica = await startReplica({ cleanup, volume, redis: [redis.url], config: { heartbeatMs: 200 } });
+  const health = async () => (await safefile(["health"], replica)).stdout;
+  const command = await eventually(async () => {
+    const said = await health();
+    return /"foreign\/file" is not as acknowledged.*?run `(.*?)`/.exec(said)?.[1] ?? assert.fail(said);
+  });
+  shell(command);
+  const { code, stderr } = await safefile(["rollback", "foreign/file", "2"], replica);
+  assert.equal(code, 0, stderr);
+  assert.equal(readFileSync(`${volume}/foreign/file`, "utf8"), "two");
+  await eventually(async () => assert.match(await health(), /is serving\n$/));
 });
 
 test("I1: a removed directory that came back in a lower layer of overlayfs is removed again", async (t) => {

@@ -1,6 +1,6 @@
 /** A committed change that cannot be published, beside all else that goes on. */
 import assert from "node:assert/strict";
-import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { outlineOf } from "../../../services/history/receipt.js";
 import type { FilePath } from "../../../services/model/path.js";
@@ -34,6 +34,7 @@ async function assertPublished(core: Core, root: string): Promise<void> {
   assert.deepEqual(readdirSync(`${root}/a`).sort(), ["free", "target"]);
   assert.equal(readFileSync(`${root}/a/target`, "utf8"), "moved");
   assert.deepEqual(readdirSync(`${root}/.safefile/committed`), []);
+  assert.ok(!existsSync(`${root}/.safefile/found`));
   assert.deepEqual(await findingsOf(core), []);
 }
 
@@ -77,6 +78,33 @@ test("a transaction that waits holds up no barrier, and a snapshot has all of it
   await assertPublished(other, world.root);
   assert.equal(readFileSync(`${world.root}/a/free`, "utf8"), "later");
   assert.deepEqual(await leftOutBy(other, ""), []);
+});
+
+test("I4: what another program writes at paths that wait is kept when they are published", async (t) => {
+  const world = await World.start(t);
+  const { obstacle, tamper } = obstructed();
+  const core = await world.core({ ...FAST, tamper });
+  const reported = t.mock.method(core.journals, "onDamage", () => undefined);
+  obstacle.stands = false;
+  await core.write("a/target", "older");
+  obstacle.stands = true;
+  await getStuck(core);
+  const outside = ["a/source", "a/target"];
+  // One has the size of the revision that it replaces.
+  writeFileSync(`${world.root}/a/source`, "other");
+  utimesSync(`${world.root}/a/source`, 1, 1);
+  writeFileSync(`${world.root}/a/target`, "of another program");
+  const found = `${world.root}/.safefile/found`;
+  const kept = () => readdirSync(found).map((name) => readFileSync(`${found}/${name}`, "utf8"));
+  assert.equal((await core.waiting.retryAll()).length, 1);
+  assert.deepEqual(kept(), []);
+  obstacle.stands = false;
+  assert.deepEqual(await core.waiting.retryAll(), []);
+  assert.deepEqual(kept().sort(), ["of another program", "other"]);
+  const named = reported.mock.calls.map(({ arguments: given }) => /wrote "(.*?)"/.exec(String(given))?.[1]);
+  assert.deepEqual(named.sort(), outside);
+  rmSync(found, { recursive: true });
+  await assertPublished(core, world.root);
 });
 
 test("a survivor closes an incarnation that died before its transaction began to wait", async (t) => {
@@ -148,6 +176,10 @@ test("a large transaction that waits holds up only its own paths, although it ha
   await assert.rejects(other.write("a/target", "too early"), {
     outcome: "NOT_COMMITTED",
     message: /"a\/target".*EPERM/,
+  });
+  await assert.rejects(submit(other, { intents: [], large: writing({ "elsewhere/synced": "new" }) }, ""), {
+    outcome: "NOT_COMMITTED",
+    message: /"a\/target".*EPERM.*`chattr -ia a`/,
   });
   writeFileSync(`${world.root}/outside`, "of another program");
   assert.ok((await leftOutBy(other, "")).includes("a/target"));

@@ -1,0 +1,87 @@
+import { ulid } from "ulid";
+import { sameBytes } from "../../model/content.js";
+import { hasContent, sameTarget } from "../../model/link.js";
+import { NO_OPERATION, type OperationId } from "../../model/operation.js";
+import { pathHash } from "../../model/path.js";
+import { changeOf, type PathChange } from "../../model/record.js";
+import { ignoreNotPlain, type Name, type Stat, succeeded, unless, type Volume } from "../../volume/volume.js";
+import type { Journals } from "../journal/journals.js";
+import { digestOf } from "../objects/store.js";
+import { DoubtError, FOUND, keepFound, makeFound } from "./found.js";
+import { ignoreDamage } from "./heads.js";
+
+/**
+ * Keeps what another program has written at a path between the commit of a change and its late publication. That is
+ * no revision, so it goes to `found/`, with an incident (I4).
+ */
+export class OutsideFiles {
+  constructor(
+    private readonly volume: Volume,
+    private readonly journals: Journals,
+  ) {}
+
+  /**
+   * Renames `staged` to `live`. A second name keeps the other program's file, so that a late publisher takes nothing
+   * away (I3). Where the kernel refuses that name, the path waits until a person has given the file to this user.
+   */
+  async replace(operation: OperationId, change: PathChange, staged: Name, live: Name): Promise<void> {
+    const { volume } = this;
+    await volume.refresh(change.path);
+    // If the staged file is gone, the new file at the path is that of a faster publisher.
+    if (!(await this.isOutside(change, live)) || !(await volume.isThere(staged)))
+      return await volume.rename(staged, live);
+    await makeFound(volume);
+    // Each try has a name of its own, because it removes that after a failure.
+    const kept = `${FOUND}/${ulid()}.${pathHash(change.path)}`;
+    if (!(await succeeded(volume.link(live, volume.control(kept)), ["ENOENT"])))
+      return await volume.rename(staged, live);
+    const inode = (await volume.stat(volume.control(kept)))?.inode;
+    try {
+      await volume.syncDirectory(volume.control(FOUND));
+      await volume.rename(staged, live);
+    } catch (error) {
+      // The rename may have been carried out all the same.
+      if ((await volume.stat(live))?.inode === inode) await volume.unlink(volume.control(kept));
+      else this.report(operation, change, kept);
+      throw error;
+    }
+    this.report(operation, change, kept);
+  }
+
+  /** For the file that a delete has moved to the control name `gone`, before it is unlinked there. */
+  async keepDeleted(operation: OperationId, change: PathChange, gone: string): Promise<void> {
+    if (!(await this.isOutside(change, this.volume.control(gone)))) return;
+    const kept = await keepFound(this.volume, gone);
+    if (kept) this.report(operation, change, kept);
+  }
+
+  /** Whether `name` holds another content than the one that `change` has kept as a revision. In doubt it does. */
+  private async isOutside(change: PathChange, name: Name): Promise<boolean> {
+    const { volume } = this;
+    const stat = await volume.stat(name);
+    if (!stat || !hasContent(stat.type)) return false;
+    const { content, mtimeNs } = (await this.replacedBy(change)) ?? {};
+    if (!content) return true;
+    if (stat.type === "symlink") return !sameTarget(await volume.readLink(name), content.link);
+    if (content.link || stat.sizeBytes !== content.sizeBytes) return true;
+    // The time spares each try of a path that waits the reading of its file.
+    return stat.mtimeNs !== mtimeNs && !(await this.hasDigest(name, stat, content.sha256));
+  }
+
+  private async replacedBy({ path, external, baseOperation, baseRevision }: PathChange) {
+    if (external) return external.deleted ? undefined : external;
+    if (baseOperation === NO_OPERATION) return undefined;
+    const record = await this.journals.find(baseOperation, path, baseRevision).catch(ignoreDamage);
+    return record && changeOf(record, path);
+  }
+
+  private async hasDigest(name: Name, { sizeBytes }: Stat, sha256: Uint8Array): Promise<boolean> {
+    await using handle = await unless(["ENOENT", "EACCES"], this.volume.openRead(name)).catch(ignoreNotPlain);
+    return handle !== undefined && sameBytes(await digestOf(handle, sizeBytes), sha256);
+  }
+
+  private report(operation: OperationId, { path }: PathChange, kept: string): void {
+    const message = `Another program wrote ${JSON.stringify(path)} while the change ${operation} waited to be published there. What it wrote is no revision, and is kept in .safefile/${kept}.`;
+    this.journals.onDamage(new DoubtError(message));
+  }
+}
