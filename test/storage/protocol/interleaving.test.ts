@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { hash } from "node:crypto";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import path from "node:path";
@@ -46,6 +47,11 @@ class Shared {
   readonly told = new Map<OperationId, "COMMITTED" | "NOT_COMMITTED">();
   /** What an operation of kind `look` found as the last operation of the path that it did not write. */
   readonly looked = new Map<OperationId, { target: FilePath; last: OperationId }>();
+  readonly packed = { mayHave: () => false };
+  /** No other program writes here, so no publisher may take a file for that of one. */
+  onDamage(error: unknown): void {
+    assert.fail(String(error));
+  }
   async append(record: OperationRecord): Promise<void> {
     this.records.set(record.operation, record);
   }
@@ -119,8 +125,8 @@ async function write(
       const content = deletes
         ? undefined
         : {
-            sha256: new Uint8Array(32),
-            sizeBytes: 1,
+            sha256: hash("sha256", operation, "buffer"),
+            sizeBytes: operation.length,
             mode: 0o644,
             owner: { uid: 0, gid: 0 },
             xattrs: {},
