@@ -9,6 +9,7 @@ import { plainReaders } from "../../bench/network/plain-readers.js";
 import { requests } from "../../bench/network/requests.js";
 import { schema } from "../../services/config/config.js";
 import { Cleanup } from "../support/cleanup.js";
+import { NETWORK_FILES } from "../tour/cell.js";
 import { tourOn } from "../tour/tour.js";
 import { CASES, runCase } from "./cases.js";
 import { Nfs } from "./nfs.js";
@@ -60,7 +61,7 @@ async function cases(cleanup: Cleanup, mounted: Mounted): Promise<void> {
 function tour({ volume }: Mounted): Promise<void> {
   const defaults = schema.parse({});
   const stretched = Object.fromEntries(TIME_LIMITS.map((name) => [name, defaults[name] * slowness]));
-  return tourOn(volume, { cacheMs: NFS_CACHE_MS, slowness, fileCount: 70, config: stretched }, check);
+  return tourOn(volume, { cacheMs: NFS_CACHE_MS, slowness, fileCount: NETWORK_FILES, config: stretched }, check);
 }
 
 const cleanup = new Cleanup();

@@ -25,13 +25,17 @@ export interface Cell {
   readonly config?: Readonly<Record<string, unknown>>;
 }
 
+/** Each file costs tens of trips to the server. So many still make a restore work in groups. */
+export const NETWORK_FILES = 70;
+
 export const CELLS = {
   ext4: (cleanup) => localCell(cleanup, 1),
   "ext4-two": (cleanup) => localCell(cleanup, 2),
   "ext4-as-root": async (cleanup) => ({ ...(await localCell(cleanup, 2)), asRoot: true }),
   glusterfs: async (cleanup) =>
-    sharedCell((await mountOnTwoHosts(cleanup, GlusterFs.start)).volume, { cacheMs: 1_000 }),
-  cephfs: async (cleanup) => sharedCell((await mountOnTwoHosts(cleanup, CephFs.start)).volume, { cacheMs: 0 }),
+    sharedCell((await mountOnTwoHosts(cleanup, GlusterFs.start)).volume, { cacheMs: 1_000, fileCount: NETWORK_FILES }),
+  cephfs: async (cleanup) =>
+    sharedCell((await mountOnTwoHosts(cleanup, CephFs.start)).volume, { cacheMs: 0, fileCount: NETWORK_FILES }),
 } satisfies Record<string, (cleanup: Cleanup) => Promise<Cell>>;
 
 export type CellName = keyof typeof CELLS;
