@@ -81,6 +81,18 @@ const PLANTED: readonly (readonly [string, Check, "warn" | "fail", Partial<Recor
     },
   ],
   [
+    "the NFS client hides an open file first",
+    renameAtomic,
+    "warn",
+    {
+      statfs: async (dir: string) => ({ ...(await real.statfs(dir)), type: 0x6969 }),
+      async rename(source: string, target: string) {
+        await real.rename(target, `${target}.nfs`);
+        await real.rename(source, target);
+      },
+    },
+  ],
+  [
     "rename removes the live file first",
     renameAtomic,
     "fail",

@@ -6,6 +6,8 @@ import type { Scratch } from "./scratch.js";
 
 const SIZE_BYTES = 256 * 1024;
 const REPLACEMENTS = 300;
+/** Its type in statfs(2). */
+const NFS = 0x6969;
 const RIVALS = 8;
 const ROUNDS = 50;
 
@@ -30,6 +32,13 @@ export const renameAtomic: Check = {
     }
     const { reads, missing, torn, changes } = await reader.stop();
     const seen = `${REPLACEMENTS} replacements, ${reads} reads meanwhile: ${torn} torn, ${missing} missing`;
+    // The client hides a file that is open on its mount before it replaces it. A replica closes its own readers first.
+    if (torn === 0 && missing > 0 && (await disk.statfs(scratch.dir)).type === NFS) {
+      return warn(
+        seen,
+        "NFS replaces a file that is open on the same mount in two steps. If other programs on this host read the volume, give the replica a mount of its own with nosharecache.",
+      );
+    }
     if (torn + missing > 0) {
       return fail(seen, "Readers would see files half written or gone (I2): this cannot be a volume.");
     }
