@@ -72,7 +72,11 @@ export class Notices {
     const volume = VOLUME_REASONS[failure.reason];
     // Without a cause, no call to the volume has failed: the service waits for another replica, as before an upgrade.
     const isWaiting = failure.reason === "VOLUME_UNAVAILABLE" && failure.cause === undefined;
-    if (volume && !isWaiting) this.incidents.open(failure.reason, { kind: "VOLUME", message: volume, traceId });
+    if (volume && !isWaiting) {
+      const { errno } = failure.metadata;
+      const message = failure.reason === "VOLUME_UNAVAILABLE" && errno ? `${volume} The first was ${errno}.` : volume;
+      this.incidents.open(failure.reason, { kind: "VOLUME", message, traceId });
+    }
     if (failure.reason === "LOCK_UNAVAILABLE") {
       const message = `No majority of the lock servers answers.${causeIn(failure)}`;
       this.incidents.open("lock", { kind: "INDEX", message, traceId });

@@ -11,6 +11,9 @@ import { codeOf, type Handle, type LiveName, type Name, unless, type Volume } fr
 /** The pauses before each repeat. They outlast the second for which GlusterFS remembers a small file. */
 const PAUSES_MS = [0, 0, 0, 5, 10, 20, 40, 80, 160, 320, 640];
 
+/** The calls of a volume that change nothing, and that steady.ts does not repeat whole. */
+const LOOKS = ["examine", "xattrs", "acl", "rights", "locate", "find", "peek", "listLive", "dryRun"] as const;
+
 /** Repeats lie within each other, and must not multiply. */
 const givenUp = new WeakSet<Error>();
 
@@ -58,18 +61,21 @@ export function readWhole(volume: Volume, name: Name, bytesMax = Infinity): Prom
 
 /**
  * Wraps a network volume. A call on an open file of the store throws ENOENT when the file was removed. ESTALE says that
- * another file has its name, or that a live file is gone. Calls that read in one go then begin again.
+ * another file has its name, or that a live file is gone. Calls that look in one go then begin again.
  */
 export function withoutStaleNames<Real extends Volume>(real: Real): Real {
   const wrapped: Real = Object.create(real);
   const guarded: Partial<Volume> = {
     openRead: async (name) => guard(real, name, await real.openRead(name)),
     openFollowed: async (name) => guard(real, name, await untilFresh(() => real.openFollowed(name))),
-    // On `wrapped`, so that they open their file by the calls above.
+    // On `wrapped`, so that it opens its file by the calls above.
     readPiece: (...values) => untilFresh(() => real.readPiece.apply(wrapped, values)),
-    examine: (...values) => untilFresh(() => real.examine.apply(wrapped, values)),
   };
-  return Object.assign(wrapped, guarded);
+  const looks = LOOKS.map((call) => [
+    call,
+    (...values: unknown[]) => untilFresh(() => Reflect.apply(real[call], real, values)),
+  ]);
+  return Object.assign(wrapped, guarded, Object.fromEntries(looks));
 }
 
 function guard(volume: Volume, name: Name, real: Handle): Handle {

@@ -21,5 +21,5 @@ test("a call that waits for an older replica opens no incident about the volume"
   notices.failed(refusal);
   assert.equal(opened.length, 0);
   notices.failed(errnoError("EIO", new Error("EIO")));
-  assert.deepEqual(opened, ["The volume answers with errors."]);
+  assert.deepEqual(opened, ["The volume answers with errors. The first was EIO."]);
 });

@@ -1,9 +1,11 @@
 /** Files and directories of the store that one host replaces or removes while the other one uses them. */
 
 import assert from "node:assert/strict";
+import { mkdir, rm, writeFile } from "node:fs/promises";
+import { type FilePath, parentOf } from "../../services/model/path.js";
 import { removeTree } from "../../services/storage/protocol/names.js";
-import { readWhole } from "../../services/volume/stale-names.js";
-import { codeOf, type Name, unless, type Volume } from "../../services/volume/volume.js";
+import { isStale, readWhole } from "../../services/volume/stale-names.js";
+import { codeOf, type LiveName, type Name, unless, type Volume } from "../../services/volume/volume.js";
 import type { Pair } from "./cases.js";
 
 const VERSIONS = 40;
@@ -50,6 +52,37 @@ export const STALE_CASES: Readonly<Record<string, (pair: Pair) => Promise<void>>
       assert.equal((await unless(["ENOENT"], handle.read(Buffer.alloc(10), text.length - 10))) ?? 10, 10);
       assert.equal((await unless(["ENOENT"], handle.stat()))?.sizeBytes ?? text.length, text.length);
     }
+  },
+
+  async "no look is stale at a live file whose directory the other host has made again"({ roots, other: { volume } }) {
+    const looks: Record<string, (live: LiveName) => Promise<unknown>> = {
+      xattrs: (live) => volume.xattrs(live),
+      acl: (live) => volume.acl(live),
+      examine: ({ path }) => volume.examine(path, 3),
+      peek: ({ path }) => volume.peek(path),
+      dryRun: ({ path }) => volume.dryRun(path, "in"),
+      rights: ({ path }) => volume.rights(parentOf(path) as FilePath),
+      listLive: ({ path }) => volume.listLive(parentOf(path) as FilePath),
+    };
+    const stale: string[] = [];
+    for (const [call, look] of Object.entries(looks))
+      for (const removed of [`${call}-file/f`, `${call}-directory`]) {
+        const top = removed.split("/")[0];
+        const make = async (): Promise<void> => {
+          await mkdir(`${roots[0]}/${top}`, { recursive: true });
+          await writeFile(`${roots[0]}/${top}/f`, "new");
+        };
+        await make();
+        await volume.refresh(`${top}/f` as FilePath);
+        await using live = await volume.locate(`${top}/f` as FilePath);
+        await volume.stat(live);
+        await rm(`${roots[0]}/${removed}`, { recursive: true });
+        await make();
+        // A name whose held directory is gone cannot be looked up again.
+        if (removed === top && (call === "xattrs" || call === "acl")) continue;
+        if (await look(live).then(() => false, isStale)) stale.push(removed);
+      }
+    assert.deepEqual(stale, []);
   },
 
   async "no call is stale in a directory of the store that the other host has removed, or made again"({ one, other }) {

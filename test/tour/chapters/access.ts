@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { isReason } from "@safefile/client";
+import type { Json } from "../run.js";
 import { CALLERS, type Caller } from "../stage.js";
 import { file } from "../tree.js";
 import type { Chapter, Visit } from "../visit.js";
@@ -13,8 +14,15 @@ export async function tokens({ run, stage }: Visit): Promise<void> {
 }
 
 export const access: Chapter = {
-  "an administrator checks the volume and the policies": async ({ run, stage }) => {
-    assert.notEqual((await run(["doctor", stage.shares[0]!, "--json"])).json.checks.length, 0);
+  "an administrator checks the volume and the policies": async ({ run, start, stage }) => {
+    const doctor = start(["doctor", stage.shares[0]!, "--json"]);
+    await doctor.ended;
+    assert.deepEqual(
+      doctor.json.checks.filter(({ result }: Json) => result === "fail"),
+      [],
+    );
+    await doctor.exits(0);
+    stage.commandsRun.add("doctor");
     const { stdout } = await run(["policy", "check", stage.policyFile, "--group", "guests"]);
     assert.match(stdout, /public and below +read by guests/);
     const { json } = await run("version --json");
