@@ -194,12 +194,13 @@ const NO_XATTR = "user.safefile.none";
 
 /**
  * Has a FUSE client ask its server for the file that it remembers under a name. If the server has removed that file, the
- * kernel looks the name up again: GlusterFS otherwise shows a replaced file for a second.
+ * kernel looks the name up again: GlusterFS otherwise shows a replaced file for a second. False if the file stays stale, as
+ * one does that this process holds open.
  */
-export function askForFile(path: string): Promise<void> {
+export function askForFile(path: string): Promise<boolean> {
   return pulse.watch(
     new Promise((resolve) => {
-      lgetxattr.async(path, NO_XATTR, null, 0, () => resolve());
+      lgetxattr.async(path, NO_XATTR, null, 0, () => resolve(koffi.errno() !== osConstants.errno.ESTALE));
     }),
   );
 }

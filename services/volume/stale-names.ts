@@ -28,13 +28,17 @@ export const staleIfDropped = (cause: unknown): unknown =>
 const failure = (code: string, what: string, cause: unknown): Error =>
   Object.assign(new Error(`${code}: ${what}`, { cause }), { code });
 
-/** Makes `call` again while it meets a file that another host has replaced. A mount that stays stale throws ESTALE. */
-export async function untilFresh<T>(call: () => Promise<T>): Promise<T> {
+/**
+ * Makes `call` again while it meets a file that another host has replaced. A mount that stays stale throws ESTALE.
+ * `refresh` runs before each repeat, and returns false if only a caller further up can get past the error.
+ */
+export async function untilFresh<T>(call: () => Promise<T>, refresh?: () => Promise<boolean>): Promise<T> {
   for (let repeats = 0; ; repeats++)
     try {
       return await call();
     } catch (error) {
       if (!isStale(error) || givenUp.has(error as Error)) throw error;
+      if (refresh && !(await refresh())) throw error;
       const pauseMs = PAUSES_MS[repeats];
       if (pauseMs === undefined) {
         givenUp.add(error as Error);

@@ -2,7 +2,7 @@ import type { FileCalls } from "./calls.js";
 import { pastLateOwners } from "./late-owners.js";
 import { askForFile } from "./native.js";
 import { fill, pool } from "./pool.js";
-import { isStale, untilFresh } from "./stale-names.js";
+import { untilFresh } from "./stale-names.js";
 
 /** A descriptor that the service holds open, and the name below it. */
 const BELOW_DESCRIPTOR = /^(\/proc\/self\/fd\/\d+)\/(.+)$/;
@@ -16,17 +16,18 @@ export const again =
   <Rest extends unknown[], Result>(call: (path: string, ...rest: Rest) => Promise<Result>) =>
   (path: string, ...rest: Rest): Promise<Result> => {
     const ways = () => [path, ...rest].filter((each) => typeof each === "string").map(wayTo);
-    const once = () =>
-      call(path, ...rest).catch(async (error: unknown) => {
-        // The client looks each part up again: the stale one may be a directory on the way.
-        if (isStale(error)) for (const part of ways().flatMap((way) => way.slice(1))) await askForFile(part);
-        throw error;
-      });
+    const refreshAll = async () => !(await Promise.all(ways().map(refresh))).includes(false);
     return pastLateOwners(
       () => ways().flat(),
-      () => untilFresh(once),
+      () => untilFresh(() => call(path, ...rest), refreshAll),
     );
   };
+
+/** The client looks each part up again: the stale one may be a directory on the way. False if it is the open one. */
+async function refresh([open, ...parts]: readonly string[]): Promise<boolean> {
+  for (const part of parts) await askForFile(part);
+  return open === undefined || (await askForFile(`${open}.`));
+}
 
 /** The open directory at which `path` begins, and each name from there on. */
 function wayTo(path: string): string[] {
