@@ -30,6 +30,7 @@ const PARALLEL = 32;
 /** Other programs, or other publishers, may change a name between a look and the rename. */
 const ATTEMPTS_MAX = 16;
 const FAILURES_MAX = 100;
+/** ESTALE: another host has removed the live directory that a step holds open. */
 const GONE = ["ENOENT", "ESTALE"];
 const TAKEN = ["ENOTEMPTY", "EEXIST"];
 
