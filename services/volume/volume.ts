@@ -113,7 +113,7 @@ export interface Handle extends AsyncDisposable {
   read(into: Uint8Array, position: number): Promise<number>;
   /** Sets permission bits, modification time (whole microseconds), owner and extended attributes. */
   setAttributes(attributes: Attributes): Promise<void>;
-  /** Replaces the content by that of `source`, sharing blocks where the file system can. */
+  /** Replaces the content by that of `source`, sharing blocks where the file system can. The mode is 0600 then. */
   copyFrom(source: Name): Promise<void>;
   truncate(sizeBytes: number): Promise<void>;
   stat(): Promise<Stat>;

@@ -81,7 +81,7 @@ export class FakeHandle implements Handle {
     await this.writing(() => {
       this.inode.resize(0);
       this.put(from.content, 0);
-      this.inode.rights = { ...this.inode.rights, mode: from.rights.mode };
+      this.inode.rights = { ...this.inode.rights, mode: 0o600 };
     });
   }
 

@@ -241,7 +241,7 @@ export const CONTENTS: Rules = {
       assert.equal(await handle.read(bytes, 0), 10_000);
       assert(bytes.subarray(0, 10_000).equals(Buffer.alloc(10_000, "x")));
     }
-    assert.equal((await filled.stat()).mode, 0o604);
+    assert.equal((await filled.stat()).mode, 0o600);
     await fails(filled.copyFrom(volume.control("none")), "ENOENT");
   },
 

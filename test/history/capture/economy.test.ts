@@ -36,7 +36,7 @@ test("background merges let a waiting capture go first, and go on in the next ru
   const packs = async () => (await history.manifests.current()).manifest.packs.length;
   const gate = Promise.withResolvers<void>();
   const before = [history.maintain(undefined, () => gate.promise), history.tend()];
-  while (Reflect.get(history, "queued") < before.length) await turn();
+  while (Reflect.get(history, "turns").size < before.length) await turn();
   const waiting = history.maintain(undefined, packs);
   gate.resolve();
   await Promise.all(before);
