@@ -99,7 +99,7 @@ const isNetworkCode = (code: string): boolean => /^E[A-Z_]+$/.test(code) && code
 
 const KNOWN = new RegExp(`(?:^|[ :-])(${Object.keys(REPLIES).join("|")}) `);
 /** What Redis 6.2 and 7 reply when a script lacks a right; such replies do not begin with NOPERM. */
-const NO_RIGHT = /ACL failure in script|can't (run this command|access at least one of the keys)/;
+const NO_RIGHT = /ACL failure in script|can't (run this command|access at least one of the keys|publish to the)/;
 
 /** Finds out why the server refused, from an error of the Redis client. */
 export function redisFailure(server: RedisServer, error: unknown): RedisFailure {
