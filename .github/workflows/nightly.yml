@@ -27,9 +27,11 @@ jobs:
             versions,
             nfs,
             nfs-tour,
+            tours,
             network,
             faults,
             history,
+            system,
             rest,
           ]
     steps:

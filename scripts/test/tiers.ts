@@ -16,9 +16,11 @@ export const PARTS: Readonly<Record<string, readonly string[]>> = {
   versions: ["test/formats/", "test/redis/upgrade", "test/clients/previous"],
   nfs: ["test/network/nfs"],
   "nfs-tour": ["test/tour/nfs"],
-  network: ["test/network/", "test/tour/"],
+  tours: ["test/tour/"],
+  network: ["test/network/"],
   faults: ["test/faults/", "test/crash/"],
   history: ["test/history/"],
+  system: ["test/system/"],
   rest: [""],
 };
 
