@@ -43,6 +43,9 @@ const CHAPTERS: readonly Chapter[] = [
   monitoring,
 ];
 
+/** A step has many commands, each with a limit of its own. */
+const STEP_MS_MAX = 900_000;
+
 /** Runs one step and records whether it fails. It does not throw, so that one tour shows all faults. */
 export type Check = (title: string, step: () => Promise<void>) => Promise<unknown>;
 
@@ -80,7 +83,7 @@ export async function tourOn(volume: SharedVolume, options: Omit<Cell, "mounts">
 /** The tour as a test, with a subtest for each step. */
 export async function testTour(t: TestContext, cell: CellName): Promise<void> {
   const cleanup = Cleanup.of(t);
-  await tour(cleanup, await CELLS[cell](cleanup), (title, step) => t.test(title, step));
+  await tour(cleanup, await CELLS[cell](cleanup), (title, step) => t.test(title, { timeout: STEP_MS_MAX }, step));
 }
 
 /** Adds to a failure what a person needs to understand it. */
