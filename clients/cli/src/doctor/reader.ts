@@ -6,6 +6,8 @@ export interface ReaderReport {
   readonly reads: number;
   /** Reads that found no file. */
   readonly missing: number;
+  /** Reads that found a file, and then failed: a file server drops a replaced file that is still open. */
+  readonly failed: number;
   /** Reads that returned neither the whole old content nor the whole new one. */
   readonly torn: number;
   /** Reads that returned other content than the read before. */
@@ -22,7 +24,7 @@ export interface ReaderTask {
 if (!isMainThread && parentPort !== null) {
   const { file, sizeBytes, stop } = workerData as ReaderTask;
   const stopped = new Int32Array(stop);
-  const report = { reads: 0, missing: 0, torn: 0, changes: 0 };
+  const report = { reads: 0, missing: 0, failed: 0, torn: 0, changes: 0 };
   let before = -1;
   parentPort.postMessage("reading");
   while (Atomics.load(stopped, 0) === 0) {
@@ -33,8 +35,9 @@ if (!isMainThread && parentPort !== null) {
       if (bytes.length !== sizeBytes || !bytes.every((byte) => byte === first)) report.torn++;
       if (first !== before) report.changes++;
       before = first;
-    } catch {
-      report.missing++;
+    } catch (error) {
+      const { code, syscall } = error as NodeJS.ErrnoException;
+      report[code === "ENOENT" && syscall === "open" ? "missing" : "failed"]++;
     }
   }
   parentPort.postMessage(report);

@@ -30,7 +30,7 @@ export const renameAtomic: Check = {
       await reader.stop();
       throw error;
     }
-    const { reads, missing, torn, changes } = await reader.stop();
+    const { reads, missing, failed, torn, changes } = await reader.stop();
     const seen = `${REPLACEMENTS} replacements, ${reads} reads meanwhile: ${torn} torn, ${missing} missing`;
     // The client hides a file that is open on its mount before it replaces it. A replica closes its own readers first.
     if (torn === 0 && missing > 0 && (await disk.statfs(scratch.dir)).type === NFS) {
@@ -41,6 +41,12 @@ export const renameAtomic: Check = {
     }
     if (torn + missing > 0) {
       return fail(seen, "Readers would see files half written or gone (I2): this cannot be a volume.");
+    }
+    if (failed > 0) {
+      return warn(
+        `${seen}, ${failed} failed`,
+        "A read may fail when its file is replaced meanwhile. Replicas repeat it; other programs have to open the file again.",
+      );
     }
     if (changes < 2) {
       return warn(
