@@ -1,4 +1,7 @@
-/** A real server of S3 on 127.0.0.1: SeaweedFS, from the PATH or from SAFEFILE_TEST_WEED. */
+/**
+ * A real server of S3 on 127.0.0.1: SeaweedFS, from the PATH or from SAFEFILE_TEST_WEED. It makes sockets in /tmp, where
+ * on some machines only root may write. So a test that starts it keeps root.
+ */
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { globSync, rmSync } from "node:fs";
