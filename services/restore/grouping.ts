@@ -93,7 +93,8 @@ export class Grouping {
     const { dependencies, job, restoring } = this;
     const waitMs = WAIT_SHARE * dependencies.limits.lockWaitMs;
     const late = new AbortController();
-    const giveUp = () => late.abort(new RestoreError({ problem: "A group took too long." }, "UNAVAILABLE"));
+    // The job then takes the steps singly, so the report must not count the group as a failure.
+    const giveUp = () => late.abort(new RestoreError({ problem: "A group took too long." }, "CANCELLED"));
     const timer = setTimeout(giveUp, waitMs);
     // A job that holds its tree keeps nobody waiting for longer. It only must not wait for a barrier or a compaction.
     const onProgress = ({ stage }: LargeProgress) => stage === "execute" && restoring.standing && clearTimeout(timer);
