@@ -82,7 +82,11 @@ export const SUITES = {
     only: "simulated runs",
     isInProcess: true,
   },
-  "tour on GlusterFS": { file: "test/tour/glusterfs.root.slow.test.js", env: {}, needsDisk: true },
+  "tour on GlusterFS": {
+    file: "test/tour/glusterfs.root.slow.test.js",
+    env: { SAFEFILE_TEST_TOUR_STEPS: "snapshots in turn" },
+    needsDisk: true,
+  },
   tokens: { file: "test/locks/client-locks/fence.test.js", env: {}, only: "durabl", isInProcess: true },
   locks: { file: "test/system/locks.test.js", env: {}, only: "changes under the lock|a request_id|takes the place" },
   survival: {

@@ -83,7 +83,9 @@ export async function tourOn(volume: SharedVolume, options: Omit<Cell, "mounts">
 /** The tour as a test, with a subtest for each step. */
 export async function testTour(t: TestContext, cell: CellName): Promise<void> {
   const cleanup = Cleanup.of(t);
-  await tour(cleanup, await CELLS[cell](cleanup), (title, step) => t.test(title, { timeout: STEP_MS_MAX }, step));
+  const wanted = new RegExp(process.env.SAFEFILE_TEST_TOUR_STEPS ?? "");
+  const check: Check = async (title, step) => wanted.test(title) && t.test(title, { timeout: STEP_MS_MAX }, step);
+  await tour(cleanup, await CELLS[cell](cleanup), check);
 }
 
 /** Adds to a failure what a person needs to understand it. */
