@@ -105,7 +105,7 @@ test-quick: build ## of the fast tier, the tests of the parts, of fixed bugs and
 test-slow: build ## what CI runs beside `make test`: power cuts, network volumes, kills, the clients that are quick to build
 	@$(redis) && node scripts/test.mjs --tier slow
 
-# PART=plants runs one of the parts in scripts/test/tiers.ts. Each takes at most 30 minutes.
+# PART=plants runs one of the parts in scripts/test/tiers.ts. Each should end within 30 minutes.
 long = SAFEFILE_TEST_MINUTES=$${SAFEFILE_TEST_MINUTES:-360}
 test-release: build ## the rest: old versions, planted bugs, installs, all clients, NFS, high counts
 	@$(redis) && $(long) SAFEFILE_TEST_LANGUAGES_REQUIRED=1 node scripts/test.mjs --tier release $(if $(PART),--part "$(PART)")

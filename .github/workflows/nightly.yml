@@ -12,7 +12,7 @@ permissions:
 jobs:
   release:
     runs-on: ubuntu-24.04
-    # A part takes at most 30 minutes, after the installation of its tools.
+    # A part should end within 30 minutes, after the installation of its tools.
     timeout-minutes: 45
     strategy:
       fail-fast: false
