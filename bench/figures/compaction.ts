@@ -2,15 +2,15 @@
 import assert from "node:assert/strict";
 import { randomUUID } from "node:crypto";
 import { ulid } from "ulid";
+import { Maintenance } from "../../services/history/compaction/maintenance.js";
 import type { HistoryDependencies } from "../../services/history/dependencies.js";
 import { keyOf, toRow } from "../../services/history/heads/entry.js";
 import { HeadTables } from "../../services/history/heads/head-tables.js";
 import { newTable } from "../../services/history/heads/new-table.js";
-import { Maintenance } from "../../services/history/maintenance.js";
-import { decodeManifest, EMPTY, encodeManifest } from "../../services/history/manifest.js";
 import { BlockKind } from "../../services/history/packs/block.js";
 import { sha256Of } from "../../services/history/packs/bytes.js";
 import { Throttle } from "../../services/history/packs/throttle.js";
+import { decodeManifest, EMPTY, encodeManifest } from "../../services/history/store/manifest.js";
 import { eachOf } from "../../services/model/each.js";
 import type { FilePath } from "../../services/model/path.js";
 import { type Core, World } from "../../test/support/core.js";

@@ -6,9 +6,9 @@ export const LAYERS: readonly (readonly string[])[] = [
   ["main.ts", "run.ts"],
   ["replica", "server"],
   ["api", "node-arguments.ts"],
-  ["past", "capture", "tree-jobs", "history/repair", "rebuild"],
+  ["past", "capture", "trees/jobs", "integrity/repair", "mirror/rebuild"],
   ["mirror"],
-  ["history/verify", "history/capture", "restore/tar", "trees"],
+  ["integrity/verify", "capture/engine", "restore/tar", "trees"],
   ["history", "restore"],
   ["history/packs", "jobs", "monitoring/report", "monitoring/webhook"],
   // These wrap the stages from outside, so no stage knows them.

@@ -19,7 +19,7 @@ export const PARTS: Readonly<Record<string, readonly string[]>> = {
   tours: ["test/tour/"],
   network: ["test/network/"],
   faults: ["test/faults/", "test/crash/"],
-  history: ["test/history/"],
+  history: ["test/history/", "test/capture/engine/", "test/integrity/"],
   system: ["test/system/"],
   rest: [""],
 };

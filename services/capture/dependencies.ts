@@ -1,6 +1,6 @@
-import type { Captures } from "../history/capture/captures.js";
 import type { JobRights } from "../jobs/job-rights.js";
 import type { JobsDependencies } from "../jobs/jobs.js";
+import type { Captures } from "./engine/captures.js";
 import type { CaptureEntry, CaptureRequest, CaptureView } from "./job.js";
 
 /** What capture jobs work with. */

@@ -1,6 +1,6 @@
-import { PATH_BYTES } from "../history/capture/batch.js";
-import { freeBytesOf } from "../history/capture/room.js";
 import type { Volume } from "../volume/volume.js";
+import { PATH_BYTES } from "./engine/batch.js";
+import { freeBytesOf } from "./engine/room.js";
 
 export interface CaptureRoom {
   readonly neededBytes: number;

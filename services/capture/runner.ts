@@ -1,10 +1,10 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { PATH_BYTES } from "../history/capture/batch.js";
-import type { CaptureProgress, Found } from "../history/capture/outcome.js";
 import { FRUITLESS_MAX, type JobState, SupersededError, takenOver } from "../jobs/job.js";
 import { storedError } from "../jobs/stored-error.js";
 import { orFromReserve } from "../volume/spending.js";
 import type { CaptureJobDependencies } from "./dependencies.js";
+import { PATH_BYTES } from "./engine/batch.js";
+import type { CaptureProgress, Found } from "./engine/outcome.js";
 import { type CaptureJob, CaptureJobError, type CaptureView } from "./job.js";
 import { Problems, problemOf } from "./problems.js";
 import { CaptureRecorder } from "./recorder.js";

@@ -8,7 +8,7 @@ import type { Heads } from "../storage/protocol/heads.js";
 import type { Incarnation } from "../storage/protocol/incarnation.js";
 import type { Reserve } from "../volume/reserve.js";
 import type { Volume } from "../volume/volume.js";
-import type { Archive } from "./archive.js";
+import type { Archive } from "./store/archive.js";
 import type { TrustedTime } from "./time/trusted-time.js";
 
 export interface HistoryLimits {

@@ -1,8 +1,8 @@
 import { VolumeUnavailableError } from "../errors/index.js";
 import { membersOf, moveMembers } from "../storage/journal/members.js";
 import { upgradeFormat } from "../storage/protocol/format.js";
-import { type Barrier, endPause } from "./barrier.js";
-import { PAUSE_MS_MAX } from "./cold-heads.js";
+import { type Barrier, endPause } from "./coordination/barrier.js";
+import { PAUSE_MS_MAX } from "./coordination/cold-heads.js";
 import type { HistoryDependencies } from "./dependencies.js";
 import { buildHeads } from "./heads/build.js";
 import { highestOldEpoch } from "./old-batons.js";

@@ -6,12 +6,12 @@ import { formatKnownTo } from "../storage/protocol/incarnation.js";
 import { namesIn } from "../storage/protocol/names.js";
 import { Generations } from "../storage/recovery/generations.js";
 import type { Volume } from "../volume/volume.js";
+import { olderMember } from "./coordination/members.js";
 import type { HistoryDependencies } from "./dependencies.js";
-import { assertCurrent } from "./evidence.js";
-import { EMPTY } from "./manifest.js";
-import type { Manifests } from "./manifests.js";
-import { olderMember } from "./members.js";
 import { DEFAULT_POLICY, type Policy } from "./retention/policy.js";
+import { assertCurrent } from "./store/evidence.js";
+import { EMPTY } from "./store/manifest.js";
+import type { Manifests } from "./store/manifests.js";
 
 /** Whether the volume was made with format 1. */
 export async function isFromFormat1(volume: Volume): Promise<boolean> {

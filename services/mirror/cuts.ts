@@ -1,5 +1,5 @@
-import type { Current } from "../history/manifests.js";
-import { beatMs } from "../history/members.js";
+import { beatMs } from "../history/coordination/members.js";
+import type { Current } from "../history/store/manifests.js";
 import { isIncarnationId } from "../model/operation.js";
 import { namesIn } from "../storage/protocol/names.js";
 import { readWhole } from "../volume/stale-names.js";

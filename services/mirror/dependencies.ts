@@ -1,5 +1,5 @@
-import type { Archive } from "../history/archive.js";
 import type { History } from "../history/history.js";
+import type { Archive } from "../history/store/archive.js";
 import type { TrustedTime } from "../history/time/trusted-time.js";
 import type { Journals } from "../storage/journal/journals.js";
 import type { Batons } from "../storage/protocol/batons.js";

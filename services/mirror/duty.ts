@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { beatMs, isOldest } from "../history/members.js";
+import { beatMs, isOldest } from "../history/coordination/members.js";
 import { type IncarnationId, isIncarnationId } from "../model/operation.js";
 import { ExpendableFiles } from "../volume/expendable.js";
 import { type MirrorDependencies, NOTES } from "./dependencies.js";

@@ -1,10 +1,10 @@
 import { PathNotFoundError } from "../errors/index.js";
+import { BATCH } from "../model/batches.js";
 import { allOf, batchesOf } from "../model/each.js";
 import type { RevisionInfo } from "../model/file-info.js";
 import { typeOfContent } from "../model/link.js";
 import type { FilePath } from "../model/path.js";
 import { changeOf } from "../model/record.js";
-import { BATCH } from "../restore/batches.js";
 import { ignoreUnknown } from "../restore/past.js";
 import type { EntryType } from "../volume/volume.js";
 import type { PastDependencies, Reader } from "./dependencies.js";

@@ -1,4 +1,4 @@
-import type { Archive } from "../history/archive.js";
+import type { Archive } from "../history/store/archive.js";
 import type { PastParts } from "../restore/past.js";
 import type { Journals } from "../storage/journal/journals.js";
 import type { Store } from "../storage/objects/store.js";

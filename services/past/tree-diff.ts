@@ -1,10 +1,10 @@
 import { BackupError, PathNotFoundError } from "../errors/index.js";
 import { sameDirectoryRights } from "../model/acl.js";
+import { mapBatches } from "../model/batches.js";
 import { sameBytes, sameSpecialBits, sameXattrs } from "../model/content.js";
 import { allOf, batchesOf } from "../model/each.js";
 import type { FilePath } from "../model/path.js";
 import type { Point } from "../read/query/timeline.js";
-import { mapBatches } from "../restore/batches.js";
 import { PastTree } from "../restore/past.js";
 import { rightsOf } from "../restore/step.js";
 import type { HeadEntry } from "../storage/journal/packed.js";

@@ -1,8 +1,8 @@
 import { LimitExceededError, PathNotFoundError } from "../errors/index.js";
-import { changeIn, externalOf } from "../history/archive.js";
 import { keyOf } from "../history/heads/entry.js";
-import type { Manifest } from "../history/manifest.js";
-import { OvertakenError } from "../history/new-pack.js";
+import { changeIn, externalOf } from "../history/store/archive.js";
+import type { Manifest } from "../history/store/manifest.js";
+import { OvertakenError } from "../history/store/new-pack.js";
 import { storeBytesOf } from "../history/usage.js";
 import type { Content } from "../model/content.js";
 import { batchesOf } from "../model/each.js";

@@ -6,8 +6,8 @@ import { baseNameOf, type FilePath, isReserved, problemOfPath } from "../model/p
 import { isWhole } from "../model/snapshot.js";
 import { isLeftOut, type LeftOut, type ListedPath } from "../read/query/listing.js";
 import type { Point } from "../read/query/timeline.js";
+import type { TreeGlobs } from "../read/query/tree-globs.js";
 import { globsOf } from "../restore/snapshot-scope.js";
-import type { TreeGlobs } from "../restore/tree-globs.js";
 import { isDenied } from "../volume/denied.js";
 import type { EntryType } from "../volume/volume.js";
 import type { PastDependencies, Reader } from "./dependencies.js";

@@ -1,5 +1,5 @@
-import type { Manifests } from "../history/manifests.js";
 import { carryPolicies } from "../history/retention/carrying.js";
+import type { Manifests } from "../history/store/manifests.js";
 import type { ManagedPaths } from "../restore/managed-paths.js";
 import type { Submit } from "../write/pipeline/submit.js";
 

@@ -1,8 +1,8 @@
+import { Captures } from "../capture/engine/captures.js";
 import type { Config } from "../config/config.js";
-import { Captures } from "../history/capture/captures.js";
+import { neededBytesOf, SEGMENTS_IN_STEP, segmentBytesOf } from "../history/compaction/step-size.js";
 import type { HistoryDependencies } from "../history/dependencies.js";
 import { History } from "../history/history.js";
-import { neededBytesOf, SEGMENTS_IN_STEP, segmentBytesOf } from "../history/step-size.js";
 import { TrustedTime } from "../history/time/trusted-time.js";
 import { Announcer } from "../index/feed/announcer.js";
 import { Budget } from "../index/feed/budget.js";

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Config } from "../config/config.js";
-import { beatMs } from "../history/members.js";
+import { beatMs } from "../history/coordination/members.js";
 import type { Index } from "../index/redis/index.js";
 import type { IncarnationId } from "../model/operation.js";
 import { membersOf } from "../storage/journal/members.js";

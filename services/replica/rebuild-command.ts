@@ -1,12 +1,12 @@
 import type { Config } from "../config/config.js";
 import { NamedFileError } from "../config/named-files.js";
-import { PackKeyError } from "../history/locked-packs.js";
 import { PackRefusedError } from "../history/packs/pack.js";
+import { PackKeyError } from "../history/store/locked-packs.js";
+import { type Rebuilt, rebuild } from "../mirror/rebuild/rebuild.js";
+import { many, type Progress, RebuildReport, sizeText, timeText } from "../mirror/rebuild/report.js";
+import { RebuildRefusedError, type RebuildRequest } from "../mirror/rebuild/request.js";
 import { EXIT_CONFIG, EXIT_FAILED, EXIT_LEFT } from "../model/exit-codes.js";
 import { isWhole } from "../model/snapshot.js";
-import { type Rebuilt, rebuild } from "../rebuild/rebuild.js";
-import { many, type Progress, RebuildReport, sizeText, timeText } from "../rebuild/report.js";
-import { RebuildRefusedError, type RebuildRequest } from "../rebuild/request.js";
 import { FormatError } from "../storage/protocol/format.js";
 import { giveControlAway } from "../volume/control-owner.js";
 import { VolumeRefusedError } from "../volume/volume.js";

@@ -1,8 +1,8 @@
 import { hash } from "node:crypto";
+import { BATCH, collected, inBatches } from "../model/batches.js";
 import { eachOf } from "../model/each.js";
 import { type FilePath, parentOf } from "../model/path.js";
 import { ignoreNotPlain, unless } from "../volume/volume.js";
-import { BATCH, collected, inBatches } from "./batches.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import type { FoundDirectories } from "./found-directories.js";
 import type { Step } from "./step.js";

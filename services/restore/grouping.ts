@@ -1,10 +1,10 @@
 import { RestoreError, SafeOperationError } from "../errors/index.js";
+import { BATCH } from "../model/batches.js";
 import { eachOf } from "../model/each.js";
 import type { LargeProgress, TreeIntent } from "../model/large-change.js";
 import type { FilePath } from "../model/path.js";
 import type { Receipt } from "../model/receipt.js";
 import type { OperationRecord } from "../model/record.js";
-import { BATCH } from "./batches.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import { inGroup } from "./groups.js";
 import { groupIdOf, type Job } from "./job.js";

@@ -1,9 +1,9 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { AlreadyExistsError, PathNotPlainError } from "../errors/index.js";
+import { BATCH } from "../model/batches.js";
 import { eachOf } from "../model/each.js";
 import { ancestorsOf, type FilePath, parentOf } from "../model/path.js";
 import { isLeftOut } from "../read/query/listing.js";
-import { BATCH } from "./batches.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import { FoundDirectories } from "./found-directories.js";
 import type { Intents } from "./intents.js";

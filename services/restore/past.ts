@@ -1,3 +1,4 @@
+import { BATCH, mapBatches } from "../model/batches.js";
 import { allOf, batchesOf } from "../model/each.js";
 import { shownName } from "../model/entry-name.js";
 import type { FileInfo, RevisionInfo } from "../model/file-info.js";
@@ -10,10 +11,10 @@ import { RevisionLostError } from "../read/query/lost.js";
 import { recentPast } from "../read/query/recent-past.js";
 import { RevisionRemovedError } from "../read/query/removed.js";
 import type { Point, Then } from "../read/query/timeline.js";
+import { type PathScope, TreeGlobs } from "../read/query/tree-globs.js";
 import { isDamage, outsideSinceMs } from "../storage/protocol/heads.js";
 import { isDenied } from "../volume/denied.js";
 import { unless } from "../volume/volume.js";
-import { BATCH, mapBatches } from "./batches.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import { directoryThen } from "./directory.js";
 import { FoundDirectories } from "./found-directories.js";
@@ -23,7 +24,6 @@ import { MovedDirectories } from "./moved-directories.js";
 import type { SourceRevision } from "./selected.js";
 import { globsOf } from "./snapshot-scope.js";
 import { storedRights } from "./step.js";
-import { type PathScope, TreeGlobs } from "./tree-globs.js";
 
 const NO_HISTORY: Then = { revision: undefined, next: undefined, undated: undefined };
 const WRITTEN_LATER = "was written by another program later, so what it held and whether it existed then is not known";

@@ -1,7 +1,7 @@
+import { BATCH, collected, mapBatches } from "../model/batches.js";
 import { batchesOf } from "../model/each.js";
 import type { FilePath } from "../model/path.js";
 import { pointOf } from "./admission.js";
-import { BATCH, collected, mapBatches } from "./batches.js";
 import { Comparison } from "./comparison.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import { type DirectoryState, statesBefore } from "./directory-states.js";

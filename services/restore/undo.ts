@@ -1,11 +1,12 @@
 import { AccessDeniedError } from "../errors/index.js";
+import { collected, inBatches } from "../model/batches.js";
 import type { FileInfo } from "../model/file-info.js";
 import { hasContent } from "../model/link.js";
 import type { OperationId } from "../model/operation.js";
 import { type FilePath, isWithin } from "../model/path.js";
 import type { OperationRecord } from "../model/record.js";
+import { TreeGlobs } from "../read/query/tree-globs.js";
 import { recordOf } from "./admission.js";
-import { collected, inBatches } from "./batches.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import { hasRights, whyNotInPlace } from "./directory.js";
 import { directoriesOf } from "./directory-states.js";
@@ -17,7 +18,6 @@ import { ignoreUnknown } from "./past.js";
 import type { RestorePlan } from "./plan.js";
 import type { Cause } from "./request.js";
 import { blank, failed, left, type Step, stateOf } from "./step.js";
-import { TreeGlobs } from "./tree-globs.js";
 import { type PastRevision, UndoHistory } from "./undo-history.js";
 import { type Move, type MoveEnd, movesOf, UndoMoves, type UndoPath } from "./undo-moves.js";
 

@@ -1,5 +1,5 @@
 import { VolumeUnavailableError } from "../errors/index.js";
-import { hotAmong } from "../history/offer.js";
+import { hotAmong } from "../history/coordination/offer.js";
 import { abandoning } from "../model/abandoning.js";
 import { batchesOf, eachOf } from "../model/each.js";
 import { type FilePath, pathHash } from "../model/path.js";

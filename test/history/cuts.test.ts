@@ -2,23 +2,23 @@
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { test } from "node:test";
-import { Compaction } from "../../services/history/compaction.js";
-import { Cuts, type Strand } from "../../services/history/cut.js";
+import { Compaction } from "../../services/history/compaction/compaction.js";
+import { Cuts, type Strand } from "../../services/history/compaction/cut.js";
+import { Steps } from "../../services/history/compaction/steps.js";
 import type { HistoryDependencies } from "../../services/history/dependencies.js";
 import { entryOf } from "../../services/history/heads/entry.js";
 import { Throttle } from "../../services/history/packs/throttle.js";
-import { Steps } from "../../services/history/steps.js";
 import { type IncarnationId, NO_OPERATION, operationId } from "../../services/model/operation.js";
 import type { FilePath } from "../../services/model/path.js";
 import type { OperationRecord } from "../../services/model/record.js";
 import type { Journals } from "../../services/storage/journal/journals.js";
 import type { HeadEntry } from "../../services/storage/journal/packed.js";
+import { stored } from "../integrity/verify/store.js";
 import { sampleRecord } from "../storage/journal/sample.js";
 import { randomFrom } from "../storage/protocol/scheduler.js";
 import { type Core, toWrite, World } from "../support/core.js";
 import { assertClosed, assertHeads, policy, prune } from "./kept.js";
 import { listOf } from "./packs/shelf.js";
-import { stored } from "./verify/store.js";
 
 const packedOf = async ({ journals: { packed } }: Core) =>
   (await listOf(packed.headsIn(""))).map(({ path, revision }) => `${path}@${revision}`).join(" ");

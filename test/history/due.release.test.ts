@@ -1,9 +1,9 @@
 /** Retention by `due`, against the plan that reads everything. */
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
+import { Maintenance } from "../../services/history/compaction/maintenance.js";
 import type { HistoryDependencies } from "../../services/history/dependencies.js";
 import { NEVER_MS } from "../../services/history/heads/entry.js";
-import { Maintenance } from "../../services/history/maintenance.js";
 import { dueMsAfter } from "../../services/history/retention/due.js";
 import { expiredOf, type Lifetime, nextExpiryMsOf } from "../../services/history/retention/policy.js";
 import type { FilePath } from "../../services/model/path.js";

@@ -11,10 +11,10 @@ import { Timeline } from "../../services/read/query/timeline.js";
 import { Chains } from "../../services/read/watch/chains.js";
 import { objectNameOf } from "../../services/storage/objects/store.js";
 import { MissingRecordError } from "../../services/storage/protocol/heads.js";
+import { stored } from "../integrity/verify/store.js";
 import { type Core, type CoreOptions, toWrite, World } from "../support/core.js";
 import { pruneWhileBusy } from "./busy.js";
 import { assertTidy, INLINE, keptOf, policy, prune, read, textOf, upTo } from "./kept.js";
-import { stored } from "./verify/store.js";
 
 const A = "a" as FilePath;
 

@@ -1,7 +1,7 @@
 /** Maintenance loses nothing, whatever happens at any of its steps. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Sweep } from "../../services/history/sweep.js";
+import { Sweep } from "../../services/history/compaction/sweep.js";
 import type { FilePath } from "../../services/model/path.js";
 import { RevisionRemovedError } from "../../services/read/query/removed.js";
 import type { Engine } from "../../services/replica/engine.js";

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { TRAILER_BYTES } from "../../services/history/packs/envelope.js";
+import { flip } from "../integrity/verify/store.js";
 import { World } from "../support/core.js";
-import { flip } from "./verify/store.js";
 
 test("a pack that does not count is swept without an alarm, although it is torn before its trailer", async (t) => {
   const world = await World.start(t);

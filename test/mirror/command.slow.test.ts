@@ -6,7 +6,7 @@ import { IncidentKind } from "@safefile/client";
 import { RecoveryService } from "#gen/recovery_service_pb.js";
 import { REPLICA_MAIN } from "../../services/node-arguments.js";
 import { listOf } from "../history/packs/shelf.js";
-import { flip, stored } from "../history/verify/store.js";
+import { flip, stored } from "../integrity/verify/store.js";
 import { eventually } from "../monitoring/telemetry/eventually.js";
 import { jsonLines, safefile } from "../support/cli.js";
 import { startReplica } from "../support/replica.js";

@@ -11,9 +11,9 @@ import { loadConfig } from "../../services/config/config.js";
 import { assertNotLost } from "../../services/mirror/lost-volume.js";
 import { FormatDamagedError, openFormat } from "../../services/storage/protocol/format.js";
 import { PosixVolume } from "../../services/volume/posix.js";
-import { differing, mirrored, Origin } from "../rebuild/origin.js";
 import { Cleanup } from "../support/cleanup.js";
 import { tempVolume } from "../support/volume.js";
+import { differing, mirrored, Origin } from "./rebuild/origin.js";
 import { S3_ENV } from "./s3.js";
 
 const SERVER = fileURLToPath(new URL("../../services/server/main.js", import.meta.url));

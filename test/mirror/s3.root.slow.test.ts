@@ -8,7 +8,7 @@ import { MirrorReader } from "../../services/mirror/reader.js";
 import { openStore } from "../../services/mirror/stores/open-store.js";
 import { S3Store } from "../../services/mirror/stores/s3-store.js";
 import { listOf } from "../history/packs/shelf.js";
-import { stored } from "../history/verify/store.js";
+import { stored } from "../integrity/verify/store.js";
 import { eventually } from "../monitoring/telemetry/eventually.js";
 import { Cleanup } from "../support/cleanup.js";
 import { safefile } from "../support/cli.js";

@@ -4,7 +4,7 @@ import { readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import test, { type TestContext } from "node:test";
 import { parseKeys } from "../../services/history/packs/keys.js";
 import { MirrorStoreError } from "../../services/mirror/stores/store.js";
-import { findingsOf, flip, revisionOf, stored } from "../history/verify/store.js";
+import { findingsOf, flip, revisionOf, stored } from "../integrity/verify/store.js";
 import { toWrite } from "../support/core.js";
 import { type Member, NEVER, Scene } from "./scene.js";
 

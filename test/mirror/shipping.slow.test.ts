@@ -11,7 +11,7 @@ import type { FilePath } from "../../services/model/path.js";
 import { ChainWriter } from "../../services/monitoring/audit/chain-writer.js";
 import { listOf } from "../history/packs/shelf.js";
 import { Quota } from "../history/quota.js";
-import { flip, stored } from "../history/verify/store.js";
+import { flip, stored } from "../integrity/verify/store.js";
 import { eventually } from "../monitoring/telemetry/eventually.js";
 import { toWrite } from "../support/core.js";
 import { startRedis } from "../support/redis.js";

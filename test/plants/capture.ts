@@ -4,7 +4,7 @@ import type { Plant } from "./plants.js";
 export const CAPTURE_PLANTS: readonly Plant[] = [
   {
     name: "a capture does not look for batons under its offer",
-    file: "services/history/capture/offering.js",
+    file: "services/capture/engine/offering.js",
     text: "(await offer.coldPaths()).length < paths.length",
     planted: "false",
     suite: "captures",
@@ -12,7 +12,7 @@ export const CAPTURE_PLANTS: readonly Plant[] = [
   },
   {
     name: "a capture takes the same head as proof that it has read what followed it",
-    file: "services/history/capture/journaling.js",
+    file: "services/capture/engine/journaling.js",
     text: "head && this.restingEpochs.get(item) === epoch - 1",
     planted: "head",
     suite: "captures",

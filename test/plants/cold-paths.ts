@@ -3,8 +3,8 @@ import type { Plant } from "./plants.js";
 
 const FILES = "services/storage/protocol/baton-files.js";
 const BATONS = "services/storage/protocol/batons.js";
-const BARRIER = "services/history/barrier.js";
-const RETIREMENT = "services/history/retirement.js";
+const BARRIER = "services/history/coordination/barrier.js";
+const RETIREMENT = "services/history/coordination/retirement.js";
 
 export const COLD_PATH_PLANTS: readonly Plant[] = [
   {
@@ -54,7 +54,7 @@ export const COLD_PATH_PLANTS: readonly Plant[] = [
   },
   {
     name: "a reader answers for a cold path from the manifest that it knows",
-    file: "services/history/cold-heads.js",
+    file: "services/history/coordination/cold-heads.js",
     text: "return this.archive.manifests.current();",
     planted: "return Promise.resolve();",
     suite: "cold races",
@@ -63,7 +63,7 @@ export const COLD_PATH_PLANTS: readonly Plant[] = [
   },
   {
     name: "a writer builds on a manifest that is not durable",
-    file: "services/history/cold-heads.js",
+    file: "services/history/coordination/cold-heads.js",
     text: "manifests.durable()",
     planted: "manifests.current()",
     suite: "cold races",

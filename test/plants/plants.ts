@@ -327,7 +327,7 @@ export const PLANTS: readonly Plant[] = [
   },
   {
     name: "a lender is removed without handing its bytes to other packs",
-    file: "services/history/rewrite.js",
+    file: "services/history/compaction/rewrite.js",
     text: "if (names.has(borrowing.name))",
     planted: "if (true)",
     suite: "loans",

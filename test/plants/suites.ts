@@ -40,7 +40,7 @@ export const SUITES = {
   retirement: { file: "test/history/cold/retirement.slow.test.js", env: {}, only: "^I[13]:", isInProcess: true },
   instants: { file: "test/history/snapshots/instants.slow.test.js", env: {}, only: "H17", isInProcess: true },
   captures: {
-    file: "test/history/capture/races.slow.test.js",
+    file: "test/capture/engine/races.slow.test.js",
     env: {},
     only: "gets a baton|successor",
     isInProcess: true,

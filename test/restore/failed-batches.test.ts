@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { type TestContext, test } from "node:test";
+import { collected } from "../../services/model/batches.js";
 import type { FilePath } from "../../services/model/path.js";
-import { collected } from "../../services/restore/batches.js";
 import { Comparison } from "../../services/restore/comparison.js";
 import type { RestoreDependencies } from "../../services/restore/dependencies.js";
 import { FoundDirectories } from "../../services/restore/found-directories.js";

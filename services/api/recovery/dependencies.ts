@@ -1,7 +1,7 @@
 import type { RecoveryService } from "#gen/recovery_service_pb.js";
 import type { History } from "../../history/history.js";
-import type { Verifier } from "../../history/verify/verifier.js";
 import type { Rebuild } from "../../index/feed/rebuild.js";
+import type { Verifier } from "../../integrity/verify/verifier.js";
 import type { Mirror } from "../../mirror/mirror.js";
 import type { Incidents } from "../../monitoring/incidents/incidents.js";
 import type { MoveEndFinder } from "../../read/query/move-ends.js";

@@ -7,11 +7,11 @@ import {
   type UndoSelector,
 } from "#gen/recovery_service_pb.js";
 import { type FilePath, isWithin } from "../../model/path.js";
+import { TreeGlobs } from "../../read/query/tree-globs.js";
 import { hasEnded } from "../../restore/job.js";
 import type { Cause, Overwrite, RestoreRequest } from "../../restore/request.js";
 import type { Restores } from "../../restore/restores.js";
 import { RestoreStateError } from "../../restore/state-error.js";
-import { TreeGlobs } from "../../restore/tree-globs.js";
 import type { CallContext } from "../grpc/call.js";
 import { canonicalDirectory, canonicalPath } from "../grpc/canonical-path.js";
 import { checkLabels, checkLockId, checkPriority, checkRequestId, checkVolume, refuse } from "../grpc/fields.js";

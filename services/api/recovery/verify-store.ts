@@ -1,7 +1,7 @@
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import { VerifyProblem, type VerifyStoreResponseSchema } from "#gen/recovery_service_pb.js";
 import { DrainingError, PathNotFoundError } from "../../errors/index.js";
-import type { VerifyEvent } from "../../history/verify/verifier.js";
+import type { VerifyEvent } from "../../integrity/verify/verifier.js";
 import { canonicalDirectory } from "../grpc/canonical-path.js";
 import { checkPosition, checkVolume, refuse } from "../grpc/fields.js";
 import { toDuration } from "../grpc/messages.js";

@@ -1,5 +1,5 @@
 import type { SnapshotService } from "#gen/snapshot_service_pb.js";
-import type { Captures } from "../../history/capture/captures.js";
+import type { Captures } from "../../capture/engine/captures.js";
 import type { History } from "../../history/history.js";
 import type { ClientLocks } from "../../locks/client-locks/client-locks.js";
 import type { Restores } from "../../restore/restores.js";

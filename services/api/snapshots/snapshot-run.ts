@@ -1,8 +1,8 @@
 import { create } from "@bufbuild/protobuf";
 import { SnapshotProgressSchema } from "#gen/snapshot_service_pb.js";
+import type { CaptureProgress, CaptureRequest, LeftOutEntry } from "../../capture/engine/outcome.js";
 import { problemOf } from "../../capture/problems.js";
 import { PathNotFoundError } from "../../errors/index.js";
-import type { CaptureProgress, CaptureRequest, LeftOutEntry } from "../../history/capture/outcome.js";
 import type { SnapshotWish } from "../../history/snapshots/snapshots.js";
 import { Uncaptured } from "../../history/snapshots/uncaptured.js";
 import type { Snapshot } from "../../model/snapshot.js";

@@ -1,5 +1,5 @@
 import { hasEnded } from "../../jobs/job.js";
-import { treesOf } from "../../tree-jobs/job.js";
+import { treesOf } from "../../trees/jobs/job.js";
 import { orFromReserve } from "../../volume/spending.js";
 import { followedBy } from "../recovery/messages.js";
 import type { TreeHandler, TreeServiceDependencies } from "./dependencies.js";

@@ -1,5 +1,5 @@
 import type { TreeService } from "#gen/tree_service_pb.js";
-import type { TreeJobs } from "../../tree-jobs/tree-jobs.js";
+import type { TreeJobs } from "../../trees/jobs/tree-jobs.js";
 import type { LargeTransactions } from "../../trees/large-transactions.js";
 import type { Copies } from "../file-ops/copies.js";
 import type { Handlers } from "../grpc/call.js";

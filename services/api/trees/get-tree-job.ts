@@ -1,4 +1,4 @@
-import { treesOf } from "../../tree-jobs/job.js";
+import { treesOf } from "../../trees/jobs/job.js";
 import { followedBy } from "../recovery/messages.js";
 import type { TreeHandler, TreeServiceDependencies } from "./dependencies.js";
 import { toTreeJob } from "./messages.js";

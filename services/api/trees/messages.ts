@@ -2,7 +2,7 @@ import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import * as v1 from "#gen/tree_service_pb.js";
 import { errorOf } from "../../jobs/stored-error.js";
-import type { TreeJobView } from "../../tree-jobs/job.js";
+import type { TreeJobView } from "../../trees/jobs/job.js";
 import type { Rights } from "../grpc/rights.js";
 import { shownStored } from "../grpc/shown.js";
 import { toStatus } from "../grpc/status.js";

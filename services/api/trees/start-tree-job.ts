@@ -1,6 +1,6 @@
 import { type StartTreeJobRequest, TreeJobAction } from "#gen/tree_service_pb.js";
 import { isBelow } from "../../model/path.js";
-import type { TreeWork } from "../../tree-jobs/job.js";
+import type { TreeWork } from "../../trees/jobs/job.js";
 import { checkTarget } from "../file-ops/move-file.js";
 import { canonicalPath } from "../grpc/canonical-path.js";
 import { checkLabels, checkPriority, checkRequestId, checkVolume, refuse } from "../grpc/fields.js";

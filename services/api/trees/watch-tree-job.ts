@@ -1,5 +1,5 @@
 import { hasEnded } from "../../jobs/job.js";
-import { TreeJobError, treesOf } from "../../tree-jobs/job.js";
+import { TreeJobError, treesOf } from "../../trees/jobs/job.js";
 import { followedBy } from "../recovery/messages.js";
 import type { TreeHandler, TreeServiceDependencies } from "./dependencies.js";
 import { toTreeJob } from "./messages.js";

@@ -2,11 +2,11 @@
 import type { FilePath } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
-import { isPackDamage } from "../archive.js";
-import type { Manifest } from "../manifest.js";
 import type { Throttle } from "../packs/throttle.js";
 import { dueMsAfter } from "../retention/due.js";
 import { policyOf } from "../retention/policy.js";
+import { isPackDamage } from "../store/archive.js";
+import type { Manifest } from "../store/manifest.js";
 import { entryOf } from "./entry.js";
 import type { HeadTables } from "./head-tables.js";
 

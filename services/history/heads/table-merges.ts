@@ -1,7 +1,7 @@
 import type { HistoryDependencies } from "../dependencies.js";
-import type { ListedTable, Manifest } from "../manifest.js";
-import { successorOf } from "../new-pack.js";
 import type { Throttle } from "../packs/throttle.js";
+import type { ListedTable, Manifest } from "../store/manifest.js";
+import { successorOf } from "../store/new-pack.js";
 import { isForgotten } from "./entry.js";
 import { merged } from "./merged.js";
 import { newTable, publish } from "./new-table.js";

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import type { OperationId } from "../../model/operation.js";
-import type { ListedTable } from "../manifest.js";
 import { BlockKind } from "../packs/block.js";
 import { BlockWriter } from "../packs/block-writer.js";
 import { encodeHeader } from "../packs/envelope.js";
@@ -9,6 +8,7 @@ import { PACKS_DIRECTORY } from "../packs/pack.js";
 import type { Block } from "../packs/pack-file.js";
 import type { Packs } from "../packs/packs.js";
 import type { Throttle } from "../packs/throttle.js";
+import type { ListedTable } from "../store/manifest.js";
 import { filterOf, hashOf } from "./bloom.js";
 import { dueMsOf, NEVER_MS, type Row } from "./entry.js";
 import { bytesOfRow, encodePage } from "./page.js";

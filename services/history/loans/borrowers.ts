@@ -2,9 +2,9 @@
 import { keyOf, type RevisionId, type Run } from "../../model/loan.js";
 import type { FilePath } from "../../model/path.js";
 import { contentAt } from "../../model/record.js";
-import { isPackDamage } from "../archive.js";
-import type { ListedPack, Manifest } from "../manifest.js";
 import { type LenderKeys, lenderKeysOf, type Packs } from "../packs/packs.js";
+import { isPackDamage } from "../store/archive.js";
+import type { ListedPack, Manifest } from "../store/manifest.js";
 import { Layouts, type Place } from "./layouts.js";
 
 /** The one or two revisions of a change. */

@@ -2,9 +2,9 @@ import { type Content, sameBytes } from "../../model/content.js";
 import { inPlace, isLent, keyOf, type Loan, lengthOf, type RevisionId } from "../../model/loan.js";
 import { contentAt, type OperationRecord } from "../../model/record.js";
 import type { Store } from "../../storage/objects/store.js";
-import { externalOf, isPackDamage } from "../archive.js";
-import type { NewPack } from "../new-pack.js";
 import type { AddedBody } from "../packs/writer.js";
+import { externalOf, isPackDamage } from "../store/archive.js";
+import type { NewPack } from "../store/new-pack.js";
 import type { Layouts } from "./layouts.js";
 
 /** Packs the contents of one batch that borrow. It reads only their own bytes. */

@@ -4,13 +4,13 @@ import { segmentName, segmentOf } from "../../storage/journal/position.js";
 import { ownerOf } from "../../storage/objects/store.js";
 import { isDamage } from "../../storage/protocol/heads.js";
 import { namesIn } from "../../storage/protocol/names.js";
+import { recordsIn } from "../compaction/redundancy.js";
+import { isErasedDraft } from "../compaction/rewrite-draft.js";
 import type { HistoryDependencies } from "../dependencies.js";
-import { isLoose } from "../loose.js";
-import type { Manifest } from "../manifest.js";
-import { numberOf } from "../manifests.js";
 import { PACKS_DIRECTORY } from "../packs/pack.js";
-import { recordsIn } from "../redundancy.js";
-import { isErasedDraft } from "../rewrite-draft.js";
+import { isLoose } from "../store/loose.js";
+import type { Manifest } from "../store/manifest.js";
+import { numberOf } from "../store/manifests.js";
 import type { Named } from "./selection.js";
 
 /** The names that hold what nothing reads any more, and only a person may remove. */

@@ -2,7 +2,7 @@
 import { isWithin } from "../../model/path.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { NEVER_MS } from "../heads/entry.js";
-import type { Manifest } from "../manifest.js";
+import type { Manifest } from "../store/manifest.js";
 import { forgetMsOf } from "./deleted.js";
 import { NEWEST_KEPT, type Policy } from "./policy.js";
 

@@ -3,10 +3,10 @@ import type { MoveEnd } from "../../model/move.js";
 import type { OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
-import { changeIn, isPackDamage } from "../archive.js";
 import type { HistoryDependencies } from "../dependencies.js";
-import { type Manifest, packsOf } from "../manifest.js";
 import type { Throttle } from "../packs/throttle.js";
+import { changeIn, isPackDamage } from "../store/archive.js";
+import { type Manifest, packsOf } from "../store/manifest.js";
 import { expiredOf, type Policy } from "./policy.js";
 import { type Expired, packedPath, type Stretch } from "./retention.js";
 

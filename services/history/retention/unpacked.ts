@@ -1,8 +1,8 @@
 import { type FilePath, isWithin } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
-import { changeIn } from "../archive.js";
-import type { Manifest } from "../manifest.js";
-import { rangeOf, sizeOf } from "../new-pack.js";
+import { changeIn } from "../store/archive.js";
+import type { Manifest } from "../store/manifest.js";
+import { rangeOf, sizeOf } from "../store/new-pack.js";
 import { expiredOf, policyOf } from "./policy.js";
 import { type Expired, protectionOf, tenuresOf } from "./retention.js";
 

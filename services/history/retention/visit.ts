@@ -3,9 +3,9 @@ import type { HistoryDependencies } from "../dependencies.js";
 import { dueMsOf, fromRow, NEVER_MS, type Row } from "../heads/entry.js";
 import { merged } from "../heads/merged.js";
 import { newTable, publish, rowsOf } from "../heads/new-table.js";
-import type { ListedTable, Manifest } from "../manifest.js";
-import { OvertakenError, successorOf } from "../new-pack.js";
 import type { Block } from "../packs/pack-file.js";
+import type { ListedTable, Manifest } from "../store/manifest.js";
+import { OvertakenError, successorOf } from "../store/new-pack.js";
 import { addTo, type RetentionPlan, sumOf, type Tallies } from "./plan.js";
 
 /** So many new entries are in memory at most. Then they become a table. */

@@ -3,10 +3,10 @@ import { OverloadedError } from "../../errors/index.js";
 import { type IncarnationId, isIncarnationId } from "../../model/operation.js";
 import { membersOf } from "../../storage/journal/members.js";
 import { namesIn } from "../../storage/protocol/names.js";
-import { type Barrier, BarrierHeldError } from "../barrier.js";
+import { type Barrier, BarrierHeldError } from "../coordination/barrier.js";
+import { isClosed } from "../coordination/members.js";
 import type { HistoryDependencies } from "../dependencies.js";
-import type { Manifest } from "../manifest.js";
-import { isClosed } from "../members.js";
+import type { Manifest } from "../store/manifest.js";
 import { Turns } from "../turns.js";
 
 /** A replica that dies, or a capture that ends a batch, spoils an attempt. */

@@ -1,9 +1,9 @@
 import { LimitExceededError, SnapshotExistsError } from "../../errors/index.js";
 import type { Snapshot } from "../../model/snapshot.js";
-import type { Barrier } from "../barrier.js";
+import type { Barrier } from "../coordination/barrier.js";
+import { beatMs } from "../coordination/members.js";
 import type { HistoryDependencies } from "../dependencies.js";
-import type { Manifest } from "../manifest.js";
-import { beatMs } from "../members.js";
+import type { Manifest } from "../store/manifest.js";
 import { type InstantSteps, Instants } from "./instants.js";
 import { withoutExpired, withoutSnapshots } from "./keeping.js";
 

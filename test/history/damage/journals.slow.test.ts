@@ -7,9 +7,9 @@ import { Timeline } from "../../../services/read/query/timeline.js";
 import { ManagedPaths } from "../../../services/restore/managed-paths.js";
 import { ExportPlan } from "../../../services/restore/tar/export-plan.js";
 import { objectNameOf } from "../../../services/storage/objects/store.js";
+import { flip, stored } from "../../integrity/verify/store.js";
 import { type Core, ioError, refusal, toWrite } from "../../support/core.js";
 import { prune, textOf, upTo } from "../kept.js";
-import { flip, stored } from "../verify/store.js";
 import { flipRecord, liveOf, logOf, loseIndex, scenes, write } from "./scene.js";
 
 const scene = scenes();

@@ -1,17 +1,17 @@
 import assert from "node:assert/strict";
 import { readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { Archive } from "../../../services/history/archive.js";
 import { BlockKind } from "../../../services/history/packs/block.js";
 import { parseKeys } from "../../../services/history/packs/keys.js";
 import { PackDamagedError } from "../../../services/history/packs/pack.js";
 import { Packs } from "../../../services/history/packs/packs.js";
 import { PackWriter } from "../../../services/history/packs/writer.js";
+import { Archive } from "../../../services/history/store/archive.js";
 import type { FilePath } from "../../../services/model/path.js";
+import { findingsOf, flip, stored } from "../../integrity/verify/store.js";
 import { type Core, ioError, refusal } from "../../support/core.js";
 import { policy, prune, textOf, upTo } from "../kept.js";
 import { listOf } from "../packs/shelf.js";
-import { findingsOf, flip, stored } from "../verify/store.js";
 import { liveOf, logOf, loseIndex, scenes, write } from "./scene.js";
 
 const scene = scenes();

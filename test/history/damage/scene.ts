@@ -4,12 +4,12 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { after, before, type TestContext } from "node:test";
 import type { FilePath } from "../../../services/model/path.js";
 import { ContentCorruptError } from "../../../services/storage/objects/store.js";
+import { SMALL, stored } from "../../integrity/verify/store.js";
 import { Cleanup } from "../../support/cleanup.js";
 import { type Core, type CoreOptions, World } from "../../support/core.js";
 import { startRedis } from "../../support/redis.js";
 import { tempVolume } from "../../support/volume.js";
 import { INLINE, read, textOf } from "../kept.js";
-import { SMALL, stored } from "../verify/store.js";
 
 export const CONFIG = { ...SMALL, ...INLINE };
 

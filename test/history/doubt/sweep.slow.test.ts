@@ -3,18 +3,18 @@ import { randomBytes } from "node:crypto";
 import { cp, mkdir, readdir, readFile, rm, truncate, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { PackKeyError } from "../../../services/history/locked-packs.js";
 import { parseKeys } from "../../../services/history/packs/keys.js";
-import { ManifestLostError } from "../../../services/history/witness.js";
+import { PackKeyError } from "../../../services/history/store/locked-packs.js";
+import { ManifestLostError } from "../../../services/history/store/witness.js";
 import { repairVolume } from "../../../services/replica/repair-volume.js";
 import { DoubtError } from "../../../services/storage/protocol/found.js";
+import { Site } from "../../integrity/repair/site.js";
+import { stored } from "../../integrity/verify/store.js";
 import { type Core, type CoreOptions, World } from "../../support/core.js";
 import { tempVolume } from "../../support/volume.js";
 import { INLINE, keptOf, policy, prune, textOf, upTo } from "../kept.js";
 import { Edits } from "../loans/edits.js";
 import { Quota } from "../quota.js";
-import { Site } from "../repair/site.js";
-import { stored } from "../verify/store.js";
 
 async function start(t: TestContext, options: CoreOptions = {}) {
   const world = await World.start(t);

@@ -5,15 +5,15 @@ import { rm } from "node:fs/promises";
 import { type TestContext, test } from "node:test";
 import { Redis } from "ioredis";
 import { bytesIn } from "../../../bench/contenders/job.js";
-import { Maintenance } from "../../../services/history/maintenance.js";
+import { Maintenance } from "../../../services/history/compaction/maintenance.js";
 import { eachOf } from "../../../services/model/each.js";
 import { pathHash } from "../../../services/model/path.js";
 import { repairVolume } from "../../../services/replica/repair-volume.js";
+import { Site } from "../../integrity/repair/site.js";
 import { type Core, ioError, type Tamper, World } from "../../support/core.js";
 import { put, retire, Stop } from "../cold/scene.js";
 import { assertHeads, assertTidy, keptOf, policy, prune, read, textOf, upTo } from "../kept.js";
 import { at, contentOf, Edits, readOf } from "../loans/edits.js";
-import { Site } from "../repair/site.js";
 import { FAST, forgetAtOnce, numbersOf } from "./scene.js";
 
 /** Gives a path revisions 1 to 3 in two packs, the last of them its deletion. */

@@ -2,17 +2,17 @@
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";
 import { type TestContext, test } from "node:test";
-import { Archive } from "../../../services/history/archive.js";
 import type { HistoryDependencies } from "../../../services/history/dependencies.js";
 import { newTable, publish, rowsOf } from "../../../services/history/heads/new-table.js";
-import { successorOf } from "../../../services/history/new-pack.js";
 import { Throttle } from "../../../services/history/packs/throttle.js";
+import { Archive } from "../../../services/history/store/archive.js";
+import { successorOf } from "../../../services/history/store/new-pack.js";
 import type { FilePath } from "../../../services/model/path.js";
 import { HistoryDamagedError, type Packed } from "../../../services/storage/journal/packed.js";
+import { findingsOf, flip, stored } from "../../integrity/verify/store.js";
 import { type Core, type CoreOptions, World } from "../../support/core.js";
 import { assertHeads, assertTidy } from "../kept.js";
 import { listOf } from "../packs/shelf.js";
-import { findingsOf, flip, stored } from "../verify/store.js";
 
 const A = "a" as FilePath;
 const manifestOf = async ({ history }: Core) => (await history.manifests.current()).manifest;

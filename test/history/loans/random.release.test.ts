@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { appendFileSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import { parseKeys } from "../../../services/history/packs/keys.js";
+import { findingsOf } from "../../integrity/verify/store.js";
 import { World } from "../../support/core.js";
 import { policy, prune } from "../kept.js";
 import { noise } from "../packs/shelf.js";
-import { findingsOf } from "../verify/store.js";
 import { at, Edits } from "./edits.js";
 
 const SEEDS = Number(process.env.SAFEFILE_TEST_LOAN_SEEDS ?? 2);

@@ -5,9 +5,9 @@ import { test } from "node:test";
 import { BlockKind } from "../../../services/history/packs/block.js";
 import { parseKeys } from "../../../services/history/packs/keys.js";
 import { Packs } from "../../../services/history/packs/packs.js";
+import { flip, stored } from "../../integrity/verify/store.js";
 import { World } from "../../support/core.js";
 import { tempVolume } from "../../support/volume.js";
-import { flip, stored } from "../verify/store.js";
 import { noise, packOf } from "./shelf.js";
 
 test("the script reads revisions out of packs, far from the repository", async (t) => {

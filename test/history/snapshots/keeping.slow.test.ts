@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { rm } from "node:fs/promises";
 import { test } from "node:test";
+import { rewrite } from "../../../services/history/compaction/rewrite.js";
 import { Throttle } from "../../../services/history/packs/throttle.js";
-import { rewrite } from "../../../services/history/rewrite.js";
 import { Uncaptured } from "../../../services/history/snapshots/uncaptured.js";
-import { Verification } from "../../../services/history/verify/verification.js";
+import { Verification } from "../../../services/integrity/verify/verification.js";
 import type { Snapshot } from "../../../services/model/snapshot.js";
 import { Timeline } from "../../../services/read/query/timeline.js";
 import { Dice } from "../../locks/leases/dice.js";

@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import { existsSync, readdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
-import { outlineOf } from "../../../services/history/receipt.js";
+import { outlineOf } from "../../../services/history/store/receipt.js";
 import type { FilePath } from "../../../services/model/path.js";
 import { beside, FAST, purge } from "../../history/forget/scene.js";
 import { snap, textIn } from "../../history/snapshots/scene.js";
-import { findingsOf } from "../../history/verify/store.js";
+import { findingsOf } from "../../integrity/verify/store.js";
 import { beforeCut } from "../../storage/recovery/after-cut.js";
 import { type Core, ioError, refusal, startCore, type Tamper, toRemove, toWrite, World } from "../../support/core.js";
 import { submit, writing } from "../../trees/course.js";

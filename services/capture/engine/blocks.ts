@@ -1,0 +1,122 @@
+import type { Compressed } from "../../history/packs/block.js";
+import { CONTENTS_BYTES_MAX } from "../../history/packs/block-writer.js";
+import type { PackLocation } from "../../history/packs/entries.js";
+import { asKey } from "../../history/packs/table.js";
+import { giveUp, type Work } from "../../history/packs/work.js";
+import type { AddedContent } from "../../history/packs/writer.js";
+import type { NewPack } from "../../history/store/new-pack.js";
+import type { Content } from "../../model/content.js";
+import { freeBuffer } from "../../model/spent-buffers.js";
+
+const LEVEL = 3;
+/** Blocks that wait for the thread which compresses them. */
+const WAITING_MAX = 8;
+
+interface Block {
+  readonly parts: Part[];
+  /** Set when the block is full. */
+  packed?: Promise<Compressed>;
+}
+
+interface Part {
+  readonly held: Held;
+  readonly block: Block;
+  readonly offset: number;
+  readonly length: number;
+}
+
+/** A content among the blocks. */
+export interface Held {
+  readonly digest: string;
+  readonly sizeBytes: number;
+  readonly parts: Part[];
+}
+
+/**
+ * The contents of a batch, compressed and in memory. A pack is made of them only when its paths are certain, and again
+ * after a writer or a compaction was first. No file has to be read twice for that.
+ */
+export class Blocks {
+  /** About how much memory they take. */
+  sizeBytes = 0;
+  private readonly contents = new Map<string, Held>();
+  private readonly waiting: Promise<unknown>[] = [];
+  private open: { readonly block: Block; readonly raw: Buffer; sizeBytes: number } | undefined;
+
+  constructor(private readonly work: Work) {}
+
+  /** Copies the bytes, unless an equal content is there. */
+  add({ sha256, sizeBytes }: Content, bytes: Uint8Array): Held {
+    const digest = asKey(sha256);
+    const known = this.contents.get(digest);
+    if (known) return known;
+    const held: Held = { digest, sizeBytes, parts: [] };
+    this.contents.set(digest, held);
+    // A small file stays in one block, so that a read of it needs only that.
+    if (this.open && 8 * sizeBytes <= CONTENTS_BYTES_MAX && this.open.sizeBytes + sizeBytes > CONTENTS_BYTES_MAX)
+      this.end();
+    for (let at = 0; at < sizeBytes; ) {
+      this.open ??= { block: { parts: [] }, raw: Buffer.allocUnsafeSlow(CONTENTS_BYTES_MAX), sizeBytes: 0 };
+      const { block, raw, sizeBytes: offset } = this.open;
+      const part = { held, block, offset, length: Math.min(sizeBytes - at, raw.length - offset) };
+      raw.set(bytes.subarray(at, at + part.length), offset);
+      for (const { parts } of [block, held]) parts.push(part);
+      at += part.length;
+      this.open.sizeBytes += part.length;
+      if (this.open.sizeBytes === raw.length) this.end();
+    }
+    return held;
+  }
+
+  /** Ends the open block. */
+  end(): void {
+    if (!this.open) return;
+    const { block, raw, sizeBytes } = this.open;
+    this.open = undefined;
+    block.packed = this.work("compressChecked", giveUp(raw.subarray(0, sizeBytes)), LEVEL);
+    // `writeInto` reports a failure.
+    const counted = block.packed.then(({ bytes }) => bytes.length).catch(() => 0);
+    this.waiting.push(
+      counted.then((length) => {
+        this.sizeBytes += length;
+        freeBuffer(raw);
+      }),
+    );
+  }
+
+  /** Waits until few blocks are left to compress, or none. */
+  async drain(leftMax = WAITING_MAX): Promise<void> {
+    while (this.waiting.length > leftMax) await this.waiting.shift();
+  }
+
+  /** Call this when no pack needs them any more. */
+  async free(): Promise<void> {
+    for (const { parts } of this.contents.values())
+      for (const { block } of parts) freeBuffer((await block.packed!).bytes);
+  }
+
+  /** Writes the blocks of these contents, and returns their bodies. */
+  async writeInto(pack: NewPack, wanted: ReadonlySet<Held>): Promise<Map<Held, AddedContent>> {
+    const numbers = new Map<Block, number>();
+    const bodies = new Map<Held, AddedContent>();
+    for (const held of wanted) {
+      const places: PackLocation[] = [];
+      for (const { block, offset, length } of held.parts) {
+        if (!numbers.has(block)) numbers.set(block, await pack.addBlock(await this.only(block, wanted)));
+        places.push({ block: numbers.get(block)!, offset, length });
+      }
+      const { digest, sizeBytes } = held;
+      bodies.set(held, { digest, sizeBytes, chunks: places.map((place, position) => ({ position, place })) });
+    }
+    return bodies;
+  }
+
+  /** Bytes that belong to no revision must not enter a pack: a purge would never find them. */
+  private async only({ parts, packed }: Block, wanted: ReadonlySet<Held>): Promise<Compressed> {
+    const others = parts.filter(({ held }) => !wanted.has(held));
+    if (others.length === 0) return await packed!;
+    const raw = await this.work("decompress", await packed!);
+    for (const { offset, length } of others) raw.fill(0, offset, offset + length);
+    return await this.work("compressChecked", giveUp(raw), LEVEL);
+  }
+}

@@ -1,0 +1,110 @@
+import { VolumeFullError } from "../../errors/index.js";
+import { fromPack } from "../../history/store/archive.js";
+import { isWithin } from "../../model/path.js";
+import { tightHeap } from "../../model/tight-heap.js";
+import { volumeError } from "../../storage/protocol/client-error.js";
+import { isFull } from "../../volume/spending.js";
+import { PATH_BYTES } from "./batch.js";
+import { Comparison } from "./comparison.js";
+import type { CaptureDependencies } from "./dependencies.js";
+import { examined } from "./examined.js";
+import { differenceOf, type Item, typeOfHead } from "./item.js";
+import type { CaptureEstimate, CaptureRequest, CaptureScope, CaptureSummary, Difference } from "./outcome.js";
+import { groupsOf } from "./pairing.js";
+import { freeBytesOf, noRoom } from "./room.js";
+import { CaptureRun } from "./run.js";
+import { Tidings } from "./tidings.js";
+
+/** An estimate remembers so many entries, about a kilobyte each. With more, a second walk is little of the work. */
+const FOUND_MAX = 16_000;
+
+/**
+ * Compares the live tree with the heads of its paths, and gives what differs a revision (docs/internals/capture.md). No
+ * call changes a live file. Each throws PATH_NOT_FOUND for a tree that is not there and has no history, and
+ * ARGUMENT_INVALID for a glob that is refused.
+ */
+export class Captures {
+  readonly tidings: Tidings;
+  private readonly comparison: Comparison;
+  private running = 0;
+
+  constructor(private readonly dependencies: CaptureDependencies) {
+    this.comparison = new Comparison(dependencies);
+    this.tidings = new Tidings(dependencies);
+  }
+
+  /**
+   * Records all that other programs had done to the tree before the call, but for the entries that it reports as left
+   * out. Brings the volume to format 3. Throws VOLUME_FULL before the volume is full; earlier batches stay after any failure.
+   */
+  async capture(request: CaptureRequest): Promise<CaptureSummary> {
+    const { dependencies, comparison, tidings } = this;
+    using _tight = tightHeap();
+    this.running += 1;
+    try {
+      await dependencies.archive.refresh();
+      if (!dependencies.batons.cold.isOn) await dependencies.history.upgrade(request.signal);
+      await tidings.catchUp();
+      await this.retryClaims(request.tree);
+      return await new CaptureRun(dependencies, comparison, request, tidings, () => this.running).run();
+    } catch (error) {
+      await tidings.catchUp().catch(() => undefined);
+      const isOwn = error instanceof VolumeFullError && error.cause === undefined;
+      throw isFull(error) && !isOwn ? noRoom(error) : (volumeError(error) ?? fromPack(error));
+    } finally {
+      this.running -= 1;
+    }
+  }
+
+  /** Reads do not try a large transaction again that has met an obstacle. That may be gone, so each capture does, once. */
+  private async retryClaims(tree: string): Promise<void> {
+    const { archive, batons } = this.dependencies;
+    const claimed = archive.manifests.known.manifest.claims?.flatMap(({ trees }) => trees) ?? [];
+    if (claimed.some((each) => isWithin(each, tree) || isWithin(tree, each)))
+      await batons.cold.claims?.retryObstructed();
+  }
+
+  /** Where the live tree is not what its heads have left, in the byte order of the paths. It stores nothing. */
+  async *differences(scope: CaptureScope & { readonly withUnchanged?: boolean }): AsyncGenerator<Difference> {
+    const { dependencies, comparison } = this;
+    const examining = { signal: scope.signal };
+    const examine = async (items: Item[]): Promise<Item[]> => {
+      await comparison.examine(items, examining);
+      await comparison.confirm(items, examining);
+      return items;
+    };
+    for await (const items of examined(groupsOf(dependencies, comparison.scanner, scope), examine))
+      for (const item of items) {
+        if (!scope.withUnchanged && (item.verdict === "same" || item.verdict === "touched")) continue;
+        const found = differenceOf(item);
+        if (found) yield found;
+      }
+  }
+
+  /** The room that a capture may need, from the sizes and times of the entries. It opens no file. */
+  async estimate(scope: CaptureScope): Promise<CaptureEstimate> {
+    const { dependencies, comparison } = this;
+    using _tight = tightHeap();
+    let [entries, sizeBytes] = [0, 0];
+    // An upgrade would come between this walk and the capture, and move the heads.
+    let found = dependencies.batons.cold.isOn ? { items: [] as Item[], unchanged: 0 } : undefined;
+    for await (const items of groupsOf(dependencies, comparison.scanner, scope)) {
+      const open = items.filter(({ verdict }) => verdict === "open");
+      await comparison.readHeads(open);
+      for (const { head, walked } of open.filter(({ verdict }) => verdict === "open")) {
+        const stat = walked?.stat;
+        // The service has written it. If only its attributes have changed since, they need hardly any room.
+        if (stat && head?.inode === stat.inode && head.mtimeNs === stat.mtimeNs && head.ctimeNs === 0n) continue;
+        if (!walked && !typeOfHead(head)) continue;
+        entries += 1;
+        sizeBytes += PATH_BYTES + (stat?.type === "file" ? stat.sizeBytes : 0);
+      }
+      if (!found) continue;
+      for (const item of items)
+        if (item.verdict !== "same") found.items.push(Object.assign(item, { record: undefined }));
+        else if (item.walked) found.unchanged += 1;
+      if (found.items.length > FOUND_MAX) found = undefined;
+    }
+    return { entries, sizeBytes, freeBytes: await freeBytesOf(dependencies.volume), found };
+  }
+}

@@ -1,0 +1,222 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { claimAt } from "../../history/claims/tree-claim.js";
+import { hotAmong } from "../../history/coordination/offer.js";
+import { entryOf } from "../../history/heads/entry.js";
+import { sameDirectoryRights } from "../../model/acl.js";
+import { sameAcl, sameBytes, sameXattrs } from "../../model/content.js";
+import { eachOf } from "../../model/each.js";
+import { sameTarget } from "../../model/link.js";
+import { onlyPath, type PathChange } from "../../model/record.js";
+import { statMember, touchMember } from "../../storage/journal/members.js";
+import { ignoreDamage, sameRights } from "../../storage/protocol/heads.js";
+import { scannerOf } from "../../volume/scan/call-scanner.js";
+import type { Entry, Scanner, Wanted } from "../../volume/scan/scanner.js";
+import { readSteadily } from "../../volume/scan/steady-read.js";
+import type { CaptureDependencies } from "./dependencies.js";
+import { type Item, isProven, leaveUnpublished, leftOutBy, typeOfHead } from "./item.js";
+
+const PARALLEL = 16;
+/** How often a path is compared whose head changes meanwhile. After that the service is at work there, and keeps it. */
+const ROUNDS_MAX = 3;
+/** A change time is this much older than the volume's clock before it proves anything. Hosts of a network volume date files. */
+const TICK_NS = { local: 10_000_000n, network: 2_000_000_000n };
+/** A file of the service whose change time is this close to its record has not been touched since it was published. */
+const PUBLISHED_MS_MAX = 1_000;
+/** Smaller files are read all the same. */
+const TRUSTED_BYTES_MIN = 1024 * 1024;
+/** For a comparison that reads no clock: a wrong digest is no revision. */
+const ALL_SETTLED = 2n ** 100n;
+
+export interface Examining {
+  /** Files up to this size come with their bytes. Undefined for a comparison that stores nothing. */
+  readonly bytesMax?: number | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Decides whether live entries are what their heads have left. */
+export class Comparison {
+  readonly scanner: Scanner;
+
+  constructor(private readonly dependencies: CaptureDependencies) {
+    this.scanner = scannerOf(dependencies.volume);
+  }
+
+  /** Gives each open item its verdict, by the head that it has. That may be out of date by then. */
+  async examine(items: readonly Item[], examining: Examining): Promise<void> {
+    const open = items.filter(({ verdict }) => verdict === "open");
+    // A large transaction has its heads before its live files. Reading the head as that of a hot path publishes it.
+    const { manifest } = await this.dependencies.archive.manifests.current();
+    for (const item of open) item.isHot ||= claimAt(manifest, item.path)?.state === "committed";
+    await this.readHeads(open);
+    const unpublished = this.unpublishedAmong(open);
+    await this.look(open, examining);
+    await this.lookBehindCaches(open, examining);
+    for (const item of unpublished)
+      if (item.verdict === "differs")
+        leaveUnpublished(item, this.dependencies.batons.cold.claims?.obstacleOf(item.head!.operation));
+      else if (item.verdict === "touched") item.verdict = "same";
+  }
+
+  /** Gives the hot ones their heads. */
+  async readHeads(items: readonly Item[]): Promise<void> {
+    const hot = items.filter(({ isHot }) => isHot);
+    await eachOf(hot, PARALLEL, (item) => this.readHead(item));
+  }
+
+  /** Examines those of `items` again whose heads have changed since they were read, unless they are the same. */
+  async confirm(items: readonly Item[], examining: Examining): Promise<void> {
+    let open = items.filter(({ verdict, path }) => path !== "" && (verdict === "differs" || verdict === "left out"));
+    for (let round = 1; open.length > 0; round++) {
+      open = await this.outdated(open);
+      for (const item of open) Object.assign(item, { isHot: true, verdict: round < ROUNDS_MAX ? "open" : "same" });
+      await this.examine(open, examining);
+      open = open.filter(({ verdict }) => verdict === "differs" || verdict === "left out");
+    }
+  }
+
+  /** The change time from which on a file may change again without getting a later one. */
+  async settledNs(): Promise<bigint> {
+    const { volume, incarnation } = this.dependencies;
+    await touchMember(volume, incarnation.id);
+    return ((await statMember(volume, incarnation.id))?.ctimeNs ?? 0n) - TICK_NS[volume.kind];
+  }
+
+  /** The paths of large transactions whose publication has failed. */
+  private unpublishedAmong(items: readonly Item[]): Item[] {
+    const { manifest } = this.dependencies.archive.manifests.known;
+    return items.filter(({ path, head }) => {
+      const claim = claimAt(manifest, path);
+      return claim?.state === "committed" && claim.operation === head?.operation;
+    });
+  }
+
+  private async outdated(items: readonly Item[]): Promise<Item[]> {
+    const { volume, archive, revisions, batons } = this.dependencies;
+    const hot = await hotAmong(
+      volume,
+      items.map(({ path }) => path),
+    );
+    // Afterwards: a baton is retired only when the manifest has its head.
+    await archive.refresh();
+    const changed = new Set<Item>();
+    await eachOf(items, PARALLEL, async (item) => {
+      const isCold = batons.cold.isOn && !hot.has(item.path);
+      const now = isCold ? await archive.headOf(item.path) : (await revisions.head(item.path))?.record;
+      if (now?.operation !== item.head?.operation) changed.add(item);
+    });
+    return items.filter((item) => changed.has(item));
+  }
+
+  private async readHead(item: Item): Promise<void> {
+    const head = await this.dependencies.revisions.head(item.path);
+    item.record = head;
+    item.head = head && entryOf(onlyPath(head.record, item.path));
+    if (isProven(item.head, item.walked?.stat) && !item.looked) item.verdict = "same";
+  }
+
+  private async look(items: readonly Item[], examining: Examining): Promise<void> {
+    const open = items.filter(({ verdict }) => verdict === "open");
+    if (open.length === 0) return;
+    examining.signal?.throwIfAborted();
+    const settledNs = examining.bytesMax === undefined ? ALL_SETTLED : await this.settledNs();
+    const looked = await this.scanner.look(
+      open.map((item) => wantedOf(item, examining)),
+      settledNs,
+    );
+    const doubtful: Item[] = [];
+    for (const [at, item] of open.entries()) {
+      judge(item, looked[at]!, settledNs);
+      if (item.verdict === "open") doubtful.push(item);
+    }
+    await eachOf(doubtful, PARALLEL, (item) => this.compare(item, settledNs, examining));
+  }
+
+  /** A network volume may show for a while what was there before a recent head. That must not become its successor. */
+  private async lookBehindCaches(items: readonly Item[], examining: Examining): Promise<void> {
+    const { volume, heads, limits } = this.dependencies;
+    if (volume.kind === "local") return;
+    const doubtful: Item[] = [];
+    let waitMs = 0;
+    for (const item of items) {
+      const leftMs = (item.head?.timeMs ?? 0) + limits.baseSettleMs - Date.now();
+      const head = item.verdict === "differs" && leftMs > 0 && (await this.recordOf(item));
+      if (!head || !(await heads.isFromBefore(head, item.looked?.is === "entry" ? item.looked.stat : undefined)))
+        continue;
+      item.verdict = "open";
+      doubtful.push(item);
+      waitMs = Math.max(waitMs, Math.min(leftMs, limits.baseSettleMs));
+    }
+    if (doubtful.length > 0) await sleep(waitMs, undefined, { signal: examining.signal });
+    await this.look(doubtful, examining);
+  }
+
+  /** For an entry that has the type and the size of its head. */
+  private async compare(item: Item, settledNs: bigint, examining: Examining): Promise<void> {
+    const entry = item.looked as Entry;
+    // A record that is lost protects nothing, so the entry gets a new revision.
+    const head = await this.recordOf(item);
+    item.verdict = "differs";
+    if (!head || head.change.isLost || !hasAttributesOf(head.change, entry)) return;
+    if (entry.stat.type !== "file" || entry.sha256) item.verdict = "touched";
+    else if (isTrusted(item, examining) || (item.isHot && this.dependencies.heads.hasSeen(head, entry.stat)))
+      item.verdict = "same";
+    else {
+      const reading = { reads: (sizeBytes: number) => sizeBytes === entry.stat.sizeBytes, settledNs, refreshes: false };
+      const looked = await readSteadily(this.dependencies.volume, item.path, { ...reading, signal: examining.signal });
+      if (judge(item, looked, settledNs) === "open") await this.compare(item, settledNs, examining);
+    }
+  }
+
+  private async recordOf(item: Item) {
+    const { path, head } = item;
+    item.record ??=
+      head && (await this.dependencies.heads.headAt(path, head.operation, head.revision).catch(ignoreDamage));
+    return item.record;
+  }
+}
+
+function wantedOf(item: Item, examining: Examining): Wanted {
+  const { path, head, walked } = item;
+  const digestAt = head?.type === "file" && !isTrusted(item, examining) ? head.sizeBytes : -1;
+  const { bytesMax = -1 } = examining;
+  return { path, bytesMax, digestAt, sizeBytes: walked?.stat?.sizeBytes ?? 0, hasHistory: head !== undefined };
+}
+
+/** A comparison that stores nothing cannot remember what it has read. So it takes a large file as the service left it. */
+function isTrusted({ head, walked, looked }: Item, { bytesMax }: Examining): boolean {
+  const stat = looked?.is === "entry" ? looked.stat : walked?.stat;
+  if (bytesMax !== undefined || head?.ctimeNs !== 0n || !stat || stat.sizeBytes < TRUSTED_BYTES_MIN) return false;
+  const sinceMs = Number(stat.ctimeNs / 1_000_000n) - head.timeMs;
+  return head.inode === stat.inode && head.mtimeNs === stat.mtimeNs && Math.abs(sinceMs) <= PUBLISHED_MS_MAX;
+}
+
+/** Notes a look, and what follows from it without the record of the head. */
+export function judge(item: Item, looked: NonNullable<Item["looked"]>, settledNs: bigint): Item["verdict"] {
+  const { head } = item;
+  item.looked = looked;
+  if (looked.is === "missing") item.verdict = typeOfHead(head) ? "differs" : "same";
+  // The walk reports it, since it cannot be listed either.
+  else if (looked.is === "unreadable" && looked.code === "EACCES" && item.walked?.stat?.type === "directory")
+    item.verdict = "same";
+  else if (looked.is !== "entry") {
+    item.verdict = "left out";
+    item.leftOut = leftOutBy(looked, item.path, item.key);
+  } else {
+    const { stat, sha256 } = looked;
+    item.isSettled = stat.ctimeNs < settledNs;
+    const isAlike =
+      head !== undefined &&
+      typeOfHead(head) === stat.type &&
+      (stat.type !== "file" || (head.sizeBytes === stat.sizeBytes && (!sha256 || sameBytes(sha256, head.sha256))));
+    item.verdict = isProven(head, stat) ? "same" : isAlike ? "open" : "differs";
+  }
+  return item.verdict;
+}
+
+function hasAttributesOf({ content, directoryMode, directoryRights }: PathChange, entry: Entry): boolean {
+  const { stat, rights, xattrs, acl, bytes } = entry;
+  if (!content)
+    return stat.mode === directoryMode && !!rights && !!directoryRights && sameDirectoryRights(rights, directoryRights);
+  if (!sameRights(content, { ...stat, mode: content.link ? content.mode : stat.mode })) return false;
+  return content.link ? sameTarget(content.link, bytes) : sameXattrs(content.xattrs, xattrs) && sameAcl(content, acl);
+}

@@ -1,0 +1,21 @@
+import type { HistoryDependencies, HistoryLimits } from "../../history/dependencies.js";
+import type { History } from "../../history/history.js";
+import type { Announcer } from "../../index/feed/announcer.js";
+import type { Index } from "../../index/redis/index.js";
+import type { Revisions } from "../../read/query/revisions.js";
+import type { Clock } from "../../storage/protocol/clock.js";
+import type { Backup, BackupLimits } from "../../write/pipeline/backup.js";
+import type { Lock } from "../../write/pipeline/lock.js";
+import type { Recover } from "../../write/pipeline/recover.js";
+
+/** What captures work with. */
+export interface CaptureDependencies extends HistoryDependencies {
+  readonly limits: HistoryLimits & BackupLimits;
+  readonly history: Pick<History, "upgrade" | "maintain">;
+  readonly revisions: Pick<Revisions, "head">;
+  readonly clock: Pick<Clock, "nowMs">;
+  readonly index: Index;
+  readonly announcer: Announcer;
+  /** For the paths that go through the journal. */
+  readonly stages: { readonly lock: Lock; readonly backup: Backup; readonly recover: Recover };
+}

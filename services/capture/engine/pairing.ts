@@ -1,0 +1,165 @@
+/** Joins the walk of a live tree with its heads. Both come in the byte order of their paths. */
+import { isUtf8 } from "node:buffer";
+import { PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
+import { keyOf } from "../../history/heads/entry.js";
+import { Throttle } from "../../history/packs/throttle.js";
+import { type FilePath, isWithin } from "../../model/path.js";
+import { TreeGlobs } from "../../read/query/tree-globs.js";
+import type { HeadEntry } from "../../storage/journal/packed.js";
+import { LOOK_BYTES_MAX, type Scanner } from "../../volume/scan/scanner.js";
+import { NotPlainError, type Stat } from "../../volume/volume.js";
+import type { CaptureDependencies } from "./dependencies.js";
+import { type Item, isProven, typeOfHead } from "./item.js";
+import type { CaptureScope } from "./outcome.js";
+import { type Passed, Walk, type Walked } from "./walk.js";
+
+/** A group is one trip to the scanner. It ends at the first of these limits. */
+const ITEMS_MAX = 4096;
+const OPEN_MAX = 256;
+const BYTES_MAX = 4 * 1024 * 1024;
+
+/** A path that has a head, or may have one. */
+interface Known {
+  readonly key: string;
+  readonly path: FilePath;
+  readonly head: HeadEntry | undefined;
+  readonly isHot: boolean;
+}
+
+/** Yields the paths of a scope that exist or have a history, in groups. What is "open" needs a look. */
+export async function* groupsOf(
+  dependencies: CaptureDependencies,
+  scanner: Scanner,
+  { tree, exclude = [], after = "", signal }: CaptureScope,
+): AsyncGenerator<Item[]> {
+  const globs = new TreeGlobs({ path: tree, tree: true, include: [], exclude });
+  const throttle = new Throttle(0, signal);
+  const heads = knownOf(dependencies, tree, after);
+  let known = (await heads.next()).value;
+  const top = await topOf(dependencies, scanner, tree, known !== undefined || after !== "");
+  const group = new Group();
+  const add = async (item: Item): Promise<void> => {
+    if (item.leftOut || (await globs.selects(item.path))) group.add(item);
+  };
+  for await (const run of ended(new Walk(scanner, globs, after).of(tree, top))) {
+    for (const each of run) {
+      for (; known && known.key < each.key; known = (await heads.next()).value) {
+        if (known.isHot || typeOfHead(known.head)) await add(itemOf(known, undefined, known));
+        if (group.isFull) yield group.take();
+        await throttle.spend(0);
+      }
+      if ("path" in each) {
+        const own = known?.key === each.key ? known : undefined;
+        if (own) known = (await heads.next()).value;
+        if (exclude.length === 0) group.add(itemOf(each, each, own));
+        else await add(itemOf(each, each, own));
+      } else {
+        // What lies in a directory that could not be listed is not deleted.
+        if (each.key === "" || each.key.endsWith("/"))
+          while (known?.key.startsWith(each.key)) known = (await heads.next()).value;
+        if (each.leftOut) group.add(passedOver(each));
+      }
+      if (group.isFull) yield group.take();
+    }
+    await throttle.spend(0);
+  }
+  yield group.take();
+}
+
+/** Takes the items out of the list, and yields them in groups. The last one may be empty. */
+export async function* regrouped(items: Item[]): AsyncGenerator<Item[]> {
+  const group = new Group();
+  for (items.reverse(); items.length > 0; ) {
+    group.add(items.pop()!);
+    if (group.isFull) yield group.take();
+  }
+  yield group.take();
+}
+
+/** Adds a last entry behind all paths, which brings out the heads that are left. */
+async function* ended(runs: AsyncIterable<(Walked | Passed)[]>): AsyncGenerator<(Walked | Passed)[]> {
+  yield* runs;
+  yield [{ key: "\u0100", leftOut: undefined }];
+}
+
+function itemOf({ key, path }: Known | Walked, walked: Walked | undefined, known: Known | undefined): Item {
+  const { head, isHot = false } = known ?? {};
+  const stat = walked?.stat;
+  if (walked && head?.type === "directory") walked.isKnown = head.inode === stat?.inode || head.inode === 0n;
+  return { key, path, walked, head, isHot, verdict: !isHot && isProven(head, stat) ? "same" : "open" };
+}
+
+const passedOver = ({ key, leftOut }: Passed): Item => ({
+  key,
+  path: "" as FilePath,
+  walked: undefined,
+  head: undefined,
+  isHot: false,
+  verdict: "left out",
+  leftOut,
+});
+
+const bytesOf = ({ verdict, walked }: Item): number =>
+  verdict === "open" ? Math.min(LOOK_BYTES_MAX, walked?.stat?.sizeBytes ?? 0) : 0;
+
+/** The most that the look at a group brings. */
+export const lookBytesOf = (items: readonly Item[]): number => items.reduce((sum, item) => sum + bytesOf(item), 0);
+
+class Group {
+  private items: Item[] = [];
+  private open = 0;
+  private sizeBytes = 0;
+
+  add(item: Item): void {
+    this.items.push(item);
+    if (item.verdict !== "open") return;
+    this.open += 1;
+    this.sizeBytes += bytesOf(item);
+  }
+
+  get isFull(): boolean {
+    return this.items.length >= ITEMS_MAX || this.open >= OPEN_MAX || this.sizeBytes >= BYTES_MAX;
+  }
+
+  take(): Item[] {
+    const { items } = this;
+    [this.items, this.open, this.sizeBytes] = [[], 0, 0];
+    return items;
+  }
+}
+
+/** The attributes of the tree itself. Throws for one that is not there and has no history. */
+async function topOf({ volume }: CaptureDependencies, scanner: Scanner, tree: FilePath | "", hasHistory: boolean) {
+  if (tree === "") return await volume.peek("." as FilePath).catch((): Stat | undefined => undefined);
+  const [looked] = await scanner.look([{ path: tree, bytesMax: -1, digestAt: -1, sizeBytes: 0, hasHistory: true }], 0n);
+  if (looked?.is === "entry") return looked.stat;
+  if (looked?.is !== "missing" || hasHistory) return undefined;
+  const error = await volume.peek(tree).catch((error: unknown) => error);
+  throw error instanceof NotPlainError
+    ? new PathNotPlainError({ path: tree, what: error.what })
+    : new PathNotFoundError({ path: tree });
+}
+
+/** The head tables, and the paths that have records in journals. */
+async function* knownOf(
+  { archive, journals }: CaptureDependencies,
+  tree: string,
+  afterKey: string,
+): AsyncGenerator<Known, undefined> {
+  // The journals come first: what leaves them meanwhile is in the head tables then.
+  const hot = (await journals.unpacked.paths())
+    .filter((path) => isWithin(path, tree))
+    .map((path) => ({ key: keyOf(path), path, head: undefined, isHot: true }))
+    .filter(({ key }) => key > afterKey)
+    .sort((left, right) => (left.key < right.key ? 1 : -1));
+  await archive.refresh();
+  const bytes = Buffer.from(afterKey, "latin1");
+  const after = isUtf8(bytes) ? bytes.toString() : afterKey.replace(/[\x80-\xff].*/s, "");
+  for await (const head of archive.headsIn(tree, after)) {
+    const key = keyOf(head.path);
+    if (key <= afterKey) continue;
+    while (hot.length > 0 && hot.at(-1)!.key < key) yield hot.pop()!;
+    yield { key, path: head.path, head, isHot: hot.at(-1)?.key === key && hot.pop() !== undefined };
+  }
+  yield* hot.reverse();
+}

@@ -1,0 +1,128 @@
+import { packBytesOf } from "../../history/compaction/step-size.js";
+import { freeBuffer } from "../../model/spent-buffers.js";
+import { LOOK_BYTES_MAX } from "../../volume/scan/scanner.js";
+import { Batch, PATHS_MAX } from "./batch.js";
+import type { Comparison } from "./comparison.js";
+import type { CaptureDependencies } from "./dependencies.js";
+import { examined } from "./examined.js";
+import { differenceOf, type Item } from "./item.js";
+import { Journaling } from "./journaling.js";
+import { Offering } from "./offering.js";
+import type { CaptureRequest, CaptureSummary, LeftOutEntry } from "./outcome.js";
+import { groupsOf, lookBytesOf, regrouped } from "./pairing.js";
+import { assertRoom } from "./room.js";
+import type { Tidings } from "./tidings.js";
+
+/** The compressed contents of the batches that the captures of one replica are filling. As much is being committed. */
+const BATCH_BYTES_MAX = 16 * 1024 * 1024;
+/** A batch ends after this time, so that progress shows and a kill loses little. */
+const BATCH_MS_MAX = 5_000;
+const LEFT_OUT_MAX = 100;
+const COUNTS = { new: "added", changed: "changed", deleted: "deleted", unchanged: "unchanged" } as const;
+
+/** Frees the buffers in which a scanner has brought the files of `items`. */
+function bytesOf(items: readonly Item[]): Disposable {
+  const views = items.flatMap(({ looked }) => (looked?.is === "entry" && looked.sha256 && looked.bytes) || []);
+  return { [Symbol.dispose]: () => views.forEach(freeBuffer) };
+}
+
+/** One capture. It fills a batch while it commits the one before. */
+export class CaptureRun {
+  private readonly counts = { unchanged: 0, added: 0, changed: 0, deleted: 0, leftOut: 0, bytes: 0 };
+  private readonly firstLeftOut: LeftOutEntry[] = [];
+  private position: string;
+  private readonly offering: Offering;
+  private readonly journaling: Journaling;
+
+  constructor(
+    private readonly dependencies: CaptureDependencies,
+    private readonly comparison: Comparison,
+    private readonly request: CaptureRequest,
+    tidings: Tidings,
+    /** How many captures this replica is running. */
+    private readonly running: () => number,
+  ) {
+    this.position = request.after ?? "";
+    this.offering = new Offering(dependencies, request, tidings);
+    this.journaling = new Journaling(dependencies, comparison, request);
+  }
+
+  async run(): Promise<CaptureSummary> {
+    const { dependencies, comparison, request } = this;
+    const { archive, reserve } = dependencies;
+    // Retention must be able to write each pack anew within the reserve (I20).
+    const packBytesMax = packBytesOf(reserve) / 2;
+    const examining = { bytesMax: Math.min(LOOK_BYTES_MAX, packBytesMax), signal: request.signal };
+    const examine = async (items: Item[]) => {
+      const { erasures } = (await archive.manifests.current()).manifest;
+      await comparison.examine(items, examining);
+      return { items, erasures };
+    };
+    const { found } = request;
+    this.counts.unchanged = found?.unchanged ?? 0;
+    const groups = examined(
+      found ? regrouped(found.items) : groupsOf(dependencies, comparison.scanner, request),
+      examine,
+      lookBytesOf,
+    );
+    let batch: Batch | undefined;
+    let committing: Promise<void> = Promise.resolve();
+    try {
+      for await (const { items, erasures } of groups) {
+        using _bytes = bytesOf(items);
+        for (const item of items) {
+          batch ??= new Batch(archive.packs.work, erasures);
+          batch.add(item);
+          if (item.verdict === "differs") await batch.blocks.drain();
+          else if (item !== items.at(-1)) continue;
+          const bytesMax = Math.min(BATCH_BYTES_MAX / this.running(), packBytesMax);
+          const isLate = performance.now() - batch.beganMs > BATCH_MS_MAX;
+          if (batch.paths < PATHS_MAX && batch.sizeBytes < bytesMax && !isLate) continue;
+          await committing;
+          committing = this.commit(batch);
+          // The next batch, or the end, reports a failure.
+          committing.catch(() => undefined);
+          batch = undefined;
+        }
+      }
+    } finally {
+      await committing;
+    }
+    if (batch) await this.commit(batch);
+    return { ...this.progress(), firstLeftOut: this.firstLeftOut };
+  }
+
+  private async commit(batch: Batch): Promise<void> {
+    const [first] = batch.offered;
+    batch.blocks.end();
+    await batch.blocks.drain(0);
+    if (first) await assertRoom(this.dependencies.volume, batch.sizeBytes, first.item.path);
+    const outdated = await this.offering.commit(batch, this.count);
+    await batch.blocks.free();
+    const rest = [...batch.journaled, ...outdated].sort((left, right) => (left.key < right.key ? -1 : 1));
+    await this.journaling.commit(rest, this.count);
+    batch.leftOut.forEach(this.count);
+    this.counts.unchanged += batch.unchanged;
+    this.position = batch.position ?? this.position;
+    await this.request.onProgress?.(this.progress());
+  }
+
+  private readonly count = (item: Item): void => {
+    const found = differenceOf(item);
+    if (!found) return;
+    if (found.state === "left out") {
+      if (this.counts.leftOut++ < LEFT_OUT_MAX) this.firstLeftOut.push(found);
+      this.request.onItem?.(found);
+      return;
+    }
+    this.counts[COUNTS[found.state]] += 1;
+    if (found.state === "unchanged") return;
+    if (found.state !== "deleted") this.counts.bytes += found.sizeBytes;
+    this.request.onItem?.({ ...found, revision: found.revision + 1 });
+  };
+
+  private progress() {
+    const { unchanged, added, changed, deleted, leftOut } = this.counts;
+    return { seen: unchanged + added + changed + deleted + leftOut, ...this.counts, position: this.position };
+  }
+}

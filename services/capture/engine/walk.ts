@@ -1,0 +1,133 @@
+import { keyOf } from "../../history/heads/entry.js";
+import { problemOfName, shownName } from "../../model/entry-name.js";
+import { type FilePath, isReserved, problemOfPath } from "../../model/path.js";
+import type { TreeGlobs } from "../../read/query/tree-globs.js";
+import { type Listed, type Obstacle, type Scanner, STATS_MAX, textOf } from "../../volume/scan/scanner.js";
+import type { Stat } from "../../volume/volume.js";
+import { leftOutBy } from "./item.js";
+import type { LeftOutEntry } from "./outcome.js";
+
+/** The directories that are listed before their turn, so that the walk seldom waits for a trip. */
+const AHEAD_MAX = 8;
+/** Entries are handed on in runs, because a step of an asynchronous generator costs more than an entry. */
+const RUN_ENTRIES = 256;
+
+/** A name that a listing had. Its key has one character for each byte of its path, as in head tables. */
+export interface Walked {
+  readonly key: string;
+  readonly path: FilePath;
+  /** Undefined for a mount, and if the look has failed. */
+  readonly stat: Stat | undefined;
+  readonly parent: Walked | undefined;
+  /** Set by the comparison: whether the head of this path is this very directory. */
+  isKnown?: boolean;
+}
+
+/** An entry that is left out. A key that ends with a slash stands for all paths below it, which were not seen. */
+export interface Passed {
+  readonly key: string;
+  readonly leftOut: LeftOutEntry | undefined;
+}
+
+type Listing = ReturnType<Scanner["list"]>;
+
+/** A directory whose entries come later: behind `a` itself, `a.txt` sorts before `a/b`. */
+interface Pending {
+  readonly key: string;
+  readonly entry: Walked;
+  listing?: Listing;
+}
+
+/** Walks a live tree in the byte order of its paths. It holds the names of one directory for each level. */
+export class Walk {
+  private run: (Walked | Passed)[] = [];
+
+  constructor(
+    private readonly scanner: Scanner,
+    private readonly globs: TreeGlobs,
+    private readonly afterKey: string,
+  ) {}
+
+  /** `stat` is that of `tree`; undefined if that is not known. */
+  async *of(tree: FilePath | "", stat: Stat | undefined): AsyncGenerator<(Walked | Passed)[]> {
+    const entry = { key: keyOf(tree), path: tree as FilePath, stat, parent: undefined };
+    if (entry.key > this.afterKey) this.run.push(entry);
+    if (!stat || stat.type === "directory") yield* this.below({ key: tree && `${entry.key}/`, entry });
+    yield this.run;
+  }
+
+  private async *below(directory: Pending): AsyncGenerator<(Walked | Passed)[]> {
+    const listed = await (directory.listing ?? this.scanner.list(directory.entry.path));
+    // The look at each path that has a history finds out whether it is gone.
+    if (listed.is === "missing") return;
+    if (listed.is !== "directory") return void this.run.push(this.blocked(directory, listed));
+    const pending: Pending[] = [];
+    for await (const entries of this.entriesOf(directory, listed)) {
+      const coming = new Map<Walked, Pending>();
+      for (const each of entries) if ("path" in each && this.enters(each)) coming.set(each, pendingOf(each));
+      const ahead = coming.values();
+      const listNext = (): void => {
+        const next = ahead.next().value;
+        if (!next) return;
+        next.listing = this.scanner.list(next.entry.path);
+        // Its turn reports a failure.
+        next.listing.catch(() => undefined);
+      };
+      for (let count = 0; count < AHEAD_MAX; count++) listNext();
+      for (const each of entries) {
+        while (pending.length > 0 && pending.at(-1)!.key < each.key) yield* this.below(pending.pop()!);
+        if (each.key > this.afterKey) this.run.push(each);
+        const entered = coming.get(each as Walked);
+        if (!entered) continue;
+        pending.push(entered);
+        // Otherwise the names of all these directories would stay in memory.
+        coming.delete(entered.entry);
+        listNext();
+      }
+      if (this.run.length >= RUN_ENTRIES) yield this.run.splice(0);
+    }
+    while (pending.length > 0) yield* this.below(pending.pop()!);
+  }
+
+  private enters({ key, path, stat }: Walked): boolean {
+    return (!stat || stat.type === "directory") && `${key}0` > this.afterKey && !this.globs.excludesAllBelow(path);
+  }
+
+  private async *entriesOf({ key, entry: parent }: Pending, listed: Listed): AsyncGenerator<(Walked | Passed)[]> {
+    const prefix = parent.path && `${parent.path}/`;
+    for (let at = 0; at < listed.names.length; ) {
+      const isFirst = at === 0;
+      const names: string[] = [];
+      while (names.length < STATS_MAX && at < listed.names.length) {
+        const end = listed.names.indexOf("/", at);
+        names.push(listed.names.slice(at, end));
+        at = end + 1;
+      }
+      if (names.every((name) => `${key}${name}0` <= this.afterKey)) continue;
+      const stats = isFirst ? listed.stats : await this.scanner.stats(parent.path, names);
+      const entries: (Walked | Passed)[] = [];
+      for (const [index, name] of names.entries()) {
+        const path = (prefix + textOf(name)) as FilePath;
+        if (problemOfPath(path) === undefined) entries.push({ key: key + name, path, stat: stats[index], parent });
+        else if (await this.globs.selects(path)) entries.push(unnamed(key + name, prefix, Buffer.from(name, "latin1")));
+      }
+      yield entries;
+    }
+  }
+
+  /** The look at an entry without attributes reports that entry. */
+  private blocked({ key, entry }: Pending, obstacle: Obstacle): Passed {
+    const isTold =
+      (!entry.stat && entry.path !== "") || obstacle.is === "mount" || (key !== "" && key <= this.afterKey);
+    return { key, leftOut: isTold ? undefined : leftOutBy(obstacle, `${entry.path}/`, key) };
+  }
+}
+
+const pendingOf = (entry: Walked): Pending => ({ key: `${entry.key}/`, entry });
+
+function unnamed(key: string, prefix: string, name: Buffer): Passed {
+  const problem = problemOfName(name);
+  const why = problem ? `has a name that ${problem}` : `has a path that ${problemOfPath(prefix + name)}`;
+  const reason = isReserved(name.toString()) ? "reserved" : "name";
+  return { key, leftOut: { state: "left out", path: prefix + shownName(name), reason, why, position: key } };
+}

@@ -1,0 +1,260 @@
+import { RevisionCorruptError } from "../../errors/index.js";
+import type { Content } from "../../model/content.js";
+import { type IncarnationId, isIncarnationId, partsOf } from "../../model/operation.js";
+import type { FilePath } from "../../model/path.js";
+import type { Scanned } from "../../storage/journal/journals.js";
+import { type HeadEntry, HistoryDamagedError } from "../../storage/journal/packed.js";
+import { JOURNAL_START, type Mark } from "../../storage/journal/position.js";
+import { objectNameOf } from "../../storage/objects/store.js";
+import { namesIn } from "../../storage/protocol/names.js";
+import { isClosed } from "../coordination/members.js";
+import type { HistoryDependencies } from "../dependencies.js";
+import { headAfter, headsOf } from "../heads/new-heads.js";
+import { Layouts } from "../loans/layouts.js";
+import { bytesToPack, NewLoans } from "../loans/new-loans.js";
+import type { Throttle } from "../packs/throttle.js";
+import { withCarried } from "../retention/carrying.js";
+import { assertStillExpired } from "../retention/retention.js";
+import { expiredUnpacked } from "../retention/unpacked.js";
+import { changeIn } from "../store/archive.js";
+import { hasObjects, objectToLeave } from "../store/loose.js";
+import type { Manifest, PackedJournal } from "../store/manifest.js";
+import { gapOf, idOf, NewPack, successorOf } from "../store/new-pack.js";
+import { Cuts } from "./cut.js";
+import { Intake, type Portion, stopAt, type Target } from "./intake.js";
+import { withLostBases } from "./lost-ends.js";
+import { ReadAhead } from "./read-ahead.js";
+import { keepUnrecorded } from "./remains.js";
+import { liveCopyOf } from "./salvage.js";
+import type { Steps } from "./steps.js";
+import { type Known, Verdicts } from "./verdicts.js";
+
+type Recorded = Extract<Scanned, { type: "operation" }>;
+type Heads = ReadonlyMap<FilePath, HeadEntry>;
+
+/** The next records of some journals. */
+interface Batch {
+  committed: Recorded[];
+  readonly marks: Record<string, PackedJournal>;
+  /** For each committed record, the mark of its journal just before it. */
+  readonly before: Map<Recorded, PackedJournal>;
+}
+
+/**
+ * One run that moves resolved records and their objects into packs. Only on a full volume it removes revisions. A journal is packed only up
+ * to a record that is undecided. Where records are lost it goes on behind them, and their remains go to `found/` (I18).
+ */
+export class Compaction {
+  private readonly cuts: Cuts;
+  /** The journals that have waited for a base since the last batch that got on. */
+  private readonly stalled = new Set<IncarnationId>();
+
+  private constructor(
+    private readonly dependencies: HistoryDependencies,
+    private readonly targets: Set<Target>,
+    private readonly verdicts: Verdicts,
+    private readonly throttle: Throttle,
+    private readonly nowMs: number,
+    private readonly steps: Steps,
+  ) {
+    this.cuts = new Cuts(dependencies.journals);
+  }
+
+  static async begin(
+    dependencies: HistoryDependencies,
+    throttle: Throttle,
+    nowMs: number,
+    steps: Steps,
+    signal?: AbortSignal,
+  ) {
+    const { volume, checkpoints, archive } = dependencies;
+    const targets = new Set<Target>();
+    for (const incarnation of (await namesIn(volume, "journal")).filter(isIncarnationId).sort()) {
+      const isLast = await isClosed(volume, incarnation);
+      const checkpoint = await checkpoints.read(incarnation);
+      const mark = archive.markOf(incarnation);
+      // A snapshot waits for a manifest that ends at its instant. On a full volume it has to try again instead.
+      const end = checkpoint?.instant;
+      const isAtInstant = end && end.id === archive.manifests.known.manifest.instant?.id && !steps.isTight;
+      if (isAtInstant && end.sequence < checkpoint.at.sequence) {
+        if (end.sequence > (mark?.at.sequence ?? 0))
+          targets.add({ incarnation, sequence: end.sequence, at: checkpoint.at, isLast: false });
+        continue;
+      }
+      // All operations of a closed incarnation are resolved, also if its final checkpoint is lost.
+      const isUnbounded = isLast && !checkpoint?.isFinal;
+      if (isUnbounded) await checkpoints.syncNames();
+      const sequence = isUnbounded ? Number.POSITIVE_INFINITY : (checkpoint?.at.sequence ?? 0);
+      if (isLast ? !mark?.isFinal : sequence > (mark?.at.sequence ?? 0))
+        targets.add({ incarnation, sequence, at: checkpoint?.at, isLast });
+    }
+    return new Compaction(dependencies, targets, new Verdicts(dependencies, signal), throttle, nowMs, steps);
+  }
+
+  get isDone(): boolean {
+    return this.targets.size === 0;
+  }
+
+  /** Packs the next records. Throws OvertakenError. */
+  async step(manifest: Manifest): Promise<void> {
+    const batch: Batch = { committed: [], marks: {}, before: new Map() };
+    for (const target of this.targets) if (manifest.journals[target.incarnation]?.isOver) this.targets.delete(target);
+    const read = [...this.targets];
+    const portions = await new Intake(this.dependencies, this.throttle, this.steps).read(read, manifest);
+    const all = portions.flatMap(({ frames }) => frames.flatMap((each) => ("record" in each ? each.record : [])));
+    const known = new Map(all.map((record) => [record.operation, record]));
+    await this.verdicts.prepare(known);
+    for (const portion of portions) if (!(await this.take(portion, known, batch))) this.targets.delete(portion.target);
+    const paths = new Set(batch.committed.flatMap(({ record }) => record.changes.map(({ path }) => path)));
+    const heads = await headsOf(this.dependencies.archive.tables, manifest, paths, this.throttle);
+    if (manifest.format === 3) await this.close(batch, read, manifest, heads);
+    const records = batch.committed.map(({ record }) => record);
+    for (const incarnation of await withLostBases(this.dependencies, manifest, records, heads))
+      await keepUnrecorded(this.dependencies, incarnation);
+    if (batch.committed.length > 0) await this.write(manifest, batch, heads);
+    else if (Object.keys(batch.marks).length > 0)
+      await this.dependencies.archive.manifests.update((now) =>
+        marked(successorOf(now, manifest.generation), batch.marks),
+      );
+    for (const { record } of batch.committed) await this.verdicts.forget(record);
+  }
+
+  /** Cuts the batch down to the records whose bases are packed with them or before (H12). */
+  private async close(batch: Batch, read: readonly Target[], manifest: Manifest, heads: Heads): Promise<void> {
+    const byJournal = Map.groupBy(batch.committed, ({ record }) => partsOf(record.operation).incarnation);
+    const lengths = await this.cuts.lengthsOf({
+      strands: [...byJournal].map(([incarnation, own]) => ({ incarnation, records: own.map(({ record }) => record) })),
+      ends: { ...manifest.journals, ...batch.marks },
+      continuing: new Set([...this.targets].map(({ incarnation }) => incarnation)),
+      heads,
+    });
+    const waiting = new Set<IncarnationId>();
+    batch.committed = [...byJournal].flatMap(([incarnation, own], at) => {
+      const first = own[lengths[at]!];
+      if (!first) return own;
+      waiting.add(incarnation);
+      const mark = batch.before.get(first)!;
+      if (mark.at.sequence > (manifest.journals[incarnation]?.at.sequence ?? 0)) batch.marks[incarnation] = mark;
+      else delete batch.marks[incarnation];
+      return own.slice(0, lengths[at]);
+    });
+    if (Object.keys(batch.marks).length > 0) this.stalled.clear();
+    else for (const incarnation of waiting) this.stalled.add(incarnation);
+    // What waits can go on only if another journal brings more. Otherwise a later run packs it.
+    const isMoreToCome = [...this.targets].some(({ incarnation }) => !this.stalled.has(incarnation));
+    for (const target of read.filter(({ incarnation }) => waiting.has(incarnation))) {
+      // To the end of the line: its large contents may have left no room for the record that it waits for.
+      this.targets.delete(target);
+      if (isMoreToCome) this.targets.add(target);
+    }
+  }
+
+  /** Adds records of one journal to the batch. True if more of them can follow in the next one. */
+  private async take({ target, from, frames, end }: Portion, known: Known, batch: Batch): Promise<boolean> {
+    const { incarnation } = target;
+    const stop = (error: unknown) => stopAt(this.dependencies, incarnation, error);
+    let { foreignAborts } = from;
+    for (const scanned of frames) {
+      await this.throttle.spend(0);
+      if (scanned.type === "operation") {
+        const hasCommitted = await this.verdicts.hasCommitted(scanned.record, known).catch(stop);
+        if (hasCommitted === undefined) {
+          const why = new Error(`the batons do not tell whether ${scanned.record.operation} committed`);
+          this.dependencies.warn(`the rest of the journal ${incarnation} is compacted later`, why);
+          return false;
+        }
+        if (hasCommitted) {
+          batch.committed.push(scanned);
+          batch.before.set(scanned, batch.marks[incarnation] ?? from);
+        }
+      } else if (partsOf(scanned.operation).incarnation !== incarnation)
+        foreignAborts = [...foreignAborts, scanned.operation];
+      batch.marks[incarnation] = { at: scanned.next, isOver: false, foreignAborts };
+    }
+    if (end === "lost")
+      batch.marks[incarnation] = { at: latest(target.at, frames.at(-1)?.next, from.at), isOver: false, foreignAborts };
+    if ((end === "target" || end === "lost") && target.isLast)
+      batch.marks[incarnation] = { ...(batch.marks[incarnation] ?? from), isOver: true };
+    return end === "full";
+  }
+
+  private async write(manifest: Manifest, { committed, marks }: Batch, before: Heads): Promise<void> {
+    const { store, warn } = this.dependencies;
+    const damaged: string[] = [];
+    const generation = manifest.format === 3 ? manifest.generation + 1 : 0;
+    const changes = committed.flatMap(({ record }) =>
+      record.changes.map((change) => ({ record: { ...record, changes: [change] }, generation })),
+    );
+    const paths = Map.groupBy(changes, (each) => changeIn(each).path);
+    const expiry = this.steps.isTight ? this.steps.expiry : undefined;
+    const records = committed.map(({ record }) => record);
+    const going =
+      expiry && expiredUnpacked(withCarried(manifest, records), paths, { tree: expiry.tree, nowMs: this.nowMs });
+    const keptBytes = changes.reduce((sum, each) => sum + (going?.has(each) ? 0 : bytesToPack(each.record)), 0);
+    if (committed.length > 1) this.steps.assertFits(keptBytes);
+    await using pack = await NewPack.begin(this.dependencies, manifest, 3, this.throttle, this.nowMs);
+    const layouts = new Layouts(this.dependencies.archive.packs, manifest);
+    const loans = new NewLoans(store, layouts, pack, records);
+    const sorted = [...paths.keys()].sort();
+    const inOrder = (path: FilePath): Content[] =>
+      (paths.get(path) ?? [])
+        .map(changeIn)
+        .sort((left, right) => left.revision - right.revision)
+        .flatMap(({ content }) => content ?? []);
+    await using ahead = new ReadAhead(store, this.steps.isTight ? [] : sorted.flatMap(inOrder));
+    for (const path of sorted) {
+      const { kept = [], gone = [] } = Object.groupBy(paths.get(path) ?? [], (each) =>
+        going?.has(each) ? "gone" : "kept",
+      );
+      const gaps = gone.map(gapOf);
+      for (const { record } of gone) if (hasObjects(record)) pack.keepReceipt(record.operation);
+      // Before the pack counts, as in a rewrite.
+      if (gaps.length > 0)
+        await this.dependencies.forget(path, [...new Set(gaps.flatMap(({ first, last }) => [first, last]))]);
+      await pack.addPath(path, kept, gaps, async (content, of, which) => {
+        const borrowed = await loans.add(idOf(of.record, which), content);
+        if (borrowed) return borrowed;
+        const object = this.steps.isTight && (await objectToLeave(this.dependencies, manifest, of.record, content));
+        if (object) return pack.leave(content, object);
+        const added = await pack.addContent(content, () => ahead.read(content), true);
+        if (!(added instanceof Error)) return added;
+        const copy = await liveCopyOf(this.dependencies.volume, content, path);
+        const saved = copy && (await pack.addContent(content, copy));
+        if (saved && !(saved instanceof Error)) {
+          warn("a damaged content was packed from the live file", new HistoryDamagedError(added.message));
+          return saved;
+        }
+        if ("object" in content.body) damaged.push(objectNameOf(content.body.object));
+        const { revision } = idOf(of.record, which);
+        warn("a content cannot be packed", new RevisionCorruptError({ path, revision, where: added.message }, added));
+        return "lost";
+      });
+    }
+    for (const each of committed) {
+      const { incarnation, sequence } = partsOf(each.record.operation);
+      await this.throttle.spend(0);
+      pack.addReceipt(each);
+      pack.addSpan(incarnation, { first: sequence, last: sequence, record: each.sequence });
+    }
+    const heads = manifest.heads && [...paths].map(([path, own]) => headAfter(manifest, before.get(path), own));
+    const expired = [...(going?.values() ?? [])];
+    await pack.publish((now) => {
+      assertStillExpired(now, manifest.policies, expired);
+      return { ...marked(withCarried(now, records), marks), keptForRepair: [...now.keptForRepair, ...damaged] };
+    }, heads);
+    for (const change of expired) expiry?.onRemoved(change);
+  }
+}
+
+const latest = (...marks: (Mark | undefined)[]): Mark =>
+  marks.reduce<Mark>((most, mark) => (mark && mark.sequence > most.sequence ? mark : most), JOURNAL_START);
+
+/** The manifest with new marks. An abort is needed only as long as the record that it names can be read. */
+function marked(manifest: Manifest, marks: Batch["marks"]): Manifest {
+  const journals = { ...manifest.journals, ...marks };
+  for (const [incarnation, journal] of Object.entries(journals)) {
+    const foreignAborts = journal.foreignAborts.filter((each) => !journals[partsOf(each).incarnation]?.isOver);
+    journals[incarnation] = { ...journal, foreignAborts };
+  }
+  return { ...manifest, journals, sharing: manifest.sharing.filter((each) => !journals[each]?.isOver) };
+}

@@ -1,0 +1,67 @@
+import type { HistoryDependencies } from "../dependencies.js";
+import { type RetentionPlan, sumOf } from "../retention/plan.js";
+import type { ListedPack, Manifest, Tally } from "../store/manifest.js";
+import { hasExpired } from "../store/new-pack.js";
+import { mergesOf } from "./merges.js";
+import { keptBytesOf, type Steps } from "./steps.js";
+
+/** In the background, a pack is written anew when this share of it has expired, or after a day for less. */
+const EXPIRED_SHARE = 1 / 3;
+const DAY_MS = 24 * 3_600_000;
+
+/** For a run that may get only its first rewrite. */
+export interface Turn {
+  /** Whether another caller waits for the maintenance. */
+  isAwaited(): boolean;
+  /** The packs of which most has expired come first, instead of the merge of the most packs. */
+  readonly isForExpired: boolean;
+}
+
+/** What the choice needs of the run to which it belongs. */
+interface Run {
+  readonly steps: Steps;
+  readonly nowMs: number;
+  readonly damaged: ReadonlySet<string>;
+  readonly mended: ReadonlySet<string>;
+}
+
+/** Chooses the packs that a run writes anew, and their order. It changes nothing. */
+export class DueRewrites {
+  constructor(
+    private readonly dependencies: HistoryDependencies,
+    private readonly run: Run,
+  ) {}
+
+  /** The sources of each rewrite: several for a merge, else one. With `isEager`, any expired change is worth one. */
+  async of({ packs, heads }: Manifest, plan: RetentionPlan | undefined, isEager: boolean, turn?: Turn) {
+    const { steps, damaged, mended } = this.run;
+    // A call for one tree touches only the packs from which it removes something.
+    const isTended = ({ name }: ListedPack): boolean => !damaged.has(name) && !(heads && plan?.tree);
+    const groups = mergesOf(packs.filter(isTended), isEager, await steps.mergeBytesMax());
+    const merged = new Set(groups.flat());
+    for (const pack of packs.filter((each) => !merged.has(each))) {
+      const tally = plan?.tallyOf(pack);
+      if ((isEager && tally && !mended.has(pack.name)) || (isTended(pack) && (await this.isDue(pack, tally))))
+        groups.push([pack]);
+    }
+    const expiredIn = (pack: ListedPack): Tally | undefined => plan?.tallyOf(pack);
+    // Each rewrite makes room for the next, so those that keep the least come first.
+    if (steps.isTight)
+      return groups.sort((left, right) => keptBytesOf(left, expiredIn) - keptBytesOf(right, expiredIn));
+    if (!turn) return groups;
+    const gainOf = (group: ListedPack[]): number =>
+      turn.isForExpired ? (sumOf(group.map(expiredIn))?.changes ?? 0) : group.length;
+    return groups.sort((left, right) => gainOf(right) - gainOf(left));
+  }
+
+  /** Whether a pack alone is worth the copying in the background. */
+  async isDue(pack: ListedPack, expired: Tally | undefined): Promise<boolean> {
+    const { steps, nowMs } = this.run;
+    if (steps.isTight) return expired !== undefined;
+    if (await steps.mayGather([pack])) return true;
+    if (pack.requestMs > 0 && hasExpired(pack.requestMs, nowMs, this.dependencies)) return true;
+    if (!expired) return false;
+    const share = Math.max(expired.changes / pack.changes, expired.sizeBytes / Math.max(1, pack.logicalBytes));
+    return share >= EXPIRED_SHARE || pack.writtenMs + DAY_MS < nowMs;
+  }
+}

@@ -1,0 +1,398 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { OverloadedError } from "../../errors/index.js";
+import { HistoryDamagedError } from "../../storage/journal/packed.js";
+import { DoubtError } from "../../storage/protocol/found.js";
+import { isFull } from "../../volume/spending.js";
+import { DurabilityError } from "../../volume/volume.js";
+import type { FetchPack, HistoryDependencies } from "../dependencies.js";
+import { buildHeads } from "../heads/build.js";
+import { mergeTables, tablesToMerge } from "../heads/table-merges.js";
+import { expiredLoans } from "../loans/expired-loans.js";
+import { PackDamagedError, PackMissingError } from "../packs/pack.js";
+import { Throttle } from "../packs/throttle.js";
+import { Erasing } from "../purge/erasing.js";
+import { forgetsAny } from "../retention/deleted.js";
+import { RetentionPlan, sumOf } from "../retention/plan.js";
+import type { Policy } from "../retention/policy.js";
+import { Removals } from "../retention/removals.js";
+import type { Expired } from "../retention/retention.js";
+import { isVisitDue, Visit } from "../retention/visit.js";
+import { withoutExpired } from "../snapshots/keeping.js";
+import { fromPack, isPackDamage } from "../store/archive.js";
+import type { ListedPack, Manifest, Tally } from "../store/manifest.js";
+import { OvertakenError } from "../store/new-pack.js";
+import { Compaction } from "./compaction.js";
+import { DueRewrites, type Turn } from "./due-rewrites.js";
+import { type CopyOf, rewrite } from "./rewrite.js";
+import { liveCopyOf } from "./salvage.js";
+import { keptBytesOf, noRoomFor, Steps } from "./steps.js";
+import { Sweep } from "./sweep.js";
+
+const ATTEMPTS_MAX = 20;
+const RETRY_MS = 25;
+/** A pack of this size is written anew for a single deleted path. */
+const SMALL_PACK_BYTES = 8 * 1024 * 1024;
+
+/** The steps of one run over the history. Each may break off anywhere, and run beside those of another replica. */
+export class Maintenance {
+  readonly removed = new Removals();
+  bytesFreed = 0;
+  /** Whether retention has left work undone, because another caller waited for its turn. */
+  hasGivenWay = false;
+  /** Applies retention. Packing calls it between its steps while it has no room but the reserve. */
+  private makeRoom: (() => Promise<unknown>) | undefined;
+  readonly steps: Steps;
+  readonly throttle: Throttle;
+  readonly erasing: Erasing;
+  private readonly sweep: Sweep;
+  private readonly due: DueRewrites;
+  /** The damaged packs that this run has tried to write anew. */
+  private readonly mended = new Set<string>();
+  private hasBuilt = false;
+  /** By name: what has become of the packs that were written anew out of turn, because they borrow from another. */
+  private readonly successors = new Map<string, ListedPack>();
+
+  constructor(
+    private readonly dependencies: HistoryDependencies,
+    readonly nowMs: number,
+    /** Packs that this replica has found damaged. The background does not try them again. */
+    private readonly damaged: Set<string>,
+    private readonly signal: AbortSignal | undefined,
+    private readonly fetchPack?: FetchPack,
+  ) {
+    this.throttle = new Throttle(dependencies.limits.compactBytesPerSecond, signal);
+    this.sweep = new Sweep(dependencies);
+    this.steps = new Steps(dependencies);
+    this.due = new DueRewrites(dependencies, { steps: this.steps, nowMs, damaged, mended: this.mended });
+    this.erasing = new Erasing(dependencies, {
+      ...{ steps: this.steps, throttle: this.throttle, nowMs, damaged },
+      withRetries: (work) => this.withRetries(work),
+      under: (manifest, work) => this.under(manifest, work),
+      removeSources: () => this.removeSources(),
+      sweep: () => this.sweep.run(nowMs),
+      onRemoved: (changes, bytesFreed, isForgotten) => {
+        this.bytesFreed += bytesFreed;
+        if (isForgotten) this.removed.addPaths(changes);
+        else for (const change of changes) this.removed.add(change);
+      },
+    });
+  }
+
+  /** Lets packing apply retention to `tree` when the volume is full. `prune` does that for what is packed. */
+  mayExpire(tree: string, prune: () => Promise<unknown>): void {
+    this.makeRoom = () => this.withRetries(prune);
+    const onRemoved = (change: Expired): void => {
+      this.removed.add(change);
+      this.bytesFreed += change.sizeBytes;
+    };
+    this.steps.expiry = { tree, onRemoved };
+  }
+
+  /** Moves all that is resolved into packs, and removes the sources. */
+  async compact(): Promise<void> {
+    for (;;) {
+      try {
+        return await this.withRetries(() => this.packAll());
+      } catch (error) {
+        if (this.steps.shrink(error)) continue;
+        const { revisions } = this.removed;
+        if (isFull(error)) await this.makeRoom?.();
+        if (this.removed.revisions === revisions) throw error;
+        this.steps.widen();
+      }
+    }
+  }
+
+  private async packAll(): Promise<void> {
+    const { steps, nowMs } = this;
+    // The sweep comes first, since it may make the room that all else needs.
+    await steps.run(() => this.sweep.run(nowMs));
+    await this.tendTables();
+    const compaction = await Compaction.begin(this.dependencies, this.throttle, nowMs, steps, this.signal);
+    while (!compaction.isDone) {
+      // What fails here is reported when retention has its own turn.
+      if (await steps.isCramped()) await this.makeRoom?.().catch(() => undefined);
+      await steps.run(async () => {
+        const manifest = await this.manifest();
+        await this.under(manifest, compaction.step(manifest));
+        await this.sweep.run(nowMs);
+      });
+      await this.tendTables();
+    }
+  }
+
+  /** Builds the head tables anew if one was found damaged, and merges them: all if `isEager`. Throws OvertakenError. */
+  async tendTables(isEager = false): Promise<void> {
+    const { dependencies, throttle } = this;
+    const { tables } = dependencies.archive;
+    if (this.steps.isTight) return;
+    await this.mendTables();
+    const manifest = await this.manifest();
+    const { heads = [] } = manifest;
+    const sound = heads.slice(heads.findLastIndex(({ name }) => tables.isDamaged(name)) + 1);
+    const sources = isEager ? sound : tablesToMerge(sound);
+    if (sources.length < 2) return;
+    // As a merge of packs, it frees little, so it leaves half of the room to callers.
+    if (2 * sources.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0) > (await dependencies.reserve.freeBytes()))
+      return;
+    try {
+      await this.under(manifest, mergeTables(dependencies, manifest, sources, throttle));
+    } catch (error) {
+      await tables.note(error);
+      await this.mendTables();
+    }
+    await this.removeSources();
+  }
+
+  /** Builds tables that are damaged, or missing from format 3. The packs answer while that fails. A run tries once. */
+  private async mendTables(): Promise<void> {
+    const { dependencies } = this;
+    const manifest = await this.manifest();
+    const [damage] = dependencies.archive.tables.damageIn(manifest);
+    if (this.hasBuilt || manifest.format !== 3 || (manifest.heads && !damage)) return;
+    this.hasBuilt = true;
+    if (damage)
+      dependencies.warn(
+        "a head table is damaged",
+        new DoubtError(`A head table is built again from the packs, because ${damage.message}. Check the disk.`),
+      );
+    try {
+      await this.buildHeads(false);
+    } catch (error) {
+      if (!(error instanceof HistoryDamagedError)) throw error;
+      dependencies.warn("the head tables cannot be built again while a pack is damaged, too", error);
+    }
+  }
+
+  async buildHeads(acceptsLoss: boolean): Promise<void> {
+    await buildHeads(this.dependencies, { throttle: this.throttle, acceptsLoss });
+    await this.removeSources();
+  }
+
+  /** A plan that has judged nothing yet. `policies` and `aheadMs` are for a dry run. */
+  async plan(tree: string, policies?: readonly Policy[], aheadMs = 0): Promise<RetentionPlan> {
+    const now = await this.manifest();
+    const manifest = {
+      ...(aheadMs > 0 ? withoutExpired(now, this.nowMs + aheadMs) : now),
+      ...(policies && { policies }),
+    };
+    return new RetentionPlan(this.dependencies, manifest, tree, this.nowMs + aheadMs, this.throttle);
+  }
+
+  /** Finds what has expired in the background: among the paths that are due, or without head tables among all. */
+  async findExpired(plan: RetentionPlan): Promise<void> {
+    const { manifest } = plan;
+    // A visit writes, and would use up the room that the rewrites need.
+    if (!manifest.heads || this.steps.isTight)
+      return manifest.policies.some(({ keepAll }) => !keepAll) ? await this.survey(plan) : undefined;
+    if (!isVisitDue(manifest, this.nowMs)) return;
+    const visit = new Visit(this.dependencies, plan);
+    try {
+      await visit.run();
+    } catch (error) {
+      if (!(error instanceof DurabilityError) && (await this.manifest()).generation !== visit.generation)
+        throw new OvertakenError();
+      await this.dependencies.archive.tables.note(error);
+    }
+    await this.tendTables();
+  }
+
+  /** Forgets all deleted paths of `tree` whose time is over. */
+  async forget(tree: string): Promise<void> {
+    if (forgetsAny((await this.manifest()).policies)) await this.erasing.forgetLapsed(tree);
+  }
+
+  /** The same in the background, after `findExpired`: where it is worth the copying. True if the packs have changed. */
+  async forgetDue(plan: RetentionPlan): Promise<boolean> {
+    const { packs, policies, generation } = await this.manifest();
+    if (!forgetsAny(policies)) return false;
+    const due: ListedPack[] = [];
+    for (const pack of packs) {
+      const tally = plan.tallyOf(pack);
+      const isCheap = plan.hasMetLapsed && pack.sizeBytes <= SMALL_PACK_BYTES;
+      if (tally && (isCheap || (await this.due.isDue(pack, tally)))) due.push(pack);
+    }
+    // Without room there was no visit, and so there are no estimates.
+    await this.erasing.forgetLapsed("", this.steps.isTight ? undefined : due);
+    return (await this.manifest()).generation !== generation;
+  }
+
+  survey(plan: RetentionPlan, onExpired?: (change: Expired) => void): Promise<void> {
+    return this.under(plan.manifest, plan.survey(onExpired));
+  }
+
+  /** Merges packs and leaves out what has expired: all of it if `isEager`, or else where it is worth the copying. */
+  async shrink(plan: RetentionPlan | undefined, isEager: boolean, turn?: Turn): Promise<void> {
+    const first = await this.manifest();
+    const tallies = plan?.tallies ?? new Map();
+    if (first.packs.filter(({ name }) => tallies.has(name)).length < tallies.size) throw new OvertakenError();
+    const groups = await this.due.of(first, plan, isEager, turn);
+    const failures: unknown[] = [];
+    for (const group of groups) {
+      const sources = this.latest(group);
+      // A large capture leaves minutes of merges, and would stand still for them. The next run has them again.
+      const isMere = group.length > 1 && !sources.some((pack) => plan?.tallyOf(pack) || pack.looseBytes);
+      if (group !== groups[0] && turn?.isAwaited() && (isMere || this.giveWay())) continue;
+      const manifest = await this.manifest();
+      await this.steps.run(async () => {
+        try {
+          await this.under(manifest, this.replace(manifest, sources, plan, isEager));
+        } catch (error) {
+          if (error instanceof PackDamagedError || error instanceof PackMissingError) {
+            // The group needs a pack that is beyond help, and waits for its backup.
+            if (this.mended.has(error.pack)) return;
+            const own = sources.find(({ name }) => name === error.pack);
+            await this.mend(error, !own || plan?.tallyOf(own) !== undefined);
+            // The other packs of the group still have their turn.
+            throw new OvertakenError();
+          }
+          if (!this.steps.isTight || !isFull(error)) throw error;
+          const keptBytes = keptBytesOf(sources, (pack) => plan?.tallyOf(pack));
+          failures.push(noRoomFor(keptBytes, error));
+        }
+        await (sources.some(({ looseBytes }) => looseBytes) ? this.sweep.run(this.nowMs) : this.removeSources());
+      });
+    }
+    if (failures.length > 0) throw failures[0];
+  }
+
+  /** False on a full volume, where all others need the room that retention makes. */
+  giveWay(): boolean {
+    if (this.steps.isTight) return false;
+    this.hasGivenWay = true;
+    return true;
+  }
+
+  /** `waiting` are the packs whose rewrites wait for this one. */
+  private async replace(
+    first: Manifest,
+    group: ListedPack[],
+    plan: RetentionPlan | undefined,
+    isEager: boolean,
+    waiting: readonly ListedPack[] = [],
+  ): Promise<void> {
+    const { dependencies, nowMs, throttle } = this;
+    const { isTight } = this.steps;
+    const all = plan && group.some((each) => plan.tallyOf(each)) ? await plan.expiredIn(first, group) : [];
+    const { lending, heirs } = await expiredLoans(dependencies.archive.packs, first, all);
+    // The bytes of a lender only move to its heir. That makes no pack worth the copying, and needs room.
+    const tallyOf = (each: Expired): Tally =>
+      lending.has(each)
+        ? { changes: 0, sizeBytes: 0, atMs: nowMs }
+        : { changes: 1, sizeBytes: each.sizeBytes, atMs: nowMs };
+    const expired = isTight ? all.filter((each) => !lending.has(each)) : all;
+    const deferred = isTight ? sumOf([...lending].map(tallyOf)) : undefined;
+    const [pack, another] = group as [ListedPack, ListedPack?];
+    const exact = sumOf(expired.map(tallyOf));
+    if (plan && !another && !(isEager && exact) && !(await this.due.isDue(pack, exact)))
+      return await this.correct(plan, pack, exact ?? deferred);
+    // Expired heirs go first, or the bytes would be handed from each of them to the next.
+    const begun = [...waiting, ...group];
+    for (const heir of isTight ? [] : this.latestOf(heirs))
+      if (plan?.tallyOf(heir) && !this.latest(begun).some(({ name }) => name === heir.name))
+        await this.replace(await this.manifest(), [heir], plan, true, begun);
+    const [manifest, sources] = [heirs.size > 0 ? await this.manifest() : first, this.latest(group)];
+    const gathers = await this.steps.mayGather(sources);
+    const wanted = { sources, expired, deferred, plan, gathers, throttle, nowMs };
+    const { bytesFreed, written, replaced } = await rewrite(dependencies, manifest, wanted);
+    for (const [name, successor] of replaced) {
+      this.successors.set(name, successor);
+      plan?.rename(name, successor.name);
+    }
+    if (waiting.length > 0) this.successors.set(sources[0]!.name, written);
+    this.bytesFreed += bytesFreed;
+    for (const change of expired) this.removed.add(change);
+  }
+
+  private latest(packs: Iterable<ListedPack>): ListedPack[] {
+    return [...this.latestOf(packs)];
+  }
+
+  /** Looks each pack up when its turn comes. */
+  private *latestOf(packs: Iterable<ListedPack>): Generator<ListedPack> {
+    for (let pack of packs) {
+      while (this.successors.has(pack.name)) pack = this.successors.get(pack.name)!;
+      yield pack;
+    }
+  }
+
+  /** Replaces an estimate that was too high: it counted changes twice, or a policy or pin has come since. */
+  private async correct(plan: RetentionPlan, pack: ListedPack, expired: Tally | undefined): Promise<void> {
+    await this.dependencies.archive.manifests.update((now) => {
+      const at = now.packs.findIndex(({ name }) => name === pack.name);
+      const isSame = pack.expired && JSON.stringify(now.packs[at]?.expired) === JSON.stringify(pack.expired);
+      return isSame && plan.covers(now, pack) ? { ...now, packs: now.packs.with(at, { ...pack, expired }) } : undefined;
+    });
+  }
+
+  /**
+   * Fetches a damaged pack from the mirror, writes it anew from what is left of it, or else sets it aside: it stays listed,
+   * so that a backup can replace it. Its lost records are given up only if it `holdsUp` retention (I18).
+   */
+  private async mend(damage: PackDamagedError | PackMissingError, holdsUp: boolean): Promise<void> {
+    const { volume, warn } = this.dependencies;
+    const { result } = (await this.fetchPack?.(damage.pack, this.signal)) ?? {};
+    if (result === "fetched") return;
+    this.mended.add(damage.pack);
+    warn("a pack is damaged; compaction and retention go on with what is sound", fromPack(damage));
+    // Nothing is given up that the mirror may have, unless the volume needs the room.
+    if (result === "away" && !this.steps.isTight) return;
+    try {
+      await this.repack(damage.pack, (content, path) => liveCopyOf(volume, content, path), holdsUp);
+    } catch (error) {
+      if (error instanceof OvertakenError) this.mended.delete(damage.pack);
+      if (!isPackDamage(error) && !isFull(error)) throw error;
+      this.damaged.add(damage.pack);
+    }
+  }
+
+  async repack(name: string, copyOf: CopyOf, acceptsLoss = false): Promise<{ repaired: number; lost: number }> {
+    const { nowMs, throttle } = this;
+    const manifest = await this.manifest();
+    const sources = manifest.packs.filter((pack) => pack.name === name);
+    if (sources.length === 0) return { repaired: 0, lost: 0 };
+    const rewriting = rewrite(this.dependencies, manifest, {
+      expired: [],
+      sources,
+      copyOf,
+      acceptsLoss,
+      throttle,
+      nowMs,
+    });
+    const { repaired, lost } = await this.under(manifest, rewriting);
+    await this.removeSources();
+    return { repaired, lost };
+  }
+
+  /** Begins `work` again when another writer was first, and with the reserve when the volume is full. */
+  async withRetries<T>(work: () => Promise<T>, mapped: (error: unknown) => unknown = fromPack): Promise<T> {
+    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+      this.signal?.throwIfAborted();
+      if (attempt > 1) await sleep(attempt * RETRY_MS);
+      try {
+        return await work();
+      } catch (error) {
+        if (!(error instanceof OvertakenError) && !this.steps.tighten(error)) throw mapped(error);
+      }
+    }
+    throw new OverloadedError({ what: "attempts to change the history beside other replicas", limit: ATTEMPTS_MAX });
+  }
+
+  /** A failure means nothing once the generation has passed: a sweep may have removed the sources, or the new pack. */
+  async under<T>({ generation }: Manifest, work: Promise<T>): Promise<T> {
+    try {
+      return await work;
+    } catch (error) {
+      if (error instanceof DurabilityError) throw error;
+      throw (await this.manifest()).generation === generation ? error : new OvertakenError();
+    }
+  }
+
+  private async removeSources(): Promise<void> {
+    await this.sweep.removePacks((await this.dependencies.archive.manifests.durable()).manifest);
+  }
+
+  private async manifest(): Promise<Manifest> {
+    return (await this.dependencies.archive.manifests.current()).manifest;
+  }
+}

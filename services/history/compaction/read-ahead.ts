@@ -1,0 +1,65 @@
+import type { Content } from "../../model/content.js";
+import type { Store } from "../../storage/objects/store.js";
+
+/** So many objects, each of at most this size, are in memory before their turn. */
+const OBJECTS_MAX = 16;
+const OBJECT_BYTES_MAX = 1024 * 1024;
+
+const isSmallObject = ({ body, sizeBytes }: Content): boolean =>
+  "object" in body && !body.loan && sizeBytes <= OBJECT_BYTES_MAX;
+
+/**
+ * Reads small objects before a pack needs them. Each takes several calls, and each call waits for a turn of the event
+ * loop. One object after the other, a compaction would fall behind callers that write many at once.
+ */
+export class ReadAhead implements AsyncDisposable {
+  private readonly order: readonly Content[];
+  private readonly places: ReadonlyMap<Content, number>;
+  /** By place in `order`. Undefined after a failure, which the ordinary read then meets and reports. */
+  private readonly begun = new Map<number, Promise<Uint8Array[] | undefined>>();
+  private next = 0;
+
+  /** `contents` are in the order in which they are most likely read. */
+  constructor(
+    private readonly store: Pick<Store, "read">,
+    contents: readonly Content[],
+  ) {
+    this.order = contents.filter(isSmallObject);
+    this.places = new Map(this.order.map((content, place) => [content, place]));
+  }
+
+  async *read(content: Content): AsyncGenerator<Uint8Array> {
+    const place = this.places.get(content);
+    yield* (place !== undefined && (await this.take(place))) || this.store.read(content);
+  }
+
+  private async take(place: number): Promise<Uint8Array[] | undefined> {
+    for (this.next = Math.max(this.next, place); this.next < place + OBJECTS_MAX; this.next++) {
+      const content = this.order[this.next];
+      if (content) this.begun.set(this.next, this.readWhole(content));
+    }
+    let chunks: Uint8Array[] | undefined;
+    // The pack has passed over the earlier ones, since it had their bytes already.
+    for (const [at, reading] of this.begun) {
+      if (at > place) break;
+      const read = await reading;
+      if (at === place) chunks = read;
+      this.begun.delete(at);
+    }
+    return chunks;
+  }
+
+  private async readWhole(content: Content): Promise<Uint8Array[] | undefined> {
+    const chunks: Uint8Array[] = [];
+    try {
+      for await (const chunk of this.store.read(content)) chunks.push(chunk);
+      return chunks;
+    } catch {
+      return undefined;
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all(this.begun.values());
+  }
+}

@@ -1,0 +1,122 @@
+import type { IncarnationId, OperationId } from "../../model/operation.js";
+import type { OperationRecord, PathChange } from "../../model/record.js";
+import { FrameType } from "../../storage/journal/frame.js";
+import { gapAt } from "../../storage/journal/packed.js";
+import { JournalReader } from "../../storage/journal/reader.js";
+import { decodeOperation } from "../../storage/journal/record.js";
+import { isDamage } from "../../storage/protocol/heads.js";
+import type { Volume } from "../../volume/volume.js";
+import type { HistoryDependencies } from "../dependencies.js";
+import { PACKS_DIRECTORY, PackDamagedError, PackMissingError, PackRefusedError } from "../packs/pack.js";
+import { refOf } from "../packs/pack-file.js";
+import { changeIn } from "../store/archive.js";
+import { type ListedPack, type Manifest, packsOf } from "../store/manifest.js";
+import { markerOf } from "../store/tentative.js";
+
+/** The largest value that `recordBytesMax` may have had when a segment was written. */
+const RECORD_BYTES_MAX = 2 ** 30;
+
+/**
+ * Tells whether the volume has elsewhere all that a file holds which the manifest does not need (I19). So it is after a
+ * crash. It is not so when the file has come back from a backup, or when what took its place is lost.
+ */
+export class Redundancy {
+  /** The incarnations with a segment that is not redundant. Its records may name their objects. */
+  readonly doubted = new Set<string>();
+  private missing: Promise<ListedPack[]> | undefined;
+
+  constructor(
+    private readonly dependencies: HistoryDependencies,
+    private readonly manifest: Manifest,
+  ) {}
+
+  async ofPack(name: string): Promise<boolean> {
+    const { volume, archive } = this.dependencies;
+    // A capture has left it, and its revisions have never counted.
+    if (await volume.isThere(volume.control(`${PACKS_DIRECTORY}/${markerOf(name)}`))) return true;
+    // What it has of forgotten paths is in no other file, and is not lost.
+    if (this.manifest.forgottenPacks?.includes(name)) return (await this.missingPacks()).length === 0;
+    // It reads past damage, and raises no alarm: a power cut may have torn a pack that never counted.
+    const packs = archive.packs.fresh();
+    packs.onDamage = () => undefined;
+    try {
+      for await (const { changes } of packs.paths(await refOf(volume, name)))
+        for (const each of changes) if (!(await this.isHeld(each.record, changeIn(each)))) return false;
+      return true;
+    } catch (error) {
+      if (error instanceof PackMissingError) return true;
+      // A writer that dies leaves a torn pack, whose sources are all there.
+      if (error instanceof PackDamagedError) return (await this.missingPacks()).length === 0;
+      if (error instanceof PackRefusedError || isDamage(error)) return false;
+      throw error;
+    }
+  }
+
+  async ofSegment(incarnation: IncarnationId, segment: number): Promise<boolean> {
+    const isRedundant = await this.holdsAllOf(incarnation, segment);
+    if (!isRedundant) this.doubted.add(incarnation);
+    return isRedundant;
+  }
+
+  private async holdsAllOf(incarnation: IncarnationId, segment: number): Promise<boolean> {
+    try {
+      for await (const record of recordsIn(this.dependencies.volume, incarnation, segment))
+        for (const change of record.changes)
+          if (!(await this.isHeld(record, change)) && !(await this.hasFailed(record, change))) return false;
+      return true;
+    } catch (error) {
+      if (isDamage(error)) return false;
+      throw error;
+    }
+  }
+
+  /** Whether no pack is lost that may hold something of `operation`. */
+  async ofOperation(operation: OperationId): Promise<boolean> {
+    return packsOf({ ...this.manifest, packs: await this.missingPacks() }, operation).length === 0;
+  }
+
+  /** Whether a listed pack or a journal has the change, or retention has removed it. */
+  private async isHeld({ operation }: OperationRecord, { path, revision }: PathChange): Promise<boolean> {
+    const { journals, archive } = this.dependencies;
+    // First, because caches may answer for a pack that is gone.
+    if (!(await this.ofOperation(operation))) return false;
+    if (await journals.find(operation, path, revision)) return true;
+    return gapAt(await archive.gapsOf(path), revision) !== undefined;
+  }
+
+  /** Whether the change has not committed: the path has stayed at its base, or another operation made the revision. */
+  private async hasFailed({ operation }: OperationRecord, change: PathChange): Promise<boolean> {
+    const { batons, heads } = this.dependencies;
+    const { path, revision, baseOperation } = change;
+    const baton = await batons.look(path);
+    if (!baton || baton.last === baseOperation) return baton !== undefined;
+    let head = await heads.headAt(path, baton.last);
+    while (head && head.change.baseRevision >= revision) head = await heads.before(head.change);
+    return head !== undefined && !head.change.isLost && head.record.operation !== operation;
+  }
+
+  /** The listed packs that are gone or cut short, unless another replica has replaced them meanwhile. */
+  private missingPacks(): Promise<ListedPack[]> {
+    const { volume, archive } = this.dependencies;
+    const search = async (): Promise<ListedPack[]> => {
+      const gone = new Set<string>();
+      for (const { name, sizeBytes } of this.manifest.packs)
+        if ((await volume.stat(volume.control(`${PACKS_DIRECTORY}/${name}`)))?.sizeBytes !== sizeBytes) gone.add(name);
+      return (await archive.manifests.current()).manifest.packs.filter(({ name }) => gone.has(name));
+    };
+    this.missing ??= search();
+    return this.missing;
+  }
+}
+
+/** The sound records of one segment, also before the mark. */
+export async function* recordsIn(
+  volume: Volume,
+  incarnation: IncarnationId,
+  segment: number,
+): AsyncGenerator<OperationRecord> {
+  const span = { from: { sequence: undefined, segment, offset: 0 }, isOneSegment: true };
+  const reader = new JournalReader(volume, incarnation, RECORD_BYTES_MAX, "salvaging", span);
+  for await (const frames of reader.readOn())
+    for (const { type, payload } of frames) if (type === FrameType.operation) yield decodeOperation(payload);
+}

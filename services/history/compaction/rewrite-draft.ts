@@ -1,0 +1,72 @@
+/**
+ * A rewrite may take longer than the pause between two compactions of other replicas. So it writes a draft, which belongs
+ * to no generation, and gives it the name of the present one at the end. That holds as long as packs were only added.
+ */
+import { isDeepStrictEqual } from "node:util";
+import type { OperationId } from "../../model/operation.js";
+import { renameOnce } from "../../volume/repeats.js";
+import type { HistoryDependencies } from "../dependencies.js";
+import { DRAFT, discard } from "../heads/new-table.js";
+import { loansFrom } from "../loans/borrowers.js";
+import { PACKS_DIRECTORY } from "../packs/pack.js";
+import type { Expired } from "../retention/retention.js";
+import type { ListedPack, Manifest } from "../store/manifest.js";
+import { OvertakenError } from "../store/new-pack.js";
+
+const NAME = /^draft\.([0-9A-Z]{26}\.[0-9]+)\.([0-9]+)\.rewrite$/;
+
+export const draftNameOf = (operation: OperationId, { erasures = 0 }: Manifest): string =>
+  `${DRAFT}.${operation}.${erasures}.rewrite`;
+
+export const isRewriteDraft = (name: string): boolean => NAME.test(name);
+
+/** Whether `name` is a draft that began before an erasure. It may hold erased revisions, and can never count. */
+export const isErasedDraft = (name: string, { erasures = 0 }: Manifest): boolean =>
+  Number(NAME.exec(name)?.[2] ?? erasures) < erasures;
+
+/** The name under which a draft may follow `generation`. Any other name stays as it is. */
+export const nameIn = (generation: number, name: string): string => name.replace(NAME, `${generation}.$1`);
+
+/** What a draft was made from. */
+export interface Origin {
+  readonly manifest: Manifest;
+  /** The names of the packs that it replaces. */
+  readonly sources: ReadonlySet<string>;
+  /** The changes that are about to be removed, from any pack. */
+  readonly going: readonly Expired[];
+}
+
+/** Renames a finished draft durably, so that it can follow `generation`, or else removes it. Throws OvertakenError. */
+export async function bringForward(dependencies: HistoryDependencies, draft: ListedPack, origin: Origin) {
+  const { volume, archive } = dependencies;
+  const placeOf = ({ name }: ListedPack) => volume.control(`${PACKS_DIRECTORY}/${name}`);
+  let pack = draft;
+  try {
+    // After a power cut, a pack that is ahead of the manifest would prove a loss.
+    const { manifest } = await archive.manifests.durable();
+    const { generation } = manifest;
+    if (generation !== origin.manifest.generation && !(await stillFits(dependencies, origin, manifest)))
+      throw new OvertakenError();
+    pack = { ...draft, name: nameIn(generation, draft.name) };
+    await renameOnce(volume, placeOf(draft), placeOf(pack));
+    await volume.syncDirectory(volume.control(PACKS_DIRECTORY));
+    return { pack, generation };
+  } catch (error) {
+    // A failure here would hide the first one. The next sweep removes a file that stays.
+    await discard(dependencies, [draft, pack]).catch(() => undefined);
+    throw error;
+  }
+}
+
+async function stillFits({ archive }: HistoryDependencies, origin: Origin, now: Manifest): Promise<boolean> {
+  const { manifest, sources, going } = origin;
+  const added = new Map(now.packs.map((pack) => [pack.name, pack]));
+  for (const { name, expired } of manifest.packs) {
+    // The draft lacks what a visit has counted since (H14).
+    if (sources.has(name) && !isDeepStrictEqual(added.get(name)?.expired, expired)) return false;
+    // The draft may borrow from any pack that counted (H15).
+    if (!added.delete(name)) return false;
+  }
+  const loans = await loansFrom(archive.packs, { ...now, packs: [...added.values()] }, going);
+  return now.format === manifest.format && loans.length === 0;
+}

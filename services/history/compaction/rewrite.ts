@@ -1,0 +1,199 @@
+import type { Content } from "../../model/content.js";
+import type { FilePath } from "../../model/path.js";
+import { tightHeap } from "../../model/tight-heap.js";
+import type { HistoryDependencies } from "../dependencies.js";
+import { publish } from "../heads/new-table.js";
+import { loansFrom, memberOf } from "../loans/borrowers.js";
+import { Layouts } from "../loans/layouts.js";
+import { type AddWhole, Relending } from "../loans/relending.js";
+import { PACKS_DIRECTORY, type PackedChange, type PackedPath } from "../packs/pack.js";
+import type { StoredPath } from "../packs/stored-path.js";
+import type { Throttle } from "../packs/throttle.js";
+import { halvesOf } from "../purge/halves.js";
+import { type RetentionPlan, sumOf } from "../retention/plan.js";
+import { assertStillExpired, type Expired } from "../retention/retention.js";
+import { changeIn } from "../store/archive.js";
+import { objectOf, objectsOf } from "../store/loose.js";
+import type { ListedPack, Manifest, Tally } from "../store/manifest.js";
+import { type Bytes, gapOf, idOf, NewPack, OvertakenError, successorOf } from "../store/new-pack.js";
+import { fromReceipt } from "../store/receipt.js";
+import { bringForward, draftNameOf } from "./rewrite-draft.js";
+import { salvageTables } from "./salvage.js";
+
+/** A rewrite of more paths keeps the heap tight. */
+const TIGHT_PATHS = 8_000;
+
+/** Finds another copy of a damaged content. Its bytes are checked when they are read. */
+export type CopyOf = (content: Content, path: FilePath) => Promise<Bytes | undefined>;
+
+export interface Rewrite {
+  readonly sources: readonly ListedPack[];
+  /** The changes of the sources to leave out, and the plan by which they have expired. */
+  readonly expired: readonly Expired[];
+  readonly plan?: RetentionPlan | undefined;
+  /** The expired changes of the sources that stay for now. */
+  readonly deferred?: Tally | undefined;
+  /** The revisions go whatever the policies say, and may be one of the two of a change. */
+  readonly isErasure?: boolean;
+  /** Paths to leave out without a gap. Only under an offer (forgetting.ts). */
+  readonly forgotten?: ReadonlySet<FilePath>;
+  /** Without it, any damage fails the rewrite. */
+  readonly copyOf?: CopyOf;
+  /** False leaves loose contents in their objects. */
+  readonly gathers?: boolean;
+  /** With `copyOf`: goes on without the changes of damaged tables even if none of them can be saved. */
+  readonly acceptsLoss?: boolean;
+  readonly throttle: Throttle;
+  readonly nowMs: number;
+}
+
+/**
+ * Replaces packs by one: that is how packs are merged, revisions removed and damage repaired. Throws OvertakenError.
+ *
+ * Any revision may be left out but the newest packed one of a path, from which a record in a journal may borrow. Other
+ * packs that borrow from one are written anew first, and `replaced` has their successors by their old names. The last
+ * step counts only if no new borrower has come (H15).
+ */
+export async function rewrite(dependencies: HistoryDependencies, first: Manifest, wanted: Rewrite) {
+  const names = new Set(wanted.sources.map(({ name }) => name));
+  const { manifest, bytesFreed, replaced } = await handOver(dependencies, first, names, wanted);
+  const last = await replace(dependencies, manifest, wanted, wanted.expired);
+  return { ...last, bytesFreed: bytesFreed + last.bytesFreed, replaced };
+}
+
+/** Writes the packs anew that borrow from what has expired, but for those of `names`. Returns the manifest after that. */
+export async function handOver(
+  dependencies: HistoryDependencies,
+  first: Manifest,
+  names: ReadonlySet<string>,
+  wanted: Pick<Rewrite, "expired" | "throttle" | "nowMs">,
+) {
+  const { packs, manifests } = dependencies.archive;
+  const replaced = new Map<string, ListedPack>();
+  let [manifest, bytesFreed] = [first, 0];
+  for (const borrowing of new Set((await loansFrom(packs, first, wanted.expired)).map(({ pack }) => pack))) {
+    if (names.has(borrowing.name)) continue;
+    const { throttle, nowMs } = wanted;
+    const alone = { sources: [borrowing], expired: [], gathers: false, throttle, nowMs };
+    const handed = await replace(dependencies, manifest, alone, wanted.expired);
+    replaced.set(borrowing.name, handed.written);
+    bytesFreed += handed.bytesFreed;
+    ({ manifest } = await manifests.current());
+    if (manifest.generation !== handed.generation) throw new OvertakenError();
+  }
+  return { manifest, bytesFreed, replaced };
+}
+
+/** Writes one pack in the place of the sources. Nothing in it borrows from a change that is `going`. */
+async function replace(
+  dependencies: HistoryDependencies,
+  manifest: Manifest,
+  wanted: Rewrite,
+  going: readonly Expired[],
+) {
+  const { sources, expired, plan, isErasure, throttle, nowMs } = wanted;
+  const names = new Set(sources.map(({ name }) => name));
+  if (manifest.packs.filter(({ name }) => names.has(name)).length < names.size) throw new OvertakenError();
+  const operation = dependencies.incarnation.nextOperation();
+  const name = draftNameOf(operation, manifest);
+  await using draft = await NewPack.begin(dependencies, manifest, 9, throttle, nowMs, operation, name);
+  const { found, isNewlyLost } = await copyInto(draft, dependencies, manifest, wanted, memberOf(going));
+  const origin = { manifest, sources: names, going };
+  const { pack: written, generation } = await bringForward(dependencies, await draft.finish(), origin);
+  await publish(dependencies, [written], (before) => {
+    const now = successorOf(before, generation);
+    assertStillExpired(now, isErasure ? now.policies : plan?.manifest.policies, expired);
+    const damaged = isNewlyLost ? [...names].map((name) => `${PACKS_DIRECTORY}/${name}`) : [];
+    const others = now.packs.filter(({ name }) => !names.has(name));
+    const erasures = isErasure ? (now.erasures ?? 0) + 1 : now.erasures;
+    return { ...now, packs: [...others, written], erasures, keptForRepair: [...now.keptForRepair, ...damaged] };
+  });
+  return {
+    ...found,
+    written,
+    /** The first one in which `written` counts. */
+    generation: generation + 1,
+    bytesFreed: sources.reduce((sum, source) => sum + storedBytesOf(source), -storedBytesOf(written)),
+  };
+}
+
+/** Copies into `pack` what stays of the sources. */
+export async function copyInto(
+  pack: NewPack,
+  dependencies: HistoryDependencies,
+  manifest: Manifest,
+  wanted: Rewrite,
+  isGoing: ReturnType<typeof memberOf>,
+) {
+  const { sources, expired, plan, copyOf, throttle } = wanted;
+  const { packs } = dependencies.archive;
+  const names = new Set(sources.map(({ name }) => name));
+  const paths = new Map<FilePath, (PackedPath | StoredPath)[]>();
+  const salvaged = new Map<ListedPack, Awaited<ReturnType<typeof salvageTables>>>();
+  for (const source of sources) {
+    if (copyOf) salvaged.set(source, await salvageTables(packs, source, throttle, wanted.acceptsLoss ?? false));
+    for await (const each of salvaged.get(source)?.paths ?? packs.storedPaths(source, { throttle })) {
+      const { path } = each;
+      paths.set(path, [...(paths.get(path) ?? []), each]);
+    }
+  }
+  using _tight = paths.size > TIGHT_PATHS ? tightHeap() : undefined;
+  const going = Map.groupBy(expired, ({ path }) => path);
+  const found = { repaired: 0, lost: [...salvaged.values()].reduce((sum, { lost }) => sum + lost, 0) };
+  let isNewlyLost = [...salvaged.values()].some(({ isDamaged }) => isDamaged);
+
+  const addWhole: AddWhole = async (content, path, bytes) => {
+    const own = bytes && (await pack.addContent(content, bytes, true));
+    if (own && !(own instanceof Error)) return own;
+    if (own && !copyOf) throw own;
+    const copy = await copyOf?.(content, path);
+    const added = copy && (await pack.addContent(content, copy));
+    const isLost = !added || added instanceof Error;
+    found[isLost ? "lost" : "repaired"] += 1;
+    isNewlyLost ||= isLost && own !== undefined;
+    return isLost ? "lost" : added;
+  };
+  const hasCopy = copyOf && (async (content: Content, path: FilePath) => (await copyOf(content, path)) !== undefined);
+  const relending = new Relending(new Layouts(packs, manifest), pack, { isGoing, addWhole, hasCopy, throttle });
+  const parted = new Set<PackedChange>();
+  const add = async (content: Content, of: PackedChange, which: "body" | "externalBody") => {
+    // The receipt leads a sweep to a loose content, and knows only the change as a whole.
+    const object = wanted.gathers === false && !parted.has(of) && objectOf(of[which]);
+    return object ? pack.leave(content, object) : await relending.add(idOf(of.record, which), content, of[which]);
+  };
+  for (const path of [...paths.keys()].sort()) {
+    const held = paths.get(path)!.map((each) => ("decode" in each ? each.decode() : each));
+    paths.delete(path);
+    const revisions = new Set(going.get(path)?.flatMap(({ first, last }) => [first, last]));
+    const changes = held
+      .flatMap((each) => each.changes)
+      .flatMap((each) => {
+        const { external, revision } = changeIn(each);
+        if (!external || revisions.has(revision) === revisions.has(revision - 1)) return each;
+        const halves = halvesOf(each);
+        for (const half of halves) parted.add(half);
+        return halves;
+      });
+    const isForgotten = wanted.forgotten?.has(path);
+    const { kept = [], gone = [] } = Object.groupBy(changes, (each) =>
+      isForgotten || revisions.has(changeIn(each).revision) ? "gone" : "kept",
+    );
+    for (const each of gone) if (objectsOf(each).length > 0) pack.keepReceipt(each.record.operation);
+    if (isForgotten) continue;
+    const gaps = held.flatMap(({ ranges }) => ranges.filter(({ isRemoved }) => isRemoved));
+    await pack.addPath(path, kept, [...gaps, ...gone.map(gapOf)], add);
+    // Before the pack counts, so that a crash leaves nothing in Redis. Readers find a packed revision without it.
+    if (revisions.size > 0) await dependencies.forget(path, [...revisions]);
+  }
+  for (const source of sources) {
+    for await (const stored of salvaged.get(source)?.receipts ?? packs.receipts(source, { throttle }))
+      pack.addReceipt(fromReceipt(stored));
+    for (const [incarnation, span] of Object.entries(source.spans)) pack.addSpan(incarnation, span);
+  }
+  // The entries of these paths no longer lead retention to what has expired, so only the estimate remembers it.
+  const left = manifest.packs.filter((each) => names.has(each.name) && !plan?.covers(manifest, each));
+  pack.expired = sumOf([...left.map((each) => each.expired), wanted.deferred]);
+  return { found, isNewlyLost };
+}
+
+export const storedBytesOf = ({ sizeBytes, looseBytes = 0 }: ListedPack): number => sizeBytes + looseBytes;

@@ -1,0 +1,59 @@
+/** What a rewrite or a compaction can save of damaged sources (I18). */
+import { type Content, sameBytes } from "../../model/content.js";
+import type { FilePath } from "../../model/path.js";
+import type { OperationRecord } from "../../model/record.js";
+import { digestOf, readHandle } from "../../storage/objects/store.js";
+import { codeOf, NotPlainError, type Volume } from "../../volume/volume.js";
+import type { PackDamagedError, PackedPath } from "../packs/pack.js";
+import type { Packs } from "../packs/packs.js";
+import { salvageTable } from "../packs/salvaged-table.js";
+import type { Throttle } from "../packs/throttle.js";
+import { EMPTY, type ListedPack, packsOf } from "../store/manifest.js";
+import type { Bytes } from "../store/new-pack.js";
+import { keepObjects } from "./remains.js";
+
+const changesIn = (paths: readonly PackedPath[]): number => paths.reduce((sum, { changes }) => sum + changes.length, 0);
+
+/**
+ * The tables of a pack without their damaged blocks, and with the changes that its receipts still tell. `lost` counts the
+ * changes and blocks of receipts that are gone. Unless it `acceptsLoss`, it throws where changes are lost and none was
+ * saved: the pack is better left where a backup can replace it.
+ */
+export async function salvageTables(packs: Packs, pack: ListedPack, throttle: Throttle, acceptsLoss: boolean) {
+  const damages: PackDamagedError[] = [];
+  const scan = { throttle, onDamage: (error: PackDamagedError) => damages.push(error) };
+  const receipts: OperationRecord[] = [];
+  for await (const receipt of packs.receipts(pack, scan)) receipts.push(receipt);
+  const receiptBlocks = damages.splice(0).length;
+  const sound: PackedPath[] = [];
+  for await (const path of packs.paths(pack, scan)) sound.push(path);
+  const saved = damages.length > 0 ? await salvageTable(packs, pack, { sound, receipts }, throttle) : [];
+  const paths = [...sound, ...saved];
+  const lostChanges = Math.max(0, pack.changes - changesIn(paths));
+  if (lostChanges > 0 && saved.length === 0 && damages[0] && !acceptsLoss) throw damages[0];
+  // Only the lost entries knew which contents the pack has left in their objects.
+  if (damages.length > 0 && pack.looseBytes)
+    await keepObjects(packs.volume, (operation) => packsOf({ ...EMPTY, packs: [pack] }, operation).length > 0);
+  return { paths, receipts, lost: lostChanges + receiptBlocks, isDamaged: damages.length + receiptBlocks > 0 };
+}
+
+/** The live file at `path`, if it has the bytes of `content`. If it changes later, the reader's digest shows that. */
+export async function liveCopyOf(volume: Volume, content: Content, path: FilePath): Promise<Bytes | undefined> {
+  const open = async () => {
+    try {
+      await using live = await volume.locate(path);
+      return await volume.openRead(live);
+    } catch (error) {
+      if (error instanceof NotPlainError || ["ENOENT", "ENOTDIR", "EACCES"].includes(codeOf(error) ?? ""))
+        return undefined;
+      throw error;
+    }
+  };
+  await using handle = await open();
+  if (!handle || (await handle.stat()).sizeBytes !== content.sizeBytes) return undefined;
+  if (!sameBytes(await digestOf(handle, content.sizeBytes), content.sha256)) return undefined;
+  return async function* () {
+    await using again = await open();
+    if (again) yield* readHandle(again, 0, content.sizeBytes);
+  };
+}

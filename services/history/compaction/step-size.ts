@@ -1,0 +1,26 @@
+/** Sizes that keep each step of compaction and retention within the reserve of the volume (I20). */
+import type { Manifest } from "../store/manifest.js";
+
+/** How many segments of journals a step can pack. */
+export const SEGMENTS_IN_STEP = 4;
+/** What a step writes beside contents: tables, and the manifest. */
+const OVERHEAD = 1.125;
+
+/** The most that the contents of one pack may take. A single change may be larger. */
+export const packBytesOf = ({ stepBytes }: { readonly stepBytes: number }): number => stepBytes / OVERHEAD;
+
+/** The size of a segment that fills its zeroed space. */
+export function segmentBytesOf(
+  stepBytes: number,
+  {
+    journalGrowBytes,
+    journalReserveBytes,
+  }: { readonly journalGrowBytes: number; readonly journalReserveBytes: number },
+): number {
+  const grows = Math.max(1, Math.floor(stepBytes / SEGMENTS_IN_STEP / journalGrowBytes));
+  return Math.max(journalGrowBytes / 2, grows * journalGrowBytes - journalReserveBytes);
+}
+
+/** What it takes to write the largest pack anew, or to pack `journalBytes` of records. */
+export const neededBytesOf = ({ packs }: Manifest, journalBytes: number): number =>
+  Math.ceil(OVERHEAD * packs.reduce((most, { sizeBytes }) => Math.max(most, sizeBytes), journalBytes));

@@ -1,0 +1,100 @@
+import { VolumeFullError } from "../../errors/index.js";
+import { fromReserve, isFull } from "../../volume/spending.js";
+import type { HistoryDependencies } from "../dependencies.js";
+import type { Expired } from "../retention/retention.js";
+import type { ListedPack, Tally } from "../store/manifest.js";
+import { packBytesOf } from "./step-size.js";
+
+/** A step that does not fit is followed by one of this share of its size, down to about one record. */
+const SHRINK = 1 / 4;
+const STEP_BYTES_MIN = 16 * 1024;
+const STEP_BYTES_MAX = 64 * 1024 * 1024;
+
+/**
+ * The size of the steps of one run, which follows the room that they find (I20).
+ *
+ *     roomy   a step may write as much as the reserve holds, and uses none of it
+ *       ↓     a step finds the volume full
+ *     tight   steps use the reserve, merge nothing, and copy neither objects nor what has expired; a failure makes them smaller
+ */
+export class Steps {
+  isTight = false;
+  /** Set if the run applies retention. Tight steps then leave out what has expired in `tree`, and report that. */
+  expiry: { readonly tree: string; onRemoved(change: Expired): void } | undefined;
+  /** How many packs' worth of records such a step takes. Each step costs spares, so it tries many at first. */
+  private reach = 16;
+  /** The most that a step copies from journals. */
+  recordBytesMax = Number.POSITIVE_INFINITY;
+
+  constructor(private readonly dependencies: Pick<HistoryDependencies, "reserve">) {}
+
+  get packBytesMax(): number {
+    return packBytesOf(this.dependencies.reserve);
+  }
+
+  run<T>(step: () => Promise<T>): Promise<T> {
+    return this.isTight ? fromReserve(step) : step();
+  }
+
+  /** Whether the work that has failed with `error` may succeed in other steps. */
+  tighten(error: unknown): boolean {
+    if (!isFull(error) || this.isTight) return false;
+    this.isTight = true;
+    return true;
+  }
+
+  /** Whether packing, which has failed with `error` in tight steps, may succeed in smaller ones. */
+  shrink(error: unknown): boolean {
+    if (!isFull(error) || this.recordBytesMax <= STEP_BYTES_MIN) return false;
+    if (this.contentBytesMax > this.packBytesMax) this.reach *= SHRINK;
+    else this.recordBytesMax = SHRINK * Math.min(this.recordBytesMax, this.packBytesMax, STEP_BYTES_MAX);
+    return true;
+  }
+
+  /** The most that the contents of a step's records may add up to, the expired ones included. */
+  get contentBytesMax(): number {
+    return this.packBytesMax * (this.isTight && this.expiry ? this.reach : 1);
+  }
+
+  /** Throws, before anything is written, if a step has reached so far that what it keeps is too much for a pack. */
+  assertFits(keptBytes: number): void {
+    if (this.contentBytesMax > this.packBytesMax && keptBytes > this.packBytesMax) throw new VolumeFullError(undefined);
+  }
+
+  /** Call this when room was freed. */
+  widen(): void {
+    this.recordBytesMax = Number.POSITIVE_INFINITY;
+  }
+
+  /** The largest pack that a merge may make. It frees little, so it leaves half of the room to callers. */
+  async mergeBytesMax(): Promise<number> {
+    return this.isTight ? 0 : Math.min(this.packBytesMax, (await this.dependencies.reserve.freeBytes()) / 2);
+  }
+
+  /** Whether the room outside the reserve holds no step. */
+  async isCramped(): Promise<boolean> {
+    return this.isTight && (await this.dependencies.reserve.freeBytes()) < this.packBytesMax;
+  }
+
+  /** Whether the contents that `packs` have left in objects can be packed now, with as much room to spare. */
+  async mayGather(packs: readonly ListedPack[]): Promise<boolean> {
+    const looseBytes = packs.reduce((sum, pack) => sum + (pack.looseBytes ?? 0), 0);
+    return looseBytes > 0 && !this.isTight && (await this.dependencies.reserve.freeBytes()) > 2 * looseBytes;
+  }
+}
+
+/** About how much a rewrite of `packs` has to write. */
+export function keptBytesOf(packs: readonly ListedPack[], expiredIn: (pack: ListedPack) => Tally | undefined): number {
+  let keptBytes = 0;
+  for (const pack of packs)
+    keptBytes += Math.min(pack.sizeBytes, pack.logicalBytes - (expiredIn(pack)?.sizeBytes ?? 0));
+  return keptBytes;
+}
+
+export function noRoomFor(keptBytes: number, cause: unknown): VolumeFullError {
+  const mib = Math.ceil(keptBytes / 1024 ** 2) || 1;
+  const what = `One pack cannot be pruned: what has to be copied out of it, about ${mib} MiB or a whole file, fits neither into the volume nor into its reserve. Other packs may have been pruned.`;
+  const advice = "choose a policy that keeps less, delete files or make room, then try again";
+  const error = new VolumeFullError(cause);
+  return Object.assign(error, { message: `${what} To go on, ${advice}.` });
+}

@@ -1,0 +1,233 @@
+import { eachOf } from "../../model/each.js";
+import { type IncarnationId, isIncarnationId, partsOf } from "../../model/operation.js";
+import { andMore } from "../../monitoring/incidents/incident.js";
+import { journalDirectory, segmentOf } from "../../storage/journal/position.js";
+import { ownerOf } from "../../storage/objects/store.js";
+import { DoubtError, keepFound } from "../../storage/protocol/found.js";
+import { namesIn, removeTree } from "../../storage/protocol/names.js";
+import { unlessFull } from "../../volume/spending.js";
+import { unless } from "../../volume/volume.js";
+import { claimOf, isUncommitted } from "../claims/tree-claim.js";
+import { TREES } from "../claims/workplace.js";
+import { isClosed } from "../coordination/members.js";
+import type { HistoryDependencies } from "../dependencies.js";
+import { DRAFT } from "../heads/new-table.js";
+import { PACKS_DIRECTORY } from "../packs/pack.js";
+import { withoutExpired } from "../snapshots/keeping.js";
+import { assertCurrent } from "../store/evidence.js";
+import { isLoose } from "../store/loose.js";
+import { type Manifest, packsOf } from "../store/manifest.js";
+import { MANIFESTS, numberOf } from "../store/manifests.js";
+import { isMarkerOfAny } from "../store/tentative.js";
+import { hasLostEnd } from "./lost-ends.js";
+import { Redundancy } from "./redundancy.js";
+import { keepUnrecorded } from "./remains.js";
+import { isErasedDraft, isRewriteDraft } from "./rewrite-draft.js";
+
+type NameTest = (name: string) => Promise<boolean> | boolean;
+
+/** How long the hold of a closed incarnation lasts, for the replica that takes its restore over. */
+const HOLD_MS = 3_600_000;
+/** One after the other, the removal of objects would take as long as busy callers take to write them. */
+const SHARDS_PARALLEL = 8;
+
+/**
+ * Removes what a durable manifest has made unnecessary (H7, H8). That stays unnecessary under every later manifest, so
+ * a sweep may come late, break off, or run beside others. This replica must not be writing a pack meanwhile.
+ *
+ * A file that the manifest of the last sweep still needed has just been replaced, and goes. Any other was left by a crash
+ * or has come from a backup. It goes only if it is redundant, and otherwise to `found/` (I19).
+ */
+export class Sweep {
+  /** The manifest of the last sweep. */
+  private before: Manifest | undefined;
+
+  constructor(private readonly dependencies: HistoryDependencies) {}
+
+  /** Returns the manifest to go on with. */
+  async run(nowMs: number): Promise<Manifest> {
+    const { manifests } = this.dependencies.archive;
+    await assertCurrent(this.dependencies.volume, manifests);
+    // On a full volume the removals below may be all that can make room.
+    await this.abandonPacks().catch(unlessFull);
+    const { name, manifest } = await manifests.durable();
+    await this.remove(MANIFESTS, (each) => numberOf(each) <= numberOf(name) && ![name, `${name}.copy`].includes(each));
+    await this.removePacks(manifest);
+    await this.remove(PACKS_DIRECTORY, (each) => this.isDeadDraft(each, manifest));
+    const redundancy = new Redundancy(this.dependencies, manifest);
+    await this.removeJournals(manifest, redundancy);
+    await this.removeObjects(manifest, redundancy);
+    this.before = manifest;
+    await this.remove("fenced", (each) => this.isOfClosed(each.split(".")[0]));
+    await this.remove(TREES, (each) => this.isDeadWorkplace(each));
+    await this.forget(manifest, nowMs).catch(unlessFull);
+    return manifests.known.manifest;
+  }
+
+  /** `manifest` must be durable. A pack of its own generation may still come to count. */
+  async removePacks(manifest: Manifest): Promise<void> {
+    const { generation, packs, heads = [], keptForRepair } = manifest;
+    const redundancy = new Redundancy(this.dependencies, manifest);
+    const replaced = new Set(this.before?.packs.map(({ name }) => name));
+    const needed = new Set([...[...packs, ...heads].map(({ name }) => `${PACKS_DIRECTORY}/${name}`), ...keptForRepair]);
+    await this.remove(
+      PACKS_DIRECTORY,
+      (each) =>
+        (numberOf(each) < generation && !needed.has(`${PACKS_DIRECTORY}/${each}`)) || isErasedDraft(each, manifest),
+      // Head tables and the drafts of rewrites are made from packs.
+      async (each) =>
+        isRewriteDraft(each) ||
+        replaced.has(each) ||
+        each.endsWith(".heads") ||
+        isUncommitted(manifest, each) ||
+        (await redundancy.ofPack(each)),
+    );
+  }
+
+  /** The manifest comes second: a closed incarnation gets no claim to its commit. */
+  private async isDeadWorkplace(name: string): Promise<boolean> {
+    if (!(await this.isOfClosed(name.split(".")[0]))) return false;
+    return !claimOf((await this.dependencies.archive.manifests.durable()).manifest, name);
+  }
+
+  private async isDeadDraft(name: string, { packs }: Manifest): Promise<boolean> {
+    const [, writer] = name.split(".");
+    if (isRewriteDraft(name) && writer === this.dependencies.incarnation.id) return true;
+    if (!name.startsWith(`${DRAFT}.`) || !(await this.isOfClosed(writer))) return false;
+    const unlisted = (await this.list(PACKS_DIRECTORY)).filter((each) => !packs.some((pack) => pack.name === each));
+    return !isMarkerOfAny(name, unlisted);
+  }
+
+  /** Begins a new generation if a writer has died or failed, so that what it has left can never count. */
+  private async abandonPacks(): Promise<void> {
+    const { archive, incarnation } = this.dependencies;
+    const { name, manifest } = await archive.manifests.current();
+    const { generation } = manifest;
+    let isLeft = false;
+    for (const pack of await this.list(PACKS_DIRECTORY)) {
+      const [, writer] = pack.split(".");
+      const mayCount = numberOf(pack) === generation || isRewriteDraft(pack);
+      isLeft ||= mayCount && (writer === incarnation.id || (await this.isOfClosed(writer)));
+    }
+    for (const each of await this.list(MANIFESTS))
+      isLeft ||= numberOf(each) > numberOf(name) && (await this.isOfClosed(each.split(".")[1]));
+    if (isLeft)
+      await archive.manifests.update((now) =>
+        now.generation === generation ? { ...now, generation: generation + 1 } : undefined,
+      );
+  }
+
+  /** An object belongs to the operation in its name (H10). It goes when that is packed, or can have no record. */
+  private async removeObjects(manifest: Manifest, redundancy: Redundancy): Promise<void> {
+    const { volume, archive } = this.dependencies;
+    const kept = new Set(manifest.keptForRepair);
+    const isRedundant = async (object: string): Promise<boolean> => {
+      const operation = ownerOf(object)?.operation;
+      const packs = operation && packsOf(manifest, operation);
+      if (operation && redundancy.doubted.has(partsOf(operation).incarnation)) return false;
+      // A pack that has come since the last sweep was read back a moment ago.
+      if (!packs || packs.some(({ name }) => this.before?.packs.every((pack) => pack.name !== name))) return true;
+      return await redundancy.ofOperation(operation);
+    };
+    const judged = new Map<IncarnationId, Promise<boolean>>();
+    /** An object without a record is the garbage of a crash, unless the record is lost. Then it needs a name in `found/`. */
+    const mayGo = async (incarnation: IncarnationId): Promise<boolean> => {
+      if (!(await hasLostEnd(this.dependencies, incarnation))) return true;
+      return (await keepUnrecorded(this.dependencies, incarnation).then(() => true, unlessFull)) ?? false;
+    };
+    const shards = (await namesIn(volume, "objects")).filter((name) => /^[0-9]{2}$/.test(name));
+    await eachOf(shards, SHARDS_PARALLEL, (shard) =>
+      this.remove(
+        `objects/${shard}`,
+        async (object) => {
+          const operation = ownerOf(object)?.operation;
+          if (!operation || kept.has(`objects/${shard}/${object}`)) return false;
+          if (await isLoose(this.dependencies, manifest, object)) return false;
+          if (await archive.receipt(manifest, operation).catch(() => undefined)) return true;
+          const { incarnation } = partsOf(operation);
+          if (!manifest.journals[incarnation]?.isOver) return false;
+          // It is moved to `found/` in any case.
+          if (!(await isRedundant(object))) return true;
+          if (!judged.has(incarnation)) judged.set(incarnation, mayGo(incarnation));
+          return (await judged.get(incarnation)) === true;
+        },
+        isRedundant,
+      ),
+    );
+  }
+
+  private async removeJournals(manifest: Manifest, redundancy: Redundancy): Promise<void> {
+    const isOver = (name: string): boolean => manifest.journals[name]?.isOver === true;
+    for (const incarnation of (await this.list("journal")).filter(isIncarnationId)) {
+      if (!manifest.journals[incarnation]) continue;
+      const isRedundant = async (name: string): Promise<boolean> =>
+        (this.before !== undefined && !isPacked(this.before, incarnation, name)) ||
+        (await redundancy.ofSegment(incarnation, segmentOf(name) ?? 0));
+      await this.remove(journalDirectory(incarnation), (name) => isPacked(manifest, incarnation, name), isRedundant);
+    }
+    // On a full volume a segment may have stayed, for want of room in `found/`.
+    const isEmpty = async (name: string) => !(await this.list(`journal/${name}`)).some((each) => segmentOf(each));
+    await this.remove("journal", async (name) => isOver(name) && (await isEmpty(name)));
+    await this.remove("checkpoints", isOver);
+  }
+
+  /** Drops lapsed holds, offers and snapshots, and the marks of removed journals from which nothing was packed. */
+  private async forget(manifest: Manifest, nowMs: number): Promise<void> {
+    const { volume, archive, checkpoints } = this.dependencies;
+    const lapsed = new Set<string>();
+    for (const { id, incarnation, takenMs } of manifest.holds)
+      if (takenMs + HOLD_MS < nowMs && (await this.isOfClosed(incarnation))) lapsed.add(`${id} ${incarnation}`);
+    const there = new Set([
+      ...(await namesIn(volume, "journal")),
+      ...manifest.packs.flatMap(({ spans }) => Object.keys(spans)),
+    ]);
+    const empty = new Set<string>();
+    for (const [name, { isOver, foreignAborts }] of Object.entries(manifest.journals))
+      if (isOver && !there.has(name) && foreignAborts.length === 0) empty.add(name);
+    const offer = (await this.isOfClosed(manifest.offer?.id.split(".")[0])) ? manifest.offer : undefined;
+    if (lapsed.size + empty.size === 0 && !offer && withoutExpired(manifest, nowMs) === manifest) return;
+    // Another sweep may have removed those journals and not synced that yet.
+    await checkpoints.syncNames();
+    await archive.manifests.update((now) => ({
+      ...withoutExpired(now, nowMs),
+      offer: now.offer?.id === offer?.id ? undefined : now.offer,
+      holds: now.holds.filter(({ id, incarnation }) => !lapsed.has(`${id} ${incarnation}`)),
+      journals: Object.fromEntries(Object.entries(now.journals).filter(([name]) => !empty.has(name))),
+    }));
+  }
+
+  private async isOfClosed(incarnation = ""): Promise<boolean> {
+    return isIncarnationId(incarnation) && (await isClosed(this.dependencies.volume, incarnation));
+  }
+
+  private async list(directory: string): Promise<string[]> {
+    return (await this.dependencies.volume.list(this.dependencies.volume.control(directory))) ?? [];
+  }
+
+  private async remove(directory: string, isGarbage: NameTest, isRedundant: NameTest = () => true): Promise<void> {
+    const { volume } = this.dependencies;
+    const found: string[] = [];
+    let isChanged = false;
+    for (const name of await this.list(directory)) {
+      if (!(await isGarbage(name))) continue;
+      // An NFS client keeps an open file under a hidden name until it is closed. The next sweep meets what is left.
+      if (await isRedundant(name)) await unless(["EBUSY"], removeTree(volume, `${directory}/${name}`));
+      else found.push((await keepFound(volume, `${directory}/${name}`).catch(unlessFull)) ?? "");
+      isChanged = true;
+    }
+    this.report(directory, found.filter(Boolean));
+    if (isChanged) await unless(["ENOENT"], volume.syncDirectory(volume.control(directory)));
+  }
+
+  private report(directory: string, found: readonly string[]): void {
+    if (found.length === 0) return;
+    const message = `The manifest does not need ${found.length} of the files in ${directory}/, but they may hold revisions that are missing elsewhere. They are kept as ${found[0]}${andMore(found.length)}. Run \`safefile verify\`, and keep them while it reports a loss.`;
+    this.dependencies.warn("files were moved to found/", new DoubtError(message));
+  }
+}
+
+/** Whether the file `name` of a journal is a segment that lies wholly before the mark. */
+function isPacked({ journals }: Manifest, incarnation: IncarnationId, name: string): boolean {
+  const [mark, segment] = [journals[incarnation], segmentOf(name)];
+  return mark !== undefined && segment !== undefined && (mark.isOver || segment < mark.at.segment);
+}

@@ -1,0 +1,166 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { VolumeUnavailableError } from "../../errors/index.js";
+import { type IncarnationId, isIncarnationId } from "../../model/operation.js";
+import { membersOf } from "../../storage/journal/members.js";
+import { namesIn } from "../../storage/protocol/names.js";
+import { unlessFull } from "../../volume/spending.js";
+import type { HistoryDependencies } from "../dependencies.js";
+import type { Manifest } from "../store/manifest.js";
+import type { Manifests } from "../store/manifests.js";
+import { isClosed } from "./members.js";
+
+const LOOK_MS = 50;
+
+/** By incarnation: up to which sequence its journal has to be packed. Infinity for one that is closed. */
+export type Goal = ReadonlyMap<IncarnationId, number>;
+
+/** A barrier has not passed, because of that incarnation. */
+export class BarrierHeldError extends VolumeUnavailableError {
+  constructor(
+    readonly incarnation: IncarnationId,
+    why: "noted" | "packed" | "snapshot",
+  ) {
+    const what = {
+      noted: `The replica ${incarnation} has not confirmed that its earlier changes have ended.`,
+      packed: `The journal of the replica ${incarnation} cannot be compacted to its end.`,
+      snapshot: `The replica ${incarnation} is still making another snapshot.`,
+    }[why];
+    super(
+      undefined,
+      what,
+      {},
+      "see `safefile incidents` for a change that waits, or restart that replica; then try again",
+    );
+  }
+}
+
+export const endPause = (manifests: Manifests, barrier: number): Promise<boolean> =>
+  manifests.update(({ paused, ...rest }) => (paused === barrier ? rest : undefined));
+
+/**
+ * Waits until all that any replica has begun so far is packed. The manifest gets a new number. Each replica notes that
+ * in a checkpoint once the work that it began before it saw the number has ended. The barrier has passed when the marks
+ * are beyond those checkpoints, and closed incarnations are wholly packed (docs/internals/cold-paths.md).
+ */
+export class Barrier {
+  private noting: Promise<void> = Promise.resolve();
+  private sealedFor = 0;
+  /** The newest barrier that `settle` has passed, and with it all earlier ones. */
+  private settled = 0;
+
+  constructor(private readonly dependencies: HistoryDependencies) {}
+
+  /** Begins a barrier, and returns its number. `change` adds to the same swap. */
+  async begin(change: (manifest: Manifest, barrier: number) => Manifest = (same) => same): Promise<number> {
+    let barrier = 0;
+    await this.dependencies.archive.manifests.update((now) => {
+      barrier = (now.barrier ?? 0) + 1;
+      return change({ ...now, barrier }, barrier);
+    });
+    return barrier;
+  }
+
+  /** This replica's part: looks for a new barrier, and notes it. */
+  note(): Promise<void> {
+    this.noting = this.noting.catch(() => undefined).then(() => this.noteOnce());
+    return this.noting;
+  }
+
+  private async noteOnce(): Promise<void> {
+    const { archive, batons, checkpointer, incarnation } = this.dependencies;
+    const { barrier = 0 } = (await archive.manifests.current()).manifest;
+    if (barrier <= checkpointer.barrier || !incarnation.hasEntered) return;
+    if (barrier > this.sealedFor) {
+      await batons.gate.drained();
+      await this.sealSegment();
+      checkpointer.vouch(barrier);
+      this.sealedFor = barrier;
+      batons.forgetGuesses();
+    }
+    // Later operations may have records before that place, and would hold the checkpoint back.
+    await batons.gate.drained();
+    await batons.kept.passAllOn();
+    await checkpointer.run();
+  }
+
+  /** Lets compaction reach all that this replica has finished, and remove the segment that holds it. */
+  async seal(): Promise<void> {
+    await this.dependencies.batons.kept.passAllOn();
+    await this.sealSegment();
+    // On a full volume, what earlier checkpoints cover can be packed and removed all the same.
+    await this.dependencies.checkpointer.run().catch(unlessFull);
+  }
+
+  private async sealSegment(): Promise<void> {
+    const { journals, incarnation } = this.dependencies;
+    await journals.seal(incarnation.nextOperation()).catch(unlessFull);
+  }
+
+  /** What has to be packed for `barrier`; the error while a replica has not noted it. */
+  async goalOf(barrier: number): Promise<Goal | BarrierHeldError> {
+    const { volume, checkpoints } = this.dependencies;
+    const goal = new Map<IncarnationId, number>();
+    if (barrier <= this.settled) return goal;
+    // A replica that becomes a member after this listing reads the manifest before its first change.
+    for (const member of await membersOf(volume)) {
+      const checkpoint = await checkpoints.read(member);
+      if (checkpoint && (checkpoint.barrier ?? 0) >= barrier) goal.set(member, checkpoint.at.sequence);
+      else if (!(await isClosed(volume, member))) return new BarrierHeldError(member, "noted");
+    }
+    for (const each of (await namesIn(volume, "journal")).filter(isIncarnationId))
+      if (!goal.has(each) && (await isClosed(volume, each))) goal.set(each, Number.POSITIVE_INFINITY);
+    return goal;
+  }
+
+  /** Undefined if the manifest, which is durable afterwards, has reached `goal`. */
+  async missing(goal: Goal): Promise<BarrierHeldError | undefined> {
+    const { volume, archive } = this.dependencies;
+    const journals = await namesIn(volume, "journal");
+    const { manifest } = await archive.manifests.durable();
+    for (const [incarnation, sequence] of goal) {
+      const mark = manifest.journals[incarnation];
+      // A sweep drops the mark of a journal that it has removed, if nothing of it is in a pack.
+      const isPacked = mark
+        ? mark.isOver || mark.at.sequence >= sequence
+        : sequence === 0 || !journals.includes(incarnation);
+      if (!isPacked) return new BarrierHeldError(incarnation, "packed");
+    }
+    return undefined;
+  }
+
+  /** Waits up to `waitMs` for the other replicas, then has `compact` pack. Throws BarrierHeldError. */
+  async pass(barrier: number, compact: () => Promise<void>, waitMs: number, signal?: AbortSignal): Promise<void> {
+    const goal = await this.untilNoted(barrier, performance.now() + waitMs, signal);
+    await compact();
+    const missing = await this.missing(goal);
+    if (missing) throw missing;
+  }
+
+  /**
+   * Begins a barrier and passes it, while changes go on. A record may then build on one behind another replica's
+   * checkpoint, so further barriers ask for later checkpoints.
+   */
+  async settle(compact: () => Promise<void>, waitMs: number, signal?: AbortSignal): Promise<void> {
+    const barrier = await this.begin();
+    this.dependencies.wake?.();
+    const goal = await this.untilNoted(barrier, performance.now() + waitMs, signal);
+    for (const untilMs = performance.now() + waitMs; ; ) {
+      await compact();
+      const missing = await this.missing(goal);
+      if (!missing) break;
+      if (performance.now() >= untilMs) throw missing;
+      await this.untilNoted(await this.begin(), untilMs + waitMs, signal);
+      await sleep(LOOK_MS, undefined, { signal });
+    }
+    this.settled = Math.max(this.settled, barrier);
+  }
+
+  private async untilNoted(barrier: number, untilMs: number, signal: AbortSignal | undefined): Promise<Goal> {
+    for (; ; await sleep(LOOK_MS, undefined, { signal })) {
+      await this.note();
+      const goal = await this.goalOf(barrier);
+      if (!(goal instanceof BarrierHeldError)) return goal;
+      if (performance.now() >= untilMs) throw goal;
+    }
+  }
+}

@@ -1,0 +1,130 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { NO_OPERATION, type OperationId } from "../../model/operation.js";
+import type { FilePath } from "../../model/path.js";
+import type { ColdHead } from "../../storage/protocol/baton.js";
+import type { ColdGuess, ColdPaths } from "../../storage/protocol/cold-paths.js";
+import { openFormat } from "../../storage/protocol/format.js";
+import type { Incarnation } from "../../storage/protocol/incarnation.js";
+import type { Volume } from "../../volume/volume.js";
+import { Claims } from "../claims/claims.js";
+import { claimAt, isClaimed } from "../claims/tree-claim.js";
+import type { Archive } from "../store/archive.js";
+import type { Manifest } from "../store/manifest.js";
+import { batonOfManifest } from "../store/manifests.js";
+import { beginHistory } from "../upgrade.js";
+import { endPause } from "./barrier.js";
+import { declineOffer, isOffered } from "./offer.js";
+
+/** The longest that the upgrade holds changes back, also if its replica dies. */
+export const PAUSE_MS_MAX = 10_000;
+const PAUSE_LOOK_MS = 25;
+
+/** Answers for cold paths from the manifest and its head tables. */
+export class ColdHeads implements ColdPaths {
+  readonly claims: Claims;
+  /** The newest manifest that no power cut can take back. */
+  private durableName = "";
+  /** Whether this replica has read the manifest since it became a member. Until then no barrier waits for it. */
+  private hasJoined = false;
+  private wait: Promise<void> | undefined;
+  private pause: { readonly barrier: number; readonly sinceMs: number } | undefined;
+
+  constructor(
+    private readonly volume: Volume,
+    private readonly archive: Archive,
+    private readonly incarnation: Pick<Incarnation, "enter">,
+  ) {
+    this.claims = new Claims(volume, archive);
+  }
+
+  private get known(): Manifest {
+    return this.archive.manifests.known.manifest;
+  }
+
+  get isOn(): boolean {
+    return this.known.epochFloor !== undefined;
+  }
+
+  get barrier(): number {
+    return this.known.barrier ?? 0;
+  }
+
+  /** Makes this replica a member, and gives a new volume its first manifest. Throws the error of a full volume. */
+  async join(): Promise<void> {
+    await this.incarnation.enter();
+    await beginHistory(this.volume, this.archive.manifests);
+    // After a power cut the replica that began the pause is gone. If it is not, it tries again.
+    if (this.known.paused !== undefined) await endPause(this.archive.manifests, this.known.paused);
+    this.hasJoined = true;
+  }
+
+  /** A journal without a manifest proves that the manifest is lost, so a new volume that was full gets that first. */
+  async beforeJournal(): Promise<void> {
+    if (!this.hasJoined && !this.archive.manifests.known.name && (await openFormat(this.volume)).version >= 3)
+      await this.join();
+  }
+
+  waiting(): Promise<void> | undefined {
+    if (this.hasJoined && this.known.paused === undefined) return undefined;
+    this.wait ??= (this.hasJoined ? this.sitOut() : this.join()).finally(() => {
+      this.wait = undefined;
+    });
+    return this.wait;
+  }
+
+  private async sitOut(): Promise<void> {
+    const barrier = this.known.paused as number;
+    if (this.pause?.barrier !== barrier) this.pause = { barrier, sinceMs: performance.now() };
+    if (performance.now() - this.pause.sinceMs > PAUSE_MS_MAX) await endPause(this.archive.manifests, barrier);
+    else await sleep(PAUSE_LOOK_MS);
+    await this.refresh();
+  }
+
+  refresh(): Promise<unknown> {
+    return this.archive.manifests.current();
+  }
+
+  async headOf(path: FilePath): Promise<ColdHead> {
+    const head = await this.archive.headOf(path);
+    return { last: head?.operation ?? NO_OPERATION, epochFloor: this.known.epochFloor ?? 0 };
+  }
+
+  async headForWriter(path: FilePath): Promise<ColdHead> {
+    const { manifests } = this.archive;
+    /** A transaction that cannot be published, and has nothing to do with this path. */
+    let passed: OperationId | undefined;
+    const rivalIn = (manifest: Manifest): OperationId | undefined => {
+      const operation = claimAt(manifest, path)?.operation;
+      return operation === passed ? undefined : operation;
+    };
+    for (;;) {
+      const { manifest } = await manifests.current();
+      // The owner of the claim may have looked for batons before the blank one was there.
+      const rival = rivalIn(manifest);
+      if (rival) {
+        if (!(await this.claims.resolveFor(path, rival))) passed = rival;
+        continue;
+      }
+      // So may the maker of an offer.
+      if (isOffered(manifest, path)) await declineOffer(manifests, path);
+      // A change must not build on a manifest that a power cut could take back, also if that has no head for the path.
+      if (manifests.known.name !== this.durableName) this.durableName = (await manifests.durable()).name;
+      const { durableName } = this;
+      const head = await this.headOf(path);
+      if (manifests.known.name === durableName && !rivalIn(this.known)) return head;
+    }
+  }
+
+  async guess(path: FilePath): Promise<ColdGuess | undefined> {
+    const { manifests } = this.archive;
+    const { name, manifest } = manifests.known;
+    if (name !== this.durableName || isOffered(manifest, path) || isClaimed(manifest, path)) return undefined;
+    // `headForWriter` meets the same failure, and reports it.
+    const head = await this.headOf(path).catch(() => undefined);
+    return head && manifests.known.name === name ? { ...head, witness: batonOfManifest(name) } : undefined;
+  }
+
+  mayBePacked(operation: OperationId): boolean {
+    return this.archive.mayHave(operation);
+  }
+}

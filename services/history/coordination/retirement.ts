@@ -1,0 +1,234 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import { eachOf } from "../../model/each.js";
+import { isRepair, NO_OPERATION, partsOf } from "../../model/operation.js";
+import type { PathHash } from "../../model/path.js";
+import {
+  type Baton,
+  BLANK,
+  batonDirectory,
+  batonsIn,
+  isFinished,
+  isPathHash,
+  isWaiting,
+  newestBaton,
+} from "../../storage/protocol/baton.js";
+import { GONE } from "../../storage/protocol/baton-files.js";
+import { ignoreDamage } from "../../storage/protocol/heads.js";
+import { committedName, namesIn } from "../../storage/protocol/names.js";
+import { Waiting } from "../../storage/protocol/waiting.js";
+import { succeeded, unless } from "../../volume/volume.js";
+import type { HistoryDependencies } from "../dependencies.js";
+import { removeOldBatons } from "../old-batons.js";
+import { type Barrier, BarrierHeldError, type Goal } from "./barrier.js";
+import { isClosed } from "./members.js";
+
+/** The paths of one round. Their names are in memory until its barrier has passed. */
+const PATHS_MAX = 100_000;
+/** How many heartbeats a run on a full volume waits for the other replicas, and how often it looks. */
+const BEATS_MAX = 3;
+const LOOK_MS = 50;
+const PARALLEL = 16;
+/** After so many times `incarnationDeadMs` behind the same replica, an operator hears of it, and a new round begins. */
+const HELD_FACTOR = 6;
+
+/** A directory of a hot path as it was listed before the barrier. */
+interface Noted {
+  readonly directory: string;
+  /** Oldest first: if a kill leaves any, it leaves the one that counts. */
+  readonly names: readonly string[];
+  readonly last: Baton["last"];
+}
+
+interface Round {
+  readonly barrier: number;
+  readonly noted: readonly Noted[];
+  readonly shards: readonly string[];
+  /**
+   * The first goal stays. While replicas change one path in turn, their newest checkpoints are never wholly packed: the
+   * last one has a record whose base lies behind another (H12).
+   */
+  goal?: Goal;
+  /** What the last run had to wait for, and since when by the monotonic clock. */
+  wait?: { readonly message: string; readonly sinceMs: number };
+}
+
+/**
+ * Makes paths cold. A baton goes only by the name that it had before a barrier, and only when that has passed: then the
+ * head tables say what the baton says, and no record is left of which the baton is the only proof that it was fenced.
+ */
+export class Retirement {
+  /** How many batons this replica has retired. */
+  retired = 0;
+  /** Whether the last round had to leave batons to the next one. */
+  isBehind = false;
+  private round: Round | undefined;
+  private nextShard = 0;
+
+  constructor(
+    private readonly dependencies: HistoryDependencies,
+    private readonly barrier: Barrier,
+  ) {}
+
+  /** Runs `compact`, and retires what that allows. Only on a full volume it waits for other replicas: else the next run goes on. */
+  async around(compact: () => Promise<void>, signal?: AbortSignal): Promise<void> {
+    for (let isFirst = true; ; isFirst = false) {
+      const isNew = !this.round;
+      const [prepared] = await Promise.allSettled([this.prepare(signal)]);
+      const goal = prepared.status === "fulfilled" ? prepared.value : undefined;
+      const isNoted = goal !== undefined && !(goal instanceof BarrierHeldError);
+      // Also after a failure: on a volume that is nearly full, compaction may make the room.
+      if (isFirst || isNoted) await compact();
+      if (prepared.status === "rejected") throw prepared.reason;
+      const { round } = this;
+      if (!goal || !round) return;
+      if (isNoted) round.goal = goal;
+      const held = isNoted ? await this.barrier.missing(goal) : goal;
+      if (held) return this.giveUpIfLate(round, held);
+      this.dependencies.barrierHeld(undefined);
+      this.round = undefined;
+      const retired = await this.retire(round, signal);
+      if (isNew && !(this.isBehind && retired > 0)) return;
+    }
+  }
+
+  /** Retires the finished batons of these paths now. `settle` passes a new barrier. False if there were none. */
+  async now(hashes: readonly PathHash[], settle: () => Promise<void>, signal?: AbortSignal): Promise<boolean> {
+    const noted: Noted[] = [];
+    const highest = await this.note(hashes, noted);
+    if (noted.length === 0) return false;
+    await this.dependencies.archive.manifests.update((now) =>
+      highest > (now.epochFloor ?? 0) ? { ...now, epochFloor: highest } : undefined,
+    );
+    await settle();
+    await this.retire({ noted, shards: [] }, signal);
+    return true;
+  }
+
+  /** For a replica that leaves the rounds to another one. */
+  abandon(): void {
+    this.round = undefined;
+    this.isBehind = false;
+  }
+
+  private async prepare(signal?: AbortSignal) {
+    this.round ??= await this.begin(signal);
+    if (!this.round) return undefined;
+    await this.barrier.note();
+    const { reserve, limits } = this.dependencies;
+    const { barrier, goal: first } = this.round;
+    if (first) return first;
+    for (
+      const untilMs = performance.now() + BEATS_MAX * limits.heartbeatMs;
+      ;
+      await sleep(LOOK_MS, undefined, { signal })
+    ) {
+      const goal = await this.barrier.goalOf(barrier);
+      // What fills the volume may be the batons, or the unsealed journal of another replica (I20).
+      if (!(goal instanceof BarrierHeldError) || performance.now() >= untilMs || !(await reserve.isPressed()))
+        return goal;
+    }
+  }
+
+  private giveUpIfLate(round: Round, held: BarrierHeldError): void {
+    // Runs lie minutes apart, so a first look says nothing: that replica may just have started.
+    if (round.wait?.message !== held.message) {
+      round.wait = { message: held.message, sinceMs: performance.now() };
+      return;
+    }
+    if (performance.now() - round.wait.sinceMs < HELD_FACTOR * this.dependencies.limits.incarnationDeadMs) return;
+    this.dependencies.barrierHeld(held);
+    this.abandon();
+  }
+
+  private async begin(signal?: AbortSignal): Promise<Round | undefined> {
+    const { volume, archive } = this.dependencies;
+    if ((await archive.manifests.current()).manifest.epochFloor === undefined) return undefined;
+    const all = (await namesIn(volume, "batons")).filter((name) => /^[0-9a-f]{2}$/.test(name)).sort();
+    const noted: Noted[] = [];
+    const shards: string[] = [];
+    let highest = 0;
+    while (shards.length < all.length && noted.length < PATHS_MAX) {
+      signal?.throwIfAborted();
+      const shard = `batons/${all[this.nextShard++ % all.length]}`;
+      shards.push(shard);
+      const names = await this.list(shard);
+      await removeOldBatons(this.dependencies, shard, names, signal);
+      highest = Math.max(highest, await this.note(names.filter(isPathHash), noted));
+    }
+    this.isBehind = shards.length < all.length;
+    if (noted.length === 0) return void (await this.removeShards(shards));
+    // The next baton of such a path begins above the floor, so that no fencing token and no name comes twice.
+    const barrier = await this.barrier.begin((now) => ({ ...now, epochFloor: Math.max(now.epochFloor ?? 0, highest) }));
+    return { barrier, noted, shards };
+  }
+
+  /** Adds those of the paths to `noted` at which no operation is at work. Returns their highest epoch. */
+  private async note(hashes: readonly PathHash[], noted: Noted[]): Promise<number> {
+    let highest = 0;
+    await eachOf(hashes, PARALLEL, async (hash) => {
+      const directory = batonDirectory({ hash });
+      const found = await this.finishedIn(directory, hash);
+      if (!found) return;
+      noted.push({ directory, names: found.names, last: found.baton?.last ?? NO_OPERATION });
+      highest = Math.max(highest, found.baton?.epoch ?? 0);
+    });
+    return highest;
+  }
+
+  /** The names in the directory of a path; undefined while an operation is at work there. */
+  private async finishedIn(directory: string, hash: PathHash) {
+    const { volume, journals, batons } = this.dependencies;
+    let names = await this.list(directory);
+    let baton = newestBaton({ hash }, names);
+    // A reader has published its change, or a replica that died before it moved the baton. The next round notes it.
+    if (baton && isWaiting(baton) && !(await volume.isThere(volume.control(committedName(baton.last)))))
+      await new Waiting(volume, journals, batons).end([baton]);
+    // An operation that died before it had a record has left its baton, and no survivor knows of that path.
+    if (
+      baton &&
+      !isFinished(baton) &&
+      !isRepair(baton.owner) &&
+      (await isClosed(volume, partsOf(baton.owner).incarnation))
+    ) {
+      await batons.move(baton, { ...baton, owner: baton.last });
+      names = await this.list(directory);
+      baton = newestBaton({ hash }, names);
+    }
+    if (baton && !isFinished(baton)) return undefined;
+    const blanks = names.filter((name) => name.startsWith(BLANK));
+    const own = batonsIn({ hash }, names).map(({ epoch, owner, last }) => `${epoch}.${owner}.${last}`);
+    return { baton, names: [...blanks, ...own] };
+  }
+
+  private async retire({ noted, shards }: Pick<Round, "noted" | "shards">, signal?: AbortSignal): Promise<number> {
+    const { volume, archive, batons } = this.dependencies;
+    const before = this.retired;
+    await eachOf(noted, PARALLEL, async ({ directory, names, last }) => {
+      signal?.throwIfAborted();
+      // Its record is lost, and only the baton still tells that the head tables are behind. The span of a pack
+      // proves nothing, since it also covers a lost record between packed ones.
+      if (last !== NO_OPERATION && !(await archive.find(last).catch(ignoreDamage))) return;
+      for (const name of names)
+        if (!(await succeeded(volume.unlink(volume.control(`${directory}/${name}`)), GONE))) return;
+      if (await this.removeIfEmpty(directory)) this.retired += 1;
+    });
+    batons.forgetGuesses();
+    await this.removeShards(shards);
+    return this.retired - before;
+  }
+
+  /** A directory of ext4 never shrinks. On a network volume it stays, because making one takes long there. */
+  private async removeShards(shards: readonly string[]): Promise<void> {
+    if (this.dependencies.volume.kind === "local") await eachOf(shards, PARALLEL, (shard) => this.removeIfEmpty(shard));
+  }
+
+  private removeIfEmpty(directory: string): Promise<boolean> {
+    const { volume } = this.dependencies;
+    return succeeded(volume.removeDirectory(volume.control(directory)), [...GONE, "ENOTEMPTY", "EEXIST"]);
+  }
+
+  private async list(directory: string): Promise<string[]> {
+    const { volume } = this.dependencies;
+    return (await unless(["ESTALE", "ENOTDIR"], volume.list(volume.control(directory)))) ?? [];
+  }
+}

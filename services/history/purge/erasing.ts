@@ -1,0 +1,162 @@
+import type { FilePath } from "../../model/path.js";
+import { leavesNothing } from "../../model/record.js";
+import type { HeadEntry } from "../../storage/journal/packed.js";
+import { isFull } from "../../volume/spending.js";
+import { rewrite } from "../compaction/rewrite.js";
+import { noRoomFor, type Steps } from "../compaction/steps.js";
+import { Offer } from "../coordination/offer.js";
+import type { HistoryDependencies } from "../dependencies.js";
+import { PackDamagedError, PackMissingError } from "../packs/pack.js";
+import type { Throttle } from "../packs/throttle.js";
+import { lapseOf } from "../retention/deleted.js";
+import { livesOn } from "../retention/move-links.js";
+import type { Expired } from "../retention/retention.js";
+import { changeIn, fromPack, isPackDamage } from "../store/archive.js";
+import type { ListedPack, Manifest } from "../store/manifest.js";
+import { OvertakenError } from "../store/new-pack.js";
+import { Forgetting, type Lapse } from "./forgetting.js";
+
+/** The paths of one offer, which every manifest carries meanwhile. On a full volume that has to fit a small spare. */
+const OFFERED_MAX = 20_000;
+const OFFERED_TIGHT_MAX = 500;
+/** So many heads are sorted by time, so that the paths of one offer lie in the same packs. */
+const SORTED_MAX = 200_000;
+
+/** What erasing needs of the run to which it belongs. */
+export interface Run {
+  readonly steps: Steps;
+  readonly throttle: Throttle;
+  readonly nowMs: number;
+  readonly damaged: Set<string>;
+  withRetries<T>(work: () => Promise<T>): Promise<T>;
+  under<T>(manifest: Manifest, work: Promise<T>): Promise<T>;
+  /** Removes the packs that no longer count. */
+  removeSources(): Promise<void>;
+  /** Removes all that the manifest does not need. */
+  sweep(): Promise<unknown>;
+  onRemoved(changes: readonly Expired[], bytesFreed: number, isForgotten: boolean): void;
+}
+
+/** The steps of a run that remove what retention otherwise never does: whole paths, and the revision before a head. */
+export class Erasing {
+  constructor(
+    private readonly dependencies: HistoryDependencies,
+    private readonly run: Run,
+  ) {}
+
+  /** Forgets the deleted paths of `tree` whose time is over. With `packs`, only those whose deletion lies in these. */
+  async forgetLapsed(tree: string, packs?: readonly ListedPack[]): Promise<void> {
+    const lapse: Lapse = (manifest) => lapseOf(manifest, this.run.nowMs);
+    const hasLapsed = lapse(await this.manifest());
+    let heads: HeadEntry[] = [];
+    for await (const head of packs ? this.deletedIn(packs) : this.dependencies.archive.headsIn(tree)) {
+      await this.run.throttle.spend(0);
+      if (!hasLapsed(head) || (await livesOn(this.dependencies, head)) || heads.push(head) < SORTED_MAX) continue;
+      await this.forget(heads, lapse);
+      heads = [];
+    }
+    await this.forget(heads, lapse);
+  }
+
+  private async *deletedIn(packs: readonly ListedPack[]): AsyncGenerator<HeadEntry> {
+    const { archive } = this.dependencies;
+    for (const pack of packs)
+      try {
+        for await (const { path, changes } of archive.packs.paths(pack, { throttle: this.run.throttle })) {
+          const head = changes[0] && leavesNothing(changeIn(changes[0])) && (await archive.headOf(path));
+          if (head && head.operation === changes[0]?.record.operation) yield head;
+        }
+      } catch (error) {
+        // The pack is damaged or replaced. Its paths become due again.
+        if (!isPackDamage(error)) throw error;
+      }
+  }
+
+  /** Forgets those of these paths that are cold, and that `lapse` still lets go. */
+  async forget(heads: readonly HeadEntry[], lapse: Lapse): Promise<void> {
+    const { run } = this;
+    const failures: unknown[] = [];
+    const queue = heads.toSorted((left, right) => left.timeMs - right.timeMs).map(({ path }) => path);
+    while (queue.length > 0 && (await this.manifest()).epochFloor !== undefined)
+      await run.withRetries(() =>
+        run.steps.run(async () => {
+          const offered = queue.slice(0, run.steps.isTight ? OFFERED_TIGHT_MAX : OFFERED_MAX);
+          queue.splice(0, offered.length, ...(await this.forgetSome(offered, lapse, failures)));
+        }),
+      );
+    if (failures.length > 0) throw failures[0];
+  }
+
+  /** Returns the paths that wait for another swap. */
+  private async forgetSome(offered: readonly FilePath[], lapse: Lapse, failures: unknown[]): Promise<FilePath[]> {
+    const { dependencies, run } = this;
+    const { steps, throttle, nowMs, damaged } = run;
+    // A segment or an object of a path that is gone would look like the last copy of a lost revision (I19).
+    await run.sweep();
+    await using offer = await Offer.make(dependencies, offered);
+    const cold = new Set(await offer.coldPaths());
+    const manifest = await this.manifest();
+    const { packBytesMax } = steps;
+    const forgetting = new Forgetting(dependencies, {
+      lapseOf: lapse,
+      packBytesMax,
+      avoided: damaged,
+      throttle,
+      nowMs,
+    });
+    const work = async (): Promise<number> => {
+      await forgetting.choose(
+        manifest,
+        offered.filter((path) => cold.has(path)),
+      );
+      return await forgetting.swap(manifest, offer, () => run.removeSources());
+    };
+    try {
+      const bytesFreed = await run.under(manifest, work());
+      run.onRemoved(forgetting.changes, bytesFreed, true);
+    } catch (error) {
+      if ((error instanceof PackDamagedError || error instanceof PackMissingError) && !damaged.has(error.pack)) {
+        damaged.add(error.pack);
+        dependencies.warn("deleted paths stay while a pack is damaged", fromPack(error));
+        throw new OvertakenError();
+      }
+      if (!steps.isTight || !isFull(error)) throw error;
+      const sources = manifest.packs.filter(({ name }) => forgetting.sources.has(name));
+      const keptBytes = sources.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+      failures.push(noRoomFor(keptBytes, error));
+    }
+    await run.sweep();
+    return forgetting.postponed;
+  }
+
+  /**
+   * Removes packed revisions, one pack at a time. `find` names them by a manifest. None may be the newest of its path, and
+   * a barrier must have passed that began after its successor had committed: then no journal builds on it (H11).
+   */
+  async remove(find: (manifest: Manifest) => Promise<readonly Expired[]>): Promise<void> {
+    const { dependencies, run } = this;
+    const { throttle, nowMs } = run;
+    await run.withRetries(async () => {
+      const first = await this.manifest();
+      // Heirs come first, or a lender would hand its bytes to a revision that goes next.
+      const going = (await run.under(first, find(first))).toSorted((left, right) => right.fromMs - left.fromMs);
+      const successors = new Map<string, string>();
+      for (let [name, expired] of Map.groupBy(going, ({ pack }) => pack))
+        await run.steps.run(async () => {
+          while (successors.has(name)) name = successors.get(name) as string;
+          const manifest = await this.manifest();
+          const sources = manifest.packs.filter((pack) => pack.name === name);
+          if (sources.length === 0) throw new OvertakenError();
+          const wanted = { sources, expired, isErasure: true, gathers: false, throttle, nowMs };
+          const { bytesFreed, replaced } = await run.under(manifest, rewrite(dependencies, manifest, wanted));
+          for (const [old, successor] of replaced) successors.set(old, successor.name);
+          run.onRemoved(expired, bytesFreed, false);
+          await run.sweep();
+        });
+    });
+  }
+
+  private async manifest(): Promise<Manifest> {
+    return (await this.dependencies.archive.manifests.current()).manifest;
+  }
+}

@@ -1,0 +1,164 @@
+import { type FilePath, pathHash } from "../../model/path.js";
+import type { HeadEntry } from "../../storage/journal/packed.js";
+import { copyInto, handOver, storedBytesOf } from "../compaction/rewrite.js";
+import { nameIn } from "../compaction/rewrite-draft.js";
+import type { Offer } from "../coordination/offer.js";
+import type { HistoryDependencies } from "../dependencies.js";
+import { NEVER_MS } from "../heads/entry.js";
+import { discard, newTable, publish, rowsOf } from "../heads/new-table.js";
+import { memberOf } from "../loans/borrowers.js";
+import { PACKS_DIRECTORY } from "../packs/pack.js";
+import type { Throttle } from "../packs/throttle.js";
+import { type Expired, packedPath, tenuresOf } from "../retention/retention.js";
+import { needsDeleted } from "../snapshots/keeping.js";
+import type { ListedPack, ListedTable, Manifest } from "../store/manifest.js";
+import { numberOf } from "../store/manifests.js";
+import { NewPack, OvertakenError, successorOf } from "../store/new-pack.js";
+
+/** Says by a manifest whether the deleted path of a head may go. */
+export type Lapse = (manifest: Manifest) => (head: HeadEntry) => boolean;
+
+export interface ForgettingOptions {
+  readonly lapseOf: Lapse;
+  /** The packs of one swap are no larger together, unless a single path has that many. */
+  readonly packBytesMax: number;
+  /** Packs whose rewrite has failed. Their paths stay. */
+  readonly avoided: ReadonlySet<string>;
+  readonly throttle: Throttle;
+  readonly nowMs: number;
+}
+
+/**
+ * One swap in which deleted paths leave all packs and the head tables, under an offer. Each pack that has a revision or
+ * a gap of them is written anew first. Throws OvertakenError, and the errors of packs.
+ */
+export class Forgetting {
+  /** The paths that may go, and wait for another swap. */
+  readonly postponed: FilePath[] = [];
+  readonly changes: Expired[] = [];
+  /** The names of the packs that have them. */
+  readonly sources = new Set<string>();
+  private readonly heads: HeadEntry[] = [];
+
+  constructor(
+    private readonly dependencies: HistoryDependencies,
+    private readonly options: ForgettingOptions,
+  ) {}
+
+  /** Decides which of the cold paths of an offer go. `manifest` was read after they were found cold. */
+  async choose(manifest: Manifest, paths: readonly FilePath[]): Promise<void> {
+    const { sources } = this;
+    const { packBytesMax, avoided } = this.options;
+    const lapsed = await this.lapsedOf(manifest, paths);
+    let packBytes = 0;
+    for (const path of paths) {
+      const found = lapsed.get(path);
+      if (!found) continue;
+      const { head, stretches, holders, isWhole } = found;
+      // What a damaged pack has of the path would come back with its backup, beside a new revision 1.
+      if (!isWhole || holders.some(({ name }) => avoided.has(name))) continue;
+      const changes = tenuresOf(manifest, path, stretches);
+      if (needsDeleted(manifest, changes)) continue;
+      const more = holders.filter(({ name }) => !sources.has(name)).reduce((sum, each) => sum + each.sizeBytes, 0);
+      if (more > 0 && packBytes > 0 && packBytes + more > packBytesMax) {
+        this.postponed.push(path);
+        continue;
+      }
+      packBytes += more;
+      for (const { name } of holders) sources.add(name);
+      for (const change of changes) this.changes.push(change);
+      this.heads.push(head);
+    }
+  }
+
+  /** Head tables are sorted by path, and packs by its hash. In these orders each block is read once. */
+  private async lapsedOf(manifest: Manifest, paths: readonly FilePath[]) {
+    const { dependencies } = this;
+    const { lapseOf, throttle } = this.options;
+    const hasLapsed = lapseOf(manifest);
+    const heads: { head: HeadEntry; hash: string }[] = [];
+    for (const path of paths.toSorted()) {
+      const head = await dependencies.archive.tables.find(manifest, path);
+      if (head?.type === "nothing" && hasLapsed(head)) heads.push({ head, hash: pathHash(path) });
+      await throttle.spend(0);
+    }
+    const lapsed = new Map<FilePath, { head: HeadEntry } & Awaited<ReturnType<typeof packedPath>>>();
+    for (const { head } of heads.sort((left, right) => (left.hash < right.hash ? -1 : 1)))
+      lapsed.set(head.path, { head, ...(await packedPath(dependencies, manifest, head.path, head, throttle)) });
+    return lapsed;
+  }
+
+  /** Returns by how much the packs have shrunk. `sweep` removes the packs that no longer count. */
+  async swap(first: Manifest, offer: Offer, sweep: () => Promise<void>): Promise<number> {
+    const { dependencies, heads, changes, sources } = this;
+    const { volume, archive } = dependencies;
+    const { lapseOf, throttle, nowMs } = this.options;
+    if (heads.length === 0) return 0;
+    const handed = await handOver(dependencies, first, sources, { expired: changes, throttle, nowMs });
+    const { manifest, bytesFreed } = handed;
+    // The paths were chosen without the packs that have come since.
+    if (manifest.generation !== first.generation + handed.replaced.size) throw new OvertakenError();
+    // Afterwards, nothing but `forgottenPacks` would tell an older pack with these paths from one with lost revisions.
+    await sweep();
+    const replaced = manifest.packs.filter(({ name }) => sources.has(name));
+    const { packs, table } = await this.write(manifest, replaced);
+    // Before the swap: afterwards a name may have a new revision 1.
+    await dependencies.drop(heads).catch(async (error: unknown) => {
+      await discard(dependencies, [table, ...packs]);
+      throw error;
+    });
+    const own = new Set(packs.map(({ name }) => name));
+    const found = (await volume.list(volume.control(PACKS_DIRECTORY))) ?? [];
+    const names = found.map((name) => nameIn(manifest.generation, name));
+    // The packs of this generation, and the drafts that may get such a name, are those of rivals, which this swap overtakes.
+    const forgottenPacks = names.filter(
+      (name) =>
+        sources.has(name) ||
+        manifest.forgottenPacks?.includes(name) ||
+        (numberOf(name) === manifest.generation && !own.has(name) && !name.endsWith(".heads")),
+    );
+    await publish(dependencies, [table, ...packs], (now) => {
+      const next = offer.close(successorOf(now, manifest.generation));
+      // A pin, hold or policy that came since has been answered, so it wins (H4).
+      if (!heads.every(lapseOf(now)) || needsDeleted(now, changes)) throw new OvertakenError();
+      return {
+        ...next,
+        packs: [...next.packs.filter(({ name }) => !sources.has(name)), ...packs],
+        heads: next.heads && [...next.heads, table],
+        erasures: (next.erasures ?? 0) + 1,
+        forgottenPacks,
+      };
+    });
+    await archive.manifests.durable();
+    const bytesOf = (all: readonly ListedPack[]): number => all.reduce((sum, pack) => sum + storedBytesOf(pack), 0);
+    return bytesFreed + bytesOf(replaced) - bytesOf(packs);
+  }
+
+  private async write(manifest: Manifest, sources: ListedPack[]): Promise<{ packs: ListedPack[]; table: ListedTable }> {
+    const { dependencies, heads, changes } = this;
+    const { throttle, nowMs } = this.options;
+    const wanted = { expired: [], forgotten: new Set(heads.map(({ path }) => path)), gathers: false, throttle, nowMs };
+    const isGoing = memberOf(changes);
+    const packs: ListedPack[] = [];
+    try {
+      for (const source of sources) {
+        await using pack = await NewPack.begin(dependencies, manifest, 9, throttle, nowMs);
+        await copyInto(pack, dependencies, manifest, { ...wanted, sources: [source] }, isGoing);
+        packs.push(await pack.finish());
+      }
+      const marks = heads.map((head) => markOf(head, nowMs));
+      return { packs, table: await newTable(dependencies, manifest.generation, rowsOf(marks), throttle) };
+    } catch (error) {
+      await discard(dependencies, packs).catch(() => undefined);
+      throw error;
+    }
+  }
+}
+
+/** Hides the entries of older tables, until a merge with the oldest one drops them all. */
+const markOf = (head: HeadEntry, nowMs: number): HeadEntry => ({
+  ...head,
+  type: "forgotten",
+  dueMs: NEVER_MS,
+  timeMs: Math.max(head.timeMs, nowMs),
+});

@@ -1,0 +1,445 @@
+import { LRUCache } from "lru-cache";
+import { BackupVersionError, VolumeUnavailableError } from "../../errors/index.js";
+import { type Content, sameBytes } from "../../model/content.js";
+import type { IncarnationId, OperationId } from "../../model/operation.js";
+import type { FilePath } from "../../model/path.js";
+import type { OperationRecord, PathChange } from "../../model/record.js";
+import {
+  type Gap,
+  gapAt,
+  type HeadEntry,
+  HistoryDamagedError,
+  type Packed,
+  type PackedReceipt,
+  type Period,
+} from "../../storage/journal/packed.js";
+import type { Checkpoint } from "../../storage/journal/record.js";
+import { ContentCorruptError, ownerOf, type PackedContents } from "../../storage/objects/store.js";
+import { HeadTables } from "../heads/head-tables.js";
+import { isScattered, Layouts } from "../loans/layouts.js";
+import {
+  isBorrowed,
+  PackDamagedError,
+  type PackedBody,
+  type PackedChange,
+  PackMissingError,
+  PackRefusedError,
+  type Piece,
+} from "../packs/pack.js";
+import type { Packs, ScanOptions } from "../packs/packs.js";
+import { RevisionAt } from "../snapshots/revision-at.js";
+import { type ListedPack, type Manifest, newestFirst, packsOf } from "./manifest.js";
+import { type Manifests, numberOf } from "./manifests.js";
+import { fromReceipt } from "./receipt.js";
+
+const GAPS_CACHED_MAX = 100_000;
+
+export const isPackDamage = (error: unknown): error is PackDamagedError | PackMissingError =>
+  error instanceof PackDamagedError || error instanceof PackMissingError;
+
+/** Maps a failure of a pack that the manifest names to the error for the rest of the service. */
+export function fromPack(error: unknown): unknown {
+  if (isPackDamage(error)) return new HistoryDamagedError(error.message, { cause: error });
+  if (!(error instanceof PackRefusedError)) return error;
+  const advice = "give all replicas the same packKeyFile and version";
+  return new VolumeUnavailableError(error, `This replica cannot read the history: ${error.message}.`, {}, advice);
+}
+
+function ignorePackDamage(error: unknown): undefined {
+  if (!isPackDamage(error)) throw fromPack(error);
+  return undefined;
+}
+
+export const changeIn = ({ record }: { readonly record: OperationRecord }): PathChange =>
+  record.changes[0] as PathChange;
+
+export const externalOf = ({ external }: PathChange): Content | undefined =>
+  external?.deleted === false ? external.content : undefined;
+
+/**
+ * Reads records and contents from the packs that the manifest names. Compaction may replace a pack at any moment, so a
+ * failure counts only if the packs are still the same afterwards (H6).
+ */
+export class Archive implements Packed, PackedContents {
+  readonly tables: HeadTables;
+  private readonly gaps = new LRUCache<string, readonly Gap[]>({
+    maxSize: GAPS_CACHED_MAX,
+    sizeCalculation: (gaps) => 4 + gaps.length,
+  });
+  /** Hears of damage that was passed over (I18), maybe many times. */
+  onDamage: (error: unknown) => void = () => undefined;
+  /** Hears the name of each pack in which a read has met damage, so that the mirror can replace it. */
+  onSuspect: (pack: string) => void = () => undefined;
+
+  constructor(
+    readonly manifests: Manifests,
+    readonly packs: Packs,
+  ) {
+    packs.onDamage = (error) => this.onDamage(fromPack(this.noted(error)));
+    this.tables = new HeadTables(manifests, packs);
+  }
+
+  private get known(): Manifest {
+    return this.manifests.known.manifest;
+  }
+
+  get isFormat3(): boolean {
+    return this.known.format === 3;
+  }
+
+  get isInstantAhead(): boolean {
+    const { instant } = this.known;
+    return instant !== undefined && instant.struck === undefined;
+  }
+
+  get generation(): number {
+    return this.known.generation;
+  }
+
+  async refresh(): Promise<number> {
+    return (await this.manifests.current()).manifest.generation;
+  }
+
+  markOf(incarnation: IncarnationId): Checkpoint | undefined {
+    const journal = this.known.journals[incarnation];
+    return journal && { at: journal.at, isFinal: journal.isOver, foreignAborts: journal.foreignAborts };
+  }
+
+  incarnations(): IncarnationId[] {
+    return Object.keys(this.known.journals) as IncarnationId[];
+  }
+
+  mayHave(operation: OperationId): boolean {
+    return packsOf(this.known, operation).length > 0;
+  }
+
+  find(operation: OperationId, path?: FilePath, revision?: number): Promise<OperationRecord | undefined> {
+    return this.steadily(async (manifest) => {
+      if (!path) return await this.receipt(manifest, operation);
+      const wanted = revision ? { revision } : { operation };
+      const found = await this.changeIn(manifest, operation, path, wanted);
+      return found?.record.operation === operation ? recordOf(found) : undefined;
+    });
+  }
+
+  /** The change that a head entry names, with the place of its bytes. Undefined if it is lost. */
+  changeAt({ operation, path, revision }: HeadEntry) {
+    return this.steadily(async (manifest) => {
+      const found = await this.changeIn(manifest, operation, path, { revision });
+      const record = found?.record.operation === operation && recordOf(found);
+      return record ? { record, change: changeIn({ record }), body: found.body } : undefined;
+    });
+  }
+
+  private changeIn(manifest: Manifest, operation: OperationId, path: FilePath, wanted: Parameters<Packs["find"]>[2]) {
+    return firstOf(this.packs.likeliest(packsOf(manifest, operation)), (pack) => this.packs.find(pack, path, wanted));
+  }
+
+  async *partsOf(operation: OperationId): AsyncGenerator<OperationRecord> {
+    const { packs } = this;
+    const seen = new Set<number>();
+    const parts = this.throughAll(
+      (pack) => packs.receiptParts(pack, operation),
+      (all) => packsOf({ ...this.known, packs: [...all] }, operation),
+    );
+    for await (const stored of parts) {
+      const part = stored.large?.part ?? 0;
+      if (!seen.has(part)) yield fromReceipt(stored).record;
+      seen.add(part);
+    }
+  }
+
+  largeSince(generation: number): AsyncGenerator<OperationRecord> {
+    const { packs } = this;
+    return this.throughAll(async function* (pack, scan) {
+      if (!pack.largeMs || numberOf(pack.name) < generation) return;
+      for await (const receipt of packs.receipts(pack, scan))
+        if (receipt.large && receipt.requestId) yield fromReceipt(receipt).record;
+    });
+  }
+
+  at(path: FilePath, revision: number): Promise<OperationRecord | undefined> {
+    return this.steadily(async ({ packs }) => {
+      const found = await firstOf(packs, (pack) => this.packs.find(pack, path, { revision }));
+      return found && recordOf(found);
+    });
+  }
+
+  headOf(path: FilePath): Promise<HeadEntry | undefined> {
+    return this.steadily((manifest) => this.tables.find(manifest, path));
+  }
+
+  async revisionAt(path: FilePath, generation: number): Promise<number> {
+    if (this.generation < generation) await this.refresh();
+    for (;;) {
+      const { manifest, revision, hasMetDamage } = await this.steadily(async (manifest) => {
+        const head = await this.tables.find(manifest, path);
+        if (!head || manifest.generation <= generation) return { manifest, revision: head?.revision ?? 0 };
+        const search = new RevisionAt(this.packs, manifest, path, generation);
+        return { manifest, revision: await search.from(head), hasMetDamage: search.hasMetDamage };
+      });
+      if (!hasMetDamage || (await this.refresh()) === manifest.generation) return revision;
+    }
+  }
+
+  async *headsIn(tree: string, after = ""): AsyncGenerator<HeadEntry> {
+    for (let last = after; ; ) {
+      const manifest = this.known;
+      try {
+        for await (const entry of this.tables.within(manifest, tree, last)) {
+          last = entry.path;
+          yield entry;
+        }
+        return;
+      } catch (error) {
+        if ((await this.refresh()) === manifest.generation) throw fromPack(error);
+      }
+    }
+  }
+
+  async below(path: FilePath, revision: number) {
+    for (;;) {
+      const generation = await this.refresh();
+      let [newest, covered]: [PackedChange | undefined, number] = [undefined, 0];
+      for (const pack of this.known.packs) {
+        const found = await this.packs.below(pack, path, revision).catch(ignorePackDamage);
+        if (found && (!newest || changeIn(found).revision > changeIn(newest).revision)) newest = found;
+        for (const { last } of (await this.packs.ranges(pack, path).catch(ignorePackDamage)) ?? [])
+          if (last < revision) covered = Math.max(covered, last);
+      }
+      if ((await this.refresh()) === generation) return { record: newest && recordOf(newest), covered };
+    }
+  }
+
+  /** A damaged pack hides its gaps. Their revisions then count as damaged, and the other packs stay in use. */
+  async gapsOf(path: FilePath, look?: "known"): Promise<readonly Gap[]> {
+    if (!look) await this.refresh();
+    for (;;) {
+      const { generation, packs } = this.known;
+      const withGaps = packs.filter(({ hasGaps }) => hasGaps);
+      const key = `${generation} ${path}`;
+      const cached = withGaps.length === 0 ? [] : this.gaps.get(key);
+      if (cached) return cached;
+      const found: Gap[] = [];
+      let isWhole = true;
+      for (const pack of withGaps) {
+        try {
+          for (const { first, last, firstTimeMs, isRemoved } of await this.packs.ranges(pack, path))
+            if (isRemoved) found.push({ first, last, fromMs: firstTimeMs });
+        } catch (error) {
+          if (!isPackDamage(error)) throw fromPack(error);
+          isWhole = false;
+        }
+      }
+      const gaps = joined(found, () => true);
+      if (isWhole) this.gaps.set(key, gaps);
+      if (isWhole || (await this.refresh()) === generation) return gaps;
+    }
+  }
+
+  async periodsOf(path: FilePath): Promise<Period[]> {
+    // They only shorten a walk, so a pack that does not read counts as one without any.
+    const found: Period[] = [];
+    for (const pack of this.known.packs) found.push(...(await this.packs.periods(pack, path).catch(() => [])));
+    return found.sort((left, right) => right.last - left.last);
+  }
+
+  since(incarnation: IncarnationId, sequence: number): AsyncGenerator<PackedReceipt> {
+    const { packs } = this;
+    return this.throughAll(async function* (pack, scan) {
+      if ((pack.spans[incarnation]?.record ?? 0) <= sequence) return;
+      for await (const stored of packs.receipts(pack, scan)) {
+        const receipt = fromReceipt(stored);
+        if (stored.operation.startsWith(incarnation) && receipt.sequence > sequence) yield receipt;
+      }
+    });
+  }
+
+  /** `onDamage` tells the caller that records were passed over. */
+  records(onDamage?: () => void): AsyncGenerator<OperationRecord> {
+    const { packs } = this;
+    const read = async function* (pack: ListedPack, scan: ScanOptions) {
+      for await (const { changes } of packs.paths(pack, scan)) for (const { record } of changes) yield record;
+      // Without gaps, the changes have brought all request ids.
+      if (pack.requestMs === 0 || !pack.hasGaps) return;
+      for await (const receipt of packs.receipts(pack, scan)) if (receipt.requestId) yield { ...receipt, changes: [] };
+    };
+    return this.throughAll(read, undefined, onDamage);
+  }
+
+  newest(): AsyncGenerator<OperationRecord> {
+    const { packs } = this;
+    return this.throughAll(async function* (pack, scan) {
+      for await (const { changes } of packs.paths(pack, scan)) for (const { record } of changes) yield record;
+    }, newestFirst);
+  }
+
+  requests(timeMs: number): AsyncGenerator<OperationRecord> {
+    const { packs } = this;
+    return this.throughAll(async function* (pack, scan) {
+      if (pack.requestMs === 0 || pack.requestMs < timeMs) return;
+      for await (const receipt of packs.receipts(pack, scan))
+        if (receipt.requestId && receipt.timeMs >= timeMs) yield { ...receipt, changes: [] };
+    });
+  }
+
+  async holds(content: Content): Promise<boolean> {
+    await this.refresh();
+    return (await this.steadily((manifest) => this.piecesOf(manifest, content))) !== undefined;
+  }
+
+  isScattered(content: Content): Promise<boolean> {
+    return this.steadily(async (manifest) => {
+      const body = await this.bodyOf(manifest, content);
+      return isBorrowed(body) && isScattered(await new Layouts(this.packs, manifest).of(body), content.sizeBytes);
+    });
+  }
+
+  async *read(content: Content, from: number, to: number): AsyncGenerator<Uint8Array> {
+    await this.refresh();
+    for (let position = from; ; ) {
+      const manifest = this.known;
+      try {
+        const pieces = await this.piecesOf(manifest, content);
+        if (!pieces) throw await this.whyMissing(content);
+        for await (const chunk of this.packs.read(content, pieces, position, to - position)) {
+          position += chunk.length;
+          yield chunk;
+        }
+        return;
+      } catch (error) {
+        if ((await this.refresh()) !== manifest.generation) continue;
+        this.noted(error);
+        throw isPackDamage(error) ? new ContentCorruptError(error.message) : fromPack(error);
+      }
+    }
+  }
+
+  private async whyMissing(content: Content): Promise<Error> {
+    const place = await this.placeOf(this.known, content);
+    if (place && gapAt(await this.gapsOf(place.path), place.revision))
+      return new BackupVersionError({ path: place.path, revision: place.revision });
+    const object = "object" in content.body && !content.body.packed && content.body.object;
+    return new ContentCorruptError(object ? `object ${object} is missing` : "lost before it was packed");
+  }
+
+  /** Which change a content belongs to. The name of an object says which change of which operation that is. */
+  private async placeOf(manifest: Manifest, { body }: Content) {
+    if (!("object" in body)) return undefined;
+    const owner = ownerOf(body.object);
+    if (!owner) return undefined;
+    const change = body.packed ?? (await this.receipt(manifest, owner.operation))?.changes[owner.part];
+    return change && { operation: owner.operation, path: change.path, revision: change.revision };
+  }
+
+  private async piecesOf(manifest: Manifest, content: Content): Promise<readonly Piece[] | undefined> {
+    const body = await this.bodyOf(manifest, content);
+    const pieces = isBorrowed(body) ? await new Layouts(this.packs, manifest).piecesOf(body) : body;
+    return pieces === "lost" ? undefined : pieces;
+  }
+
+  /** "lost" also for a content that no pack has. */
+  private async bodyOf(manifest: Manifest, content: Content): Promise<PackedBody> {
+    const place = await this.placeOf(manifest, content);
+    if (!place) return "lost";
+    const { operation, path, revision } = place;
+    const found = await this.changeIn(manifest, operation, path, { revision });
+    if (!found) return "lost";
+    const change = changeIn(found);
+    for (const [own, body] of [
+      [change.content, found.body],
+      [externalOf(change), found.externalBody],
+    ] as const)
+      if (own && sameBytes(own.sha256, content.sha256) && typeof body !== "string") return body;
+    return "lost";
+  }
+
+  /** The receipt of `operation` in the packs of `manifest`. Throws the errors of packs. */
+  async receipt(manifest: Manifest, operation: OperationId): Promise<OperationRecord | undefined> {
+    const packs = packsOf(manifest, operation);
+    const stored = await firstOf(packs, (pack) => this.packs.receipt(pack, operation));
+    if (stored) return fromReceipt(stored).record;
+    // Part 0 of a large transaction's receipt has gone with its changes, and another part may be left.
+    for (const pack of packs.filter(({ largeMs }) => largeMs !== undefined))
+      for await (const part of this.packs.receiptParts(pack, operation)) return fromReceipt(part).record;
+    return undefined;
+  }
+
+  /** Calls `read` again as long as it fails while the packs change. */
+  async steadily<T>(read: (manifest: Manifest) => Promise<T>): Promise<T> {
+    for (;;) {
+      const manifest = this.known;
+      try {
+        return await read(manifest);
+      } catch (error) {
+        if ((await this.refresh()) === manifest.generation) throw fromPack(this.noted(error));
+      }
+    }
+  }
+
+  private noted(error: unknown): unknown {
+    if (isPackDamage(error)) this.onSuspect(error.pack);
+    return error;
+  }
+
+  /** Reads each pack, also those that come meanwhile. What moves from one pack to another may be yielded twice. */
+  private async *throughAll<T>(
+    read: (pack: ListedPack, scan: ScanOptions) => AsyncIterable<T>,
+    sorted = (packs: readonly ListedPack[]) => packs,
+    onDamage?: () => void,
+  ): AsyncGenerator<T> {
+    const passOver = (error: unknown): void => {
+      this.onDamage(fromPack(this.noted(error)));
+      onDamage?.();
+    };
+    const done = new Set<string>();
+    for (await this.refresh(); ; ) {
+      const pack = sorted(this.known.packs).find(({ name }) => !done.has(name));
+      if (!pack) return;
+      done.add(pack.name);
+      try {
+        yield* read(pack, { onDamage: passOver });
+      } catch (error) {
+        await this.refresh();
+        if (!this.known.packs.some(({ name }) => name === pack.name)) continue;
+        if (!isPackDamage(error)) throw fromPack(error);
+        passOver(error);
+      }
+    }
+  }
+}
+
+/** The first answer of any pack. A pack that fails matters only if no other has the answer. */
+async function firstOf<T>(packs: readonly ListedPack[], ask: (pack: ListedPack) => Promise<T | undefined>) {
+  const failures: unknown[] = [];
+  for (const pack of packs) {
+    const found = await ask(pack).catch((error: unknown) => void failures.push(error));
+    if (found) return found;
+  }
+  if (failures.length > 0) throw failures[0];
+  return undefined;
+}
+
+/** Sorts ranges of revisions, and joins neighbours that are alike. */
+export function joined<T extends { readonly first: number; readonly last: number }>(
+  ranges: readonly T[],
+  isAlike: (left: T, right: T) => boolean,
+): T[] {
+  const all: T[] = [];
+  for (const range of ranges.toSorted((left, right) => left.first - right.first)) {
+    const before = all.at(-1);
+    if (before && before.last + 1 === range.first && isAlike(before, range))
+      all[all.length - 1] = { ...before, last: range.last };
+    else all.push(range);
+  }
+  return all;
+}
+
+/** The record of a packed change, with bodies that the store can read. */
+function recordOf({ record }: PackedChange): OperationRecord {
+  const change = changeIn({ record });
+  const { path, revision, content, external } = change;
+  const body = { object: `${record.operation}.0`, packed: { path, revision } };
+  const found = external?.deleted === false ? { ...external, content: { ...external.content, body } } : external;
+  return { ...record, changes: [{ ...change, content: content && { ...content, body }, external: found }] };
+}

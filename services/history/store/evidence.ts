@@ -1,0 +1,44 @@
+/** What the files of a volume prove about its manifest (I19). */
+import { openFormat } from "../../storage/protocol/format.js";
+import type { Volume } from "../../volume/volume.js";
+import { PACKS_DIRECTORY } from "../packs/pack.js";
+import { HISTORY, MANIFESTS, type Manifests, numberOf } from "./manifests.js";
+import { ManifestLostError, Witness } from "./witness.js";
+
+const PACK = /^\d{1,15}\.[0-9A-Z.]+$/;
+
+const list = async (volume: Volume, directory: string): Promise<string[]> =>
+  (await volume.list(volume.control(directory))) ?? [];
+
+const highest = (names: readonly string[]): number =>
+  names.reduce((most, name) => (PACK.test(name) ? Math.max(most, numberOf(name)) : most), 0);
+
+/** The epoch and the generation that the manifest has reached at least. */
+export async function leastOf(volume: Volume): Promise<{ epoch: number; generation: number }> {
+  // A manifest is written one epoch ahead of the baton, and a pack is named after the generation that it was made from.
+  const written = highest((await list(volume, MANIFESTS)).map((name) => name.replace(/\.copy$/, "")));
+  const epoch = Math.max(await new Witness(volume).epoch(), written - 1);
+  return { epoch, generation: highest(await list(volume, PACKS_DIRECTORY)) };
+}
+
+/** Throws ManifestLostError if the manifest is missing or out of date. `manifests` then refuses it from there on. */
+export async function assertCurrent(volume: Volume, manifests: Manifests): Promise<void> {
+  // The evidence comes first: another replica may replace the manifest meanwhile.
+  const least = await leastOf(volume);
+  const wasServed = !manifests.known.name && (await hadManifest(volume));
+  const { name, manifest } = await manifests.current();
+  if (!name) {
+    if (least.epoch > 0 || wasServed) throw new ManifestLostError(`${HISTORY}/ is missing`);
+    return;
+  }
+  const epoch = numberOf(name);
+  if (manifest.generation < least.generation)
+    manifests.refuse(epoch, `it has generation ${manifest.generation}, and a pack has ${least.generation}`);
+  if (epoch < least.epoch) manifests.refuse(epoch, `it is number ${epoch}, and number ${least.epoch} has counted`);
+}
+
+/** A volume of format 3 gets its manifest before its first journal. */
+async function hadManifest(volume: Volume): Promise<boolean> {
+  if ((await openFormat(volume)).version < 3) return false;
+  return (await list(volume, "journal")).length > 0;
+}

@@ -1,0 +1,206 @@
+import { hash } from "node:crypto";
+import { z } from "zod";
+import { isOperationId, type OperationId, partsOf } from "../../model/operation.js";
+import type { Snapshot } from "../../model/snapshot.js";
+import { TreeClaim } from "../claims/tree-claim.js";
+import { Policy } from "../retention/policy.js";
+
+const whole = z.number().int().nonnegative();
+
+/** What went into a pack from one journal: the sequences of the operations' ids, and that of the last record. */
+const Span = z.object({ first: whole, last: whole, record: whole });
+export type Span = z.infer<typeof Span>;
+
+/** An estimate of what has expired in a pack, by retention's looks up to `atMs`. A change may be counted twice. */
+const Tally = z.object({ changes: whole, sizeBytes: whole, atMs: z.number() });
+export type Tally = z.infer<typeof Tally>;
+
+/** The revisions that a pack has, and the paths of which it has revision 1 or its gap. So each path counts in one pack. */
+const Counts = z.object({ paths: whole, revisions: whole });
+export type Counts = z.infer<typeof Counts>;
+
+/** The earliest and the latest date of some operations. */
+const Times = z.object({ earliestMs: z.number(), latestMs: z.number() });
+export type Times = z.infer<typeof Times>;
+
+export const widened = (times: Times | undefined, timeMs: number): Times => ({
+  earliestMs: Math.min(times?.earliestMs ?? timeMs, timeMs),
+  latestMs: Math.max(times?.latestMs ?? timeMs, timeMs),
+});
+
+const ListedPack = z.object({
+  name: z.string().regex(/^[0-9A-Z.]+$/),
+  sizeBytes: whole,
+  sha256: z.string().transform((hex): Uint8Array => Buffer.from(hex, "hex")),
+  writtenMs: whole,
+  changes: whole,
+  /** The sizes of its revisions, added up. */
+  logicalBytes: whole,
+  receipts: whole,
+  /** The time of its newest receipt that still answers a request id; 0 for none. */
+  requestMs: z.number(),
+  /** As `requestMs`, for the receipts of large transactions; undefined if it has none. Only in format 3. */
+  largeMs: z.number().optional(),
+  hasGaps: z.boolean(),
+  /** The sizes of the contents that it has left in their objects (loose.ts). Only in format 3. */
+  looseBytes: whole.optional(),
+  /** False spares retention a look at its table of loans. Only in format 3. */
+  hasLoans: z.boolean().optional(),
+  /** Spares reports a look into the pack. Only in format 3. */
+  counts: Counts.optional(),
+  /** Those of its receipts, which spare the log of a tree a look into the pack. Only in format 3. */
+  times: Times.optional(),
+  expired: Tally.optional(),
+  /** By incarnation. */
+  spans: z.record(z.string(), Span),
+});
+export type ListedPack = z.infer<typeof ListedPack>;
+
+const ListedTable = z.object({
+  name: z.string().regex(/^[0-9A-Z.]+\.heads$/),
+  sizeBytes: whole,
+  sha256: ListedPack.shape.sha256,
+  entries: whole,
+  /** No entry is due before this time, but for those that a newer table has replaced. */
+  dueMs: z.number(),
+  /** How many entries retention has read because of such replaced ones. A merge ends that. */
+  rereads: whole.optional(),
+});
+export type ListedTable = z.infer<typeof ListedTable>;
+
+const PackedJournal = z.object({
+  /** The mark: every record up to here is packed, or did not commit. */
+  at: z.object({ sequence: whole, segment: whole, offset: whole }),
+  /** The incarnation is closed, and the mark is at the end of its journal. */
+  isOver: z.boolean(),
+  foreignAborts: z.array(z.custom<OperationId>((id) => typeof id === "string" && isOperationId(id))),
+});
+export type PackedJournal = z.infer<typeof PackedJournal>;
+
+const StoredSnapshot = z.strictObject({
+  id: whole,
+  name: z.string(),
+  path: z.custom<Snapshot["path"]>((path) => typeof path === "string"),
+  generation: whole,
+  timeMs: z.number(),
+  expireMs: z.number().optional(),
+  exclude: z.array(z.string()).readonly(),
+  uncaptured: z.array(z.string()).readonly(),
+  hasCapture: z.boolean(),
+  leftOut: whole,
+  identity: z.string(),
+  requestId: z.string(),
+}) satisfies z.ZodType<Snapshot>;
+
+/** Strict, because a replica that dropped an unknown field would write the next manifest without it. */
+const Manifest = z.strictObject({
+  /** Set once no older version can run. Those refuse a manifest with this field, or with any other optional one. */
+  format: z.literal(3).optional(),
+  /** Grows whenever packs, tables or marks change. A pack can only follow the generation with which its name begins. */
+  generation: whole,
+  packs: z.array(ListedPack),
+  /** The head tables, oldest first; undefined until they are built. They change only with the generation. */
+  heads: z.array(ListedTable).optional(),
+  /** The trees of which retention has to look at every path (retention/due.ts). */
+  dueTrees: z.array(z.object({ path: z.string(), mark: whole })).optional(),
+  /** By incarnation. */
+  journals: z.record(z.string(), PackedJournal),
+  /** Journals of format 1 that are not packed yet. Their records may name the objects of other operations. */
+  sharing: z.array(z.string()),
+  /** Damaged files that nothing removes, by their names below `.safefile/`. */
+  keptForRepair: z.array(z.string()),
+  /** The number of the newest barrier (barrier.ts). */
+  barrier: whole.optional(),
+  /** The number of a barrier during which no baton may be taken, so that the upgrade can change their layout. */
+  paused: whole.optional(),
+  /** No retired baton had a higher epoch. Undefined while every path has a baton of format 2. */
+  epochFloor: whole.optional(),
+  /** The cold paths about which a replica is deciding, by the starts of their hashes (offer.ts). */
+  offer: z.object({ id: z.string(), paths: z.array(z.string()) }).optional(),
+  /** The large transactions under way. Only in format 3. */
+  claims: z.array(TreeClaim).optional(),
+  /** Counts the swaps that have forgotten paths or purged revisions. A replica empties its caches when it changes. */
+  erasures: whole.optional(),
+  /** Packs that no longer count, and of whose paths some are forgotten. They hold nothing that is missing elsewhere. */
+  forgottenPacks: z.array(z.string()).optional(),
+  /**
+   * The instant for a snapshot that an incarnation is making. `id` and `struck` are barriers, and `spoiled` counts its
+   * earlier attempts (snapshots/instants.ts).
+   */
+  instant: z
+    .object({ id: whole, incarnation: z.string(), struck: whole.optional(), spoiled: whole.optional() })
+    .optional(),
+  /** Oldest first. Only in format 3. */
+  snapshots: z.array(StoredSnapshot).optional(),
+  policies: z.array(Policy).readonly(),
+  /** Unpacked moves whose policies have gone along already (retention/carrying.ts). */
+  carriedMoves: z.array(z.string()).optional(),
+  pins: z.array(z.object({ path: z.string(), revision: whole })),
+  holds: z.array(
+    z.object({
+      id: z.string(),
+      path: z.string(),
+      timeMs: z.number(),
+      /** Set for a hold on the revisions of a snapshot. */
+      generation: whole.optional(),
+      incarnation: z.string(),
+      takenMs: whole,
+    }),
+  ),
+});
+/** Says which packs count, how far each journal is packed, and what retention has to keep. */
+export type Manifest = Readonly<z.infer<typeof Manifest>>;
+
+export const EMPTY: Manifest = {
+  generation: 0,
+  packs: [],
+  journals: {},
+  sharing: [],
+  keptForRepair: [],
+  policies: [],
+  pins: [],
+  holds: [],
+};
+
+/** A line with the SHA-256 of the rest, then JSON. It holds its own name, so that a swapped file shows. */
+export function encodeManifest(name: string, manifest: Manifest): Buffer {
+  const inHex = (file: ListedPack | ListedTable) => ({ ...file, sha256: Buffer.from(file.sha256).toString("hex") });
+  const { packs, heads } = manifest;
+  const fields = { ...manifest, packs: packs.map(inHex), ...(heads && { heads: heads.map(inHex) }) };
+  // A manifest that does not read would close the whole history.
+  Manifest.parse(fields);
+  const json = `${JSON.stringify({ name, ...fields })}\n`;
+  return Buffer.from(`${hash("sha256", json)}\n${json}`);
+}
+
+/** Undefined for bytes that are not the manifest of that name. */
+export function decodeManifest(name: string, bytes: Buffer): Manifest | undefined {
+  const json = bytes.subarray(65);
+  if (bytes.toString("latin1", 0, 65) !== `${hash("sha256", json)}\n`) return undefined;
+  const { name: own, ...fields } = JSON.parse(json.toString());
+  return own === name ? Manifest.parse(fields) : undefined;
+}
+
+/** The packs that may hold something of `operation`. */
+export function packsOf({ packs }: Manifest, operation: OperationId): ListedPack[] {
+  const { incarnation, sequence } = partsOf(operation);
+  return packs.filter(({ spans: { [incarnation]: span } }) => span && span.first <= sequence && sequence <= span.last);
+}
+
+/**
+ * Sorts packs by their newest changes. A rewrite gives old changes a new pack, so its time says nothing. Request ids date
+ * the recent packs, and incarnations, whose ids begin with a time, the others.
+ */
+export function newestFirst(packs: readonly ListedPack[]): readonly ListedPack[] {
+  const dated = packs.map((pack) => {
+    const incarnation = Object.keys(pack.spans).sort().at(-1) ?? "";
+    return { pack, incarnation, record: pack.spans[incarnation]?.record ?? 0 };
+  });
+  dated.sort(
+    (left, right) =>
+      right.pack.requestMs - left.pack.requestMs ||
+      Number(right.incarnation > left.incarnation) - Number(right.incarnation < left.incarnation) ||
+      right.record - left.record,
+  );
+  return dated.map(({ pack }) => pack);
+}

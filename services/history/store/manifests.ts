@@ -1,0 +1,252 @@
+import { setTimeout as sleep } from "node:timers/promises";
+import type { OperationId } from "../../model/operation.js";
+import { removeTree } from "../../storage/protocol/names.js";
+import { renameOnce } from "../../volume/repeats.js";
+import { orFromReserve } from "../../volume/spending.js";
+import { readWhole } from "../../volume/stale-names.js";
+import { succeeded, type Volume } from "../../volume/volume.js";
+import { treesFreed, withDue } from "../retention/due.js";
+import { spoilsInstant } from "../snapshots/keeping.js";
+import { decodeManifest, EMPTY, encodeManifest, type Manifest } from "./manifest.js";
+import { ManifestLostError, Witness } from "./witness.js";
+
+export const HISTORY = "history";
+export const MANIFESTS = `${HISTORY}/manifests`;
+export const BATON = "baton.";
+/** Nothing reads it. Tools that tidy up delete empty files. */
+const BATON_TEXT = "The name of this file says which manifest counts.\n";
+/** A listing beside a rename may miss the baton, and a manifest may be removed between the listing and the read. */
+const LOOKS_MAX = 20;
+const ATTEMPTS_MAX = 100;
+/** So long a capture or a large transaction lets a snapshot go first. Then it ends that instant, and commits. */
+const INSTANT_WAIT_MS = 2_000;
+/** A patient swap waits twice as long after each spoiled attempt, or steady swaps would starve snapshots and the mirror. */
+const PATIENT_WAIT_MS_MAX = 32_000;
+const INSTANT_LOOK_MS = 20;
+
+/** A manifest, and its name: `<epoch>.<operation>`, or "" on a volume that has none yet. */
+export interface Current {
+  readonly name: string;
+  readonly manifest: Manifest;
+}
+
+type Change = (manifest: Manifest) => Promise<Manifest | undefined> | Manifest | undefined;
+
+/** The number with which the name of a manifest or a pack begins. */
+export const numberOf = (name: string): number => Number.parseInt(name, 10);
+
+/** The name that exists while the manifest of that name counts. */
+export const batonOfManifest = (name: string): string => `${HISTORY}/${BATON}${name}`;
+
+const copiesOf = (name: string, directory = MANIFESTS): string[] => [
+  `${directory}/${name}`,
+  `${directory}/${name}.copy`,
+];
+
+/**
+ * Reads and replaces the manifest. `history/baton.<name>` names the one that counts. A writer makes a new manifest
+ * durable, then renames the baton from the name that it saw. Each name is used once, so a late writer fails (H1).
+ */
+export class Manifests {
+  private seen: Current = { name: "", manifest: EMPTY };
+  private updating: Promise<unknown> = Promise.resolve();
+  /** The newest manifest that this replica has made durable. */
+  private synced = "";
+  /** Manifests up to this epoch are out of date. */
+  private refused: { readonly epoch: number; readonly why: string } | undefined;
+  /** Called when a manifest shows that revisions were erased, before any caller gets that manifest. */
+  onErasure: () => void = () => undefined;
+  /** Called when a manifest shows a struck instant, before any caller gets that manifest. */
+  onInstant: (id: number) => void = () => undefined;
+
+  constructor(
+    private readonly volume: Volume,
+    private readonly nextOperation: () => OperationId,
+  ) {}
+
+  /** The manifest of the last look, which may be out of date. */
+  get known(): Current {
+    return this.seen;
+  }
+
+  /** The manifest that counts. While that stays the same, this costs one call to the volume. Throws ManifestLostError. */
+  async current(): Promise<Current> {
+    const current = await this.look();
+    if (this.refused && numberOf(current.name) <= this.refused.epoch) throw new ManifestLostError(this.refused.why);
+    return current;
+  }
+
+  /** Throws ManifestLostError, and so does `current` until there is a manifest after `epoch`. */
+  refuse(epoch: number, why: string): never {
+    this.refused = { epoch, why };
+    throw new ManifestLostError(why);
+  }
+
+  private async look(): Promise<Current> {
+    const { volume, seen } = this;
+    const isSame = seen.name
+      ? await volume.isThere(this.baton(seen.name))
+      : !(await volume.isThere(volume.control(HISTORY)));
+    if (isSame) return seen;
+    let name: string | undefined;
+    for (let look = 0; look < LOOKS_MAX; look++) {
+      [name] = ((await volume.list(volume.control(HISTORY))) ?? [])
+        .flatMap((each) => (each.startsWith(BATON) ? each.slice(BATON.length) : []))
+        .sort((left, right) => numberOf(right) - numberOf(left));
+      if (name === undefined || numberOf(name) < numberOf(seen.name)) continue;
+      for (const copy of copiesOf(name)) {
+        const manifest = await this.read(name, copy);
+        if (manifest) return this.see({ name, manifest });
+      }
+    }
+    if (name && numberOf(name) < numberOf(seen.name))
+      throw new ManifestLostError(`it is number ${numberOf(name)}, and number ${numberOf(seen.name)} has counted`);
+    throw new ManifestLostError(
+      name ? `${MANIFESTS}/${name} and its copy are damaged or missing` : `${HISTORY}/ has no baton`,
+    );
+  }
+
+  /** As `current`, and no power cut brings back an earlier one. Another replica may not have synced its rename (H8). */
+  async durable(): Promise<Current> {
+    const current = await this.current();
+    if (current.name) await this.sync(HISTORY, ".");
+    this.synced = current.name;
+    return current;
+  }
+
+  /** Makes the first manifest, unless there is one. The whole directory appears by one rename, which succeeds once. */
+  async create(manifest: Manifest): Promise<void> {
+    const { volume } = this;
+    const operation = this.nextOperation();
+    // If this replica dies here, the end of its incarnation removes the draft.
+    const draft = `fenced/${operation}.history`;
+    const name = `1.${operation}`;
+    try {
+      for (const each of [draft, `${draft}/manifests`, `${draft}/packs`])
+        await volume.makeDirectory(volume.control(each));
+      await this.write(name, manifest, `${draft}/manifests`);
+      await volume.createWith(volume.control(`${draft}/${BATON}${name}`), BATON_TEXT, true);
+      await this.sync(draft);
+      await succeeded(renameOnce(volume, volume.control(draft), volume.control(HISTORY)), ["ENOTEMPTY", "EEXIST"]);
+      await this.sync(".", "fenced");
+      await new Witness(volume).note(1);
+    } finally {
+      await removeTree(volume, draft);
+    }
+  }
+
+  /** For a repair, while no replica runs: makes `manifest` count, with an epoch after `epoch`. Older batons stay. */
+  async install(epoch: number, manifest: Manifest): Promise<void> {
+    const name = `${epoch + 1}.${this.nextOperation()}`;
+    await this.write(name, manifest, MANIFESTS);
+    await this.giveBaton(name);
+  }
+
+  /** For a repair, while no replica runs: makes a baton for the manifest `name`. */
+  async giveBaton(name: string): Promise<void> {
+    await this.volume.createWith(this.baton(name), BATON_TEXT, true);
+    await this.sync(HISTORY, ".");
+    await new Witness(this.volume).note(numberOf(name));
+  }
+
+  /**
+   * Replaces the manifest by what `change` makes of it, durably; false if that returns undefined. `change` is called
+   * again when another writer was first, or when the reply to the rename was lost. `isPatient` is for a caller
+   * that holds nothing for which a snapshot has to wait.
+   */
+  async update(change: Change, { isPatient = false } = {}): Promise<boolean> {
+    for (const beganMs = performance.now(); ; await sleep(INSTANT_LOOK_MS)) {
+      const spoiled = (isPatient && this.known.manifest.instant?.spoiled) || 0;
+      const waitMs = Math.min(PATIENT_WAIT_MS_MAX, INSTANT_WAIT_MS * 2 ** spoiled);
+      // It waits outside the queue, in which the swaps of the snapshot may stand.
+      const updated = await this.swap(change, performance.now() < beganMs + waitMs);
+      if (updated !== "waits") return updated;
+    }
+  }
+
+  private swap(change: Change, mayWait: boolean): Promise<boolean | "waits"> {
+    const updated = this.updating.then(async () => {
+      for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+        const seen = await this.current();
+        const changed = await change(seen.manifest);
+        const spoils = changed && spoilsInstant(seen.manifest, changed);
+        if (spoils && mayWait) return "waits";
+        const next =
+          changed && withDue(spoils ? { ...changed, instant: undefined } : changed, treesFreed(seen.manifest, changed));
+        // After a power cut, a manifest that is two epochs ahead of the baton would prove a loss.
+        if (next && seen.name !== this.synced) await this.sync(HISTORY, ".");
+        if (next && !(await orFromReserve(() => this.replace(seen.name, next)))) continue;
+        const { name } = this.seen;
+        await this.sync(HISTORY, ".");
+        this.synced = name;
+        if (name) await new Witness(this.volume).note(numberOf(name));
+        if (next) await this.remove(seen.name);
+        return next !== undefined;
+      }
+      throw new Error(`the baton of the history moved away ${ATTEMPTS_MAX} times`);
+    });
+    this.updating = updated.catch(() => undefined);
+    return updated;
+  }
+
+  /** Returns the copies of the manifest that were damaged or missing. With `renews`, a new one replaces them. */
+  async check(renews = true): Promise<string[]> {
+    const { name } = await this.current();
+    const bad: string[] = [];
+    for (const copy of name ? copiesOf(name) : []) if (!(await this.read(name, copy))) bad.push(copy);
+    if (bad.length === 0 || (await this.current()).name !== name) return [];
+    if (renews) await this.update((same) => same);
+    return bad;
+  }
+
+  private async replace(seen: string, manifest: Manifest): Promise<boolean> {
+    const name = `${numberOf(seen) + 1}.${this.nextOperation()}`;
+    try {
+      await this.write(name, manifest, MANIFESTS);
+    } catch (error) {
+      await this.remove(name);
+      throw error;
+    }
+    // After ENOENT the files stay: the rename may have been carried out, and only its reply lost.
+    if (!(await succeeded(this.volume.rename(this.baton(seen), this.baton(name)), ["ENOENT"]))) return false;
+    this.see({ name, manifest });
+    return true;
+  }
+
+  private see(current: Current): Current {
+    const before = this.seen;
+    if (!before.name || numberOf(current.name) > numberOf(before.name)) this.seen = current;
+    if (this.seen.manifest.erasures !== before.manifest.erasures) this.onErasure();
+    const { instant } = this.seen.manifest;
+    if (instant?.struck) this.onInstant(instant.id);
+    return this.seen;
+  }
+
+  private baton(name: string) {
+    return this.volume.control(batonOfManifest(name));
+  }
+
+  private async read(name: string, copy: string): Promise<Manifest | undefined> {
+    const bytes = await readWhole(this.volume, this.volume.control(copy));
+    return bytes && decodeManifest(name, bytes);
+  }
+
+  private async write(name: string, manifest: Manifest, directory: string): Promise<void> {
+    const bytes = encodeManifest(name, manifest);
+    for (const copy of copiesOf(name, directory)) {
+      await using handle = await this.volume.create(this.volume.control(copy));
+      await handle.write(bytes, 0);
+      await handle.sync();
+    }
+    await this.sync(directory);
+  }
+
+  /** What stays after a failure is removed by the next sweep. */
+  private async remove(name: string): Promise<void> {
+    for (const copy of copiesOf(name)) await this.volume.unlink(this.volume.control(copy)).catch(() => undefined);
+  }
+
+  private async sync(...directories: string[]): Promise<void> {
+    for (const directory of directories) await this.volume.syncDirectory(this.volume.control(directory));
+  }
+}

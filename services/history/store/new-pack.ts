@@ -1,0 +1,258 @@
+import { VolumeUnavailableError } from "../../errors/index.js";
+import { entriesOf } from "../../index/redis/entries.js";
+import type { Content } from "../../model/content.js";
+import type { RevisionId } from "../../model/loan.js";
+import type { FilePath } from "../../model/path.js";
+import type { OperationRecord } from "../../model/record.js";
+import type { HeadEntry, PackedReceipt } from "../../storage/journal/packed.js";
+import { ContentCorruptError } from "../../storage/objects/store.js";
+import { openFormat } from "../../storage/protocol/format.js";
+import type { HistoryDependencies } from "../dependencies.js";
+import { discard, newTable, publish, rowsOf } from "../heads/new-table.js";
+import { ContentMismatchError, type CoveredRange, type PackedChange } from "../packs/pack.js";
+import { asKey } from "../packs/table.js";
+import type { Throttle } from "../packs/throttle.js";
+import { type AddedBody, PackWriter } from "../packs/writer.js";
+import { changeIn, externalOf, isPackDamage, joined } from "./archive.js";
+import { assertKeys, PackKeyError } from "./locked-packs.js";
+import {
+  type ListedPack,
+  type ListedTable,
+  type Manifest,
+  type Span,
+  type Tally,
+  type Times,
+  widened,
+} from "./manifest.js";
+import { periodsOf } from "./periods.js";
+import { outlineOf, toReceipt } from "./receipt.js";
+
+/** Another writer has changed packs, marks or what has to stay. The work begins again from the new manifest. */
+export class OvertakenError extends Error {
+  constructor() {
+    super("another call or replica has changed the history meanwhile");
+  }
+}
+
+export type Bytes = () => AsyncIterable<Uint8Array>;
+
+/** The revisions that the only change of `record` made. */
+export function rangeOf(record: OperationRecord): CoveredRange {
+  const change = changeIn({ record });
+  const [oldest] = entriesOf(record, change);
+  const { baseRevision, revision, baseOperation } = change;
+  return { first: baseRevision + 1, last: revision, firstTimeMs: oldest?.timeMs ?? 0, baseOperation };
+}
+
+/** The gap that a change leaves. */
+export const gapOf = ({ record, generation }: Pick<PackedChange, "record" | "generation">): CoveredRange => ({
+  ...rangeOf(record),
+  firstGeneration: generation,
+});
+
+/** The revision of one of the two contents that the only change of `record` may have. */
+export function idOf(record: OperationRecord, which: "body" | "externalBody"): RevisionId {
+  const { path, revision } = changeIn({ record });
+  return { operation: record.operation, path, revision: revision - (which === "body" ? 0 : 1) };
+}
+
+export function sizeOf(record: OperationRecord): number {
+  let sizeBytes = 0;
+  for (const change of record.changes)
+    sizeBytes += (change.content?.sizeBytes ?? 0) + (externalOf(change)?.sizeBytes ?? 0);
+  return sizeBytes;
+}
+
+/** Whether a request id of that time need not be answered any more. Twice the term leaves room for wrong clocks. */
+export const hasExpired = (timeMs: number, nowMs: number, { limits }: HistoryDependencies): boolean =>
+  timeMs + 2 * limits.requestIdKeepMs < nowMs;
+
+/** A pack that is being written, and the manifest that makes it count. */
+export class NewPack implements AsyncDisposable {
+  /** What retention has found expired in the sources, and this pack still has. */
+  expired: Tally | undefined;
+  private readonly facts = { changes: 0, logicalBytes: 0, receipts: 0, requestMs: 0, hasGaps: false };
+  private readonly counts = { paths: 0, revisions: 0 };
+  private readonly spans: Record<string, Span> = {};
+  private readonly operations = new Set<string>();
+  private looseBytes = 0;
+  private hasLoans = false;
+  private times: Times | undefined;
+  private largeMs: number | undefined;
+
+  private constructor(
+    private readonly dependencies: HistoryDependencies,
+    private readonly writer: PackWriter,
+    private readonly generation: number,
+    private readonly throttle: Throttle,
+    private readonly nowMs: number,
+  ) {}
+
+  static async begin(
+    dependencies: HistoryDependencies,
+    manifest: Manifest,
+    level: 3 | 9,
+    throttle: Throttle,
+    nowMs: number,
+    operation = dependencies.incarnation.nextOperation(),
+    name = `${manifest.generation}.${operation}`,
+  ) {
+    const { generation } = manifest;
+    // Another replica may have written the first packs with another key since this one started.
+    await assertKeys(dependencies.archive.packs, manifest).catch((error: unknown) => {
+      throw error instanceof PackKeyError ? new VolumeUnavailableError(error, error.message, {}, "restart it") : error;
+    });
+    // After a power cut, a pack that is ahead of the manifest would prove a loss.
+    await dependencies.archive.manifests.durable();
+    const { volumeId } = await openFormat(dependencies.volume);
+    const options = {
+      name,
+      volumeId,
+      operation,
+      level,
+      throttle,
+      hasParity: dependencies.archive.isFormat3,
+    };
+    return new NewPack(
+      dependencies,
+      await PackWriter.create(dependencies.archive.packs, options),
+      generation,
+      throttle,
+      nowMs,
+    );
+  }
+
+  /** Returns the error if these bytes are damaged. Throws any other failure: that is no proof of a loss. */
+  addContent(content: Content, bytes: Bytes, isDigested = false): Promise<AddedBody | Error> {
+    return this.unlessDamaged(this.writer.addContent(content, bytes, isDigested));
+  }
+
+  /** The same for a content that borrows. */
+  addLoan(...loan: Parameters<PackWriter["addLoan"]>): Promise<AddedBody | Error> {
+    this.hasLoans = true;
+    return this.unlessDamaged(this.writer.addLoan(...loan));
+  }
+
+  addBlock(...block: Parameters<PackWriter["addBlock"]>): Promise<number> {
+    return this.writer.addBlock(...block);
+  }
+
+  private async unlessDamaged(adding: Promise<AddedBody>): Promise<AddedBody | Error> {
+    try {
+      return await adding;
+    } catch (error) {
+      if (error instanceof ContentCorruptError || error instanceof ContentMismatchError || isPackDamage(error))
+        return error;
+      throw error;
+    }
+  }
+
+  /** Takes a content without its bytes, which stay in `object`. */
+  leave({ sha256, sizeBytes }: Content, object: string): AddedBody {
+    this.looseBytes += sizeBytes;
+    return { digest: asKey(sha256), sizeBytes, chunks: [], object };
+  }
+
+  /** Keeps the receipt of an operation whose changes are left out. By it the sweep knows that its objects can go. */
+  keepReceipt(operation: string): void {
+    this.operations.add(operation);
+  }
+
+  /** Adds the changes of one path that stay, and the ranges of those that were removed. */
+  async addPath<Kept extends Pick<PackedChange, "record" | "generation">>(
+    path: FilePath,
+    kept: readonly Kept[],
+    removed: readonly CoveredRange[],
+    add: (content: Content, of: Kept, which: "body" | "externalBody") => Promise<AddedBody | "lost">,
+  ): Promise<void> {
+    const changes = [];
+    this.writer.expect(kept.reduce((sum, each) => sum + (externalOf(changeIn(each)) ? 2 : 1), 0));
+    for (const each of kept.toSorted((left, right) => changeIn(left).revision - changeIn(right).revision)) {
+      const { content } = changeIn(each);
+      const external = externalOf(changeIn(each));
+      const externalBody = external ? await add(external, each, "externalBody") : [];
+      const body = content ? await add(content, each, "body") : [];
+      changes.push({ record: each.record, generation: each.generation, body, externalBody });
+      this.operations.add(each.record.operation);
+      this.facts.logicalBytes += sizeOf(each.record);
+    }
+    const all = [
+      ...kept.map(({ record }) => rangeOf(record)),
+      ...removed.map((each) => ({ ...each, isRemoved: true })),
+    ];
+    const ranges = joined(all, (left, right) => left.isRemoved === right.isRemoved);
+    const periods = this.dependencies.archive.isFormat3 ? periodsOf(changes) : [];
+    await this.writer.addPath({ path, ranges, periods, changes });
+    if (ranges[0]?.first === 1) this.counts.paths += 1;
+    for (const { first, last, isRemoved } of ranges) if (!isRemoved) this.counts.revisions += last - first + 1;
+    this.facts.changes += kept.length;
+    this.facts.hasGaps ||= removed.length > 0;
+  }
+
+  /** Call this after all paths. A receipt stays whole while its request id is valid, also without its revisions (I5). */
+  addReceipt({ record, sequence }: Omit<PackedReceipt, "type">): void {
+    const isValid = record.requestId !== "" && !hasExpired(record.timeMs, this.nowMs, this.dependencies);
+    if (!isValid && !this.operations.has(record.operation)) return;
+    this.writer.addReceipt(toReceipt({ record: isValid ? record : outlineOf(record), sequence }));
+    this.facts.receipts += 1;
+    this.times = widened(this.times, record.timeMs);
+    if (record.large) this.largeMs = Math.max(this.largeMs ?? 0, isValid ? record.timeMs : 0);
+    if (isValid) this.facts.requestMs = Math.max(this.facts.requestMs, record.timeMs);
+  }
+
+  addSpan(incarnation: string, span: Span): void {
+    const { first, last, record } = this.spans[incarnation] ?? span;
+    this.spans[incarnation] = {
+      first: Math.min(first, span.first),
+      last: Math.max(last, span.last),
+      record: Math.max(record, span.record),
+    };
+  }
+
+  /** Makes the pack durable, and reads it back. The caller lists or discards it. */
+  async finish(): Promise<ListedPack> {
+    const { ref } = await this.writer.finish();
+    return {
+      ...ref,
+      ...this.facts,
+      ...(this.looseBytes > 0 && { looseBytes: this.looseBytes }),
+      ...(this.largeMs !== undefined && { largeMs: this.largeMs }),
+      ...(this.expired && { expired: this.expired }),
+      ...(this.dependencies.archive.isFormat3 && { hasLoans: this.hasLoans, counts: this.counts }),
+      ...(this.dependencies.archive.isFormat3 && this.times && { times: this.times }),
+      spans: this.spans,
+      writtenMs: this.nowMs,
+    };
+  }
+
+  /**
+   * Finishes the pack, and adds it to what `change` makes of the manifest, together with a table of
+   * `heads` if there are any. Throws OvertakenError.
+   */
+  async publish(change: (manifest: Manifest) => Manifest, heads: readonly HeadEntry[] = []): Promise<ListedPack> {
+    const { dependencies, generation } = this;
+    const pack = await this.finish();
+    const tables: ListedTable[] = [];
+    try {
+      if (heads.length > 0) tables.push(await newTable(dependencies, generation, rowsOf(heads), this.throttle));
+    } catch (error) {
+      await discard(dependencies, [pack]).catch(() => undefined);
+      throw error;
+    }
+    await publish(dependencies, [pack, ...tables], (manifest) => {
+      const next = change(successorOf(manifest, generation));
+      return { ...next, packs: [...next.packs, pack], ...(next.heads && { heads: [...next.heads, ...tables] }) };
+    });
+    return pack;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.writer[Symbol.asyncDispose]();
+  }
+}
+
+/** The next generation of `manifest`, if that still has the packs and marks of `generation`. */
+export function successorOf(manifest: Manifest, generation: number): Manifest {
+  if (manifest.generation !== generation) throw new OvertakenError();
+  return { ...manifest, generation: generation + 1 };
+}

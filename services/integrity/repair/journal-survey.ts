@@ -1,0 +1,89 @@
+import { EMPTY } from "../../history/store/manifest.js";
+import type { IncarnationId, OperationId } from "../../model/operation.js";
+import type { FilePath } from "../../model/path.js";
+import type { PathChange } from "../../model/record.js";
+import type { Mark } from "../../storage/journal/position.js";
+import type { Volume } from "../../volume/volume.js";
+import { type Hole, JournalScan, journalsOf } from "../verify/journal-scan.js";
+import { heldBy } from "../verify/scope.js";
+import type { Borrower } from "./pack-survey.js";
+
+export interface JournaledObject {
+  readonly revision: number;
+  readonly object: string;
+  readonly sizeBytes: number;
+  readonly sha256: Uint8Array;
+}
+
+/** A change without its content, of which journals hold more than fits into memory. */
+export interface Journaled extends Pick<PathChange, "path" | "epoch" | "revision" | "baseRevision" | "baseOperation"> {
+  readonly operation: OperationId;
+  /** Of its record in the journal. */
+  readonly sequence: number;
+  readonly objects: readonly JournaledObject[];
+  readonly loans: readonly Borrower[];
+}
+
+/** A sound record: that of an operation, or an abort. */
+export interface Entry {
+  readonly next: Mark;
+  readonly changes: readonly Journaled[];
+  readonly aborts?: OperationId;
+}
+
+/** All sound records of all journals, whether they are packed or not. */
+export class JournalSurvey {
+  readonly journals = new Map<IncarnationId, { entries: Entry[]; holes: readonly Hole[] }>();
+  readonly aborted = new Set<OperationId>();
+  readonly operations = new Set<OperationId>();
+  private readonly byPath = new Map<FilePath, Journaled[]>();
+
+  static async read(volume: Volume, recordBytesMax: number): Promise<JournalSurvey> {
+    const survey = new JournalSurvey();
+    const scope = { volume, recordBytesMax, manifest: async () => EMPTY, read: async () => undefined };
+    const carriers = new Map<OperationId, OperationId>();
+    for (const incarnation of await journalsOf(volume)) {
+      const scan = new JournalScan(scope, incarnation);
+      const entries: Entry[] = [];
+      for await (const scanned of scan.all())
+        if (scanned.type === "abort") {
+          survey.aborted.add(scanned.operation);
+          entries.push({ next: scanned.next, changes: [], aborts: scanned.operation });
+        } else {
+          const { operation, changes, carrier } = scanned.record;
+          if (carrier) carriers.set(operation, carrier);
+          survey.operations.add(operation);
+          const noted = changes.map((change) => survey.note(operation, scanned.sequence, change));
+          entries.push({ next: scanned.next, changes: noted });
+        }
+      survey.journals.set(incarnation, { entries, holes: scan.holes });
+    }
+    for (const [rider, carrier] of carriers) if (survey.aborted.has(carrier)) survey.aborted.add(rider);
+    return survey;
+  }
+
+  get paths(): Iterable<FilePath> {
+    return this.byPath.keys();
+  }
+
+  /** The changes of a path, also those that did not commit. */
+  changesOf(path: FilePath): readonly Journaled[] {
+    return this.byPath.get(path) ?? [];
+  }
+
+  private note(operation: OperationId, sequence: number, change: PathChange): Journaled {
+    const { path, epoch, revision, baseRevision, baseOperation } = change;
+    const objects: JournaledObject[] = [];
+    const loans: Borrower[] = [];
+    for (const held of heldBy(change)) {
+      const { body, sizeBytes } = held.content;
+      // A copy, because a decoded record points into the buffer that was read.
+      const sha256 = new Uint8Array(held.content.sha256);
+      if ("object" in body) objects.push({ revision: held.revision, object: body.object, sizeBytes, sha256 });
+      if ("own" in body) loans.push({ path, revision: held.revision, lender: body.loan.lender });
+    }
+    const noted = { operation, sequence, path, epoch, revision, baseRevision, baseOperation, objects, loans };
+    if (!this.byPath.get(path)?.push(noted)) this.byPath.set(path, [noted]);
+    return noted;
+  }
+}

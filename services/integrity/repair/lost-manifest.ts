@@ -1,0 +1,213 @@
+/** Makes a manifest count again: the one that did, or a new one from what is left. */
+
+import { keepObjects } from "../../history/compaction/remains.js";
+import { PACKS_DIRECTORY } from "../../history/packs/pack.js";
+import { EMPTY, type Manifest, packsOf } from "../../history/store/manifest.js";
+import { batonOfManifest, HISTORY, MANIFESTS, type Manifests, numberOf } from "../../history/store/manifests.js";
+import { type OperationId, partsOf } from "../../model/operation.js";
+import { ownerOf } from "../../storage/objects/store.js";
+import type { Format } from "../../storage/protocol/format.js";
+import { keepFound } from "../../storage/protocol/found.js";
+import { formatKnownTo } from "../../storage/protocol/incarnation.js";
+import { makeDirectories } from "../../storage/recovery/directories.js";
+import { renameOnce } from "../../volume/repeats.js";
+import type { Volume } from "../../volume/volume.js";
+import { batonLayouts } from "./baton-survey.js";
+import { listed } from "./files.js";
+import type { JournalSurvey } from "./journal-survey.js";
+import { lostClaims } from "./lost-claims.js";
+import type { ManifestSurvey, SoundManifest } from "./manifest-survey.js";
+import { marksOf } from "./marks.js";
+import type { PackChoice } from "./pack-choice.js";
+import { counted, type Report } from "./report.js";
+import type { TableSurvey } from "./table-survey.js";
+
+export interface Findings {
+  readonly format: Format;
+  readonly manifests: ManifestSurvey;
+  readonly packs: PackChoice;
+  readonly journals: JournalSurvey;
+  readonly tables: TableSurvey;
+}
+
+export class ManifestRepair {
+  private constructor(
+    private readonly volume: Volume,
+    private readonly findings: Findings,
+    /** What counts afterwards, but for its `epochFloor`; undefined on a volume that has never had a manifest. */
+    readonly manifest: Manifest | undefined,
+    /** Whether policies, pins and the floor of epochs may have changed since the newest manifest that is left. */
+    readonly isLost: boolean,
+    /** Large transactions of which it is not known whether they have committed. */
+    private readonly undecided: readonly OperationId[] = [],
+  ) {}
+
+  static async plan(volume: Volume, findings: Findings): Promise<ManifestRepair> {
+    const { current } = findings.manifests;
+    const { adopted, locked } = findings.packs;
+    if (current && adopted.length + locked.length === 0)
+      return new ManifestRepair(volume, findings, current.manifest, false);
+    if (!current && !(await hadManifest(volume, findings)))
+      return new ManifestRepair(volume, findings, undefined, false);
+    const isLost = !current || adopted.some(({ name }) => numberOf(name) >= current.manifest.generation);
+    const manifest = await rebuilt(volume, findings, isLost);
+    if (current) return new ManifestRepair(volume, findings, manifest, isLost);
+    const { committed, undecided } = await lostClaims(volume, manifest.packs, manifest.claims);
+    const claims = committed.length > 0 ? committed : undefined;
+    return new ManifestRepair(volume, findings, { ...manifest, claims }, isLost, undecided);
+  }
+
+  /** Whether the manifest is a new one. */
+  get isRebuilt(): boolean {
+    return this.manifest !== this.findings.manifests.current?.manifest;
+  }
+
+  /** `epochFloor` is for a new manifest of format 3. */
+  async run(manifests: Manifests, epochFloor: number, report: Report): Promise<void> {
+    const { volume, manifest, findings } = this;
+    if (!manifest) return;
+    this.tellLosses(report);
+    for (const { name, file } of findings.packs.returning)
+      await report.step(`bring the pack ${name} back from .safefile/${file}`, async () => {
+        await makeDirectories(volume, [HISTORY, PACKS_DIRECTORY]);
+        await keepFound(volume, `${PACKS_DIRECTORY}/${name}`);
+        await renameOnce(volume, volume.control(file), volume.control(`${PACKS_DIRECTORY}/${name}`));
+        await volume.syncDirectory(volume.control(PACKS_DIRECTORY));
+      });
+    if (!this.isRebuilt) return await this.mendCurrent(findings.manifests.current as SoundManifest, manifests, report);
+    const { spare, locked, forgotten } = findings.packs;
+    // Before the manifest, under which a sweep would judge them.
+    for (const { name, file } of spare) {
+      const isForgotten = forgotten.some((each) => each.name === name);
+      const why = isForgotten ? ": it has deleted paths that were being forgotten or purged. Delete it there" : "";
+      await report.step(`move .safefile/${file} to found/${why}`, () => keepFound(volume, file));
+    }
+    await this.keepLoose(manifest, report);
+    await report.step(`write a new manifest, with ${counted(manifest.packs.length, "pack")}`, async () => {
+      await makeDirectories(volume, [HISTORY, MANIFESTS, PACKS_DIRECTORY]);
+      const older = (await listed(volume, MANIFESTS)).map((name) => `${MANIFESTS}/${name}`);
+      await manifests.install(findings.manifests.epoch, {
+        ...manifest,
+        ...(manifest.epochFloor === 0 && { epochFloor }),
+      });
+      for (const file of [...findings.manifests.batons.map(batonOfManifest), ...older]) await keepFound(volume, file);
+    });
+    for (const { file } of locked) await report.step(`move .safefile/${file} to found/`, () => keepFound(volume, file));
+  }
+
+  /** A sweep takes the contents that a pack has left in their objects for garbage, once no manifest lists that pack. */
+  private async keepLoose({ packs }: Manifest, report: Report): Promise<void> {
+    const { current, sound } = this.findings.manifests;
+    const older = (current ?? sound[0])?.manifest ?? EMPTY;
+    const dropped = older.packs.filter(
+      ({ name, looseBytes }) => looseBytes && packs.every((each) => each.name !== name),
+    );
+    if (dropped.length === 0) return;
+    await report.step(`keep the objects of ${counted(dropped.length, "lost pack")} in found/`, () =>
+      keepObjects(this.volume, (operation) => packsOf({ ...older, packs: dropped }, operation).length > 0),
+    );
+  }
+
+  private async mendCurrent({ name, files }: SoundManifest, manifests: Manifests, report: Report): Promise<void> {
+    const { volume } = this;
+    const { batons } = this.findings.manifests;
+    if (batons.join() !== name)
+      await report.step(`make the baton of the history name the manifest ${name}`, async () => {
+        if (!batons.includes(name)) await manifests.giveBaton(name);
+        for (const other of batons) if (other !== name) await keepFound(volume, batonOfManifest(other));
+      });
+    if (files.filter((file) => file.startsWith(MANIFESTS)).length < 2)
+      await report.step("write the manifest again, one of whose copies is damaged or missing", () => manifests.check());
+  }
+
+  private tellLosses(report: Report): void {
+    const { manifests, packs } = this.findings;
+    const locked = new Set(packs.locked.map(({ name }) => name));
+    for (const name of locked) report.lose(`all revisions in the pack ${name}, whose key is given up`);
+    const rest = packs.adopted.length > 0 ? ", but for those that other packs bring back" : "";
+    for (const { name, changes } of packs.missing)
+      if (!locked.has(name)) report.lose(`the missing pack ${name} with ${counted(changes, "change")}${rest}`);
+    for (const { file } of packs.conflicting)
+      report.lose(
+        `the revisions that only .safefile/${file} has: it overlaps a pack that counts, and stays for a person`,
+      );
+    for (const { name } of packs.unread) report.lose(`the revisions that only the damaged pack ${name} had, if any`);
+    const kept = this.isRebuilt && mayLackPaths(packs, this.isLost) ? (this.manifest?.snapshots ?? []) : [];
+    if (kept.length > 0)
+      report.lose(
+        `the proof that ${counted(kept.length, "snapshot")} lack no path. They stay, and their trees count as not captured`,
+      );
+    if (!this.isLost) return;
+    for (const operation of this.undecided)
+      report.lose(
+        `the outcome of the large transaction ${operation}, which was not acknowledged. The history has it and the files do not: \`safefile restore --as-of-operation ${operation}\` completes it`,
+      );
+    // Other losses, or no pack at all, suggest that more than the manifest is gone.
+    if (report.losses.length > 0 || packs.survey.listed.length === 0)
+      report.lose(
+        "any pack that is missing, too. Nothing names its revisions, and a file that only it had begins anew",
+      );
+    const older = manifests.current ?? manifests.sound[0];
+    const since = older ? ` that were set after the manifest ${older.name}` : "";
+    report.lose(
+      `the policies, pins and snapshots${since}. The volume keeps every revision until you set a policy again`,
+    );
+    for (const policy of older?.manifest.policies ?? [])
+      report.lose(`a policy of that manifest, which may be out of date and does not apply: ${JSON.stringify(policy)}`);
+  }
+}
+
+/** A volume of format 3 gets its first manifest before its first journal, and one of format 2 at some later time. */
+async function hadManifest(volume: Volume, { format, manifests, packs }: Findings): Promise<boolean> {
+  if (manifests.epoch > 0 || packs.adopted.length > 0 || (await listed(volume, ".")).includes(HISTORY)) return true;
+  return format.version >= 3 && [...(await listed(volume, "journal")), ...(await listed(volume, "closed"))].length > 0;
+}
+
+async function rebuilt(volume: Volume, { format, manifests, packs, journals, tables }: Findings, isLost: boolean) {
+  const {
+    heads,
+    paused: _paused,
+    instant: _instant,
+    ...older
+  } = (manifests.current ?? manifests.sound[0])?.manifest ?? EMPTY;
+  const layouts = await batonLayouts(volume);
+  // With old batons alone, an upgrade may not have ended. It is repeated then.
+  const isCold = older.epochFloor !== undefined || (format.version >= 3 && (layouts.has(3) || !layouts.has(2)));
+  const marks = marksOf(packs.survey, journals, older.journals, await incarnationsWithObjects(volume));
+  const sharing: string[] = [];
+  for (const incarnation of journals.journals.keys())
+    if (!marks[incarnation]?.isOver && (await formatKnownTo(volume, incarnation)) < 2) sharing.push(incarnation);
+  const forgotten = packs.forgotten.map(({ name }) => name);
+  const manifest: Manifest = {
+    ...older,
+    ...(isCold && { format: 3, epochFloor: 0 }),
+    generation: Math.max(manifests.generation, ...packs.survey.listed.map(({ name }) => numberOf(name))) + 1,
+    packs: packs.survey.listed,
+    // Tables that lack a head would fork its path. Without any, the packs answer until new ones are built.
+    ...(!isLost && packs.locked.length === 0 && tables.isComplete && heads && { heads }),
+    // Or the next repair would bring them back from `found/`.
+    ...(forgotten.length > 0 && { forgottenPacks: [...new Set([...(older.forgottenPacks ?? []), ...forgotten])] }),
+    // A path that is lost or forgotten would count as one that did not exist, and a restore could delete its file.
+    ...(mayLackPaths(packs, isLost) && {
+      snapshots: older.snapshots?.map((each) => ({ ...each, uncaptured: [each.path] })),
+    }),
+    journals: marks,
+    sharing,
+    // An older policy may remove what a later one kept (I19). An older pin or hold only keeps more.
+    policies: isLost ? [] : older.policies,
+  };
+  return manifest;
+}
+
+const mayLackPaths = ({ missing, locked, unread }: PackChoice, isLost: boolean): boolean =>
+  isLost || missing.length + locked.length + unread.length > 0;
+
+async function incarnationsWithObjects(volume: Volume): Promise<Set<string>> {
+  const found = new Set<string>();
+  for (const shard of await listed(volume, "objects"))
+    for (const object of await listed(volume, `objects/${shard}`)) {
+      const operation = ownerOf(object)?.operation;
+      if (operation) found.add(partsOf(operation).incarnation);
+    }
+  return found;
+}

@@ -1,0 +1,71 @@
+import { ZodError } from "zod";
+import { leastOf } from "../../history/store/evidence.js";
+import { decodeManifest } from "../../history/store/manifest.js";
+import { BATON, type Current, HISTORY, MANIFESTS, numberOf } from "../../history/store/manifests.js";
+import { FOUND } from "../../storage/protocol/found.js";
+import type { Volume } from "../../volume/volume.js";
+import { listed, readAll } from "./files.js";
+import { RepairRefusedError } from "./report.js";
+
+const MANIFEST = /(?:^|history\.manifests\.)([0-9]{1,15}\.[0-9A-HJKMNP-TV-Z]{26}\.[0-9]+)(?:\.copy)?$/;
+
+export interface SoundManifest extends Current {
+  /** The copies that read, below `.safefile/`. */
+  readonly files: string[];
+}
+
+/** What is left of the manifest. */
+export interface ManifestSurvey {
+  /** All that read, also in `found/`, the newest first. */
+  readonly sound: readonly SoundManifest[];
+  /** The manifests that the batons in `history/` name, the newest first. */
+  readonly batons: readonly string[];
+  /** The one that counted last; undefined if that is lost, or if nothing tells which one it was. */
+  readonly current: SoundManifest | undefined;
+  /** The highest epoch and generation that any file shows. */
+  readonly epoch: number;
+  readonly generation: number;
+}
+
+const newestFirst = (left: string, right: string): number => numberOf(right) - numberOf(left);
+
+/** Throws RepairRefusedError for a manifest of a newer version. */
+export async function surveyManifests(volume: Volume): Promise<ManifestSurvey> {
+  const byName = new Map<string, SoundManifest>();
+  const written: string[] = [];
+  for (const directory of [MANIFESTS, FOUND])
+    for (const leaf of await listed(volume, directory)) {
+      const [, name] = MANIFEST.exec(leaf) ?? [];
+      if (!name) continue;
+      if (directory === MANIFESTS) written.push(name);
+      const manifest = await read(volume, name, `${directory}/${leaf}`);
+      const files = [...(byName.get(name)?.files ?? []), `${directory}/${leaf}`];
+      if (manifest) byName.set(name, { name, manifest, files });
+    }
+  const sound = [...byName.values()].sort((left, right) => newestFirst(left.name, right.name));
+  const batons = (await listed(volume, HISTORY))
+    .flatMap((leaf) => (leaf.startsWith(BATON) ? leaf.slice(BATON.length) : []))
+    .sort(newestFirst);
+  const least = await leastOf(volume);
+  const epoch = Math.max(least.epoch, ...[...written, ...batons, ...byName.keys()].map((name) => numberOf(name) || 0));
+  const generation = Math.max(least.generation, ...sound.map(({ manifest }) => manifest.generation));
+  const mayCount = ({ name, manifest, files }: SoundManifest): boolean =>
+    files.some((file) => file.startsWith(MANIFESTS)) &&
+    numberOf(name) >= least.epoch &&
+    manifest.generation >= least.generation;
+  const named = sound.find(({ name }) => name === batons[0]);
+  // Without its baton, the newest manifest counts if it has no rival: one that was about to count is as good.
+  const [newest, rival] = [...new Set([...written, ...batons])].filter((name) => numberOf(name) === epoch);
+  const current = [named, rival ? undefined : byName.get(newest ?? "")].find((each) => each && mayCount(each));
+  return { sound, batons, current, epoch, generation };
+}
+
+async function read(volume: Volume, name: string, file: string) {
+  try {
+    return decodeManifest(name, (await readAll(volume, file)) ?? Buffer.alloc(0));
+  } catch (error) {
+    if (!(error instanceof ZodError)) throw error;
+    const message = `a newer version of Safefile has written .safefile/${file}; repair the volume with that version`;
+    throw new RepairRefusedError(message, { cause: error });
+  }
+}

@@ -1,0 +1,149 @@
+/** Decides which of the packs on a volume count. */
+import { isUncommitted } from "../../history/claims/tree-claim.js";
+import { PACKS_DIRECTORY, PackRefusedError } from "../../history/packs/pack.js";
+import type { Packs } from "../../history/packs/packs.js";
+import type { ListedPack } from "../../history/store/manifest.js";
+import { markerOf } from "../../history/store/tentative.js";
+import { listed as namesIn } from "./files.js";
+import { ForgottenPaths } from "./forgotten-paths.js";
+import type { JournalSurvey } from "./journal-survey.js";
+import type { ManifestSurvey } from "./manifest-survey.js";
+import { isInPlace, type PackPlace, packFiles } from "./pack-files.js";
+import { PackReading, PackSurvey } from "./pack-survey.js";
+import { overlaps, without } from "./ranges.js";
+import { counted, RepairRefusedError } from "./report.js";
+
+export interface PackOptions {
+  readonly readsContents: boolean;
+  /** Whether to go on without the packs whose key is not given. */
+  readonly givesUpKeys?: boolean;
+}
+
+export interface PackChoice {
+  readonly survey: PackSurvey;
+  /** Those that count, and that the current manifest does not list. */
+  readonly adopted: PackPlace[];
+  /** Those that count, and lie in `found/`. */
+  readonly returning: PackPlace[];
+  /** Those of the current manifest that are nowhere. */
+  readonly missing: ListedPack[];
+  /** Those that have a key which is not given. */
+  readonly locked: PackPlace[];
+  /** Those that have revisions which nothing else has, but also some that another pack has (H2). */
+  readonly conflicting: PackPlace[];
+  /** Damaged ones that may have counted, and of which nothing new reads. */
+  readonly unread: PackPlace[];
+  /** Those that do not count, because all that only they have is of forgotten paths. */
+  readonly forgotten: PackPlace[];
+  /** Those in `history/packs/` that do not count. */
+  readonly spare: PackPlace[];
+}
+
+/**
+ * The packs of the current manifest count. Of the others, the newest comes first, because it has all that the sources of
+ * a merge had. Throws RepairRefusedError if a pack that may count cannot be read by this process.
+ */
+export async function choosePacks(
+  packs: Packs,
+  { current, sound }: ManifestSurvey,
+  journals: JournalSurvey,
+  { readsContents, givesUpKeys = false }: PackOptions,
+): Promise<PackChoice> {
+  const places = await packFiles(packs.volume);
+  const isLocked = ({ keyId }: PackPlace): boolean => keyId !== undefined && !packs.keys.some(({ id }) => id === keyId);
+  const listed = new Set(current?.manifest.packs.map(({ name }) => name));
+  const locked = places.filter((each) => isLocked(each) && isInPlace(each) && (!current || listed.has(each.name)));
+  if (locked.length > 0 && !givesUpKeys) throw lockedError(locked);
+  const survey = new PackSurvey();
+  const choice: PackChoice = {
+    survey,
+    locked,
+    adopted: [],
+    returning: [],
+    missing: [],
+    conflicting: [],
+    unread: [],
+    forgotten: [],
+    spare: [],
+  };
+  const entries = new Map(
+    sound.toReversed().flatMap(({ manifest }) => manifest.packs.map((each) => [each.name, each])),
+  );
+  const read = (place: PackPlace) =>
+    PackReading.of(packs, place, entries.get(place.name), readsContents).catch((error: unknown) => {
+      throw error instanceof PackRefusedError ? new RepairRefusedError(error.message, { cause: error }) : error;
+    });
+  const byName = Map.groupBy(
+    places.filter((each) => !isLocked(each)),
+    ({ name }) => name,
+  );
+  const take = (reading: PackReading): void => {
+    survey.add(reading);
+    if (!isInPlace(reading.place)) choice.returning.push(reading.place);
+  };
+  for (const pack of current?.manifest.packs ?? []) {
+    const reading = await bestOf(byName.get(pack.name) ?? [], read);
+    if (reading) take(reading);
+    else choice.missing.push(pack);
+  }
+  // Their successors have all that is not forgotten. The next sweep removes them.
+  const spent = new Set(choice.missing.length === 0 ? current?.manifest.forgottenPacks : []);
+  const forgotten = new ForgottenPaths();
+  if (!current) await forgotten.read(packs, journals);
+  const names = new Set(await namesIn(packs.volume, PACKS_DIRECTORY));
+  const isTentative = (name: string): boolean => names.has(markerOf(name));
+  // The pack of a capture that has not ended may never have counted. So it comes last, and yields to every record.
+  for (const [name, copies] of [...byName].sort(([left], [right]) => +isTentative(left) - +isTentative(right))) {
+    if ((isTentative(name) && current && !listed.has(name)) || (current && isUncommitted(current.manifest, name))) {
+      choice.spare.push(...copies.filter(isInPlace));
+      continue;
+    }
+    const reading = listed.has(name) || spent.has(name) ? undefined : await bestOf(copies, read);
+    if (!reading) continue;
+    const own = reading.changes.filter((each) => without(each, survey.rangesOf(each.path)).length > 0);
+    const fresh = own.filter((each) => !forgotten.has(name, each));
+    // A writer that died may have left a pack, whole or torn, whose records are all still in journals.
+    const isNeeded = fresh.some(({ operation }) => !journals.operations.has(operation));
+    const collides = [...reading.paths].some(([path, { ranges }]) =>
+      ranges.some((range) => overlaps(range, survey.rangesOf(path))),
+    );
+    if (isTentative(name) && (collides || isOvertaken(reading, journals))) {
+      choice.spare.push(...copies.filter(isInPlace));
+      continue;
+    }
+    if (!collides && (current || reading.isDamaged ? isNeeded : fresh.length > 0)) {
+      take(reading);
+      choice.adopted.push(reading.place);
+      continue;
+    }
+    if (isNeeded) choice.conflicting.push(reading.place);
+    else if (!current && reading.isDamaged && isInPlace(reading.place)) choice.unread.push(reading.place);
+    else if (fresh.length < own.length) choice.forgotten.push(reading.place);
+    choice.spare.push(...copies.filter(isInPlace));
+  }
+  return choice;
+}
+
+/** Whether a record in a journal has the number of one of its revisions. */
+function isOvertaken({ paths }: PackReading, { journals }: JournalSurvey): boolean {
+  const changes = [...journals.values()].flatMap(({ entries }) => entries.flatMap((entry) => entry.changes));
+  return changes.some(({ path, baseRevision, revision }) =>
+    overlaps({ first: baseRevision + 1, last: revision }, paths.get(path)?.ranges ?? []),
+  );
+}
+
+/** Of the files with one name, the first that is sound, or else the one in `history/packs/`. */
+async function bestOf(copies: readonly PackPlace[], read: (place: PackPlace) => Promise<PackReading>) {
+  let first: PackReading | undefined;
+  for (const place of copies.toSorted((left, right) => Number(isInPlace(right)) - Number(isInPlace(left)))) {
+    const reading = await read(place);
+    if (!reading.isDamaged) return reading;
+    first ??= reading;
+  }
+  return first;
+}
+
+const lockedError = (locked: readonly PackPlace[]): RepairRefusedError =>
+  new RepairRefusedError(
+    `the key of ${counted(locked.length, "pack")}, such as ${locked[0]?.name}, is not given. Set packKeyFile to a file with all keys that the volume has used. Only if a key is gone for good, add --give-up-keys, which gives up the revisions in its packs`,
+  );

@@ -1,0 +1,43 @@
+import { HEADER_BYTES, keyIdOf, volumeIdOf } from "../../history/packs/envelope.js";
+import { PACKS_DIRECTORY } from "../../history/packs/pack.js";
+import { numberOf } from "../../history/store/manifests.js";
+import { FOUND } from "../../storage/protocol/found.js";
+import type { Volume } from "../../volume/volume.js";
+import { isUnreadable } from "../verify/scope.js";
+import { listed } from "./files.js";
+
+const PACK = /(?:^|history\.packs\.)([0-9]{1,15}\.[0-9A-HJKMNP-TV-Z]{26}\.[0-9]+(?:\.[0-9]+\.[0-9]+)?)$/;
+
+/** A file that is named as a pack. */
+export interface PackPlace {
+  /** The name that a manifest has for it. */
+  readonly name: string;
+  /** Below `.safefile/`. */
+  readonly file: string;
+  readonly sizeBytes: number;
+  /** Both undefined if its header is damaged. */
+  readonly volumeId: string | undefined;
+  readonly keyId: number | undefined;
+}
+
+export const isInPlace = ({ name, file }: PackPlace): boolean => file === `${PACKS_DIRECTORY}/${name}`;
+
+/** The packs in `history/packs/` and in `found/`, the newest generation first, and the larger one of a generation. */
+export async function packFiles(volume: Volume): Promise<PackPlace[]> {
+  const places: PackPlace[] = [];
+  for (const directory of [PACKS_DIRECTORY, FOUND])
+    for (const leaf of await listed(volume, directory)) {
+      const [, name] = PACK.exec(leaf) ?? [];
+      const file = `${directory}/${leaf}`;
+      const stats = name ? await volume.stat(volume.control(file)) : undefined;
+      if (!name || stats?.type !== "file") continue;
+      const header = Buffer.from(await volume.readPiece(volume.control(file), HEADER_BYTES, 0).catch(asEmpty));
+      places.push({ name, file, sizeBytes: stats.sizeBytes, volumeId: volumeIdOf(header), keyId: keyIdOf(header) });
+    }
+  return places.sort((left, right) => numberOf(right.name) - numberOf(left.name) || right.sizeBytes - left.sizeBytes);
+}
+
+function asEmpty(error: unknown): Uint8Array {
+  if (!isUnreadable(error)) throw error;
+  return new Uint8Array();
+}

@@ -1,0 +1,184 @@
+import {
+  type BorrowedBody,
+  isBorrowed,
+  PackDamagedError,
+  type PackedChange,
+  type PackRef,
+} from "../../history/packs/pack.js";
+import { refOf } from "../../history/packs/pack-file.js";
+import type { Packs } from "../../history/packs/packs.js";
+import { changeIn, isPackDamage } from "../../history/store/archive.js";
+import { objectOf } from "../../history/store/loose.js";
+import type { ListedPack, Span } from "../../history/store/manifest.js";
+import { rangeOf, sizeOf } from "../../history/store/new-pack.js";
+import { fromReceipt } from "../../history/store/receipt.js";
+import type { RevisionId } from "../../model/loan.js";
+import { type OperationId, partsOf } from "../../model/operation.js";
+import type { FilePath } from "../../model/path.js";
+import { heldIn } from "../verify/scope.js";
+import { isInPlace, type PackPlace } from "./pack-files.js";
+import { type Range, united } from "./ranges.js";
+
+/** What packs have of one path. */
+export interface Covered {
+  /** The revisions that they hold, or that retention has removed. */
+  readonly ranges: readonly Range[];
+  readonly head: { readonly operation: OperationId; readonly revision: number; readonly epoch: number } | undefined;
+}
+
+/** A revision that needs bytes of another one. */
+export interface Borrower {
+  readonly path: FilePath;
+  readonly revision: number;
+  readonly lender: RevisionId;
+}
+
+/** One pack, as far as it reads. */
+export class PackReading {
+  readonly paths = new Map<FilePath, Covered>();
+  readonly changes: (Range & { readonly path: FilePath; readonly operation: OperationId })[] = [];
+  /** Revisions whose record is sound, and whose content is not. */
+  readonly unreadable: { readonly path: FilePath; readonly revision: number }[] = [];
+  readonly loans: Borrower[] = [];
+  isDamaged = false;
+  private readonly soundBlocks = new Set<number>();
+  private readonly facts = { changes: 0, logicalBytes: 0, receipts: 0, requestMs: 0, hasGaps: false, writtenMs: 0 };
+  private looseBytes = 0;
+  private large: Pick<ListedPack, "largeMs"> | undefined;
+  private readonly spans: Record<string, Span> = {};
+
+  private constructor(
+    readonly place: PackPlace,
+    private readonly ref: PackRef,
+    private readonly known: ListedPack | undefined,
+  ) {}
+
+  /** `known` is what a manifest says of it. Throws PackRefusedError. */
+  static async of(packs: Packs, place: PackPlace, known: ListedPack | undefined, readsContents: boolean) {
+    const name = isInPlace(place) ? place.name : place.file;
+    const unproven = { name, sizeBytes: place.sizeBytes, sha256: new Uint8Array(32) };
+    const ref = known ? { ...known, name } : await refOf(packs.volume, name).catch((error) => or(unproven, error));
+    const reading = new PackReading(place, ref, known);
+    // With a listener it salvages a damaged pack, as a replica does.
+    const salvaging = packs.fresh();
+    salvaging.onDamage = () => {
+      reading.isDamaged = true;
+    };
+    await reading.read(salvaging, readsContents).catch((error: unknown) => {
+      reading.isDamaged = or(true, error);
+    });
+    return reading;
+  }
+
+  /** Its entry in a manifest. */
+  get listed(): ListedPack {
+    const { ref, place, facts, spans, looseBytes } = this;
+    return (
+      this.known ?? { ...ref, name: place.name, ...facts, ...this.large, spans, ...(looseBytes > 0 && { looseBytes }) }
+    );
+  }
+
+  private async read(packs: Packs, readsContents: boolean): Promise<void> {
+    const { onDamage } = packs;
+    for await (const { path, ranges, changes } of packs.paths(this.ref, { onDamage })) {
+      const removed = ranges.filter(({ isRemoved }) => isRemoved);
+      const [newest] = changes;
+      const head = newest && { operation: newest.record.operation, ...numbersOf(newest) };
+      this.paths.set(path, { ranges: united([...removed, ...changes.map(({ record }) => rangeOf(record))]), head });
+      this.facts.hasGaps ||= removed.length > 0;
+      for (const change of changes) {
+        this.note(path, change);
+        await this.check(packs, change, readsContents);
+      }
+    }
+    for await (const stored of packs.receipts(this.ref, { onDamage })) {
+      const { record, sequence } = fromReceipt(stored);
+      this.span(record.operation, sequence);
+      this.facts.receipts += 1;
+      if (record.large)
+        this.large = { largeMs: Math.max(this.large?.largeMs ?? 0, record.requestId ? record.timeMs : 0) };
+      if (record.requestId) this.facts.requestMs = Math.max(this.facts.requestMs, record.timeMs);
+    }
+  }
+
+  private note(path: FilePath, { record }: PackedChange): void {
+    const { first, last } = rangeOf(record);
+    this.changes.push({ path, operation: record.operation, first, last });
+    this.span(record.operation, 0);
+    this.facts.changes += 1;
+    this.facts.logicalBytes += sizeOf(record);
+    this.facts.writtenMs = Math.max(this.facts.writtenMs, Math.ceil(record.timeMs));
+  }
+
+  private span(operation: OperationId, record: number): void {
+    const { incarnation, sequence } = partsOf(operation);
+    const span = this.spans[incarnation] ?? { first: sequence, last: sequence, record };
+    this.spans[incarnation] = {
+      first: Math.min(span.first, sequence),
+      last: Math.max(span.last, sequence),
+      record: Math.max(span.record, record),
+    };
+  }
+
+  private async check(packs: Packs, change: PackedChange, readsContents: boolean): Promise<void> {
+    for (const { path, revision, content, body } of heldIn(change)) {
+      if (objectOf(body)) this.looseBytes += content.sizeBytes;
+      if (body === "lost") this.unreadable.push({ path, revision });
+      else
+        try {
+          if (isBorrowed(body)) this.loans.push({ path, revision, lender: body.lender });
+          if (!readsContents) continue;
+          if (isBorrowed(body)) await this.checkOwn(packs, body);
+          else for await (const _ of packs.read(content, body));
+        } catch (error) {
+          this.isDamaged = or(true, error);
+          this.unreadable.push({ path, revision });
+        }
+    }
+  }
+
+  private async checkOwn(packs: Packs, { runs }: BorrowedBody): Promise<void> {
+    const file = await packs.file(this.ref);
+    for (const number of new Set(runs.flatMap(({ source }) => source ?? []))) {
+      if (this.soundBlocks.has(number)) continue;
+      const block = file.blocks[number];
+      if (!block) throw new PackDamagedError(this.ref.name, 0, "a block is missing");
+      await file.check(block);
+      this.soundBlocks.add(number);
+    }
+  }
+}
+
+function numbersOf(change: PackedChange) {
+  const { revision, epoch } = changeIn(change);
+  return { revision, epoch };
+}
+
+/** Returns `value` after the damage of a pack, and throws any other error. */
+function or<T>(value: T, error: unknown): T {
+  if (!isPackDamage(error)) throw error;
+  return value;
+}
+
+/** What the packs that count have together. */
+export class PackSurvey {
+  readonly listed: ListedPack[] = [];
+  readonly paths = new Map<FilePath, Covered>();
+  readonly unreadable: (PackReading["unreadable"][number] & { readonly pack: string })[] = [];
+  readonly loans: Borrower[] = [];
+
+  rangesOf(path: FilePath): readonly Range[] {
+    return this.paths.get(path)?.ranges ?? [];
+  }
+
+  add({ listed, paths, unreadable, loans }: PackReading): void {
+    this.listed.push(listed);
+    for (const each of loans) this.loans.push(each);
+    for (const each of unreadable) this.unreadable.push({ ...each, pack: listed.name });
+    for (const [path, own] of paths) {
+      const { ranges = [], head = undefined } = this.paths.get(path) ?? {};
+      const isNewer = (own.head?.revision ?? 0) > (head?.revision ?? 0);
+      this.paths.set(path, { ranges: united([...ranges, ...own.ranges]), head: isNewer ? own.head : head });
+    }
+  }
+}

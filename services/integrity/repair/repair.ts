@@ -1,0 +1,86 @@
+/** The repair of a volume that no replica serves (I21, docs/internals/repair.md). */
+
+import type { Packs } from "../../history/packs/packs.js";
+import { EMPTY } from "../../history/store/manifest.js";
+import type { Manifests } from "../../history/store/manifests.js";
+import { LockRecords } from "../../locks/client-locks/records.js";
+import type { HeadEntry } from "../../storage/journal/packed.js";
+import type { Format } from "../../storage/protocol/format.js";
+import { EPOCH_MARGIN } from "../../storage/recovery/lost-batons.js";
+import type { Volume } from "../../volume/volume.js";
+import { surveyBatons } from "./baton-survey.js";
+import { BatonRepair } from "./batons.js";
+import { JournalSurvey } from "./journal-survey.js";
+import { Losses } from "./losses.js";
+import { ManifestRepair } from "./lost-manifest.js";
+import { surveyManifests } from "./manifest-survey.js";
+import { mendMembers } from "./members.js";
+import { choosePacks, type PackOptions } from "./pack-choice.js";
+import type { Report } from "./report.js";
+import { Survey } from "./survey.js";
+import { surveyTables, tablesLeft } from "./table-survey.js";
+
+/** A lost manifest may have had a floor above all records: from earlier repairs, or from an upgrade that took an hour. */
+const LOST_FLOOR_MARGIN = 256 * EPOCH_MARGIN;
+
+/** What a repair works with. A dry run calls none of the functions. */
+export interface RepairDependencies {
+  readonly volume: Volume;
+  readonly packs: Packs;
+  readonly manifests: Manifests;
+  readonly recordBytesMax: number;
+  /** These two need a sound manifest. */
+  buildHeads(lost: readonly HeadEntry[]): Promise<void>;
+  mendLostBatons(): Promise<unknown>;
+}
+
+/** Reads all that is left, says what is lost, and then changes the volume. Each step may be the last before a kill. */
+export async function repair(dependencies: RepairDependencies, format: Format, options: PackOptions, report: Report) {
+  const { volume, packs, manifests } = dependencies;
+  const left = await surveyManifests(volume);
+  const journals = await JournalSurvey.read(volume, dependencies.recordBytesMax);
+  const choice = await choosePacks(packs, left, journals, options);
+  const heads = left.current ? (left.current.manifest.heads ?? []) : await tablesLeft(packs);
+  const tables = await surveyTables(packs, choice.locked.length > 0 ? [] : heads, choice.survey);
+  const manifestRepair = await ManifestRepair.plan(volume, {
+    format,
+    manifests: left,
+    packs: choice,
+    journals,
+    tables,
+  });
+  const { manifest = EMPTY, isLost } = manifestRepair;
+  const isCold = manifest.epochFloor !== undefined;
+  const survey = new Survey(manifest, choice.survey, journals, await surveyBatons(volume, isCold ? 3 : 2));
+  const batonRepair = await BatonRepair.plan(volume, survey);
+  const floors = left.sound.map((each) => each.manifest.epochFloor ?? 0);
+  const epochFloor = (await highestEpoch(volume, survey, floors)) + (isLost ? LOST_FLOOR_MARGIN : EPOCH_MARGIN);
+
+  await new Losses(volume, survey, tables.lost, report).tell(options.readsContents);
+  await mendMembers(volume, report);
+  await manifestRepair.run(manifests, epochFloor, report);
+  if (isCold && !report.dryRun) {
+    // A baton that only client locks had raised leaves no trace when it is lost. So every repair lets the tokens jump.
+    await manifests.update((now) => ({ ...now, epochFloor }));
+    await batonRepair.raise(epochFloor);
+  }
+  if (manifest.format === 3 && (!manifest.heads || tables.damaged.length > 0 || !tables.isComplete)) {
+    const why = tables.damaged.length > 0 ? `: ${tables.damaged.join(", ")} is damaged or missing` : "";
+    // Their numbers must not be given again. A head that a journal still leads up to is packed once more.
+    const lost = [...(manifest.heads ? [] : tables.lost.values())].filter(({ path, revision }) =>
+      survey.unpackedOf(path).every(({ baseRevision }) => baseRevision >= revision),
+    );
+    await report.step(`build the head tables from the packs${why}`, () => dependencies.buildHeads(lost));
+  }
+  await batonRepair.run(report, dependencies.mendLostBatons);
+}
+
+/** Of all records, batons of both layouts, client locks and `floors`. */
+async function highestEpoch(volume: Volume, survey: Survey, floors: readonly number[]): Promise<number> {
+  let highest = Math.max(0, ...floors);
+  for (const path of survey.paths) highest = Math.max(highest, survey.epochOf(path));
+  const old = survey.manifest.epochFloor === undefined ? [] : (await surveyBatons(volume, 2)).values();
+  for (const { newest } of [...survey.batons.values(), ...old]) highest = Math.max(highest, newest?.epoch ?? 0);
+  for (const { tokens } of await new LockRecords(volume).all()) highest = Math.max(highest, ...tokens);
+  return highest;
+}

@@ -1,0 +1,41 @@
+import type { Manifest } from "../../history/store/manifest.js";
+import { type OperationId, partsOf } from "../../model/operation.js";
+import type { FilePath, PathHash } from "../../model/path.js";
+import type { PathBatons } from "./baton-survey.js";
+import type { Journaled, JournalSurvey } from "./journal-survey.js";
+import type { PackSurvey } from "./pack-survey.js";
+
+/** All that is left of the history, under the manifest that counts after the repair. */
+export class Survey {
+  constructor(
+    readonly manifest: Manifest,
+    readonly packs: PackSurvey,
+    readonly journals: JournalSurvey,
+    readonly batons: ReadonlyMap<PathHash, PathBatons>,
+  ) {}
+
+  get paths(): Set<FilePath> {
+    return new Set([...this.packs.paths.keys(), ...this.journals.paths]);
+  }
+
+  /** The changes of a path that lie behind the marks of their journals, whether they committed or not. */
+  unpackedOf(path: FilePath): Journaled[] {
+    return this.journals.changesOf(path).filter(({ operation, sequence }) => {
+      const mark = this.manifest.journals[partsOf(operation).incarnation];
+      return !mark || (!mark.isOver && sequence > mark.at.sequence);
+    });
+  }
+
+  /** The highest epoch in a record of the path. Its baton has had that. */
+  epochOf(path: FilePath): number {
+    const packed = this.packs.paths.get(path)?.head?.epoch ?? 0;
+    return this.journals.changesOf(path).reduce((most, { epoch }) => Math.max(most, epoch), packed);
+  }
+
+  isAborted(operation: OperationId): boolean {
+    return (
+      this.journals.aborted.has(operation) ||
+      Object.values(this.manifest.journals).some(({ foreignAborts }) => foreignAborts.includes(operation))
+    );
+  }
+}

@@ -1,0 +1,62 @@
+import { fromRow, isForgotten } from "../../history/heads/entry.js";
+import { merged } from "../../history/heads/merged.js";
+import { TableReader } from "../../history/heads/table-reader.js";
+import { PACKS_DIRECTORY, type PackRef, PackRefusedError } from "../../history/packs/pack.js";
+import { refOf } from "../../history/packs/pack-file.js";
+import type { Packs } from "../../history/packs/packs.js";
+import { isPackDamage } from "../../history/store/archive.js";
+import { numberOf } from "../../history/store/manifests.js";
+import type { FilePath } from "../../model/path.js";
+import type { HeadEntry } from "../../storage/journal/packed.js";
+import { listed } from "./files.js";
+import type { PackSurvey } from "./pack-survey.js";
+
+const TABLE = /^[0-9]{1,15}\..+\.heads$/;
+
+/** How the head tables of a manifest compare with the packs that count. */
+export interface TableSurvey {
+  /** The names of the tables that are damaged or missing. */
+  readonly damaged: readonly string[];
+  /** Whether they have the head of every path that the packs have. */
+  readonly isComplete: boolean;
+  /** The heads that no pack has. The tables are their only trace. */
+  readonly lost: ReadonlyMap<FilePath, HeadEntry>;
+}
+
+/** For a volume whose manifest is lost: the tables in `history/packs/` that open, oldest first. */
+export async function tablesLeft(packs: Packs): Promise<PackRef[]> {
+  const tables: PackRef[] = [];
+  for (const name of (await listed(packs.volume, PACKS_DIRECTORY)).filter((each) => TABLE.test(each)))
+    try {
+      const table = await refOf(packs.volume, name);
+      await packs.file(table);
+      tables.push(table);
+    } catch (error) {
+      if (!isPackDamage(error) && !(error instanceof PackRefusedError)) throw error;
+    }
+  return tables.sort((left, right) => numberOf(left.name) - numberOf(right.name));
+}
+
+export async function surveyTables(packs: Packs, tables: readonly PackRef[], survey: PackSurvey): Promise<TableSurvey> {
+  const reader = new TableReader(packs);
+  const damaged = new Set<string>();
+  async function* rowsOf(table: PackRef) {
+    try {
+      yield* reader.scan(table, { onDamage: () => damaged.add(table.name) });
+    } catch (error) {
+      if (!isPackDamage(error)) throw error;
+      damaged.add(table.name);
+    }
+  }
+  const lost = new Map<FilePath, HeadEntry>();
+  let lacking = 0;
+  for (const { head } of survey.paths.values()) lacking += Number(head !== undefined);
+  for await (const rows of merged(tables.map(rowsOf)))
+    for (const entry of rows.filter((row) => !isForgotten(row)).map(fromRow)) {
+      const { path, revision } = entry;
+      const packed = survey.paths.get(path)?.head;
+      if (packed && revision >= packed.revision) lacking -= 1;
+      if (revision > (packed?.revision ?? 0)) lost.set(path, entry);
+    }
+  return { damaged: [...damaged], isComplete: lacking === 0, lost };
+}

@@ -1,0 +1,118 @@
+import { isBorrowed, PACKS_DIRECTORY, type PackRef } from "../../history/packs/pack.js";
+import { refOf } from "../../history/packs/pack-file.js";
+import { asKey } from "../../history/packs/table.js";
+import { isPackDamage } from "../../history/store/archive.js";
+import type { Content } from "../../model/content.js";
+import { type FilePath, isBelow } from "../../model/path.js";
+import { objectNameOf, readHandle } from "../../storage/objects/store.js";
+import { codeOf, NotPlainError } from "../../volume/volume.js";
+import { JournalScan, journalsOf } from "./journal-scan.js";
+import {
+  bytesOf,
+  GONE,
+  heldBy,
+  heldIn,
+  isUnreadable,
+  matches,
+  type RevisionContent,
+  type VerifyContext,
+} from "./scope.js";
+
+export type ContentReader = () => AsyncIterable<Uint8Array>;
+
+/** How many places are remembered for one content. */
+const PLACES_MAX = 256;
+
+function ignoreUnusable(error: unknown): undefined {
+  const isUnusable = [...GONE, "EACCES"].includes(codeOf(error) ?? "") || error instanceof NotPlainError;
+  if (!isUnusable && !isPackDamage(error) && !isUnreadable(error)) throw error;
+  return undefined;
+}
+
+/** Finds other copies of damaged contents: in records, objects and packs, and at each path that ever had them. */
+export class IntactCopies {
+  /** By digest, then by a name of the place. */
+  private readonly places: Map<string, Map<string, ContentReader>>;
+
+  private constructor(
+    private readonly scope: VerifyContext,
+    wanted: readonly RevisionContent[],
+  ) {
+    this.places = new Map(wanted.map(({ content }) => [asKey(content.sha256), new Map()]));
+  }
+
+  /** Reads all records of the store once, unless nothing is wanted. */
+  static async search(scope: VerifyContext, wanted: readonly RevisionContent[]): Promise<IntactCopies> {
+    const copies = new IntactCopies(scope, wanted);
+    if (wanted.length === 0) return copies;
+    await copies.searchJournals();
+    const { packs, keptForRepair } = await scope.manifest();
+    for (const pack of packs) await copies.searchPack(pack).catch(ignoreUnusable);
+    // These were damaged, but an administrator may have put them back from a backup.
+    for (const name of keptForRepair) await copies.searchKept(name, wanted).catch(ignoreUnusable);
+    return copies;
+  }
+
+  /** A copy that has just read back right. If it goes away later, its bytes end early: check them again. */
+  async of(content: Content): Promise<ContentReader | undefined> {
+    const places = this.places.get(asKey(content.sha256));
+    for (const [name, bytes] of places ?? []) {
+      if (await matches(this.scope, content, bytes())) return bytes;
+      places?.delete(name);
+    }
+    return undefined;
+  }
+
+  private async searchJournals(): Promise<void> {
+    const { volume } = this.scope;
+    for (const incarnation of await journalsOf(volume))
+      for await (const { record } of new JournalScan(this.scope, incarnation).records())
+        for (const { path, content } of record.changes.flatMap(heldBy)) {
+          const { body } = content;
+          if ("inline" in body) this.add(content, "record", () => [body.inline]);
+          else if ("object" in body)
+            this.add(content, body.object, () => bytesOf(volume, volume.control(objectNameOf(body.object))));
+          this.addLive(content, path);
+        }
+  }
+
+  private async searchPack(pack: PackRef): Promise<void> {
+    const { history, throttle } = this.scope;
+    for await (const { changes } of history.packs.paths(pack, { throttle, onDamage: () => undefined }))
+      for (const { path, content, body } of changes.flatMap(heldIn)) {
+        if (body !== "lost" && !isBorrowed(body)) this.add(content, pack.name, () => history.packs.read(content, body));
+        this.addLive(content, path);
+      }
+  }
+
+  private async searchKept(name: string, wanted: readonly RevisionContent[]): Promise<void> {
+    const { volume } = this.scope;
+    if (isBelow(name, PACKS_DIRECTORY))
+      return await this.searchPack(await refOf(volume, name.slice(PACKS_DIRECTORY.length + 1)));
+    const stats = await volume.stat(volume.control(name));
+    for (const { content } of wanted)
+      if (content.sizeBytes === stats?.sizeBytes) this.add(content, name, () => bytesOf(volume, volume.control(name)));
+  }
+
+  private addLive(content: Content, path: FilePath): void {
+    const { volume } = this.scope;
+    this.add(content, `/${path}`, async function* () {
+      await using live = await volume.locate(path);
+      await using handle = await volume.openRead(live);
+      // A file that has only grown begins with each of its older revisions.
+      yield* readHandle(handle, 0, content.sizeBytes);
+    });
+  }
+
+  private add({ sha256 }: Content, name: string, bytes: () => AsyncIterable<Uint8Array> | Uint8Array[]): void {
+    const places = this.places.get(asKey(sha256));
+    if (!places || places.size >= PLACES_MAX) return;
+    places.set(name, async function* () {
+      try {
+        yield* bytes();
+      } catch (error) {
+        ignoreUnusable(error);
+      }
+    });
+  }
+}

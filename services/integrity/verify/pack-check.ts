@@ -1,0 +1,221 @@
+import { isRefusal } from "../../errors/index.js";
+import { BlockKind } from "../../history/packs/block.js";
+import {
+  isBorrowed,
+  PACKS_DIRECTORY,
+  PackDamagedError,
+  type PackedBody,
+  type PackedPath,
+  PackMissingError,
+  type PackRef,
+} from "../../history/packs/pack.js";
+import type { Packs } from "../../history/packs/packs.js";
+import { isPackDamage } from "../../history/store/archive.js";
+import { type FilePath, isWithin } from "../../model/path.js";
+import { codeOf } from "../../volume/volume.js";
+import { IntactCopies } from "./copies.js";
+import { type Finding, FROM_BACKUP } from "./finding.js";
+import { heldIn, isUnreadable, matches, type RevisionContent, type VerifyContext } from "./scope.js";
+
+interface Damage {
+  /** What is wrong with the file, by offset. */
+  readonly places: Map<number, string>;
+  /** Revisions with a piece in a damaged block. */
+  readonly hit: RevisionContent[];
+  /** Revisions whose bytes were damaged before they came to this pack, or are damaged in a lender. */
+  readonly lost: RevisionContent[];
+  isMissing: boolean;
+}
+
+/**
+ * Checks a pack's blocks against their digests. Its writer has compared each content with its own digest. `paths` are
+ * all packed paths of the tree, if they are few.
+ */
+export async function* checkPack(
+  scope: VerifyContext,
+  pack: PackRef,
+  paths?: readonly FilePath[],
+): AsyncGenerator<Finding> {
+  const storeName = `${PACKS_DIRECTORY}/${pack.name}`;
+  let damage = await damageIn(scope, pack, paths);
+  const again = (): Promise<Damage> => {
+    scope.loans.forget();
+    // Its revisions are counted already, unless it was missing.
+    const takes = damage.isMissing ? scope.takes : ({ path }: { path: FilePath }) => isWithin(path, scope.tree);
+    return damageIn({ ...scope, takes }, pack, paths);
+  };
+  const isBroken = damage.isMissing || damage.places.size > 0;
+  const fetched = isBroken && !scope.dryRun ? await scope.history.fetchPack?.(pack.name, scope.signal) : undefined;
+  if (fetched && fetched.result !== "absent") {
+    const [[offset, what] = [0, ""]] = damage.places;
+    const found = damage.isMissing ? `${storeName} is missing.` : `${storeName} is damaged at byte ${offset}: ${what}.`;
+    const finding = { problem: damage.isMissing ? "MISSING" : "CORRUPT", storeName, offset } as const;
+    // A rewrite would give up revisions that the mirror may have.
+    if (fetched.result === "away")
+      return yield { ...finding, message: `${found} ${fetched.why} Verify again when it works.` };
+    // "sound" says that a read has met the damage first, and had the pack fetched.
+    damage = await again();
+    if (!damage.isMissing && damage.places.size === 0)
+      yield { ...finding, repaired: true, message: `${found} It was fetched from the mirror.` };
+  }
+  if (damage.lost.length > 0 && (yield* fetchLenders(scope))) damage = await again();
+  const { places, hit, lost, isMissing } = damage;
+  // Compaction may have replaced the pack meanwhile (H6).
+  if ((!isMissing && places.size + lost.length === 0) || !(await counts(scope, pack))) return;
+  if (isMissing) return yield { problem: "MISSING", storeName, message: `${storeName} is missing. ${FROM_BACKUP}` };
+
+  const result = scope.dryRun ? undefined : await repair(scope, pack, damage);
+  const repaired = result?.isWhole ?? false;
+  const next = repaired ? " The pack was written again." : scope.dryRun ? "" : ` ${FROM_BACKUP}`;
+  for (const [offset, what] of places) {
+    const message = `${storeName} is damaged at byte ${offset}: ${what}.${next}`;
+    yield { problem: "CORRUPT", storeName, offset, repaired, message };
+  }
+  const findingOf = (held: RevisionContent, what: string, advice: string): Finding => {
+    const repaired = result?.saved.has(held) ?? false;
+    const message = what + (repaired ? " It was stored again from another copy." : advice);
+    return { problem: "CORRUPT", path: held.path, revision: held.revision, storeName, repaired, message };
+  };
+  for (const held of hit) yield findingOf(held, `The content lies in a damaged block of ${storeName}.`, "");
+  const advice = " Write a copy of it to any path of the volume, and verify again.";
+  for (const held of lost) yield findingOf(held, "The content was lost to earlier damage.", advice);
+}
+
+/** A content may be lost only because its lender lies in a damaged pack whose turn has not come. True if one is back. */
+async function* fetchLenders(scope: VerifyContext): AsyncGenerator<Finding, boolean> {
+  const { history, loans } = scope;
+  if (!history.fetchPack || scope.dryRun || loans.hasFetchedLenders) return false;
+  loans.hasFetchedLenders = true;
+  let isAnyBack = false;
+  for (const { name, sizeBytes } of (await scope.manifest()).packs) {
+    const { result } = await history.fetchPack(name, scope.signal);
+    await scope.throttle.spend(sizeBytes);
+    if (result !== "fetched") continue;
+    isAnyBack = true;
+    const storeName = `${PACKS_DIRECTORY}/${name}`;
+    const message = `${storeName} was damaged or missing. It was fetched from the mirror.`;
+    yield { problem: "CORRUPT", storeName, repaired: true, message };
+  }
+  return isAnyBack;
+}
+
+async function damageIn(scope: VerifyContext, pack: PackRef, paths: readonly FilePath[] | undefined): Promise<Damage> {
+  const damage: Damage = { places: new Map(), hit: [], lost: [], isMissing: false };
+  await inspect(scope, pack, paths, damage).catch((error: unknown) => {
+    if (error instanceof PackMissingError) damage.isMissing = true;
+    else note(damage, error, 0);
+  });
+  return damage;
+}
+
+const counts = async (scope: VerifyContext, pack: PackRef): Promise<boolean> =>
+  (await scope.manifest()).packs.some(({ name }) => name === pack.name);
+
+function note({ places }: Damage, error: unknown, offset: number): void {
+  if (error instanceof PackDamagedError) places.set(error.offset, error.what);
+  else if (isUnreadable(error)) places.set(offset, `the volume answers ${codeOf(error)}`);
+  else throw error;
+}
+
+/** What a pack has of `paths`. Undefined if a record is damaged: a scan then finds out what else is. */
+async function lookUp(scope: VerifyContext, packs: Packs, pack: PackRef, paths: readonly FilePath[]) {
+  const found: PackedPath[] = [];
+  try {
+    for (const path of paths) {
+      scope.signal.throwIfAborted();
+      const held = await packs.path(pack, path);
+      if (held) found.push(held);
+    }
+    return found;
+  } catch (error) {
+    if (!(error instanceof PackDamagedError) && !isUnreadable(error)) throw error;
+    return undefined;
+  }
+}
+
+async function inspect(
+  scope: VerifyContext,
+  pack: PackRef,
+  paths: readonly FilePath[] | undefined,
+  damage: Damage,
+): Promise<void> {
+  const packs = scope.history.packs.fresh();
+  const file = await packs.file(pack);
+  const checked = new Set<number>();
+  const isSound = async (number: number): Promise<boolean> => {
+    const block = file.blocks[number]!;
+    if (!checked.has(number)) {
+      checked.add(number);
+      await file.check(block).catch((error: unknown) => note(damage, error, block.offset));
+      await scope.read(block.length);
+    }
+    return !damage.places.has(block.offset);
+  };
+  const records = file.blocksOf(BlockKind.revisions);
+  // A look-up reads a block or two, so a scan is cheaper for a small pack.
+  const found = paths && paths.length + 1 < records.length ? await lookUp(scope, packs, pack, paths) : undefined;
+  if (!found) for (const { number } of scope.tree === "" ? file.blocks : records) await isSound(number);
+  const scan = { throttle: scope.throttle, onDamage: (error: unknown) => note(damage, error, 0) };
+  for await (const { changes } of found ?? packs.paths(pack, scan))
+    for (const held of changes.filter(({ record }) => record.changes.some(scope.takes)).flatMap(heldIn)) {
+      if (held.body === "lost") damage.lost.push(held);
+      let isWhole = true;
+      for (const block of blocksOf(held.body)) if (!(await isSound(block))) isWhole = false;
+      const pieces = held.body === "lost" || isBorrowed(held.body) ? [] : held.body;
+      // No digest of a block covers what a pack has left in an object.
+      if (pieces.some(({ object }) => object))
+        await matches(scope, held.content, packs.read(held.content, pieces)).catch((error: unknown) => {
+          note(damage, error, 0);
+          isWhole = false;
+        });
+      if (!isWhole) damage.hit.push(held);
+      else if (isBorrowed(held.body) && !(await scope.loans.isWhole(held.body))) damage.lost.push(held);
+    }
+}
+
+function blocksOf(body: PackedBody): number[] {
+  if (isBorrowed(body)) return body.runs.flatMap(({ source }) => source ?? []);
+  return body === "lost" ? [] : body.flatMap(({ block, object }) => (object ? [] : block));
+}
+
+interface Repair {
+  /** The revisions that have their bytes again. */
+  readonly saved: ReadonlySet<RevisionContent>;
+  /** Whether this damage has cost no revision. */
+  readonly isWhole: boolean;
+}
+
+/** Replaces the pack. Undefined if it stays. */
+async function repair(scope: VerifyContext, pack: PackRef, { places, hit, lost }: Damage): Promise<Repair | undefined> {
+  const { history } = scope;
+  const wanted = [...hit, ...lost];
+  const copies = await IntactCopies.search(scope, wanted);
+  // A damaged pack is replaced even without a copy: it would hold up the retention of all its other revisions.
+  let isWorthIt = places.size > 0;
+  for (const { content } of lost) isWorthIt ||= (await copies.of(content)) !== undefined;
+  if (!isWorthIt) return undefined;
+  const written = await history
+    .repack(pack.name, (content) => copies.of(content), scope.signal)
+    .catch((error: unknown) => {
+      if (!isPackDamage(error) && !isUnreadable(error) && !isRefusal(codeOf(error))) throw error;
+    });
+  if (!written) return undefined;
+  const saved = new Set<RevisionContent>();
+  for (const held of wanted) if (await hasBytes(scope, held)) saved.add(held);
+  // A damaged directory hides damaged contents from the check, while the repair may still have it in memory.
+  const isWhole =
+    hit.every((held) => saved.has(held)) && written.lost <= lost.filter((held) => !saved.has(held)).length;
+  return { saved, isWhole };
+}
+
+async function hasBytes(scope: VerifyContext, { path, revision }: RevisionContent): Promise<boolean> {
+  for (const pack of (await scope.manifest()).packs.toReversed()) {
+    const found = await scope.history.packs.find(pack, path, { revision }).catch((error: unknown) => {
+      if (!isPackDamage(error)) throw error;
+    });
+    if (!found) continue;
+    const body = heldIn(found).find((held) => held.revision === revision)?.body ?? "lost";
+    return isBorrowed(body) ? await scope.loans.isWhole(body) : body !== "lost";
+  }
+  return false;
+}

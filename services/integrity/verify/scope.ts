@@ -1,0 +1,98 @@
+import { createHash } from "node:crypto";
+import type { History } from "../../history/history.js";
+import type { PackedBody, PackedChange } from "../../history/packs/pack.js";
+import type { Throttle } from "../../history/packs/throttle.js";
+import type { Manifest } from "../../history/store/manifest.js";
+import type { Content } from "../../model/content.js";
+import type { FilePath } from "../../model/path.js";
+import type { PathChange } from "../../model/record.js";
+import type { Revisions } from "../../read/query/revisions.js";
+import type { Journals } from "../../storage/journal/journals.js";
+import type { JournalWriter } from "../../storage/journal/writer.js";
+import { readHandle, type Store } from "../../storage/objects/store.js";
+import type { Batons } from "../../storage/protocol/batons.js";
+import type { Incarnation } from "../../storage/protocol/incarnation.js";
+import type { Resolver } from "../../storage/protocol/resolver.js";
+import type { LostBatons } from "../../storage/recovery/lost-batons.js";
+import { codeOf, type Name, type Volume } from "../../volume/volume.js";
+import type { LoanCheck } from "./loan-check.js";
+
+/** What a verification works on. */
+export interface VerifyDependencies {
+  readonly volume: Volume;
+  readonly incarnation: Incarnation;
+  readonly writer: JournalWriter;
+  readonly journals: Journals;
+  readonly batons: Batons;
+  readonly lostBatons: LostBatons;
+  readonly resolver: Resolver;
+  readonly revisions: Revisions;
+  readonly history: History;
+  readonly store: Store;
+}
+
+/** What the checks of one verification share. */
+export interface VerifyContext extends VerifyDependencies {
+  readonly recordBytesMax: number;
+  /** A file or a tree; "" is the whole store. */
+  readonly tree: FilePath | "";
+  readonly dryRun: boolean;
+  readonly signal: AbortSignal;
+  readonly throttle: Throttle;
+  readonly loans: LoanCheck;
+  manifest(): Promise<Manifest>;
+  /** Counts bytes as read, and waits as the rate demands. */
+  read(sizeBytes: number): Promise<void>;
+  /** Counts the revisions of a change as compared. False, and nothing is counted, if its path is not in the tree. */
+  takes(change: PathChange): boolean;
+}
+
+/** A revision that has a content. */
+export interface RevisionContent {
+  readonly path: FilePath;
+  readonly revision: number;
+  readonly content: Content;
+}
+
+export const heldBy = ({ path, revision, content, external }: PathChange): RevisionContent[] => [
+  ...(external?.deleted === false ? [{ path, revision: revision - 1, content: external.content }] : []),
+  ...(content ? [{ path, revision, content }] : []),
+];
+
+export function heldIn({
+  record,
+  body,
+  externalBody,
+}: PackedChange): (RevisionContent & { readonly body: PackedBody })[] {
+  return record.changes.flatMap((change) =>
+    heldBy(change).map((held) => ({ ...held, body: held.revision === change.revision ? body : externalBody })),
+  );
+}
+
+/** ESTALE: another file has taken the name of the one that was being read. */
+export const GONE = ["ENOENT", "ENOTDIR", "ESTALE"];
+
+/** A bad sector, or a checksum of the file system that does not match. */
+export const isUnreadable = (error: unknown): boolean => ["EIO", "EBADMSG", "EUCLEAN"].includes(codeOf(error) ?? "");
+
+export async function* bytesOf(volume: Volume, name: Name): AsyncGenerator<Uint8Array> {
+  await using handle = await volume.openRead(name);
+  yield* readHandle(handle, 0, (await handle.stat()).sizeBytes);
+}
+
+/** Whether `bytes` are those of `content`. */
+export async function matches(
+  scope: VerifyContext,
+  content: Content,
+  bytes: AsyncIterable<Uint8Array>,
+): Promise<boolean> {
+  const digest = createHash("sha256");
+  let sizeBytes = 0;
+  for await (const part of bytes) {
+    digest.update(part);
+    sizeBytes += part.length;
+    await scope.read(part.length);
+    if (sizeBytes > content.sizeBytes) return false;
+  }
+  return digest.digest().equals(content.sha256);
+}

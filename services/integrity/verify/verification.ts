@@ -1,0 +1,191 @@
+import { PACKS_DIRECTORY, PackRefusedError } from "../../history/packs/pack.js";
+import { Throttle } from "../../history/packs/throttle.js";
+import { fromPack } from "../../history/store/archive.js";
+import { ManifestLostError } from "../../history/store/witness.js";
+import { type FilePath, isWithin, type PathHash, pathHash } from "../../model/path.js";
+import { HistoryDamagedError } from "../../storage/journal/packed.js";
+import { journalDirectory } from "../../storage/journal/position.js";
+import type { Counts, Progress } from "./bookmark.js";
+import type { Finding } from "./finding.js";
+import { checkJournal } from "./journal-check.js";
+import { journalsOf } from "./journal-scan.js";
+import { checkBatons, checkLive, checkLostBatons, shardsIn } from "./live-check.js";
+import { LoanCheck } from "./loan-check.js";
+import { checkPack } from "./pack-check.js";
+import { checkPublished } from "./published-check.js";
+import type { VerifyContext, VerifyDependencies } from "./scope.js";
+import { checkSnapshots, withSnapshots } from "./snapshot-check.js";
+import { checkTable } from "./table-check.js";
+
+/** So many live files of packed paths make one step, which is not repeated after a restart. */
+const STEP_PATHS = 5000;
+/** A place remembers this many findings. A step that would exceed them is made again after a resume. */
+const FINDINGS_KEPT_MAX = 1000;
+/** A run of the whole store remembers this many paths. For each further one, it reads the record that its baton names. */
+const PATHS_KEPT_MAX = 200_000;
+
+export interface VerificationOptions extends Pick<VerifyContext, "tree" | "dryRun" | "signal" | "recordBytesMax"> {
+  readonly bytesPerSecond: number;
+}
+
+/** The paths of a larger tree lie in most blocks of a pack, which sorts them by their hashes. */
+const LOOKED_UP_MAX = 10_000;
+const NO_COUNTS: Counts = { bytes: 0, revisions: 0, findings: 0, repaired: 0, damaged: 0 };
+
+/**
+ * One run over manifest, journals with their objects, packs and live files. Compaction moves revisions in that
+ * direction, too, and checks what it moves. So none escapes by moving.
+ */
+export class Verification {
+  readonly counts: Counts;
+  private readonly scope: VerifyContext;
+  /** The paths met in records. Those of a tree spare the walk over all batons. */
+  private readonly paths = new Map<PathHash, FilePath>();
+  private expectedBytes = 0;
+
+  constructor(
+    dependencies: VerifyDependencies,
+    wanted: VerificationOptions,
+    /** Where to go on. It moves with the run. */
+    readonly place: Progress = { done: [], counts: { ...NO_COUNTS }, findings: [] },
+  ) {
+    const { tree } = wanted;
+    const throttle = new Throttle(wanted.bytesPerSecond, wanted.signal);
+    this.counts = { ...place.counts };
+    const scope: Omit<VerifyContext, "loans"> = {
+      ...dependencies,
+      ...wanted,
+      throttle,
+      manifest: async () => (await dependencies.history.manifests.current()).manifest,
+      read: (sizeBytes) => {
+        this.counts.bytes += sizeBytes;
+        return throttle.spend(sizeBytes);
+      },
+      takes: ({ path, external }) => {
+        if (!isWithin(path, tree)) return false;
+        if (tree !== "" || this.paths.size < PATHS_KEPT_MAX) this.paths.set(pathHash(path), path);
+        this.counts.revisions += external ? 2 : 1;
+        return true;
+      },
+    };
+    this.scope = { ...scope, loans: new LoanCheck(scope) };
+  }
+
+  /** An estimate, which grows when the live files are reached. */
+  get bytesTotal(): number {
+    return Math.round(Math.max(this.counts.bytes, this.expectedBytes));
+  }
+
+  /** Yields what it finds after `place`. */
+  async *findings(): AsyncGenerator<Finding> {
+    const { scope } = this;
+    try {
+      yield* this.step("history/manifests", this.checkManifest());
+      if (scope.tree === "") this.expectedBytes = await this.storedBytes();
+      for (const id of await journalsOf(scope.volume)) yield* this.step(journalDirectory(id), checkJournal(scope, id));
+      const { packs, heads } = await scope.manifest();
+      const paths = heads && scope.tree !== "" ? await this.fewPackedPaths() : undefined;
+      for (const pack of packs) yield* this.step(`${PACKS_DIRECTORY}/${pack.name}`, checkPack(scope, pack, paths));
+      for (const table of scope.tree === "" ? ((await scope.manifest()).heads ?? []) : [])
+        yield* this.step(`${PACKS_DIRECTORY}/${table.name}`, checkTable(scope, table));
+      yield* this.step("snapshots", checkSnapshots(scope));
+      yield* this.step("batons", checkLostBatons(scope));
+      for await (const finding of scope.loans.deferred()) yield this.counted(finding);
+      yield* this.step("committed", checkPublished(scope));
+      if (scope.tree === "") return yield* this.checkAllLive();
+      for (const path of this.paths.values())
+        for await (const finding of checkLive(scope, path)) yield this.counted(finding);
+    } catch (error) {
+      if (error instanceof ManifestLostError)
+        return yield this.counted({ problem: "CORRUPT", storeName: "history", message: error.message });
+      if (!(error instanceof HistoryDamagedError)) throw error instanceof PackRefusedError ? fromPack(error) : error;
+      const message = `The verification cannot go on: ${error.message}. Stop all replicas and run \`safefile-server repair DIR\`.`;
+      yield this.counted({ problem: "CORRUPT", storeName: "history", message });
+    }
+  }
+
+  /** The packed paths of the tree. Undefined if they are many, or damage hides them. */
+  private async fewPackedPaths(): Promise<FilePath[] | undefined> {
+    const paths: FilePath[] = [];
+    try {
+      for await (const { path } of this.scope.journals.packed.headsIn(this.scope.tree))
+        if (paths.push(path) > LOOKED_UP_MAX) return undefined;
+      return paths;
+    } catch (error) {
+      if (!(error instanceof HistoryDamagedError)) throw error;
+      return undefined;
+    }
+  }
+
+  private async *checkManifest(): AsyncGenerator<Finding> {
+    const repaired = !this.scope.dryRun;
+    for (const storeName of await this.scope.history.manifests.check(repaired)) {
+      const message = `The manifest ${storeName} is damaged or missing.${repaired ? " It was written again." : ""}`;
+      yield { problem: "CORRUPT", storeName, repaired, message };
+    }
+  }
+
+  private async *checkAllLive(): AsyncGenerator<Finding> {
+    const shards = (await shardsIn(this.scope, "batons")).filter((name) => !this.place.done.includes(name));
+    const before = this.counts.bytes;
+    for (const [at, shard] of shards.entries()) {
+      yield* this.step(shard, checkBatons(this.scope, shard, this.paths));
+      // Hashes spread the paths evenly.
+      this.expectedBytes = before + ((this.counts.bytes - before) * shards.length) / (at + 1);
+    }
+    if (this.scope.batons.cold.isOn) yield* this.checkPackedLive();
+  }
+
+  /** After the batons, so that a path which goes cold meanwhile is not missed. */
+  private async *checkPackedLive(): AsyncGenerator<Finding> {
+    const { scope } = this;
+    async function* checkAll(paths: readonly FilePath[]): AsyncGenerator<Finding> {
+      for (const path of paths) yield* checkLive(scope, path);
+    }
+    for (let after = ""; ; ) {
+      const paths: FilePath[] = [];
+      for await (const { path } of scope.journals.packed.headsIn("", after)) if (paths.push(path) === STEP_PATHS) break;
+      const last = paths.at(-1);
+      if (!last) return;
+      yield* this.step(`heads ${pathHash(after as FilePath)} ${pathHash(last)}`, checkAll(paths));
+      after = last;
+    }
+  }
+
+  private async *step(name: string, check: AsyncIterable<Finding>): AsyncGenerator<Finding> {
+    const { place, counts } = this;
+    this.scope.signal.throwIfAborted();
+    if (place.done.includes(name)) return;
+    const before = { ...counts };
+    const found: Finding[] = [];
+    for await (const each of check) {
+      const finding = await withSnapshots(this.scope, each);
+      if (found.length <= FINDINGS_KEPT_MAX) found.push(finding);
+      yield this.counted(finding);
+    }
+    if (place.findings.length + found.length > FINDINGS_KEPT_MAX) return;
+    place.done.push(name);
+    place.findings.push(...found);
+    for (const key of Object.keys(counts) as (keyof Counts)[]) place.counts[key] += counts[key] - before[key];
+  }
+
+  private counted(finding: Finding): Finding {
+    this.counts.findings += 1;
+    if (finding.repaired) this.counts.repaired += 1;
+    else if (finding.problem !== "LIVE_DIFFERS") this.counts.damaged += 1;
+    return finding;
+  }
+
+  private async storedBytes(): Promise<number> {
+    const { volume, throttle } = this.scope;
+    const { packs, heads = [] } = await this.scope.manifest();
+    let sizeBytes = [...packs, ...heads].reduce((sum, file) => sum + file.sizeBytes, 0);
+    const journals = (await journalsOf(volume)).map(journalDirectory);
+    for (const directory of [...journals, ...(await shardsIn(this.scope, "objects"))])
+      for (const name of (await volume.list(volume.control(directory))) ?? []) {
+        sizeBytes += (await volume.stat(volume.control(`${directory}/${name}`)))?.sizeBytes ?? 0;
+        await throttle.spend(0);
+      }
+    return sizeBytes;
+  }
+}

@@ -1,0 +1,91 @@
+import { allOf } from "../../model/each.js";
+import { MirrorDamagedError } from "../blocks.js";
+import { holds, type MirrorReader } from "../reader.js";
+import { filesOf, type State, type StateName } from "../state.js";
+import { MirrorFileMissingError } from "../stores/store.js";
+import { many, type RebuildReport, timeText } from "./report.js";
+import { RebuildRefusedError } from "./request.js";
+
+/** A search opens one state, then twice as many each time up to this. */
+const OPENED_MAX = 16;
+const NAMED_MAX = 5;
+
+export interface Criteria {
+  readonly asOfMs: number | undefined;
+  readonly snapshot: string | undefined;
+  readonly allowIncomplete: boolean;
+}
+
+export interface Choice {
+  readonly state: State;
+  /** That of the newest state that reads. */
+  readonly newestFloor: number;
+  /** Says why a newer state that fits was passed over. */
+  readonly loss: string | undefined;
+}
+
+/** The newest state that fits, and whose files are all there. Throws RebuildRefusedError if there is none. */
+export async function chooseState(reader: MirrorReader, wanted: Criteria, report: RebuildReport): Promise<Choice> {
+  const { asOfMs = Number.POSITIVE_INFINITY, snapshot } = wanted;
+  const names = await reader.names();
+  if (names.length === 0)
+    throw new RebuildRefusedError("The mirror holds no state. Give --from the mirrorUrl of the old volume.");
+  const early = names.filter(({ cutMs }) => cutMs <= asOfMs);
+  const progress = report.begin("search", early.length);
+  // After the names: the files of a state are put before it.
+  const inventory = await reader.inventory();
+  const snapshots = new Set<string>();
+  let passed: string | undefined;
+  for await (const { name, state } of opened(reader, early)) {
+    progress.done += 1;
+    const which = `the state of ${timeText(name.timeMs)}`;
+    if (state instanceof Error) {
+      passed ??= `${which} cannot be read (${state.message})`;
+      continue;
+    }
+    const own = (state.manifest.snapshots ?? []).map((each) => each.name);
+    for (const each of own.toReversed()) if (snapshots.size <= NAMED_MAX) snapshots.add(each);
+    if (snapshot !== undefined && !own.includes(snapshot)) continue;
+    const missing = wanted.allowIncomplete ? [] : filesOf(state).filter((file) => !holds(inventory, file));
+    if (missing.length === 0) {
+      const loss = passed && `the changes after ${timeText(state.timeMs)}: ${passed}`;
+      return { state, newestFloor: await newestFloorOf(reader, state, names), loss };
+    }
+    passed ??= `${which} lacks ${many(missing.length, "file")}, such as ${missing[0]!.key}. --allow-incomplete takes it without them`;
+  }
+  if (passed) throw new RebuildRefusedError(`The mirror has no whole state that fits: ${passed}.`);
+  if (snapshot !== undefined) {
+    const some = [...snapshots].slice(0, NAMED_MAX).join(", ") + (snapshots.size > NAMED_MAX ? ", and more" : "");
+    throw new RebuildRefusedError(
+      `No state of the mirror has a snapshot ${JSON.stringify(snapshot)}. They have ${some || "none"}.`,
+    );
+  }
+  throw new RebuildRefusedError(
+    `The mirror has no state from before ${timeText(asOfMs)}; its oldest is of ${timeText(names.at(-1)!.cutMs)}. The history reaches further: rebuild without --as-of, then use \`safefile restore --as-of\`.`,
+  );
+}
+
+/** A damaged state comes as its error. One that has expired since the listing is left out. */
+async function* opened(reader: MirrorReader, names: readonly StateName[]) {
+  for (let [at, count] = [0, 1]; at < names.length; at += count, count = Math.min(OPENED_MAX, 2 * count)) {
+    const some = names.slice(at, at + count);
+    const states = await allOf(some.map((name) => reader.open(name).catch(asDamage)));
+    for (const [index, state] of states.entries()) if (state) yield { name: some[index]!, state };
+  }
+}
+
+function asDamage(error: unknown): Error | undefined {
+  if (error instanceof MirrorFileMissingError) return undefined;
+  if (error instanceof MirrorDamagedError) return error;
+  throw error;
+}
+
+async function newestFloorOf(reader: MirrorReader, chosen: State, names: readonly StateName[]): Promise<number> {
+  const newer = names.slice(
+    0,
+    names.findIndex(({ key }) => key === chosen.key),
+  );
+  for await (const { state } of opened(reader, newer))
+    if (!(state instanceof Error)) return state.manifest.epochFloor ?? 0;
+  return 0;
+}

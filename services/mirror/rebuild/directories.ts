@@ -1,0 +1,62 @@
+import { type DirectoryRights, permissionsIn } from "../../model/acl.js";
+import { ancestorsOf, type FilePath, parentOf } from "../../model/path.js";
+import type { PathChange } from "../../model/record.js";
+import type { FillStep } from "../../volume/fill/job.js";
+import type { Plan } from "./plan.js";
+
+type Recorded = Pick<PathChange, "directoryMode" | "directoryRights"> & { readonly mtimeNs: bigint | undefined };
+
+/** The directories of a plan, with the parents that have no revision. They get their rights after all is in them. */
+export class Directories {
+  /** Each comes after its parent. */
+  readonly paths: readonly FilePath[];
+  /** How many have no revision. */
+  readonly unrecorded: number;
+  /** "unread" until the record is found. Without it, a directory stays closed to other users. */
+  private readonly recorded = new Map<FilePath, Recorded | "unread">();
+
+  constructor({ entries }: Plan) {
+    const all = new Set<FilePath>();
+    for (const [path, { type }] of entries) {
+      if (type === "directory") this.recorded.set(path, "unread");
+      if (!all.has(parentOf(path) as FilePath)) for (const above of ancestorsOf(path)) all.add(above);
+      if (type === "directory") all.add(path);
+    }
+    this.paths = [...all].sort();
+    this.unrecorded = all.size - this.recorded.size;
+  }
+
+  note({ path, directoryMode, directoryRights, mtimeNs }: PathChange): void {
+    this.recorded.set(path, { directoryMode, directoryRights, mtimeNs: mtimeNs || undefined });
+  }
+
+  /** Each comes before its parent, which may not let this user in afterwards. `root` has the rights of the volume's root. */
+  rightsSteps(root: DirectoryRights): FillStep[] {
+    const given = new Map<string, DirectoryRights>([["", root]]);
+    const steps: FillStep[] = [];
+    // Root rebuilds for the owner of the volume, whose replicas have to write in these directories.
+    const own = { uid: process.geteuid!(), gid: process.getegid!() };
+    const maker = own.uid === 0 && root.owner.uid !== 0 ? root.owner : own;
+    for (const path of this.paths) {
+      const recorded = this.recorded.get(path);
+      const known = recorded === "unread" ? undefined : recorded;
+      const made = madeIn(given.get(parentOf(path))!, known?.directoryMode, maker);
+      const rights = known?.directoryRights ?? made.rights;
+      given.set(path, rights);
+      if (recorded !== "unread") steps.push({ is: "rights", path, mode: made.mode, rights, mtimeNs: known?.mtimeNs });
+    }
+    return steps.reverse();
+  }
+}
+
+/** What a directory gets that `maker` makes by hand. */
+function madeIn(
+  parent: DirectoryRights,
+  wanted: number | undefined,
+  maker: DirectoryRights["owner"],
+): { mode: number; rights: DirectoryRights } {
+  const { setgid, defaultAcl } = parent;
+  const { mode, acl } = permissionsIn(parent, "directory", wanted);
+  const owner = { uid: maker.uid, gid: setgid ? parent.owner.gid : maker.gid };
+  return { mode, rights: { owner, setgid, acl, defaultAcl } };
+}

@@ -1,0 +1,157 @@
+import { PACKS_DIRECTORY } from "../../history/packs/pack.js";
+import { eachOf } from "../../model/each.js";
+import { ancestorsOf, baseNameOf, type FilePath } from "../../model/path.js";
+import { incarnationOfChain } from "../../monitoring/audit/segment.js";
+import { removeTree } from "../../storage/protocol/names.js";
+import { succeeded } from "../../volume/volume.js";
+import { MirrorDamagedError } from "../blocks.js";
+import { MirrorReader } from "../reader.js";
+import { filesOf, type MirrorFile, type State } from "../state.js";
+import { MirrorFileMissingError } from "../stores/store.js";
+import { markClosed } from "./first-manifest.js";
+import { type Progress, type RebuildReport, sizeText } from "./report.js";
+import { RebuildRefusedError } from "./request.js";
+import type { Workplace } from "./workplace.js";
+
+/** One connection to an object store is slow, and a few keep a disk busy. */
+const PARALLEL = 8;
+const DAMAGED = "rebuild/damaged";
+const markOf = (place: string): string => baseNameOf(place as FilePath);
+
+/** Tells how many bytes it has read. */
+class CountingReader extends MirrorReader {
+  constructor(
+    { store, keys }: MirrorReader,
+    private readonly onBytes: (sizeBytes: number) => void,
+  ) {
+    super(store, keys);
+  }
+
+  override async *read(file: MirrorFile): AsyncGenerator<Uint8Array> {
+    for await (const bytes of super.read(file)) {
+      this.onBytes(bytes.length);
+      yield bytes;
+    }
+  }
+}
+
+/** Copies files of a mirror below `.safefile/`. A file has its name only when all its bytes are durable. */
+export class Fetching {
+  constructor(
+    private readonly reader: MirrorReader,
+    private readonly workplace: Workplace,
+    private readonly report: RebuildReport,
+    private readonly allowIncomplete: boolean,
+  ) {}
+
+  /** Fetches what the volume lacks of `state`. Returns the losses that it has reported. */
+  async state(state: State): Promise<string[]> {
+    const { volume } = this.workplace;
+    const files = filesOf(state);
+    // An earlier run has marked what it found damaged, so that this one tries again.
+    const marked = new Set(await volume.list(volume.control(DAMAGED)));
+    await this.removeAllBut(new Set(files.flatMap(({ place }) => (marked.has(markOf(place)) ? [] : place))));
+    const lacking: MirrorFile[] = [];
+    for (const file of files) if (!(await volume.stat(volume.control(file.place)))) lacking.push(file);
+    const sizeBytes = bytesOf(lacking);
+    const freeBytes = (await volume.space?.().room())?.freeBytes ?? Number.POSITIVE_INFINITY;
+    if (freeBytes < sizeBytes)
+      throw new RebuildRefusedError(
+        `The history needs ${sizeText(sizeBytes)} more, and ${sizeText(freeBytes)} is free. Make room, also for the live files.`,
+      );
+    const progress = this.report.begin("fetch", files.length, bytesOf(files));
+    Object.assign(progress, { done: files.length - lacking.length, doneBytes: bytesOf(files) - sizeBytes });
+    // The largest first, so that none is left to run alone at the end.
+    lacking.sort((left, right) => right.sizeBytes - left.sizeBytes);
+    const losses: string[] = [];
+    await eachOf(lacking, PARALLEL, (file) => this.file(file, progress, losses));
+    return losses;
+  }
+
+  /** Replaces the schedules of captures. */
+  async schedules(schedules: State["schedules"]): Promise<void> {
+    const { volume } = this.workplace;
+    await removeTree(volume, "captures");
+    for (const { place, text } of schedules) {
+      await this.makeParents(place);
+      await volume.createWith(volume.control(place), text, false);
+    }
+  }
+
+  /** The whole trail, also the entries after the state: they tell what was lost, and who did what before the loss. */
+  async auditTrail(): Promise<void> {
+    const { volume } = this.workplace;
+    const chains = new Set<string>();
+    await removeTree(volume, "audit");
+    const progress = this.report.begin("audit");
+    const onSkipped = (place: string, why: string): void => this.report.lose(`the end of ${place}: ${why}`);
+    for await (const { place, bytes } of this.reader.auditSegments(undefined, onSkipped)) {
+      chains.add(incarnationOfChain(place.split("/")[1]!));
+      progress.doneBytes += bytes.length;
+      await this.makeParents(place);
+      await using handle = await volume.create(volume.control(place));
+      await handle.write(bytes, 0);
+    }
+    await markClosed(volume, chains);
+  }
+
+  /** An earlier run may have fetched another state. */
+  private async removeAllBut(places: ReadonlySet<string>): Promise<void> {
+    const { volume } = this.workplace;
+    const list = async (name: string) =>
+      ((await volume.list(volume.control(name))) ?? []).map((each) => `${name}/${each}`);
+    for (const directory of [PACKS_DIRECTORY, ...(await list("objects"))])
+      for (const name of await list(directory)) if (!places.has(name)) await volume.unlink(volume.control(name));
+  }
+
+  private async file(file: MirrorFile, progress: Progress, losses: string[]): Promise<void> {
+    const { workplace } = this;
+    let countedBytes = 0;
+    const onBytes = (sizeBytes: number): void => {
+      countedBytes += sizeBytes;
+      progress.doneBytes += sizeBytes;
+    };
+    try {
+      await new CountingReader(this.reader, onBytes).fetch(file, workplace.volume, workplace.draft());
+    } catch (error) {
+      const isDamaged = error instanceof MirrorDamagedError;
+      // The file of a whole state is missing only if that state has expired since. The next run chooses again.
+      if (!isDamaged && !(this.allowIncomplete && error instanceof MirrorFileMissingError)) throw error;
+      const what = `${file.key} ${isDamaged ? "is damaged" : "is missing"} in the mirror`;
+      if (file.place.endsWith(".heads")) this.report.say(`${what}. The packs have all that it has`);
+      else {
+        losses.push(`revisions: ${what}. \`safefile verify\` names them`);
+        this.report.lose(losses.at(-1)!);
+      }
+      if (isDamaged && file.place.startsWith(PACKS_DIRECTORY)) await this.asItIs(file);
+    }
+    progress.done += 1;
+    progress.doneBytes += file.sizeBytes - countedBytes;
+  }
+
+  /** Each block of a pack has a digest of its own, so the sound ones of a damaged pack are still of use. */
+  private async asItIs({ key, place }: MirrorFile): Promise<void> {
+    const { volume } = this.workplace;
+    const draft = volume.control(this.workplace.draft());
+    {
+      await using handle = await volume.create(draft);
+      let position = 0;
+      for await (const bytes of this.reader.store.get(key)) {
+        await handle.write(bytes, position);
+        position += bytes.length;
+      }
+      await handle.sync();
+    }
+    await succeeded(volume.makeDirectory(volume.control(DAMAGED)), ["EEXIST"]);
+    await succeeded(volume.createWith(volume.control(`${DAMAGED}/${markOf(place)}`), "", true), ["EEXIST"]);
+    await volume.rename(draft, volume.control(place));
+  }
+
+  private async makeParents(place: string): Promise<void> {
+    const { volume } = this.workplace;
+    for (const directory of ancestorsOf(place).reverse())
+      await succeeded(volume.makeDirectory(volume.control(directory)), ["EEXIST"]);
+  }
+}
+
+const bytesOf = (files: readonly MirrorFile[]): number => files.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);

@@ -1,0 +1,289 @@
+import { hash } from "node:crypto";
+import { Layouts } from "../../history/loans/layouts.js";
+import { isBorrowed, PackDamagedError, type PackedBody, type Piece } from "../../history/packs/pack.js";
+import { type Archive, changeIn, isPackDamage } from "../../history/store/archive.js";
+import type { ListedPack } from "../../history/store/manifest.js";
+import { hasEntries } from "../../model/acl.js";
+import { type Content, specialBitsIn } from "../../model/content.js";
+import { allOf, batchesOf } from "../../model/each.js";
+import type { FilePath } from "../../model/path.js";
+import type { Filler } from "../../volume/fill/filler.js";
+import type { FileAttributes, FillStep } from "../../volume/fill/job.js";
+import { Directories } from "./directories.js";
+import type { Plan } from "./plan.js";
+import type { Progress, RebuildReport } from "./report.js";
+
+/** One job of a thread. A larger file travels in parts of this size. */
+const GROUP_BYTES = 2 * 1024 * 1024;
+const GROUP_STEPS_MAX = 256;
+
+interface PackedFile {
+  readonly path: FilePath;
+  readonly content: Content;
+  readonly mtimeNs: bigint;
+  readonly body: PackedBody;
+}
+
+/** The files of one pack on their way. */
+interface Share {
+  readonly pack: string;
+  groups: number;
+  unowned: number;
+  hasLosses: boolean;
+}
+
+export interface Written {
+  readonly files: number;
+  readonly links: number;
+  readonly directories: number;
+  readonly sizeBytes: number;
+  /** Directories that have no revision, and so no recorded rights. */
+  readonly unrecorded: number;
+  readonly unowned: number;
+}
+
+export interface LiveTreeParts {
+  readonly archive: Archive;
+  readonly filler: Filler;
+  readonly report: RebuildReport;
+  /** The packs whose files an earlier run has written, each with how many of them lack their owner. */
+  readonly written: Readonly<Record<string, number>>;
+  /** All files of this pack are written, though not durably. */
+  onWritten(pack: string, unowned: number): void;
+}
+
+/**
+ * Writes the entries of a plan: directories, then files pack by pack in the order of their blocks, then links, and last
+ * the rights of directories. So no link exists while files are written, and other users see no unfinished tree.
+ */
+export class LiveTree {
+  private readonly directories: Directories;
+  private readonly layouts: Layouts;
+  private readonly links: FillStep[] = [];
+  private readonly counts = { files: 0, sizeBytes: 0, unowned: 0 };
+  private readonly progress: Progress;
+
+  /** Takes each entry out of `plan` when it has found its record. */
+  constructor(
+    private readonly parts: LiveTreeParts,
+    private readonly plan: Plan,
+  ) {
+    const { archive, report } = parts;
+    this.directories = new Directories(plan);
+    this.layouts = new Layouts(archive.packs, archive.manifests.known.manifest);
+    let [files, sizeBytes] = [0, 0];
+    for (const entry of plan.entries.values())
+      if (entry.type === "file") [files, sizeBytes] = [files + 1, sizeBytes + entry.sizeBytes];
+    this.progress = report.begin("write", files, sizeBytes);
+  }
+
+  async write(): Promise<Written> {
+    const { directories, links, parts } = this;
+    const made = await this.inOrder(directories.paths.map((path) => ({ is: "directory", path })));
+    await this.writeFiles();
+    const linked = await this.inOrder(links);
+    for (const [path, { type, revision }] of this.plan.entries) {
+      const what = type === "directory" ? "the rights of " : "";
+      parts.report.lose(`${what}${JSON.stringify(path)}: the record of revision ${revision} is damaged or missing`);
+    }
+    await this.inOrder(directories.rightsSteps((await parts.archive.packs.volume.rights(""))!));
+    return { ...this.counts, links: linked, directories: made, unrecorded: directories.unrecorded };
+  }
+
+  /** Returns how many steps have succeeded. */
+  private async inOrder(steps: readonly FillStep[]): Promise<number> {
+    let done = 0;
+    for await (const some of batchesOf(steps, GROUP_STEPS_MAX)) done += some.length - (await this.take(some)).size;
+    return done;
+  }
+
+  /** Returns the paths that were not made. */
+  private async take(steps: readonly FillStep[], share?: Share): Promise<Set<string>> {
+    const { problems, unowned } = await this.parts.filler.run(steps);
+    this.counts.unowned += unowned;
+    if (share) share.unowned += unowned;
+    for (const { path, lacks, why } of problems)
+      this.lose(`${lacks === "attribute" ? "an attribute of " : ""}${JSON.stringify(path)}: ${why}`, share);
+    return new Set(problems.flatMap(({ path, lacks }) => (lacks === "entry" ? path : [])));
+  }
+
+  private lose(text: string, share: Share | undefined): void {
+    if (share) share.hasLosses = true;
+    this.parts.report.lose(text);
+  }
+
+  private async writeFiles(): Promise<void> {
+    // All lanes draw from one generator. A lane that fails closes it, which ends the others.
+    const groups = this.groups();
+    const lane = async (): Promise<void> => {
+      for await (const { share, files } of groups) {
+        const [first] = files as [PackedFile];
+        const done = await (isLarge(first) ? this.writeLarge(first, share) : this.writeSmall(files, share));
+        this.count(done);
+        this.progress.done += files.length;
+        if (--share.groups === 0 && !share.hasLosses) this.parts.onWritten(share.pack, share.unowned);
+      }
+    };
+    // Two more than threads, so that the next groups are read while those write.
+    await allOf(Array.from({ length: this.parts.filler.threads + 2 }, lane));
+  }
+
+  private count(files: readonly PackedFile[]): void {
+    this.counts.files += files.length;
+    this.counts.sizeBytes += bytesOf(files);
+  }
+
+  private async *groups(): AsyncGenerator<{ share: Share; files: PackedFile[] }> {
+    for (const pack of this.layouts.manifest.packs) {
+      const files = await this.filesIn(pack);
+      const unowned = this.parts.written[pack.name];
+      if (unowned === undefined) {
+        const groups = groupsOf(files);
+        const share = { pack: pack.name, groups: groups.length, unowned: 0, hasLosses: false };
+        for (const each of groups) yield { share, files: each };
+        continue;
+      }
+      this.count(files);
+      this.counts.unowned += unowned;
+      this.progress.done += files.length;
+      this.progress.doneBytes += bytesOf(files);
+    }
+  }
+
+  /** Notes the links and directories on the way. What damage hides stays in the plan. */
+  private async filesIn(pack: ListedPack): Promise<PackedFile[]> {
+    const { entries } = this.plan;
+    const files: PackedFile[] = [];
+    if (entries.size === 0) return files;
+    try {
+      for await (const stored of this.parts.archive.packs.storedPaths(pack, { onDamage: () => undefined })) {
+        const wanted = entries.get(stored.path);
+        const found = wanted && stored.changeAt(wanted.revision);
+        if (!found) continue;
+        const change = changeIn(found);
+        const { path, content, mtimeNs } = change;
+        entries.delete(path);
+        if (!content) this.directories.note(change);
+        else if (!content.link) files.push({ path, content, mtimeNs, body: found.body });
+        else this.links.push({ is: "link", path, target: content.link, owner: content.owner, mtimeNs });
+      }
+    } catch (error) {
+      if (!isPackDamage(error)) throw error;
+    }
+    return files;
+  }
+
+  /** Returns the files that are written. */
+  private async writeSmall(files: readonly PackedFile[], share: Share): Promise<PackedFile[]> {
+    const sizeBytes = bytesOf(files);
+    const arena = Buffer.allocUnsafeSlow(sizeBytes);
+    const [steps, read]: [FillStep[], PackedFile[]] = [[], []];
+    let end = 0;
+    for (const file of files) {
+      const bytes = arena.subarray(end, end + file.content.sizeBytes);
+      end += bytes.length;
+      try {
+        await this.readInto(bytes, file);
+        steps.push({ is: "file", path: file.path, offset: 0, bytes: [bytes], attributes: attributesOf(file) });
+        read.push(file);
+      } catch (error) {
+        this.loseContent(file, error, share);
+      }
+    }
+    const failed = await this.take(steps, share);
+    this.progress.doneBytes += sizeBytes;
+    return read.filter(({ path }) => !failed.has(path));
+  }
+
+  /** As `Packs.read`, without its cost for each content. */
+  private async readInto(bytes: Buffer, file: PackedFile): Promise<void> {
+    const { packs } = this.parts.archive;
+    const pieces = await this.piecesOf(file);
+    let at = 0;
+    if (pieces.some(({ object }) => object))
+      for await (const part of packs.read(file.content, pieces)) at += Buffer.from(part).copy(bytes, at);
+    else for (const piece of pieces) at += (await packs.piece(piece)).copy(bytes, at);
+    if (at !== bytes.length || !hash("sha256", bytes, "buffer").equals(file.content.sha256))
+      throw new PackDamagedError(pieces[0]?.pack.name ?? "", 0, "a content does not match its digest");
+  }
+
+  private async writeLarge(file: PackedFile, share: Share): Promise<PackedFile[]> {
+    const { path, content } = file;
+    let writing = Promise.resolve(new Set<string>());
+    let [bytes, offset, end]: [Uint8Array[], number, number] = [[], 0, 0];
+    try {
+      for await (const part of this.parts.archive.packs.read(content, await this.piecesOf(file))) {
+        bytes.push(part);
+        end += part.length;
+        if (end < content.sizeBytes && end - offset < GROUP_BYTES) continue;
+        if ((await writing).size > 0) return [];
+        const attributes = end === content.sizeBytes ? attributesOf(file) : undefined;
+        writing = this.take([{ is: "file", path, offset, bytes, attributes }], share);
+        // The next turn reports a failure.
+        writing.catch(() => undefined);
+        this.progress.doneBytes += end - offset;
+        [bytes, offset] = [[], end];
+      }
+    } catch (error) {
+      await writing;
+      this.loseContent(file, error, share);
+      await this.take([{ is: "nothing", path }], share);
+      return [];
+    }
+    return (await writing).size > 0 ? [] : [file];
+  }
+
+  private async piecesOf({ body }: PackedFile): Promise<readonly Piece[]> {
+    const pieces = await this.layouts.piecesOf(body);
+    if (pieces === "lost") throw new ContentLostError();
+    return pieces;
+  }
+
+  private loseContent({ path }: PackedFile, error: unknown, share: Share): void {
+    if (!(error instanceof ContentLostError) && !isPackDamage(error)) throw error;
+    this.lose(`${JSON.stringify(path)}: ${error.message}`, share);
+  }
+}
+
+class ContentLostError extends Error {
+  constructor() {
+    super("its content was damaged on the old volume already, or lies in a pack that is missing");
+  }
+}
+
+const isLarge = ({ content }: PackedFile): boolean => content.sizeBytes > GROUP_BYTES;
+const bytesOf = (files: readonly PackedFile[]): number =>
+  files.reduce((sum, { content }) => sum + content.sizeBytes, 0);
+
+/** Sorts files by the place of their bytes, and cuts them into groups. A large file is a group of its own. */
+function groupsOf(files: readonly PackedFile[]): PackedFile[][] {
+  const placed = files.map((file) => {
+    // A file's last piece is its own more often than its first, which many may share.
+    const last = file.body === "lost" || isBorrowed(file.body) ? undefined : file.body.at(-1);
+    return { file, block: last?.block ?? -1 };
+  });
+  placed.sort((left, right) => left.block - right.block || (left.file.path < right.file.path ? -1 : 1));
+  const groups: PackedFile[][] = [];
+  let sizeBytes = Number.POSITIVE_INFINITY;
+  for (const { file } of placed) {
+    sizeBytes += file.content.sizeBytes;
+    if (sizeBytes > GROUP_BYTES || groups.at(-1)!.length === GROUP_STEPS_MAX) {
+      groups.push([]);
+      sizeBytes = file.content.sizeBytes;
+    }
+    groups.at(-1)!.push(file);
+  }
+  return groups;
+}
+
+function attributesOf({ content, mtimeNs }: PackedFile): FileAttributes {
+  const { mode, owner, xattrs, acl } = content;
+  return {
+    mode,
+    mtimeNs,
+    owner,
+    ...specialBitsIn(content),
+    ...(Object.keys(xattrs).length > 0 && { xattrs }),
+    ...(acl && hasEntries(acl) && { acl }),
+  };
+}

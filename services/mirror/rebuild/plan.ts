@@ -1,0 +1,109 @@
+import { entryOf } from "../../history/heads/entry.js";
+import { type Archive, changeIn } from "../../history/store/archive.js";
+import { packsOf } from "../../history/store/manifest.js";
+import { numberOf } from "../../history/store/manifests.js";
+import { eachOf } from "../../model/each.js";
+import { ancestorsOf, type FilePath, isWithin, pathHash } from "../../model/path.js";
+import type { Snapshot } from "../../model/snapshot.js";
+import { globsOf } from "../../restore/snapshot-scope.js";
+import type { HeadEntry } from "../../storage/journal/packed.js";
+import { ignoreDamage } from "../../storage/protocol/heads.js";
+import type { RebuildReport } from "./report.js";
+
+const LOOKUPS_PARALLEL = 16;
+
+/** The revision that a live path gets. */
+export interface Wanted {
+  readonly revision: number;
+  readonly type: "file" | "link" | "directory";
+  readonly sizeBytes: number;
+  readonly timeMs: number;
+  readonly isOfSnapshot: boolean;
+}
+
+/** Which revision each live path gets. No entry lies below a file or a link. */
+export interface Plan {
+  readonly entries: Map<FilePath, Wanted>;
+  /** How many paths have another revision in the snapshot than their newest. */
+  readonly behindHeads: number;
+}
+
+export interface Selection {
+  readonly tree: FilePath | "";
+  /** Decides for the paths that are part of it. All others get their newest revision. */
+  readonly snapshot: Snapshot | undefined;
+}
+
+/** Reads the head tables, and for a snapshot the records of the paths that may have changed since. */
+export async function planOf(archive: Archive, { tree, snapshot }: Selection, report: RebuildReport): Promise<Plan> {
+  const progress = report.begin("plan");
+  const entries = new Map<FilePath, Wanted>();
+  const want = ({ path, type, revision, sizeBytes, timeMs }: HeadEntry, isOfSnapshot: boolean): void => {
+    if (type !== "nothing" && type !== "forgotten")
+      entries.set(path, { revision, type, sizeBytes, timeMs, isOfSnapshot });
+  };
+  const globs = snapshot && globsOf(snapshot);
+  const { manifest } = await archive.manifests.current();
+  const doubtful: { readonly hash: string; readonly path: FilePath; readonly revision: number }[] = [];
+  for await (const head of headsAround(archive, tree)) {
+    const isOfSnapshot = globs !== undefined && (await globs.selects(head.path));
+    const packs = isOfSnapshot ? packsOf(manifest, head.operation) : [];
+    // A pack is named after the generation before the one in which it first counted.
+    const isOlder = packs.length > 0 && packs.every(({ name }) => numberOf(name) < snapshot!.generation);
+    if (!isOfSnapshot || isOlder) want(head, isOfSnapshot);
+    else doubtful.push({ hash: pathHash(head.path), path: head.path, revision: head.revision });
+    progress.done += 1;
+  }
+  // In the order of the packs' tables, so that each block is read once.
+  doubtful.sort((left, right) => (left.hash < right.hash ? -1 : 1));
+  let behindHeads = 0;
+  await eachOf(doubtful, LOOKUPS_PARALLEL, async ({ path, revision: newest }) => {
+    const revision = await archive.revisionAt(path, snapshot!.generation).catch(ignoreDamage);
+    if (revision !== newest) behindHeads += 1;
+    if (revision === 0) return;
+    const record = revision === undefined ? undefined : await archive.at(path, revision).catch(ignoreDamage);
+    if (record && changeIn({ record }).revision === revision) want(entryOf(record), true);
+    else report.lose(`${JSON.stringify(path)}: the record of its revision in the snapshot is damaged or missing`);
+  });
+  dropReplaced(entries, report);
+  for (const above of ancestorsOf(tree as FilePath))
+    if (entries.get(above)?.type !== "directory") entries.delete(above);
+  return { entries, behindHeads };
+}
+
+export const hasEntryIn = ({ entries }: Plan, tree: string): boolean =>
+  [...entries.keys()].some((path) => isWithin(path, tree));
+
+/** The heads of `tree`, and of the directories above it, which have their own rights. */
+async function* headsAround(archive: Archive, tree: FilePath | ""): AsyncGenerator<HeadEntry> {
+  for (const above of ancestorsOf(tree as FilePath)) {
+    const head = await archive.headOf(above);
+    if (head) yield head;
+  }
+  yield* archive.headsIn(tree);
+}
+
+/**
+ * Another program may have put a directory in the place of a file or link, or the other way round, and no capture has
+ * recorded the deletion. Then heads contradict each other, and the later one tells what was there.
+ */
+function dropReplaced(entries: Map<FilePath, Wanted>, report: RebuildReport): void {
+  const replaced = new Set<FilePath>();
+  const lost = new Map<FilePath, number>();
+  for (const [path, entry] of entries) {
+    const leaves = ancestorsOf(path).filter((above) => (entries.get(above)?.type ?? "directory") !== "directory");
+    const later = leaves.find((above) => isLater(entries.get(above)!, entry));
+    if (later) lost.set(later, (lost.get(later) ?? 0) + 1);
+    for (const each of later ? [path] : leaves) replaced.add(each);
+  }
+  for (const path of replaced) {
+    if (!ancestorsOf(path).some((above) => lost.has(above)))
+      report.say(`left out: ${JSON.stringify(path)}, since a directory has taken its place. Its history is kept`);
+    entries.delete(path);
+  }
+  for (const path of lost.keys())
+    report.say(`left out: what lay in ${JSON.stringify(path)} before it was a file or link. Its history is kept`);
+}
+
+const isLater = (one: Wanted, other: Wanted): boolean =>
+  one.isOfSnapshot === other.isOfSnapshot ? one.timeMs > other.timeMs : one.isOfSnapshot;

@@ -1,0 +1,38 @@
+import { type FilePath, problemOfPath } from "../../model/path.js";
+import { parseWhen } from "../../model/when.js";
+
+/** What the operator has asked for, as it was typed. A rebuild goes on when it is asked for the same again. */
+export interface RebuildRequest {
+  readonly from: string;
+  readonly asOf?: string | undefined;
+  readonly snapshot?: string | undefined;
+  readonly path?: string | undefined;
+  readonly allowIncomplete?: boolean | undefined;
+}
+
+/** A person has to decide or change something first. The message says what. */
+export class RebuildRefusedError extends Error {}
+
+export function timeAskedFor({ asOf }: RebuildRequest, nowMs: number): number | undefined {
+  try {
+    return asOf === undefined ? undefined : parseWhen(asOf, new Date(nowMs)).getTime();
+  } catch (error) {
+    throw new RebuildRefusedError(`--as-of ${JSON.stringify(asOf)} is no time. ${(error as Error).message}`);
+  }
+}
+
+/** The tree whose live files are written. People type it with "./" before it or "/" after it, too. */
+export function treeAskedFor({ path = "." }: RebuildRequest): FilePath | "" {
+  const tree = path.normalize("NFC").replace(/^(\.\/+)+(?=.)|(?<=.)\/+$/g, "");
+  const problem = tree === "." ? undefined : problemOfPath(tree);
+  if (problem) throw new RebuildRefusedError(`--path ${JSON.stringify(path)} ${problem}.`);
+  return tree === "." ? "" : (tree as FilePath);
+}
+
+/** The options that choose what is rebuilt, as a shell takes them. */
+export function optionsOf({ asOf, snapshot, path }: RebuildRequest): string {
+  const quoted = (value: string): string =>
+    /^[\w./:+@-]+$/.test(value) ? value : `'${value.replaceAll("'", "'\\''")}'`;
+  const given = Object.entries({ "as-of": asOf, snapshot, path });
+  return given.flatMap(([name, value]) => (value === undefined ? [] : `--${name} ${quoted(value)}`)).join(" ");
+}

@@ -1,0 +1,40 @@
+import { allOf, batchesOf } from "./each.js";
+
+/** Enough paths at once that their calls share trips to the volume and to Redis. */
+export const BATCH = 64;
+
+type Items<Item> = Iterable<Item> | AsyncIterable<Item>;
+
+/**
+ * Maps batches, and yields the results that are defined, in order. The next batch has begun while one is awaited, so that
+ * the event loop and the volume work at the same time.
+ */
+export async function* mapBatches<Item, Result>(
+  batches: Items<readonly Item[]>,
+  map: (batch: readonly Item[]) => Promise<(Result | undefined)[]>,
+): AsyncGenerator<Result[]> {
+  const begun: Promise<Result[]>[] = [];
+  try {
+    for await (const batch of batches) {
+      const results = map(batch).then((mapped) => mapped.filter((each) => each !== undefined));
+      results.catch(() => undefined); // reported when its turn comes
+      if (begun.push(results) > 1) yield await (begun.shift() as Promise<Result[]>);
+    }
+    for (const results of begun) yield await results;
+  } finally {
+    await Promise.allSettled(begun);
+  }
+}
+
+/** As `mapBatches`, with a call for each item. */
+export const inBatches = <Item, Result>(
+  items: Items<Item>,
+  map: (item: Item) => Promise<Result | undefined>,
+): AsyncGenerator<Result[]> =>
+  mapBatches(batchesOf(items, BATCH), (batch) => allOf<(Result | undefined)[]>(batch.map(map)));
+
+export async function collected<Item>(batches: AsyncIterable<readonly Item[]>): Promise<Item[]> {
+  const all: Item[] = [];
+  for await (const batch of batches) all.push(...batch);
+  return all;
+}

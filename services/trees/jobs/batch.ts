@@ -1,0 +1,109 @@
+import { ChangedMeanwhileError } from "../../errors/index.js";
+import { allOf, batchesOf } from "../../model/each.js";
+import { TREE_NAMES_MAX, type TreeIntent } from "../../model/large-change.js";
+import type { FilePath } from "../../model/path.js";
+import { type Stat, unless, type Volume } from "../../volume/volume.js";
+import { ANYTHING, arrivalOf, removalOf } from "../expansion.js";
+import type { TreeWork } from "./job.js";
+import { isCounted, peek, type Step, targetOf } from "./remainder.js";
+
+/** A kill or a drain loses the batch under way, so that must not be hours of copying. A larger file still fits into one. */
+const BYTES_MAX = 1024 ** 3;
+/** Long paths take memory that other transactions of the replica need. */
+const CHARACTERS_MAX = TREE_NAMES_MAX / 8;
+const LOOKS_PARALLEL = 32;
+/** The service must be able to put the entries of later batches into a directory. */
+const OWN_BITS = 0o700;
+
+/** The steps that one large transaction carries out. */
+export class Batch {
+  readonly intents: TreeIntent[] = [];
+  /** How many entries it completes. */
+  entries = 0;
+  isLast = false;
+  private sizeBytes = 0;
+  private characters = 0;
+  /** The directories that it makes and has not left yet, by their sources, with the places of their intents. */
+  private readonly entered = new Map<FilePath, number>();
+
+  private constructor(
+    private readonly volume: Volume,
+    private readonly work: TreeWork,
+  ) {}
+
+  /** Cuts `steps` into batches. The last one may have no intent. */
+  static async *cut(
+    volume: Volume,
+    work: TreeWork,
+    steps: AsyncIterable<Step>,
+    entriesMax: number,
+  ): AsyncGenerator<Batch> {
+    // Of a file only the size matters here, so a cached answer will do.
+    const look = ({ kind, path }: Step) =>
+      kind === "file" ? unless(["ENOENT"], volume.peek(path)) : peek(volume, path);
+    let batch = new Batch(volume, work);
+    for await (const some of batchesOf(steps, LOOKS_PARALLEL)) {
+      const stats = await allOf<(Stat | undefined)[]>(some.map(look));
+      for (const [at, step] of some.entries()) {
+        const { entries, entered, sizeBytes, characters } = batch;
+        const begun = entries + (work.action === "move" ? entered.size : 0);
+        if (begun >= entriesMax || sizeBytes >= BYTES_MAX || characters >= CHARACTERS_MAX) {
+          yield batch.leftOpen();
+          batch = new Batch(volume, work);
+        }
+        await batch.add(step, stats[at]);
+      }
+    }
+    batch.isLast = true;
+    yield batch;
+  }
+
+  private async add(step: Step, stat: Stat | undefined): Promise<void> {
+    const { work, entered } = this;
+    const { kind, path } = step;
+    this.entries += Number(isCounted(work, step));
+    if (kind === "file") {
+      this.sizeBytes += stat?.sizeBytes ?? 0;
+      if (work.action !== "copy") this.push(removalOf(step, ANYTHING, work.action === "move"));
+      return this.arrive(step, undefined);
+    }
+    if (stat?.type !== "directory") throw new ChangedMeanwhileError({ path });
+    if (kind === "enter") {
+      entered.set(path, this.intents.length);
+      return this.arrive(step, stat.mode);
+    }
+    const isWhole = entered.delete(path);
+    // Not as listed: the listing may be many batches old, so the transaction has to see that nothing is left.
+    if (work.action !== "copy")
+      this.push({ ...removalOf(step, ANYTHING, isWhole && work.action === "move"), isListed: undefined });
+    if (work.target && !isWhole) await this.close(targetOf(work, path), stat.mode);
+  }
+
+  private arrive(step: Step, mode: number | undefined): void {
+    const { work } = this;
+    if (work.action === "delete") return;
+    this.push(
+      arrivalOf({ ...work, overwrite: false, precondition: ANYTHING, targetPrecondition: ANYTHING }, step, mode),
+    );
+  }
+
+  private push(intent: TreeIntent): void {
+    this.intents.push(intent);
+    this.characters += intent.path.length;
+  }
+
+  /** Keeps the directories writable that later batches fill. */
+  private leftOpen(): this {
+    for (const at of this.entered.values()) {
+      const intent = this.intents[at] as TreeIntent;
+      this.intents[at] = { ...intent, mode: (intent.mode ?? 0) | OWN_BITS };
+    }
+    return this;
+  }
+
+  /** Gives a directory that was left open the mode of its source. */
+  private async close(path: FilePath, mode: number): Promise<void> {
+    if ((mode & OWN_BITS) === OWN_BITS || (await peek(this.volume, path))?.mode !== (mode | OWN_BITS)) return;
+    this.push({ path, kind: "MAKE_DIRECTORY", source: undefined, mode, precondition: ANYTHING });
+  }
+}

@@ -1,0 +1,79 @@
+/** A tree job as the volume keeps it. All of it is stored as JSON. */
+import { SafeOperationError } from "../../errors/index.js";
+import type * as jobs from "../../jobs/job.js";
+import type { JobAction } from "../../jobs/job-rights.js";
+import type { LeaseId } from "../../model/operation.js";
+import type { FilePath } from "../../model/path.js";
+
+/** Every revision that a job makes has this label, with the job's id. An undo selects by it. */
+export const JOB_LABEL = "tree-job";
+
+export type TreeWork = { readonly path: FilePath } & (
+  | { readonly action: "delete"; readonly target?: undefined; readonly merge?: undefined }
+  | { readonly action: "move" | "copy"; readonly target: FilePath; readonly merge: boolean }
+);
+
+export type TreeJobRequest = jobs.JobRequest &
+  TreeWork & {
+    readonly priority: number;
+    /** The lock of the caller under which the job acts. */
+    readonly lockId?: LeaseId | undefined;
+  };
+
+export interface TreeJobStatus extends jobs.JobStatus {
+  readonly progress: jobs.JobStatus["progress"] & {
+    readonly entriesTotal: number;
+    readonly entriesDone: number;
+    readonly batchesDone: number;
+    readonly ownersNotKept?: number;
+  };
+  /** The batch that a runner was about to submit. Its request id tells whether it has committed, `attempt` which one did. */
+  readonly pending?: { readonly attempt: number; readonly entries: number; readonly isLast: boolean } | undefined;
+}
+
+export interface TreeJobEntry {
+  readonly status: TreeJobStatus;
+}
+
+export type TreeJob = jobs.Job<TreeJobRequest>;
+export type TreeJobView = jobs.JobView<TreeJobRequest, TreeJobEntry>;
+
+export const treesOf = ({ path, target }: TreeWork): FilePath[] => (target ? [path, target] : [path]);
+
+/** What the caller must be allowed to do with whole trees. */
+export function rightsOf({ action, path, target }: TreeWork): [JobAction, FilePath][] {
+  const copy: [JobAction, FilePath][] = target
+    ? [
+        ["read", path],
+        ["write", target],
+      ]
+    : [];
+  return action === "copy" ? copy : [...copy, ["delete", path]];
+}
+
+export class TreeJobError extends SafeOperationError {
+  constructor(id: string, status: "NOT_FOUND" | "UNAVAILABLE" | "CANCELLED", sentence: string) {
+    const resource = status === "NOT_FOUND" && { resource: { type: "safefile/tree-job", name: id } };
+    super("TREE_JOB", status, sentence, { metadata: { job_id: id }, ...resource });
+  }
+}
+
+export const TREE_JOBS: jobs.JobKind<TreeJobRequest, TreeJobEntry> = {
+  noun: "tree job",
+  damaged: { reason: "TREE_JOB", advice: "Its committed batches stay; start a new job for the rest." },
+  firstEntry: ({ creator }) => ({
+    status: {
+      entry: 0,
+      runner: creator,
+      takeovers: 0,
+      fruitless: 0,
+      progress: { state: "RUNNING", counting: true, entriesTotal: 0, entriesDone: 0, batchesDone: 0 },
+    },
+  }),
+  notFound: (id) =>
+    new TreeJobError(
+      id,
+      "NOT_FOUND",
+      `There is no tree job ${id}. Nothing was changed; use an id from \`safefile tree-jobs\`. Jobs are kept for 30 days.`,
+    ),
+};

@@ -1,0 +1,73 @@
+/** What is left of a job's work. The live trees say that, so a job stores no plan and no place in one. */
+import { AlreadyExistsError, PathInvalidError, PathNotFoundError, PathNotPlainError } from "../../errors/index.js";
+import { baseNameOf, type FilePath, problemOfPath } from "../../model/path.js";
+import { type EntryType, type Stat, unless, type Volume } from "../../volume/volume.js";
+import { entriesIn, type WalkedEntry } from "../tree-walk.js";
+import { assertCopied } from "./copies.js";
+import type { TreeWork } from "./job.js";
+
+/**
+ *     file    a file or link is deleted, moved or copied
+ *     copied  its copy is at the target already
+ *     enter   a directory is made at the target
+ *     leave   all entries of a directory are done
+ */
+export interface Step extends WalkedEntry {
+  readonly kind: "file" | "copied" | "enter" | "leave";
+}
+
+interface Visit extends WalkedEntry {
+  /** What is at its target. */
+  readonly there: EntryType | undefined;
+}
+
+export const targetOf = ({ path, target = path }: TreeWork, source: FilePath): FilePath =>
+  `${target}${source.slice(path.length)}` as FilePath;
+
+/** Each entry counts once: a directory when it is removed, or else when it is made. */
+export const isCounted = ({ action }: TreeWork, { kind }: Step): boolean =>
+  kind !== (action === "copy" ? "leave" : "enter");
+
+export async function peek(volume: Volume, path: FilePath): Promise<Stat | undefined> {
+  await volume.refresh(path);
+  return await unless(["ENOENT"], volume.peek(path));
+}
+
+/** Throws unless the source is there and, without `mayMerge`, the target is free. */
+export async function topOf(volume: Volume, { path, target }: TreeWork, mayMerge: boolean): Promise<Visit> {
+  const type = (await peek(volume, path))?.type;
+  if (!type) throw new PathNotFoundError({ path });
+  if (type === "other") throw new PathNotPlainError({ path, what: type });
+  const there = target && (await peek(volume, target))?.type;
+  if (target && there && !mayMerge) throw new AlreadyExistsError({ path: target });
+  return { path, type, there };
+}
+
+/** Yields the steps depth first. It keeps the listings of the directories above the present entry, and no others. */
+export async function* remainderOf(volume: Volume, work: TreeWork, mayMerge: boolean): AsyncGenerator<Step> {
+  const open: (Visit | Step)[] = [await topOf(volume, work, mayMerge)];
+  for (let next = open.pop(); next; next = open.pop()) {
+    if ("kind" in next) {
+      yield next;
+      continue;
+    }
+    const { path, type, there } = next;
+    const target = targetOf(work, path);
+    const problem = work.target && problemOfPath(target);
+    if (problem) throw new PathInvalidError({ field: "target_path", problem: `would make a path that ${problem}` });
+    const isDirectory = type === "directory";
+    // A file that is there may be a copy of an earlier batch. A move has left no source of those.
+    if (there && (there !== type || (!isDirectory && work.action === "move")))
+      throw new AlreadyExistsError({ path: target });
+    if (!isDirectory) {
+      if (there) await assertCopied(volume, path, target);
+      yield { kind: there ? "copied" : "file", path, type };
+      continue;
+    }
+    if (work.target && !there) yield { kind: "enter", path, type };
+    open.push({ kind: "leave", path, type });
+    const taken = new Map((there ? await volume.listLive(target) : []).map(({ name, type }) => [name, type]));
+    for (const entry of (await entriesIn(volume, path)).reverse())
+      open.push({ ...entry, there: taken.get(baseNameOf(entry.path)) });
+  }
+}

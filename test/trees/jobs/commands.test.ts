@@ -1,0 +1,95 @@
+/** Moves, copies and deletions in batches, by the command, on one replica whose batches have 4 entries. */
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { after, before, test } from "node:test";
+import { isReason, type SafefileClient, TreeJobState } from "@safefile/client";
+import { collect } from "../../clients/fake-server.js";
+import { until } from "../../restore/jobs.js";
+import { Cleanup } from "../../support/cleanup.js";
+import { jsonLines, safefile } from "../../support/cli.js";
+import { startRedis } from "../../support/redis.js";
+import { type Replica, startReplica } from "../../support/replica.js";
+import { tempVolume } from "../../support/volume.js";
+import { connect } from "../../support/world.js";
+import { modeAt, shown } from "../scene.js";
+
+const cleanup = new Cleanup();
+after(() => cleanup.end());
+let volume: string;
+let replica: Replica;
+let client: SafefileClient;
+let tree: Record<string, string>;
+
+const shell = (script: string) => execFileSync("bash", ["-ec", script], { cwd: volume });
+async function run(code: number, ...args: string[]): Promise<string> {
+  const { stdout, stderr, ...ended } = await safefile(args, { address: replica.address });
+  assert.equal(ended.code, code, `${args.join(" ")}\n${stdout}${stderr}`);
+  return stdout + stderr;
+}
+
+before(async () => {
+  volume = await tempVolume(cleanup);
+  shell(`mkdir -p top/a/{empty,sub/deep}; cd top/a; ln -s sub/1 link; chmod 750 sub
+    for name in sub/{1,2,3} sub/deep/1 sub.txt; do echo $name > $name; done`);
+  tree = await shown(volume, "top/a");
+  const redis = await startRedis({ cleanup });
+  replica = await startReplica({ cleanup, volume, redis: [redis.url], config: { treeBatchEntriesMax: 4 } });
+  ({ client } = connect(cleanup, replica));
+});
+
+test("a tree moves in batches with its history, and the printed command takes that back", async () => {
+  const told = await run(0, "mv", "top/a", "top/b", "--in-batches");
+  assert.match(told, /^top\/a is moved to top\/b: 10 entries; undo with /);
+  assert.deepEqual([await shown(volume, "top/b"), await modeAt(volume, "top/b/sub")], [tree, 0o750]);
+  await assert.rejects(client.stat("top/a"), { reason: "PATH_NOT_FOUND" });
+  const followed = await collect(client.revisions("top/b/sub/3", { follow: true }));
+  assert.equal(followed.at(-1)?.path, "top/a/sub/3");
+  const [job] = jsonLines(await run(0, "tree-jobs", "--json"));
+  assert.deepEqual([job?.state, job?.entriesDone, job?.batchesDone], ["succeeded", 10, 4]);
+  await run(0, ...(/undo top --label tree-job=\w+ --keep-times/.exec(told)?.[0].split(" ") ?? []));
+  assert.deepEqual(await shown(volume, "top/a"), tree);
+  await assert.rejects(client.stat("top/b"), { reason: "PATH_NOT_FOUND" });
+});
+
+test("a copy refuses a target that exists, and with merge adds what is missing unless a file differs", async () => {
+  shell("mkdir -p top/c/sub; echo sub/X > top/c/sub/2; ln -s sub/2 top/c/link");
+  const copy = { action: "copy", path: "top/a", target: "top/c" } as const;
+  await assert.rejects(client.treeJobs.start(copy), { reason: "ALREADY_EXISTS" });
+  for (const name of ["link", "sub/2"]) {
+    const { progress, error } = await client.treeJobs.run({ ...copy, merge: true });
+    assert.deepEqual([progress?.state, progress?.batchesDone], [TreeJobState.FAILED, 0n]);
+    assert.match(error?.message ?? "", new RegExp(`top/c/${name} exists and differs from top/a/${name}`));
+    shell(`cp -P --remove-destination top/a/${name} top/c/${name}`);
+  }
+  const { progress } = await client.treeJobs.run({ ...copy, merge: true });
+  assert.deepEqual([progress?.state, progress?.entriesDone], [TreeJobState.SUCCEEDED, 6n]);
+  assert.deepEqual(await shown(volume, "top/c"), tree);
+});
+
+test("what would stop a job midway stops it before its first batch", async () => {
+  const move = await client.treeJobs.run({ action: "move", path: "top/a", target: "top/c", merge: true });
+  shell("mkfifo top/a/sub/zz");
+  const remove = await client.treeJobs.run({ action: "remove", path: "top/a" });
+  shell("rm top/a/sub/zz");
+  for (const { progress } of [move, remove])
+    assert.deepEqual([progress?.state, progress?.batchesDone], [TreeJobState.FAILED, 0n]);
+  assert.match(`${move.error?.message} ${remove.error?.message}`, /top\/c\/link.*top\/a\/sub\/zz/);
+  assert.deepEqual(await shown(volume, "top/a"), tree);
+  for (const target of ["top", "top/a", "top/a/in"])
+    await assert.rejects(client.treeJobs.start({ action: "move", path: "top/a", target, merge: true }), {
+      reason: "ARGUMENT_INVALID",
+    });
+  await assert.rejects(client.treeJobs.get("none"), (error) => isReason(error, "TREE_JOB"));
+});
+
+test("a job waits for the lock of another and can be cancelled, and acts under a lock of its own", async () => {
+  const { lockId } = await client.locks.acquire({ path: "top/c", subtree: true }, { ttlMs: 300_000 });
+  const remove = { action: "remove", path: "top/c" } as const;
+  const { jobId } = await client.treeJobs.start(remove, { requestId: "once" });
+  assert.equal((await client.treeJobs.start(remove, { requestId: "once" })).jobId, jobId);
+  await until(async () => (await client.locks.waitGraph()).edges.length > 0);
+  assert.match(await run(0, "cancel-tree-job", jobId), /cancelled.*Nothing was changed/s);
+  const { progress } = await client.treeJobs.run(remove, { lockId });
+  assert.deepEqual([progress?.state, progress?.entriesDone], [TreeJobState.SUCCEEDED, 10n]);
+  await assert.rejects(client.stat("top/c"), { reason: "PATH_NOT_FOUND" });
+});
