@@ -8,6 +8,8 @@ import {
 import type { FilePath, PathHash } from "../model/path.js";
 import type { Snapshot } from "../model/snapshot.js";
 import { tightHeap } from "../model/tight-heap.js";
+import { firstPolicies, isFromFormat1, upgrade } from "../old-formats/upgrade-to-2.js";
+import { upgradeTo3 } from "../old-formats/upgrade-to-3.js";
 import { RevisionRemovedError } from "../read/query/removed.js";
 import { membersOf } from "../storage/journal/members.js";
 import { gapAt } from "../storage/journal/packed.js";
@@ -34,8 +36,6 @@ import { Snapshots } from "./snapshots/snapshots.js";
 import type { Counts } from "./store/manifest.js";
 import type { Manifests } from "./store/manifests.js";
 import { type Aside, Turns } from "./turns.js";
-import { firstPolicies, isFromFormat1, upgrade } from "./upgrade.js";
-import { upgradeTo3 } from "./upgrade-to-3.js";
 import { type Usage, usageOf } from "./usage.js";
 
 /** Each change of the manifest writes all of these. */

@@ -3,13 +3,13 @@ import type { Config } from "../config/config.js";
 import { IndexUnavailableError, isRefusal } from "../errors/index.js";
 import type { Index } from "../index/redis/index.js";
 import type { IncarnationId } from "../model/operation.js";
+import { within } from "../model/waiting.js";
 import { membersOf } from "../storage/journal/members.js";
 import { changeVolumeId, FormatError, openFormat } from "../storage/protocol/format.js";
 import { codeOf, type Volume } from "../volume/volume.js";
 import type { Engine } from "./engine.js";
 import { KeyOwner } from "./key-owner.js";
 import type { Loops } from "./loops.js";
-import { within } from "./within.js";
 
 /** The recovery of a volume does not wait for Redis. A replica that has not reached it by then looks later. */
 const CONNECT_MS_MAX = 2_000;

@@ -4,6 +4,7 @@ import type { Config } from "../config/config.js";
 import { DrainingError, redisServer } from "../errors/index.js";
 import { everyone } from "../locks/client-locks/seen.js";
 import type { DependencyReport } from "../model/dependency-report.js";
+import { within } from "../model/waiting.js";
 import type { Incidents } from "../monitoring/incidents/incidents.js";
 import { exportState } from "../monitoring/report/exported.js";
 import { Probe } from "../monitoring/report/probe.js";
@@ -21,7 +22,6 @@ import { ExpendableFiles } from "../volume/expendable.js";
 import { fileSystemOf } from "../volume/file-system.js";
 import type { ReplicaState } from "./assembly.js";
 import type { Engine } from "./engine.js";
-import { within } from "./within.js";
 
 /** Counting the history takes at most a hundredth of the time. */
 const COUNT_PAUSE_FACTOR = 100;

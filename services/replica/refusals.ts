@@ -8,6 +8,7 @@ import { NewVolumeRefusedError } from "../mirror/lost-volume.js";
 import { EXIT_CONFIG, EXIT_FAILED } from "../model/exit-codes.js";
 import { repairAdvice } from "../model/repair-advice.js";
 import { shellWord } from "../model/shell-word.js";
+import { OldReplicaError } from "../old-formats/old-replicas.js";
 import { RedisSettingError } from "../redis/examination.js";
 import { segmentName } from "../storage/journal/position.js";
 import { JournalCorruptError } from "../storage/journal/reader.js";
@@ -17,7 +18,6 @@ import { UnfinishedRepairError } from "../storage/recovery/repair-mark.js";
 import { findForeignControl } from "../volume/control-owner.js";
 import { CONTROL } from "../volume/root.js";
 import { codeOf, VolumeRefusedError } from "../volume/volume.js";
-import { OldReplicaError } from "./old-replicas.js";
 
 export interface Refusal {
   /** The line of the log. */

@@ -9,8 +9,10 @@ import {
   type SafeOperationError,
   VolumeUnavailableError,
 } from "../errors/index.js";
-import { isFromFormat1 } from "../history/upgrade.js";
 import { Deadlocks } from "../locks/deadlocks/deadlocks.js";
+import { within } from "../model/waiting.js";
+import { OldReplicaError, OldReplicas } from "../old-formats/old-replicas.js";
+import { isFromFormat1 } from "../old-formats/upgrade-to-2.js";
 import { toClientError } from "../storage/protocol/client-error.js";
 import { RepairMark } from "../storage/recovery/repair-mark.js";
 import { UnfinishedReplayError } from "../storage/recovery/unfinished.js";
@@ -19,9 +21,7 @@ import { orFromReserve } from "../volume/spending.js";
 import { assemble, type Components, type ReplicaState } from "./assembly.js";
 import { tendAudit } from "./audit-upkeep.js";
 import { Loops } from "./loops.js";
-import { OldReplicaError, OldReplicas } from "./old-replicas.js";
 import { Upkeep } from "./upkeep.js";
-import { within } from "./within.js";
 
 const DRAIN_STEP_MS = 10;
 /** How many times as long as an attempt to recover a full volume the pause after it is. */

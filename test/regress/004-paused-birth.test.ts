@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type FilePath, pathHash } from "../../services/model/path.js";
-import { bornName } from "../../services/storage/protocol/format-2-batons.js";
+import { bornName } from "../../services/old-formats/format-2-batons.js";
 import { type Tamper, World } from "../support/core.js";
 
 /** The survivor's calls during which the paused maker may wake up. One that it never makes wakes the maker after the end. */

@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { NO_OPERATION, type OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
+import { beginHistory } from "../../old-formats/upgrade-to-2.js";
 import type { ColdHead } from "../../storage/protocol/baton.js";
 import type { ColdGuess, ColdPaths } from "../../storage/protocol/cold-paths.js";
 import { openFormat } from "../../storage/protocol/format.js";
@@ -11,7 +12,6 @@ import { claimAt, isClaimed } from "../claims/tree-claim.js";
 import type { Archive } from "../store/archive.js";
 import type { Manifest } from "../store/manifest.js";
 import { batonOfManifest } from "../store/manifests.js";
-import { beginHistory } from "../upgrade.js";
 import { endPause } from "./barrier.js";
 import { declineOffer, isOffered } from "./offer.js";
 

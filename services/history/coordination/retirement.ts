@@ -2,6 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { eachOf } from "../../model/each.js";
 import { isRepair, NO_OPERATION, partsOf } from "../../model/operation.js";
 import type { PathHash } from "../../model/path.js";
+import { removeOldBatons } from "../../old-formats/old-batons.js";
 import {
   type Baton,
   BLANK,
@@ -18,7 +19,6 @@ import { committedName, namesIn } from "../../storage/protocol/names.js";
 import { Waiting } from "../../storage/protocol/waiting.js";
 import { succeeded, unless } from "../../volume/volume.js";
 import type { HistoryDependencies } from "../dependencies.js";
-import { removeOldBatons } from "../old-batons.js";
 import { type Barrier, BarrierHeldError, type Goal } from "./barrier.js";
 import { isClosed } from "./members.js";
 

@@ -2,8 +2,8 @@
 
 import { isRepair, NO_OPERATION, partsOf } from "../../model/operation.js";
 import { type FilePath, type PathHash, pathHash } from "../../model/path.js";
+import { Format2Batons } from "../../old-formats/format-2-batons.js";
 import { type Baton, batonDirectory, batonName, isFinished } from "../../storage/protocol/baton.js";
-import { Format2Batons } from "../../storage/protocol/format-2-batons.js";
 import { keepFound } from "../../storage/protocol/found.js";
 import { makeDirectories } from "../../storage/recovery/directories.js";
 import { EPOCH_MARGIN } from "../../storage/recovery/lost-batons.js";

@@ -1,10 +1,10 @@
 import { hasEntries } from "../../../model/acl.js";
 import type { OperationId } from "../../../model/operation.js";
 import { type FilePath, parentOf } from "../../../model/path.js";
+import { Format2Batons } from "../../../old-formats/format-2-batons.js";
 import type { Disk, DiskFile, DiskLive } from "../../../volume/disk.js";
 import { type Baton, isFinished } from "../baton.js";
 import { BatonFiles, type Warming } from "../baton-files.js";
-import { Format2Batons } from "../format-2-batons.js";
 import { type Entered, type EnterJob, type Look, takesDraft, type Unseen } from "./jobs.js";
 
 /** The mode of most files, which then need no call to set it. Only the service may enter a staging directory. */

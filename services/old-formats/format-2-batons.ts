@@ -1,10 +1,10 @@
 /** The batons of formats 1 and 2: each path that was ever changed has one, in a directory that it shares with others. */
-import { isOperationId, NO_OPERATION, type OperationId } from "../../model/operation.js";
-import type { PathHash } from "../../model/path.js";
-import type { Disk } from "../../volume/disk.js";
-import { codeOf, type Name, succeeded, unless } from "../../volume/volume.js";
-import { type Baton, batonDirectory, batonName, isPathHash, newestBaton, shardOf } from "./baton.js";
-import { BatonFiles, type Claiming, claimed, LOOKS_MAX } from "./baton-files.js";
+import { isOperationId, NO_OPERATION, type OperationId } from "../model/operation.js";
+import type { PathHash } from "../model/path.js";
+import { type Baton, batonDirectory, batonName, isPathHash, newestBaton, shardOf } from "../storage/protocol/baton.js";
+import { BatonFiles, type Claiming, claimed, LOOKS_MAX } from "../storage/protocol/baton-files.js";
+import type { Disk } from "../volume/disk.js";
+import { codeOf, type Name, succeeded, unless } from "../volume/volume.js";
 
 const directoryOf = (hash: PathHash): string => batonDirectory({ hash, isFormat2: true });
 /** Says that the first baton of a path was made. */

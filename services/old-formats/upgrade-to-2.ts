@@ -1,4 +1,10 @@
 import { OlderReplicaError } from "../errors/index.js";
+import { olderMember } from "../history/coordination/members.js";
+import type { HistoryDependencies } from "../history/dependencies.js";
+import { DEFAULT_POLICY, type Policy } from "../history/retention/policy.js";
+import { assertCurrent } from "../history/store/evidence.js";
+import { EMPTY } from "../history/store/manifest.js";
+import type { Manifests } from "../history/store/manifests.js";
 import { type IncarnationId, isIncarnationId } from "../model/operation.js";
 import { openFormat, UPGRADED, upgradeFormat } from "../storage/protocol/format.js";
 import { DoubtError } from "../storage/protocol/found.js";
@@ -6,12 +12,6 @@ import { formatKnownTo } from "../storage/protocol/incarnation.js";
 import { namesIn } from "../storage/protocol/names.js";
 import { Generations } from "../storage/recovery/generations.js";
 import type { Volume } from "../volume/volume.js";
-import { olderMember } from "./coordination/members.js";
-import type { HistoryDependencies } from "./dependencies.js";
-import { DEFAULT_POLICY, type Policy } from "./retention/policy.js";
-import { assertCurrent } from "./store/evidence.js";
-import { EMPTY } from "./store/manifest.js";
-import type { Manifests } from "./store/manifests.js";
 
 /** Whether the volume was made with format 1. */
 export async function isFromFormat1(volume: Volume): Promise<boolean> {

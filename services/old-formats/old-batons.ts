@@ -1,11 +1,12 @@
 /** What the upgrade to format 3 has to do with the batons of format 2. */
+
+import type { HistoryDependencies } from "../history/dependencies.js";
 import { eachOf } from "../model/each.js";
 import { NO_OPERATION } from "../model/operation.js";
 import { batonName } from "../storage/protocol/baton.js";
 import { GONE } from "../storage/protocol/baton-files.js";
 import { namesIn, removeTree } from "../storage/protocol/names.js";
 import { succeeded } from "../volume/volume.js";
-import type { HistoryDependencies } from "./dependencies.js";
 
 const PARALLEL = 16;
 

@@ -1,12 +1,12 @@
 import { VolumeUnavailableError } from "../errors/index.js";
+import { type Barrier, endPause } from "../history/coordination/barrier.js";
+import { PAUSE_MS_MAX } from "../history/coordination/cold-heads.js";
+import type { HistoryDependencies } from "../history/dependencies.js";
+import { buildHeads } from "../history/heads/build.js";
 import { membersOf, moveMembers } from "../storage/journal/members.js";
 import { upgradeFormat } from "../storage/protocol/format.js";
-import { type Barrier, endPause } from "./coordination/barrier.js";
-import { PAUSE_MS_MAX } from "./coordination/cold-heads.js";
-import type { HistoryDependencies } from "./dependencies.js";
-import { buildHeads } from "./heads/build.js";
 import { highestOldEpoch } from "./old-batons.js";
-import { refuseOlder } from "./upgrade.js";
+import { refuseOlder } from "./upgrade-to-2.js";
 
 /** No path changes its owner this often: each time takes a rename and a trip through a replica's event loop. */
 const EPOCHS_PER_MS = 50;

@@ -1,0 +1,27 @@
+/** Runs one piece of work at a time, in the order of arrival. A failure reaches only the caller of that piece. */
+export class Serial {
+  private last: Promise<void> = Promise.resolve();
+
+  run<T>(work: () => T | Promise<T>): Promise<T> {
+    const done = this.last.then(work);
+    this.last = done.then(ignore, ignore);
+    return done;
+  }
+
+  /** Resolves when all work that has arrived so far has ended. It never rejects. */
+  get idle(): Promise<void> {
+    return this.last;
+  }
+}
+
+/** Gives each caller a run of `work` that begins after its call. All who call during one run share the next. */
+export function coalesced<T>(work: () => Promise<T>, serial = new Serial()): () => Promise<T> {
+  let next: Promise<T> | undefined;
+  return () =>
+    (next ??= serial.run(() => {
+      next = undefined;
+      return work();
+    }));
+}
+
+const ignore = (): void => undefined;

@@ -1,0 +1,64 @@
+/** The ways to wait and to try again. All use the timers and the clock that the simulation replaces. */
+import { setTimeout as sleep } from "node:timers/promises";
+
+/** How long `until` and `retry` go on. The first attempt is always made, and none is cut short. */
+export interface Patience {
+  readonly attemptsMax?: number;
+  /** The first attempt that ends after this time is the last. */
+  readonly msMax?: number;
+  /** The pause after the attempt of that number, counted from 1. */
+  readonly pauseMs?: number | ((attempt: number) => number);
+  /** Ends the wait between two attempts, which then throws the signal's reason. */
+  readonly signal?: AbortSignal | undefined;
+  /** False if a pause must not keep the process alive. */
+  readonly ref?: boolean;
+}
+
+type Look<T> = (attempt: number) => T | undefined | false | Promise<T | undefined | false>;
+
+/** Resolves to true after `ms`, or to false as soon as `signal` is aborted. */
+export const pause = (ms: number, signal?: AbortSignal, ref = true): Promise<boolean> =>
+  sleep(ms, true, { signal, ref }).catch(() => false);
+
+/** Calls `look` until it finds something other than undefined or false. Undefined when the patience has ended. */
+export function until<T>(patience: Patience & { attemptsMax?: never; msMax?: never }, look: Look<T>): Promise<T>;
+export function until<T>(patience: Patience, look: Look<T>): Promise<T | undefined>;
+export async function until<T>(patience: Patience, look: Look<T>): Promise<T | undefined> {
+  const beganMs = performance.now();
+  for (let attempt = 1; ; attempt++) {
+    const found = await look(attempt);
+    if (found !== undefined && found !== false) return found;
+    if (!(await goesOn(patience, attempt, beganMs))) return undefined;
+  }
+}
+
+/** Repeats `call` after each error that `mayPass`. Throws the last error when the patience has ended. */
+export async function retry<T>(
+  patience: Patience,
+  mayPass: (error: unknown, attempt: number) => boolean | Promise<boolean>,
+  call: (attempt: number) => Promise<T>,
+): Promise<T> {
+  const beganMs = performance.now();
+  for (let attempt = 1; ; attempt++)
+    try {
+      return await call(attempt);
+    } catch (error) {
+      if (!(await mayPass(error, attempt)) || !(await goesOn(patience, attempt, beganMs))) throw error;
+    }
+}
+
+async function goesOn(patience: Patience, attempt: number, beganMs: number): Promise<boolean> {
+  const { attemptsMax = Infinity, msMax = Infinity, pauseMs = 0, signal, ref } = patience;
+  if (attempt >= attemptsMax || performance.now() - beganMs >= msMax) return false;
+  const ms = typeof pauseMs === "number" ? pauseMs : pauseMs(attempt);
+  if (ms > 0) await pause(ms, signal, ref);
+  signal?.throwIfAborted();
+  return true;
+}
+
+/** Waits for `work`, but throws after `ms`. The work then goes on. */
+export async function within<T>(ms: number, work: Promise<T>): Promise<T> {
+  const late = Promise.withResolvers<never>();
+  const timer = setTimeout(() => late.reject(new Error(`it took longer than ${ms} ms`)), ms);
+  return await Promise.race([work, late.promise]).finally(() => clearTimeout(timer));
+}
