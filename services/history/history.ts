@@ -12,7 +12,7 @@ import { firstPolicies, isFromFormat1, upgrade } from "../old-formats/upgrade-to
 import { upgradeTo3 } from "../old-formats/upgrade-to-3.js";
 import { RevisionRemovedError } from "../read/query/removed.js";
 import { membersOf } from "../storage/journal/members.js";
-import { gapAt } from "../storage/journal/packed.js";
+import { gapAt, NEVER_MS } from "../storage/journal/packed.js";
 import { openFormat } from "../storage/protocol/format.js";
 import { Maintenance } from "./compaction/maintenance.js";
 import type { CopyOf } from "./compaction/rewrite.js";
@@ -21,20 +21,19 @@ import { isOldest, olderMember } from "./coordination/members.js";
 import { Retirement } from "./coordination/retirement.js";
 import { Deferral } from "./deferral.js";
 import type { FetchPack, HistoryDependencies } from "./dependencies.js";
-import { NEVER_MS } from "./heads/entry.js";
+import { forgetsAny } from "./manifest/deleted.js";
+import type { Counts } from "./manifest/manifest.js";
+import type { Manifests } from "./manifest/manifests.js";
+import type { Policy } from "./manifest/policy.js";
 import type { Packs } from "./packs/packs.js";
 import { Purge, type Purged } from "./purge/purge.js";
 import type { PurgeTarget } from "./purge/selection.js";
 import { BackgroundRetention } from "./retention/background.js";
 import { isCarried } from "./retention/carried-policies.js";
-import { forgetsAny } from "./retention/deleted.js";
 import { livesOn } from "./retention/move-links.js";
 import type { RetentionPlan } from "./retention/plan.js";
-import type { Policy } from "./retention/policy.js";
 import { Removals, type RemovedRun } from "./retention/removals.js";
 import { Snapshots } from "./snapshots/snapshots.js";
-import type { Counts } from "./store/manifest.js";
-import type { Manifests } from "./store/manifests.js";
 import { type Aside, Turns } from "./turns.js";
 import { type Usage, usageOf } from "./usage.js";
 
@@ -203,7 +202,7 @@ export class History {
     });
   }
 
-  /** Makes the head tables anew from the packs (heads/build.ts). */
+  /** Makes the head tables anew from the packs (writers/build.ts). */
   buildHeads({
     acceptsLoss = false,
     signal,

@@ -1,11 +1,11 @@
 import type { OperationId } from "../model/operation.js";
 import type { Volume } from "../volume/volume.js";
 import type { HistoryDependencies } from "./dependencies.js";
+import type { Counts, ListedPack, Manifest } from "./manifest/manifest.js";
+import { HISTORY } from "./manifest/manifests.js";
 import { Throttle } from "./packs/throttle.js";
 import { packedPaths, revisionsIn } from "./retention/retention.js";
-import type { Counts, ListedPack, Manifest } from "./store/manifest.js";
-import { HISTORY } from "./store/manifests.js";
-import { sizeOf } from "./store/new-pack.js";
+import { sizeOf } from "./writers/new-pack.js";
 
 export interface Usage {
   /** Paths with a history, deleted ones included. */

@@ -1,6 +1,6 @@
 import { crc32c } from "@node-rs/crc32";
 import { BLOCK_HEADER_BYTES } from "../history/packs/block.js";
-import { ByteReader } from "../restore/tar/byte-reader.js";
+import { ByteReader } from "../model/byte-reader.js";
 
 /** No writer makes a larger block. The limit keeps a damaged length from filling the memory. */
 const BLOCK_BYTES_MAX = 256 * 1024 * 1024;

@@ -1,5 +1,5 @@
 import { beatMs } from "../history/coordination/members.js";
-import type { Current } from "../history/store/manifests.js";
+import type { Current } from "../history/manifest/manifests.js";
 import { isIncarnationId } from "../model/operation.js";
 import { namesIn } from "../storage/protocol/names.js";
 import { readWhole } from "../volume/stale-names.js";

@@ -1,5 +1,5 @@
 import { isClosed } from "../history/coordination/members.js";
-import { numberOf } from "../history/store/manifests.js";
+import { numberOf } from "../history/manifest/manifests.js";
 import { eachOf } from "../model/each.js";
 import { incarnationOfChain } from "../monitoring/audit/segment.js";
 import { type MirroredSegment, mirroredSegments, pieceKey } from "./audit-pieces.js";

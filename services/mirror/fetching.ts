@@ -1,7 +1,7 @@
 import path from "node:path";
 import type { Fetched } from "../history/dependencies.js";
+import type { ListedPack } from "../history/manifest/manifest.js";
 import type { Packs } from "../history/packs/packs.js";
-import type { ListedPack } from "../history/store/manifest.js";
 import type { OperationId } from "../model/operation.js";
 import { orFromReserve } from "../volume/spending.js";
 import { isSound, objectsOf } from "./files.js";

@@ -1,9 +1,9 @@
 /** The files of a state, as the volume has them. */
 import { createHash } from "node:crypto";
+import type { ListedPack } from "../history/manifest/manifest.js";
 import type { PackKey } from "../history/packs/keys.js";
 import type { Packs } from "../history/packs/packs.js";
-import { objectOf } from "../history/store/loose.js";
-import type { ListedPack } from "../history/store/manifest.js";
+import { objectOf } from "../history/writers/loose.js";
 import { bytesOf, GONE, heldIn, isUnreadable } from "../integrity/verify/scope.js";
 import { codeOf, type Volume } from "../volume/volume.js";
 import { MirrorDamagedError } from "./blocks.js";

@@ -1,5 +1,5 @@
+import { numberOf } from "../history/manifest/manifests.js";
 import { PackRefusedError } from "../history/packs/pack.js";
-import { numberOf } from "../history/store/manifests.js";
 import { orFromReserve } from "../volume/spending.js";
 import { succeeded } from "../volume/volume.js";
 import { type MirrorDependencies, NOTES } from "./dependencies.js";

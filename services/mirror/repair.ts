@@ -1,9 +1,9 @@
 /** The mirror's part in `safefile-server repair`, which comes before all that judges a loss. */
 
+import { encodeManifest, type ListedPack, type Manifest } from "../history/manifest/manifest.js";
 import { BlockKind } from "../history/packs/block.js";
 import type { Packs } from "../history/packs/packs.js";
 import { isPackDamage } from "../history/store/archive.js";
-import { encodeManifest, type ListedPack, type Manifest } from "../history/store/manifest.js";
 import { isUnreadable } from "../integrity/verify/scope.js";
 import type { OperationId } from "../model/operation.js";
 import { FOUND } from "../storage/protocol/found.js";

@@ -1,9 +1,9 @@
 /** A state is a manifest in the mirror, with all else that a rebuild needs to know. */
 import { hash } from "node:crypto";
 import { z } from "zod";
+import { decodeManifest, EMPTY, encodeManifest, type Manifest } from "../history/manifest/manifest.js";
+import { numberOf } from "../history/manifest/manifests.js";
 import { PACKS_DIRECTORY, type PackRef } from "../history/packs/pack.js";
-import { decodeManifest, EMPTY, encodeManifest, type Manifest } from "../history/store/manifest.js";
-import { numberOf } from "../history/store/manifests.js";
 import { objectNameOf } from "../storage/objects/store.js";
 import { checkFormat, type Format } from "../storage/protocol/format.js";
 
@@ -28,7 +28,7 @@ export interface StateName {
   readonly isPartial: boolean;
 }
 
-/** A content that a pack has left in its object (history/store/loose.ts). */
+/** A content that a pack has left in its object (history/writers/loose.ts). */
 export interface LooseObject {
   readonly pack: string;
   readonly name: string;

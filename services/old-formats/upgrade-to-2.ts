@@ -1,10 +1,10 @@
 import { OlderReplicaError } from "../errors/index.js";
 import { olderMember } from "../history/coordination/members.js";
 import type { HistoryDependencies } from "../history/dependencies.js";
-import { DEFAULT_POLICY, type Policy } from "../history/retention/policy.js";
-import { assertCurrent } from "../history/store/evidence.js";
-import { EMPTY } from "../history/store/manifest.js";
-import type { Manifests } from "../history/store/manifests.js";
+import { assertCurrent } from "../history/manifest/evidence.js";
+import { EMPTY } from "../history/manifest/manifest.js";
+import type { Manifests } from "../history/manifest/manifests.js";
+import { DEFAULT_POLICY, type Policy } from "../history/manifest/policy.js";
 import { type IncarnationId, isIncarnationId } from "../model/operation.js";
 import { openFormat, UPGRADED, upgradeFormat } from "../storage/protocol/format.js";
 import { DoubtError } from "../storage/protocol/found.js";

@@ -2,7 +2,7 @@ import { VolumeUnavailableError } from "../errors/index.js";
 import { type Barrier, endPause } from "../history/coordination/barrier.js";
 import { PAUSE_MS_MAX } from "../history/coordination/cold-heads.js";
 import type { HistoryDependencies } from "../history/dependencies.js";
-import { buildHeads } from "../history/heads/build.js";
+import { buildHeads } from "../history/writers/build.js";
 import { membersOf, moveMembers } from "../storage/journal/members.js";
 import { upgradeFormat } from "../storage/protocol/format.js";
 import { highestOldEpoch } from "./old-batons.js";

@@ -5,9 +5,9 @@ import type { RevisionInfo } from "../model/file-info.js";
 import { typeOfContent } from "../model/link.js";
 import type { FilePath } from "../model/path.js";
 import { changeOf } from "../model/record.js";
-import { ignoreUnknown } from "../restore/past.js";
 import type { EntryType } from "../volume/volume.js";
 import type { PastDependencies, Reader } from "./dependencies.js";
+import { ignoreUnknown } from "./past-tree.js";
 import { isObstacle, type Node, type Obstacle, placeIn, type TreeWalk } from "./tree-walk.js";
 
 export interface Deleted {

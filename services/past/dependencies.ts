@@ -1,7 +1,22 @@
 import type { Archive } from "../history/store/archive.js";
-import type { PastParts } from "../restore/past.js";
+import type { Files } from "../read/query/files.js";
+import type { Listing } from "../read/query/listing.js";
+import type { Revisions } from "../read/query/revisions.js";
+import type { Timeline } from "../read/query/timeline.js";
 import type { Journals } from "../storage/journal/journals.js";
 import type { Store } from "../storage/objects/store.js";
+import type { Volume } from "../volume/volume.js";
+import type { ManagedPaths } from "./managed-paths.js";
+
+/** What is needed to tell what a path held at a point. */
+export interface PastParts {
+  readonly volume: Volume;
+  readonly files: Files;
+  readonly listing: Listing;
+  readonly revisions: Revisions;
+  readonly timeline: Timeline;
+  readonly managed: ManagedPaths;
+}
 
 /** What reads of the past work with. */
 export interface PastDependencies extends PastParts {

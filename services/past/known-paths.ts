@@ -1,6 +1,6 @@
 import { keyOf } from "../history/heads/entry.js";
 import type { FilePath } from "../model/path.js";
-import type { ManagedPaths } from "../restore/managed-paths.js";
+import type { ManagedPaths } from "./managed-paths.js";
 
 const PATHS_MIN = 32;
 const PATHS_MAX = 1024;

@@ -1,8 +1,8 @@
 import { setImmediate as turn } from "node:timers/promises";
+import type { ListedPack } from "../history/manifest/manifest.js";
 import { BlockKind } from "../history/packs/block.js";
 import { isBorrowed, type PackedChange, type Piece } from "../history/packs/pack.js";
 import type { Packs } from "../history/packs/packs.js";
-import type { ListedPack } from "../history/store/manifest.js";
 
 /** So many changes are decoded between two turns of the event loop. */
 const TURN_CHANGES = 500;

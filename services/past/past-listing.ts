@@ -1,10 +1,10 @@
 import { allOf } from "../model/each.js";
 import type { FilePath } from "../model/path.js";
 import type { Point } from "../read/query/timeline.js";
-import { PastTree } from "../restore/past.js";
 import type { PastDependencies, Reader } from "./dependencies.js";
 import { NothingThenError } from "./errors.js";
 import { PackedHeads } from "./packed-heads.js";
+import { PastTree } from "./past-tree.js";
 import { directoryState, isEntry, ROOT, type State, stateOf } from "./state.js";
 import { type Child, isObstacle, type Node, type Obstacle, placeIn, type TreeWalk } from "./tree-walk.js";
 

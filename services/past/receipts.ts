@@ -1,9 +1,9 @@
 import { setImmediate as turn } from "node:timers/promises";
 import { LRUCache } from "lru-cache";
+import { type ListedPack, type Times, widened } from "../history/manifest/manifest.js";
 import { BlockKind } from "../history/packs/block.js";
 import { entriesIn } from "../history/packs/table.js";
 import { type Archive, isPackDamage } from "../history/store/archive.js";
-import { type ListedPack, type Times, widened } from "../history/store/manifest.js";
 import { fromReceipt } from "../history/store/receipt.js";
 import { entriesAtMost } from "../model/cache-limit.js";
 import { type OperationId, partsOf } from "../model/operation.js";

@@ -3,10 +3,10 @@ import { RevisionCorruptError } from "../errors/index.js";
 import type { Content } from "../model/content.js";
 import { linkContent } from "../model/link.js";
 import type { FilePath } from "../model/path.js";
-import { liveFile } from "../restore/live-file.js";
 import { ContentCorruptError } from "../storage/objects/store.js";
 import type { PastDependencies } from "./dependencies.js";
 import { OvertakenReadError } from "./errors.js";
+import { liveFile } from "./live-file.js";
 import type { Entry } from "./state.js";
 
 /** The attributes and bytes of a file or link, whether the store has it or only the live tree. */

@@ -1,11 +1,11 @@
 import type { FileInfo, RevisionInfo } from "../model/file-info.js";
 import { typeOfContent } from "../model/link.js";
 import type { FilePath } from "../model/path.js";
-import { isUnknown, type PastPath } from "../restore/past.js";
-import type { SourceRevision } from "../restore/selected.js";
-import { rightsOf } from "../restore/step.js";
 import { etagOf, externalEtagOf } from "../storage/protocol/heads.js";
 import { isDenied } from "../volume/denied.js";
+import type { SourceRevision } from "./held.js";
+import { isUnknown, type PastPath } from "./past-tree.js";
+import { rightsOf } from "./stored-rights.js";
 
 /** A file, link or directory that a path held. */
 export interface Entry {

@@ -1,9 +1,9 @@
 import { LimitExceededError, PathNotFoundError } from "../errors/index.js";
 import { keyOf } from "../history/heads/entry.js";
+import type { Manifest } from "../history/manifest/manifest.js";
 import { changeIn, externalOf } from "../history/store/archive.js";
-import type { Manifest } from "../history/store/manifest.js";
-import { OvertakenError } from "../history/store/new-pack.js";
 import { storeBytesOf } from "../history/usage.js";
+import { OvertakenError } from "../history/writers/new-pack.js";
 import type { Content } from "../model/content.js";
 import { batchesOf } from "../model/each.js";
 import { type FilePath, isWithin, parentOf } from "../model/path.js";

@@ -1,6 +1,6 @@
+import type { Manifests } from "../history/manifest/manifests.js";
 import { carryPolicies } from "../history/retention/carrying.js";
-import type { Manifests } from "../history/store/manifests.js";
-import type { ManagedPaths } from "../restore/managed-paths.js";
+import type { ManagedPaths } from "../past/managed-paths.js";
 import type { Submit } from "../write/pipeline/submit.js";
 
 /** Wraps `submit`, so that retention policies have gone along with a move when its caller is answered. */

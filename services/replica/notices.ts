@@ -1,5 +1,5 @@
 import { redisFailureIn, SafeOperationError } from "../errors/index.js";
-import { ManifestLostError } from "../history/store/witness.js";
+import { ManifestLostError } from "../history/manifest/witness.js";
 import type { Rebuilt } from "../index/feed/rebuild.js";
 import type { Broken } from "../locks/client-locks/broken.js";
 import type { Operation } from "../model/operation-request.js";

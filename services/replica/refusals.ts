@@ -2,8 +2,8 @@
 import path from "node:path";
 import { ListenError } from "../api/grpc/server.js";
 import { NamedFileError } from "../config/named-files.js";
+import { ManifestLostError } from "../history/manifest/witness.js";
 import { PackKeyError } from "../history/store/locked-packs.js";
-import { ManifestLostError } from "../history/store/witness.js";
 import { NewVolumeRefusedError } from "../mirror/lost-volume.js";
 import { EXIT_CONFIG, EXIT_FAILED } from "../model/exit-codes.js";
 import { repairAdvice } from "../model/repair-advice.js";

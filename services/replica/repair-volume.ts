@@ -1,8 +1,8 @@
 import type { Config } from "../config/config.js";
-import { buildHeads } from "../history/heads/build.js";
+import { Manifests } from "../history/manifest/manifests.js";
 import { PackRefusedError } from "../history/packs/pack.js";
 import { Packs } from "../history/packs/packs.js";
-import { Manifests } from "../history/store/manifests.js";
+import { buildHeads } from "../history/writers/build.js";
 import { mendFormat } from "../integrity/repair/format-file.js";
 import { surveyManifests } from "../integrity/repair/manifest-survey.js";
 import type { PackOptions } from "../integrity/repair/pack-choice.js";

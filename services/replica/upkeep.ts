@@ -1,7 +1,7 @@
 import type { Logger } from "pino";
 import type { Config } from "../config/config.js";
 import { SafeOperationError } from "../errors/index.js";
-import { claimOf } from "../history/claims/tree-claim.js";
+import { claimOf } from "../history/manifest/tree-claim.js";
 import { isOperationId } from "../model/operation.js";
 import { obstacleAndRemedyOf } from "../storage/protocol/client-error.js";
 import { committedName } from "../storage/protocol/names.js";

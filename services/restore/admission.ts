@@ -3,9 +3,9 @@ import { ArgumentInvalidError, IndexUnavailableError, NoHistoryError } from "../
 import { isOperationId } from "../model/operation.js";
 import type { FilePath } from "../model/path.js";
 import type { OperationRecord } from "../model/record.js";
+import { ignoreUnknown } from "../past/past-tree.js";
 import type { Point } from "../read/query/timeline.js";
 import type { RestoreDependencies } from "./dependencies.js";
-import { ignoreUnknown } from "./past.js";
 import type { RestoreRequest } from "./request.js";
 
 export async function recordOf(

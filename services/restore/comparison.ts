@@ -4,15 +4,16 @@ import { allOf } from "../model/each.js";
 import type { FileInfo } from "../model/file-info.js";
 import { hasContent, sameTarget } from "../model/link.js";
 import type { FilePath } from "../model/path.js";
+import type { FoundDirectories } from "../past/found-directories.js";
+import type { SourceRevision } from "../past/held.js";
 import { digestOf } from "../storage/objects/store.js";
 import { checkExpectedLink } from "../write/pipeline/link-rule.js";
 import { isUnowned } from "../write/pipeline/rights.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import { hasRights, whyNotInPlace } from "./directory.js";
-import type { FoundDirectories } from "./found-directories.js";
 import type { Intents } from "./intents.js";
 import type { Job } from "./job.js";
-import type { Selected, SourceRevision } from "./selected.js";
+import type { Selected } from "./selected.js";
 import { failed, left, type Step, stateOf, unowned } from "./step.js";
 
 const SINCE_START =

@@ -4,40 +4,29 @@ import type { RequestName } from "../model/owned-id.js";
 import type { FilePath } from "../model/path.js";
 import type { OperationRecord } from "../model/record.js";
 import type { Snapshot } from "../model/snapshot.js";
-import type { Files } from "../read/query/files.js";
-import type { Listing } from "../read/query/listing.js";
+import type { PastParts } from "../past/dependencies.js";
 import type { Outcomes } from "../read/query/outcomes.js";
-import type { Revisions } from "../read/query/revisions.js";
-import type { Timeline } from "../read/query/timeline.js";
 import type { Journals } from "../storage/journal/journals.js";
 import type { Heads } from "../storage/protocol/heads.js";
 import type { Incarnation } from "../storage/protocol/incarnation.js";
-import type { Volume } from "../volume/volume.js";
 import type { Contents } from "../write/pipeline/contents.js";
 import type { Submit } from "../write/pipeline/submit.js";
 import type { Archives } from "./archives.js";
 import type { Job } from "./job.js";
-import type { ManagedPaths } from "./managed-paths.js";
 import type { RestoreRequest } from "./request.js";
 import type { RestoreStore } from "./restore-store.js";
 
 export type { JobAction };
 
 /** What jobs work with. */
-export interface RestoreDependencies extends JobRights {
-  readonly volume: Volume;
+export interface RestoreDependencies extends JobRights, PastParts {
   readonly incarnation: Incarnation;
   readonly jobs: RestoreStore;
   /** The time by which jobs expire. */
   readonly time: { readonly nowMs: number };
   readonly journals: Journals;
   readonly heads: Heads;
-  readonly files: Files;
-  readonly listing: Listing;
-  readonly revisions: Revisions;
-  readonly timeline: Timeline;
   readonly outcomes: Outcomes;
-  readonly managed: ManagedPaths;
   /** Undefined without content rules. */
   readonly contents: Contents | undefined;
   readonly archives?: Archives;

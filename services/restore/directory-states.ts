@@ -2,9 +2,9 @@ import { hash } from "node:crypto";
 import { BATCH, collected, inBatches } from "../model/batches.js";
 import { eachOf } from "../model/each.js";
 import { type FilePath, parentOf } from "../model/path.js";
+import type { FoundDirectories } from "../past/found-directories.js";
 import { ignoreNotPlain, unless } from "../volume/volume.js";
 import type { RestoreDependencies } from "./dependencies.js";
-import type { FoundDirectories } from "./found-directories.js";
 import type { Step } from "./step.js";
 
 /** What no revision tells about a directory: parents are made without one, and each change of an entry sets its time. */

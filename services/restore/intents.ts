@@ -3,12 +3,13 @@ import type { RevisionInfo } from "../model/file-info.js";
 import type { OperationId } from "../model/operation.js";
 import type { Intent, LinkRights } from "../model/operation-request.js";
 import type { FilePath } from "../model/path.js";
+import { liveFile } from "../past/live-file.js";
+import { rightsOf } from "../past/stored-rights.js";
 import { revisionsOf } from "../read/query/revisions.js";
 import type { Head } from "../storage/protocol/heads.js";
 import type { RestoreDependencies } from "./dependencies.js";
 import type { Job } from "./job.js";
-import { liveFile } from "./live-file.js";
-import { rightsOf, type Step, type StepChange } from "./step.js";
+import type { Step, StepChange } from "./step.js";
 
 const precondition = { etag: undefined, ifRevision: undefined };
 

@@ -2,7 +2,7 @@ import { ArgumentInvalidError, PathNotPlainError } from "../errors/index.js";
 import { hasContent } from "../model/link.js";
 import { ancestorsOf, type FilePath, parentOf, problemOfPath } from "../model/path.js";
 import { isCaptured } from "../model/snapshot.js";
-import { type PastPath, type PastTree, UNCAPTURED } from "./past.js";
+import { type PastPath, type PastTree, UNCAPTURED } from "../past/past-tree.js";
 import type { RestoreRequest } from "./request.js";
 import type { Selected } from "./selected.js";
 

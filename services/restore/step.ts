@@ -1,9 +1,9 @@
 /** What a plan consists of. All of it is stored as JSON. */
 import { errorOf, type StoredError, storedError } from "../jobs/stored-error.js";
-import type { DirectoryRights } from "../model/acl.js";
 import type { FileInfo } from "../model/file-info.js";
 import type { OperationId } from "../model/operation.js";
 import type { FilePath } from "../model/path.js";
+import type { StoredRights } from "../past/stored-rights.js";
 
 /** What became of one file or directory, or will. */
 export interface RestoreItem {
@@ -80,31 +80,3 @@ export const failed = (step: Step, error: unknown): Step => ({
 });
 
 export { errorOf, type StoredError, storedError };
-
-/** The ACLs and the extended attributes are in base64. */
-export type StoredRights = Pick<DirectoryRights, "owner" | "setgid" | "sticky"> &
-  Record<"acl" | "defaultAcl", string> & { readonly xattrs?: Readonly<Record<string, string>> };
-
-const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64");
-const fromBase64 = (text: string): Uint8Array => Buffer.from(text, "base64");
-
-const mapped = <From, To>(values: Readonly<Record<string, From>>, map: (value: From) => To): Record<string, To> =>
-  Object.fromEntries(Object.entries(values).map(([name, value]) => [name, map(value)]));
-
-export function storedRights(rights: DirectoryRights | undefined): StoredRights | undefined {
-  if (!rights) return undefined;
-  const { acl, defaultAcl, xattrs, ...plain } = rights;
-  return {
-    ...plain,
-    acl: base64(acl),
-    defaultAcl: base64(defaultAcl),
-    ...(xattrs && { xattrs: mapped(xattrs, base64) }),
-  };
-}
-
-export function rightsOf(stored: StoredRights | undefined): DirectoryRights | undefined {
-  if (!stored) return undefined;
-  const { acl, defaultAcl, xattrs, ...plain } = stored;
-  const acls = { acl: fromBase64(acl), defaultAcl: fromBase64(defaultAcl) };
-  return { ...plain, ...acls, ...(xattrs && { xattrs: mapped(xattrs, fromBase64) }) };
-}

@@ -1,11 +1,11 @@
 import type { RevisionInfo } from "../model/file-info.js";
 import type { FilePath } from "../model/path.js";
 import { changeOf } from "../model/record.js";
+import { type Held, heldFrom, NOTHING } from "../past/held.js";
+import { type StoredRights, storedRights } from "../past/stored-rights.js";
 import type { Revisions } from "../read/query/revisions.js";
-import { type Held, heldFrom, NOTHING } from "./held.js";
 import { requestPrefixOf } from "./job.js";
 import type { Cause } from "./request.js";
-import { type StoredRights, storedRights } from "./step.js";
 
 /** The label of a revision that an undo made: the number of the revision whose state it brings back, or 0 for none. */
 export const UNDO_TO = "undo-to";

@@ -1,11 +1,11 @@
 import { BackupVersionError, LockFencedError } from "../errors/index.js";
-import { claimOf, type Pages, withClaim } from "../history/claims/tree-claim.js";
-import { Layouts } from "../history/loans/layouts.js";
+import { treesFreed, withDue } from "../history/manifest/due.js";
+import type { ListedPack, ListedTable, Manifest } from "../history/manifest/manifest.js";
+import { claimOf, type Pages, withClaim } from "../history/manifest/tree-claim.js";
 import { PACKS_DIRECTORY } from "../history/packs/pack.js";
 import { stampedName } from "../history/packs/stamp.js";
 import { carriedPolicies, hasPolicyBelowRoot } from "../history/retention/carried-policies.js";
-import { treesFreed, withDue } from "../history/retention/due.js";
-import type { ListedPack, ListedTable, Manifest } from "../history/store/manifest.js";
+import { Layouts } from "../history/store/layouts.js";
 import type { TreeIntent } from "../model/large-change.js";
 import type { RevisionId } from "../model/loan.js";
 import { movesIn } from "../model/move.js";

@@ -1,9 +1,9 @@
 import { byKey, fromRow, type Row, toRow } from "../history/heads/entry.js";
 import { merged } from "../history/heads/merged.js";
-import { DRAFT, discard, newTable, type TableDependencies } from "../history/heads/new-table.js";
 import { TableReader } from "../history/heads/table-reader.js";
+import type { ListedTable } from "../history/manifest/manifest.js";
 import type { Throttle } from "../history/packs/throttle.js";
-import type { ListedTable } from "../history/store/manifest.js";
+import { DRAFT, discard, newTable, type TableDependencies } from "../history/writers/new-table.js";
 import type { HeadEntry } from "../storage/journal/packed.js";
 
 /** Fewer rows are not worth a file. */

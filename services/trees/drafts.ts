@@ -1,9 +1,9 @@
 import { packBytesOf } from "../history/compaction/step-size.js";
-import { DRAFT } from "../history/heads/new-table.js";
+import type { ListedPack, ListedTable } from "../history/manifest/manifest.js";
 import type { Throttle } from "../history/packs/throttle.js";
-import type { ListedPack, ListedTable } from "../history/store/manifest.js";
-import { NewPack } from "../history/store/new-pack.js";
 import { outlineOf } from "../history/store/receipt.js";
+import { NewPack } from "../history/writers/new-pack.js";
+import { DRAFT } from "../history/writers/new-table.js";
 import { PART_CHANGES_MAX, type ReceiptPart } from "../model/large-change.js";
 import { partsOf } from "../model/operation.js";
 import type { OperationRecord, PathChange } from "../model/record.js";

@@ -1,6 +1,6 @@
 import { DrainingError, LockFencedError, OutcomeUnknownError } from "../errors/index.js";
-import { claimOf } from "../history/claims/tree-claim.js";
 import { DIRECTORIES, PlanWriter, TREES, workplaceOf } from "../history/claims/workplace.js";
+import { claimOf } from "../history/manifest/tree-claim.js";
 import { Throttle } from "../history/packs/throttle.js";
 import { eachOf } from "../model/each.js";
 import type { LargeChange, LargeProgress } from "../model/large-change.js";

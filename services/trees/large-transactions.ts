@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { IndexUnavailableError, NotPublishedError, RequestIdReusedError, SafeOperationError } from "../errors/index.js";
-import { claimOf, type TreeClaim } from "../history/claims/tree-claim.js";
 import { isClosed } from "../history/coordination/members.js";
+import { claimOf, type TreeClaim } from "../history/manifest/tree-claim.js";
 import { endedUnder } from "../locks/client-locks/ended.js";
 import { pathTarget, subtreeTarget } from "../locks/leases/target.js";
 import { leaseTargets, type TreeLease } from "../locks/leases/tree-lease.js";

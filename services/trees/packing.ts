@@ -1,11 +1,11 @@
 import { ChangedMeanwhileError } from "../errors/index.js";
-import { headAfter } from "../history/heads/new-heads.js";
-import { isScattered, Layouts } from "../history/loans/layouts.js";
+import type { Manifest } from "../history/manifest/manifest.js";
 import { isBorrowed, type PackedBody } from "../history/packs/pack.js";
 import type { AddedBody } from "../history/packs/writer.js";
 import { isPackDamage } from "../history/store/archive.js";
-import type { Manifest } from "../history/store/manifest.js";
-import type { NewPack } from "../history/store/new-pack.js";
+import { isScattered, Layouts } from "../history/store/layouts.js";
+import { headAfter } from "../history/writers/new-heads.js";
+import type { NewPack } from "../history/writers/new-pack.js";
 import { type Content, sameBytes } from "../model/content.js";
 import type { RevisionId } from "../model/loan.js";
 import { NO_OPERATION } from "../model/operation.js";

@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { HeadTables } from "../../services/history/heads/head-tables.js";
+import type { Manifest } from "../../services/history/manifest/manifest.js";
+import { DEFAULT_POLICY, type Policy } from "../../services/history/manifest/policy.js";
 import type { PackedPath } from "../../services/history/packs/pack.js";
-import { DEFAULT_POLICY, type Policy } from "../../services/history/retention/policy.js";
 import { changeIn, joined } from "../../services/history/store/archive.js";
-import type { Manifest } from "../../services/history/store/manifest.js";
 import type { Content } from "../../services/model/content.js";
 import type { FilePath } from "../../services/model/path.js";
 import type { Engine } from "../../services/replica/engine.js";

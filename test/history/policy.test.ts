@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DEFAULT_POLICY, expiredOf, type Policy, policyOf } from "../../services/history/retention/policy.js";
+import { DEFAULT_POLICY, expiredOf, type Policy, policyOf } from "../../services/history/manifest/policy.js";
 import { randomFrom } from "../storage/protocol/scheduler.js";
 import { policy, upTo } from "./kept.js";
 

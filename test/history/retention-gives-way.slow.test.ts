@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { type TestContext, test } from "node:test";
 import { Maintenance } from "../../services/history/compaction/maintenance.js";
-import { OvertakenError } from "../../services/history/store/new-pack.js";
+import { OvertakenError } from "../../services/history/writers/new-pack.js";
 import { type Core, World } from "../support/core.js";
 import { beside, FAST, numbersOf } from "./forget/scene.js";
 import { keptOf, pack, policy, textOf, upTo } from "./kept.js";

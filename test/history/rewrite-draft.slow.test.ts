@@ -8,7 +8,7 @@ import { rewrite } from "../../services/history/compaction/rewrite.js";
 import { isRewriteDraft, nameIn } from "../../services/history/compaction/rewrite-draft.js";
 import { Throttle } from "../../services/history/packs/throttle.js";
 import { packedPath, tenuresOf } from "../../services/history/retention/retention.js";
-import { NewPack, OvertakenError } from "../../services/history/store/new-pack.js";
+import { NewPack, OvertakenError } from "../../services/history/writers/new-pack.js";
 import { type Core, ioError, type Tamper, World } from "../support/core.js";
 import { retire } from "./cold/scene.js";
 import { beside, FAST, filesWith, forgetAtOnce, numbersOf, purge } from "./forget/scene.js";

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { Redis } from "ioredis";
 import { IndexUnavailableError } from "../../services/errors/index.js";
 import type { FilePath } from "../../services/model/path.js";
-import { ManagedPaths } from "../../services/restore/managed-paths.js";
+import { ManagedPaths } from "../../services/past/managed-paths.js";
 import { type Core, toWrite, World } from "../support/core.js";
 
 async function below({ index, tails, revisions }: Core, tree: string): Promise<FilePath[]> {

@@ -4,7 +4,7 @@ import { ulid } from "ulid";
 import type { RevisionInfo } from "../../services/model/file-info.js";
 import type { OperationId } from "../../services/model/operation.js";
 import type { FilePath } from "../../services/model/path.js";
-import { directoryThen } from "../../services/restore/directory.js";
+import { directoryThen } from "../../services/past/directory-then.js";
 import { sampleRecord } from "../storage/journal/sample.js";
 
 const REMOVED_MS = 1_000_000;

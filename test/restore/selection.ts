@@ -1,6 +1,6 @@
+import { ManagedPaths } from "../../services/past/managed-paths.js";
+import { PastTree } from "../../services/past/past-tree.js";
 import { Timeline } from "../../services/read/query/timeline.js";
-import { ManagedPaths } from "../../services/restore/managed-paths.js";
-import { PastTree } from "../../services/restore/past.js";
 import type { RestoreRequest } from "../../services/restore/request.js";
 import { Selection } from "../../services/restore/selection.js";
 import type { World } from "../support/core.js";

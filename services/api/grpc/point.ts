@@ -3,9 +3,9 @@ import type { Point as PointMessage } from "#gen/common_pb.js";
 import { SnapshotNotFoundError } from "../../errors/index.js";
 import { type FilePath, isWithin } from "../../model/path.js";
 import type { Snapshot } from "../../model/snapshot.js";
+import { globsOf } from "../../read/query/snapshot-scope.js";
 import type { Point } from "../../read/query/timeline.js";
 import type { Restores } from "../../restore/restores.js";
-import { globsOf } from "../../restore/snapshot-scope.js";
 import { refuse } from "./fields.js";
 import type { Rights } from "./rights.js";
 

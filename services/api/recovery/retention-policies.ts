@@ -2,7 +2,7 @@
 import { create } from "@bufbuild/protobuf";
 import { durationMs } from "@bufbuild/protobuf/wkt";
 import { type RetentionPolicy, RetentionPolicySchema } from "#gen/recovery_service_pb.js";
-import type { Policy } from "../../history/retention/policy.js";
+import type { Policy } from "../../history/manifest/policy.js";
 import type { RemovedRun } from "../../history/retention/removals.js";
 import type { FilePath } from "../../model/path.js";
 import type { Restores } from "../../restore/restores.js";

@@ -4,7 +4,7 @@ import type { PackLocation } from "../../history/packs/entries.js";
 import { asKey } from "../../history/packs/table.js";
 import { giveUp, type Work } from "../../history/packs/work.js";
 import type { AddedContent } from "../../history/packs/writer.js";
-import type { NewPack } from "../../history/store/new-pack.js";
+import type { NewPack } from "../../history/writers/new-pack.js";
 import type { Content } from "../../model/content.js";
 import { freeBuffer } from "../../model/spent-buffers.js";
 

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { claimAt } from "../../history/claims/tree-claim.js";
 import { hotAmong } from "../../history/coordination/offer.js";
 import { entryOf } from "../../history/heads/entry.js";
+import { claimAt } from "../../history/manifest/tree-claim.js";
 import { sameDirectoryRights } from "../../model/acl.js";
 import { sameAcl, sameBytes, sameXattrs } from "../../model/content.js";
 import { eachOf } from "../../model/each.js";

@@ -1,5 +1,5 @@
 import { isClosed } from "../../history/coordination/members.js";
-import { OvertakenError } from "../../history/store/new-pack.js";
+import { OvertakenError } from "../../history/writers/new-pack.js";
 import { isOperationId, type OperationId, partsOf } from "../../model/operation.js";
 import type { OperationRecord } from "../../model/record.js";
 import type { CaptureDependencies } from "./dependencies.js";

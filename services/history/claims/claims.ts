@@ -10,11 +10,19 @@ import { remedyOf } from "../../storage/protocol/remedy.js";
 import { blankRecord, UnpublishedError } from "../../storage/protocol/unpublished.js";
 import { orFromReserve } from "../../volume/spending.js";
 import type { Volume } from "../../volume/volume.js";
+import type { Manifests } from "../manifest/manifests.js";
+import {
+  claimAt,
+  claimOf,
+  isInForce,
+  isPackOf,
+  type Pages,
+  type TreeClaim,
+  withClaim,
+} from "../manifest/tree-claim.js";
 import { PACKS_DIRECTORY } from "../packs/pack.js";
 import type { Archive } from "../store/archive.js";
-import type { Manifests } from "../store/manifests.js";
 import { ObstacleError, Publication } from "./publication.js";
-import { claimAt, claimOf, isInForce, isPackOf, type Pages, type TreeClaim, withClaim } from "./tree-claim.js";
 import { PlanLostError, workplaceOf } from "./workplace.js";
 
 /** Made in the workplace by a publisher that meets an obstacle. It tells other replicas that the transaction is not just slow. */

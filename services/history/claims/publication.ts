@@ -14,7 +14,7 @@ import {
   unless,
   type Volume,
 } from "../../volume/volume.js";
-import type { Pages } from "./tree-claim.js";
+import type { Pages } from "../manifest/tree-claim.js";
 import {
   isAsSeen,
   type Phase,

@@ -7,7 +7,7 @@ import type { FilePath } from "../../model/path.js";
 import { rightsFromText, rightsToText } from "../../storage/journal/record.js";
 import { readWhole } from "../../volume/stale-names.js";
 import type { Stat, Volume } from "../../volume/volume.js";
-import type { Pages } from "./tree-claim.js";
+import type { Pages } from "../manifest/tree-claim.js";
 
 export const TREES = "trees";
 export const workplaceOf = (operation: OperationId): string => `${TREES}/${operation}`;

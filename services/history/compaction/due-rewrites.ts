@@ -1,7 +1,7 @@
 import type { HistoryDependencies } from "../dependencies.js";
+import type { ListedPack, Manifest, Tally } from "../manifest/manifest.js";
 import { type RetentionPlan, sumOf } from "../retention/plan.js";
-import type { ListedPack, Manifest, Tally } from "../store/manifest.js";
-import { hasExpired } from "../store/new-pack.js";
+import { hasExpired } from "../writers/new-pack.js";
 import { mergesOf } from "./merges.js";
 import { keptBytesOf, type Steps } from "./steps.js";
 

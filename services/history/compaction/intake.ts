@@ -8,9 +8,9 @@ import { ignoreDamage, isDamage } from "../../storage/protocol/heads.js";
 import { unless } from "../../volume/volume.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import { bytesToPack } from "../loans/new-loans.js";
+import type { Manifest, PackedJournal } from "../manifest/manifest.js";
 import type { Throttle } from "../packs/throttle.js";
-import type { Manifest, PackedJournal } from "../store/manifest.js";
-import { OvertakenError } from "../store/new-pack.js";
+import { OvertakenError } from "../writers/new-pack.js";
 import { keepRemains } from "./remains.js";
 import type { Steps } from "./steps.js";
 

@@ -12,7 +12,7 @@ import { ignoreDamage } from "../../storage/protocol/heads.js";
 import { namesIn } from "../../storage/protocol/names.js";
 import { unless, type Volume } from "../../volume/volume.js";
 import type { HistoryDependencies } from "../dependencies.js";
-import type { Manifest } from "../store/manifest.js";
+import type { Manifest } from "../manifest/manifest.js";
 
 const SHARD = /^[0-9a-f]{2}$/;
 const HASH_LETTERS = 40;

@@ -1,4 +1,4 @@
-import type { ListedPack } from "../store/manifest.js";
+import type { ListedPack } from "../manifest/manifest.js";
 
 /** The records of a merge are in memory, and its pack needs room beside its sources. */
 const ENTRIES_MAX = 50_000;

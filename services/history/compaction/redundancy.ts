@@ -7,11 +7,11 @@ import { decodeOperation } from "../../storage/journal/record.js";
 import { isDamage } from "../../storage/protocol/heads.js";
 import type { Volume } from "../../volume/volume.js";
 import type { HistoryDependencies } from "../dependencies.js";
+import { type ListedPack, type Manifest, packsOf } from "../manifest/manifest.js";
 import { PACKS_DIRECTORY, PackDamagedError, PackMissingError, PackRefusedError } from "../packs/pack.js";
 import { refOf } from "../packs/pack-file.js";
 import { changeIn } from "../store/archive.js";
-import { type ListedPack, type Manifest, packsOf } from "../store/manifest.js";
-import { markerOf } from "../store/tentative.js";
+import { markerOf } from "../writers/tentative.js";
 
 /** The largest value that `recordBytesMax` may have had when a segment was written. */
 const RECORD_BYTES_MAX = 2 ** 30;

@@ -6,12 +6,12 @@ import { isDeepStrictEqual } from "node:util";
 import type { OperationId } from "../../model/operation.js";
 import { renameOnce } from "../../volume/repeats.js";
 import type { HistoryDependencies } from "../dependencies.js";
-import { DRAFT, discard } from "../heads/new-table.js";
 import { loansFrom } from "../loans/borrowers.js";
+import type { ListedPack, Manifest } from "../manifest/manifest.js";
 import { PACKS_DIRECTORY } from "../packs/pack.js";
 import type { Expired } from "../retention/retention.js";
-import type { ListedPack, Manifest } from "../store/manifest.js";
-import { OvertakenError } from "../store/new-pack.js";
+import { OvertakenError } from "../writers/new-pack.js";
+import { DRAFT, discard } from "../writers/new-table.js";
 
 const NAME = /^draft\.([0-9A-Z]{26}\.[0-9]+)\.([0-9]+)\.rewrite$/;
 

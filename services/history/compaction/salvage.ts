@@ -4,12 +4,12 @@ import type { FilePath } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import { digestOf, readHandle } from "../../storage/objects/store.js";
 import { codeOf, NotPlainError, type Volume } from "../../volume/volume.js";
+import { EMPTY, type ListedPack, packsOf } from "../manifest/manifest.js";
 import type { PackDamagedError, PackedPath } from "../packs/pack.js";
 import type { Packs } from "../packs/packs.js";
 import { salvageTable } from "../packs/salvaged-table.js";
 import type { Throttle } from "../packs/throttle.js";
-import { EMPTY, type ListedPack, packsOf } from "../store/manifest.js";
-import type { Bytes } from "../store/new-pack.js";
+import type { Bytes } from "../writers/new-pack.js";
 import { keepObjects } from "./remains.js";
 
 const changesIn = (paths: readonly PackedPath[]): number => paths.reduce((sum, { changes }) => sum + changes.length, 0);

@@ -1,5 +1,5 @@
 /** Sizes that keep each step of compaction and retention within the reserve of the volume (I20). */
-import type { Manifest } from "../store/manifest.js";
+import type { Manifest } from "../manifest/manifest.js";
 
 /** How many segments of journals a step can pack. */
 export const SEGMENTS_IN_STEP = 4;

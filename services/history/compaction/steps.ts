@@ -1,8 +1,8 @@
 import { VolumeFullError } from "../../errors/index.js";
 import { fromReserve, isFull } from "../../volume/spending.js";
 import type { HistoryDependencies } from "../dependencies.js";
+import type { ListedPack, Tally } from "../manifest/manifest.js";
 import type { Expired } from "../retention/retention.js";
-import type { ListedPack, Tally } from "../store/manifest.js";
 import { packBytesOf } from "./step-size.js";
 
 /** A step that does not fit is followed by one of this share of its size, down to about one record. */

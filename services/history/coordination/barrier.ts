@@ -5,8 +5,8 @@ import { membersOf } from "../../storage/journal/members.js";
 import { namesIn } from "../../storage/protocol/names.js";
 import { unlessFull } from "../../volume/spending.js";
 import type { HistoryDependencies } from "../dependencies.js";
-import type { Manifest } from "../store/manifest.js";
-import type { Manifests } from "../store/manifests.js";
+import type { Manifest } from "../manifest/manifest.js";
+import type { Manifests } from "../manifest/manifests.js";
 import { isClosed } from "./members.js";
 
 const LOOK_MS = 50;

@@ -8,10 +8,10 @@ import { openFormat } from "../../storage/protocol/format.js";
 import type { Incarnation } from "../../storage/protocol/incarnation.js";
 import type { Volume } from "../../volume/volume.js";
 import { Claims } from "../claims/claims.js";
-import { claimAt, isClaimed } from "../claims/tree-claim.js";
+import type { Manifest } from "../manifest/manifest.js";
+import { batonOfManifest } from "../manifest/manifests.js";
+import { claimAt, isClaimed } from "../manifest/tree-claim.js";
 import type { Archive } from "../store/archive.js";
-import type { Manifest } from "../store/manifest.js";
-import { batonOfManifest } from "../store/manifests.js";
 import { endPause } from "./barrier.js";
 import { declineOffer, isOffered } from "./offer.js";
 

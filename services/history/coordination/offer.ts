@@ -7,11 +7,11 @@ import { eachOf } from "../../model/each.js";
 import { type FilePath, pathHash } from "../../model/path.js";
 import { shardOf } from "../../storage/protocol/baton.js";
 import type { Volume } from "../../volume/volume.js";
-import { isClaimed } from "../claims/tree-claim.js";
 import type { HistoryDependencies } from "../dependencies.js";
-import type { Manifest } from "../store/manifest.js";
-import type { Manifests } from "../store/manifests.js";
-import { OvertakenError } from "../store/new-pack.js";
+import type { Manifest } from "../manifest/manifest.js";
+import type { Manifests } from "../manifest/manifests.js";
+import { isClaimed } from "../manifest/tree-claim.js";
+import { OvertakenError } from "../writers/new-pack.js";
 
 /** Each swap writes the offer, so it has only the start of each hash. A writer that matches by chance only ends it. */
 const keyOf = (path: FilePath): string => pathHash(path).slice(0, 12);

@@ -3,10 +3,7 @@ import { entriesOf } from "../../index/redis/entries.js";
 import type { OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import { leavesNothing, type OperationRecord, type PathChange } from "../../model/record.js";
-import type { HeadEntry } from "../../storage/journal/packed.js";
-
-/** The `dueMs` of a path of which nothing can expire until it changes. */
-export const NEVER_MS = Number.MAX_SAFE_INTEGER;
+import { type HeadEntry, NEVER_MS } from "../../storage/journal/packed.js";
 
 /** The stored number of a type is its index here. */
 const TYPES = ["forgotten", "nothing", "file", "directory", "link"] as const;

@@ -1,9 +1,9 @@
 import type { FilePath } from "../../model/path.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
+import type { ListedTable, Manifest } from "../manifest/manifest.js";
+import type { Manifests } from "../manifest/manifests.js";
 import { PackDamagedError, PackMissingError } from "../packs/pack.js";
 import type { Packs } from "../packs/packs.js";
-import type { ListedTable, Manifest } from "../store/manifest.js";
-import type { Manifests } from "../store/manifests.js";
 import { fromRow, isForgotten, isGone, keyOf, laterOf, type Row } from "./entry.js";
 import { headInPacks, laterRow, rowsInPacks } from "./from-packs.js";
 import { merged } from "./merged.js";

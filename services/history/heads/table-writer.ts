@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
 import type { OperationId } from "../../model/operation.js";
+import { NEVER_MS } from "../../storage/journal/packed.js";
+import type { ListedTable } from "../manifest/manifest.js";
 import { BlockKind } from "../packs/block.js";
 import { BlockWriter } from "../packs/block-writer.js";
 import { encodeHeader } from "../packs/envelope.js";
@@ -8,9 +10,8 @@ import { PACKS_DIRECTORY } from "../packs/pack.js";
 import type { Block } from "../packs/pack-file.js";
 import type { Packs } from "../packs/packs.js";
 import type { Throttle } from "../packs/throttle.js";
-import type { ListedTable } from "../store/manifest.js";
 import { filterOf, hashOf } from "./bloom.js";
-import { dueMsOf, NEVER_MS, type Row } from "./entry.js";
+import { dueMsOf, type Row } from "./entry.js";
 import { bytesOfRow, encodePage } from "./page.js";
 import { leafRow } from "./section.js";
 import { TableReader } from "./table-reader.js";

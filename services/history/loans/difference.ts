@@ -1,5 +1,5 @@
 import { addRun, type Run } from "../../model/loan.js";
-import type { Place } from "./layouts.js";
+import type { Place } from "../store/layouts.js";
 
 interface Lying {
   readonly key: string;

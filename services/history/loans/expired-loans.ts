@@ -1,7 +1,7 @@
 import { keyOf } from "../../model/loan.js";
+import type { ListedPack, Manifest } from "../manifest/manifest.js";
 import type { Packs } from "../packs/packs.js";
 import type { Expired } from "../retention/retention.js";
-import type { ListedPack, Manifest } from "../store/manifest.js";
 import { loansFrom } from "./borrowers.js";
 
 /** What the expired changes of some packs have lent. */

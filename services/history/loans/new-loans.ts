@@ -4,8 +4,8 @@ import { contentAt, type OperationRecord } from "../../model/record.js";
 import type { Store } from "../../storage/objects/store.js";
 import type { AddedBody } from "../packs/writer.js";
 import { externalOf, isPackDamage } from "../store/archive.js";
-import type { NewPack } from "../store/new-pack.js";
-import type { Layouts } from "./layouts.js";
+import type { Layouts } from "../store/layouts.js";
+import type { NewPack } from "../writers/new-pack.js";
 
 /** Packs the contents of one batch that borrow. It reads only their own bytes. */
 export class NewLoans {

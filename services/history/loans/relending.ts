@@ -5,9 +5,9 @@ import { type BorrowedBody, isBorrowed, type PackedBody } from "../packs/pack.js
 import type { Throttle } from "../packs/throttle.js";
 import type { AddedBody } from "../packs/writer.js";
 import { isPackDamage } from "../store/archive.js";
-import type { Bytes, NewPack } from "../store/new-pack.js";
+import { type Layout, type Layouts, type Place, piecesIn } from "../store/layouts.js";
+import type { Bytes, NewPack } from "../writers/new-pack.js";
 import { differenceOf } from "./difference.js";
-import { type Layout, type Layouts, type Place, piecesIn } from "./layouts.js";
 import { Soundness } from "./soundness.js";
 
 /**

@@ -22,7 +22,7 @@ export interface Piece {
   readonly block: number;
   readonly offset: number;
   readonly length: number;
-  /** The bytes lie in this object instead, and `block` means nothing (history/store/loose.ts). */
+  /** The bytes lie in this object instead, and `block` means nothing (history/writers/loose.ts). */
   readonly object?: string;
   /** The content in that object, for a piece that another content has borrowed. */
   readonly lender?: { readonly sha256: Uint8Array; readonly sizeBytes: number };

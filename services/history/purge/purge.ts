@@ -4,16 +4,16 @@ import { type FilePath, isWithin, type PathHash, pathHash } from "../../model/pa
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { toClientError } from "../../storage/protocol/client-error.js";
 import { Waiting } from "../../storage/protocol/waiting.js";
+import type { Lapse } from "../compaction/forgetting.js";
 import type { Maintenance } from "../compaction/maintenance.js";
 import { hotAmong } from "../coordination/offer.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import { holdersOf } from "../loans/borrowers.js";
+import { needOf } from "../manifest/deleted.js";
+import type { Manifest } from "../manifest/manifest.js";
 import { WHOLE_BYTES_MAX } from "../packs/chunker.js";
-import { needOf } from "../retention/deleted.js";
 import { Removals } from "../retention/removals.js";
-import type { Manifest } from "../store/manifest.js";
 import { copiesOf } from "./copies.js";
-import type { Lapse } from "./forgetting.js";
 import { headsOf, type Named, type PurgeTarget, type Selection, select } from "./selection.js";
 import { keptForPeople, leftoversOf, suspectsOf, transfersOf } from "./traces.js";
 

@@ -4,13 +4,13 @@ import type { FilePath } from "../../model/path.js";
 import { contentAt } from "../../model/record.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import type { HistoryDependencies } from "../dependencies.js";
+import { needOf } from "../manifest/deleted.js";
+import { needsDeleted, snapshotsWith } from "../manifest/keeping.js";
+import type { Manifest } from "../manifest/manifest.js";
 import { asKey } from "../packs/table.js";
 import type { Throttle } from "../packs/throttle.js";
-import { needOf } from "../retention/deleted.js";
 import { type Expired, packedPath, protectionOf, tenuresOf } from "../retention/retention.js";
-import { needsDeleted, snapshotsWith } from "../snapshots/keeping.js";
 import { changeIn } from "../store/archive.js";
-import type { Manifest } from "../store/manifest.js";
 
 /** A purge has all that it names in memory. */
 const REVISIONS_MAX = 1_000_000;

@@ -7,10 +7,10 @@ import { namesIn } from "../../storage/protocol/names.js";
 import { recordsIn } from "../compaction/redundancy.js";
 import { isErasedDraft } from "../compaction/rewrite-draft.js";
 import type { HistoryDependencies } from "../dependencies.js";
+import type { Manifest } from "../manifest/manifest.js";
+import { numberOf } from "../manifest/manifests.js";
 import { PACKS_DIRECTORY } from "../packs/pack.js";
-import { isLoose } from "../store/loose.js";
-import type { Manifest } from "../store/manifest.js";
-import { numberOf } from "../store/manifests.js";
+import { isLoose } from "../writers/loose.js";
 import type { Named } from "./selection.js";
 
 /** The names that hold what nothing reads any more, and only a person may remove. */

@@ -1,7 +1,7 @@
 /** The retention policies that go along with a move. docs/history.md has the rules. */
 import type { Move } from "../../model/move.js";
 import { isWithin, treesAbove } from "../../model/path.js";
-import { hasSameRules, type Policy, unionOf } from "./policy.js";
+import { hasSameRules, type Policy, unionOf } from "../manifest/policy.js";
 
 /** Each swap writes all policies. Those that moves have made have this limit of their own. */
 export const CARRIED_MAX = 1000;

@@ -5,8 +5,8 @@
 import { movesIn } from "../../model/move.js";
 import type { FilePath } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
-import type { Manifest } from "../store/manifest.js";
-import type { Manifests } from "../store/manifests.js";
+import type { Manifest } from "../manifest/manifest.js";
+import type { Manifests } from "../manifest/manifests.js";
 import { carriedPolicies, hasPolicyBelowRoot } from "./carried-policies.js";
 
 /** A move that drops out of the list is carried once more, which can only keep more. */

@@ -4,10 +4,10 @@ import type { OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import type { HistoryDependencies } from "../dependencies.js";
+import { type Manifest, packsOf } from "../manifest/manifest.js";
+import { expiredOf, type Policy } from "../manifest/policy.js";
 import type { Throttle } from "../packs/throttle.js";
 import { changeIn, isPackDamage } from "../store/archive.js";
-import { type Manifest, packsOf } from "../store/manifest.js";
-import { expiredOf, type Policy } from "./policy.js";
 import { type Expired, packedPath, type Stretch } from "./retention.js";
 
 /** How many earlier names of a file are searched for a pin. */

@@ -1,15 +1,14 @@
 import { type FilePath, isWithin } from "../../model/path.js";
-import type { HeadEntry } from "../../storage/journal/packed.js";
+import { type HeadEntry, NEVER_MS } from "../../storage/journal/packed.js";
 import type { HistoryDependencies } from "../dependencies.js";
-import { NEVER_MS } from "../heads/entry.js";
+import { forgetMsOf, lapseOf } from "../manifest/deleted.js";
+import { mayExpire, treesFreed } from "../manifest/due.js";
+import { needsDeleted } from "../manifest/keeping.js";
+import type { ListedPack, Manifest, Tally } from "../manifest/manifest.js";
+import { nextExpiryMsOf, policyOf } from "../manifest/policy.js";
 import type { Throttle } from "../packs/throttle.js";
-import { needsDeleted } from "../snapshots/keeping.js";
-import type { ListedPack, Manifest, Tally } from "../store/manifest.js";
-import { forgetMsOf, lapseOf } from "./deleted.js";
-import { mayExpire, treesFreed } from "./due.js";
 import { HiddenLoans } from "./hidden-loans.js";
 import { expiredWithMove, livesOn, MoveLinks, withFormerTime } from "./move-links.js";
-import { nextExpiryMsOf, policyOf } from "./policy.js";
 import {
   type Expired,
   packedPath,

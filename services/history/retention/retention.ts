@@ -4,13 +4,13 @@ import type { PathChange } from "../../model/record.js";
 import { FIRST_MS } from "../../read/query/timeline.js";
 import type { PackedHead } from "../../storage/journal/packed.js";
 import type { HistoryDependencies } from "../dependencies.js";
+import { isInSnapshot, type Reign } from "../manifest/keeping.js";
+import { type ListedPack, type Manifest, packsOf } from "../manifest/manifest.js";
+import type { Lifetime } from "../manifest/policy.js";
 import type { CoveredRange, PackedPath } from "../packs/pack.js";
 import type { Throttle } from "../packs/throttle.js";
-import { isInSnapshot, type Reign } from "../snapshots/keeping.js";
 import { fromPack, isPackDamage, joined } from "../store/archive.js";
-import { type ListedPack, type Manifest, packsOf } from "../store/manifest.js";
-import { OvertakenError, rangeOf, sizeOf } from "../store/new-pack.js";
-import type { Lifetime } from "./policy.js";
+import { OvertakenError, rangeOf, sizeOf } from "../writers/new-pack.js";
 
 /** A packed change, or a range of removed ones. */
 export interface Stretch

@@ -1,9 +1,9 @@
 import { type FilePath, isWithin } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
+import type { Manifest } from "../manifest/manifest.js";
+import { expiredOf, policyOf } from "../manifest/policy.js";
 import { changeIn } from "../store/archive.js";
-import type { Manifest } from "../store/manifest.js";
-import { rangeOf, sizeOf } from "../store/new-pack.js";
-import { expiredOf, policyOf } from "./policy.js";
+import { rangeOf, sizeOf } from "../writers/new-pack.js";
 import { type Expired, protectionOf, tenuresOf } from "./retention.js";
 
 type Change = { readonly record: OperationRecord };

@@ -1,11 +1,11 @@
-import type { HeadEntry } from "../../storage/journal/packed.js";
+import { type HeadEntry, NEVER_MS } from "../../storage/journal/packed.js";
 import type { HistoryDependencies } from "../dependencies.js";
-import { dueMsOf, fromRow, NEVER_MS, type Row } from "../heads/entry.js";
+import { dueMsOf, fromRow, type Row } from "../heads/entry.js";
 import { merged } from "../heads/merged.js";
-import { newTable, publish, rowsOf } from "../heads/new-table.js";
+import type { ListedTable, Manifest } from "../manifest/manifest.js";
 import type { Block } from "../packs/pack-file.js";
-import type { ListedTable, Manifest } from "../store/manifest.js";
-import { OvertakenError, successorOf } from "../store/new-pack.js";
+import { OvertakenError, successorOf } from "../writers/new-pack.js";
+import { newTable, publish, rowsOf } from "../writers/new-table.js";
 import { addTo, type RetentionPlan, sumOf, type Tallies } from "./plan.js";
 
 /** So many new entries are in memory at most. Then they become a table. */

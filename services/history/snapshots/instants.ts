@@ -6,7 +6,7 @@ import { namesIn } from "../../storage/protocol/names.js";
 import { type Barrier, BarrierHeldError } from "../coordination/barrier.js";
 import { isClosed } from "../coordination/members.js";
 import type { HistoryDependencies } from "../dependencies.js";
-import type { Manifest } from "../store/manifest.js";
+import type { Manifest } from "../manifest/manifest.js";
 import { Turns } from "../turns.js";
 
 /** A replica that dies, or a capture that ends a batch, spoils an attempt. */

@@ -3,9 +3,9 @@ import type { Snapshot } from "../../model/snapshot.js";
 import type { Barrier } from "../coordination/barrier.js";
 import { beatMs } from "../coordination/members.js";
 import type { HistoryDependencies } from "../dependencies.js";
-import type { Manifest } from "../store/manifest.js";
+import { withoutExpired, withoutSnapshots } from "../manifest/keeping.js";
+import type { Manifest } from "../manifest/manifest.js";
 import { type InstantSteps, Instants } from "./instants.js";
-import { withoutExpired, withoutSnapshots } from "./keeping.js";
 
 /** Every swap of the manifest writes all snapshots. */
 const SNAPSHOTS_MAX = 1_000;

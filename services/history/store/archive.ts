@@ -16,7 +16,8 @@ import {
 import type { Checkpoint } from "../../storage/journal/record.js";
 import { ContentCorruptError, ownerOf, type PackedContents } from "../../storage/objects/store.js";
 import { HeadTables } from "../heads/head-tables.js";
-import { isScattered, Layouts } from "../loans/layouts.js";
+import { type ListedPack, type Manifest, newestFirst, packsOf } from "../manifest/manifest.js";
+import { type Manifests, numberOf } from "../manifest/manifests.js";
 import {
   isBorrowed,
   PackDamagedError,
@@ -27,10 +28,9 @@ import {
   type Piece,
 } from "../packs/pack.js";
 import type { Packs, ScanOptions } from "../packs/packs.js";
-import { RevisionAt } from "../snapshots/revision-at.js";
-import { type ListedPack, type Manifest, newestFirst, packsOf } from "./manifest.js";
-import { type Manifests, numberOf } from "./manifests.js";
+import { isScattered, Layouts } from "./layouts.js";
 import { fromReceipt } from "./receipt.js";
+import { RevisionAt } from "./revision-at.js";
 
 const GAPS_CACHED_MAX = 100_000;
 

@@ -1,10 +1,10 @@
 /** Packs that are encrypted with a key that this replica lacks. */
 import { andMore } from "../../monitoring/incidents/incident.js";
 import { unless } from "../../volume/volume.js";
+import type { ListedPack, Manifest } from "../manifest/manifest.js";
 import { HEADER_BYTES, keyIdOf } from "../packs/envelope.js";
 import { PACKS_DIRECTORY } from "../packs/pack.js";
 import type { Packs } from "../packs/packs.js";
-import type { ListedPack, Manifest } from "./manifest.js";
 
 /** The replica lacks a key of the volume. It must not serve: it would hide revisions, and pack with another key (I19). */
 export class PackKeyError extends Error {}

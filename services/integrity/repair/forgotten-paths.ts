@@ -1,7 +1,7 @@
 import { fromRow, isForgotten } from "../../history/heads/entry.js";
 import { TableReader } from "../../history/heads/table-reader.js";
+import { numberOf } from "../../history/manifest/manifests.js";
 import type { Packs } from "../../history/packs/packs.js";
-import { numberOf } from "../../history/store/manifests.js";
 import type { FilePath } from "../../model/path.js";
 import type { JournalSurvey } from "./journal-survey.js";
 import { tablesLeft } from "./table-survey.js";

@@ -1,4 +1,4 @@
-import { EMPTY } from "../../history/store/manifest.js";
+import { EMPTY } from "../../history/manifest/manifest.js";
 import type { IncarnationId, OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import type { PathChange } from "../../model/record.js";

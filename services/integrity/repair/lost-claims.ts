@@ -1,8 +1,8 @@
 /** Tells from the workplaces of large transactions what claims a lost manifest had. */
 
-import { isPackOf, type Pages, type TreeClaim } from "../../history/claims/tree-claim.js";
 import { type Phase, TREES, workplaceOf } from "../../history/claims/workplace.js";
-import type { Manifest } from "../../history/store/manifest.js";
+import type { Manifest } from "../../history/manifest/manifest.js";
+import { isPackOf, type Pages, type TreeClaim } from "../../history/manifest/tree-claim.js";
 import { isOperationId, type OperationId } from "../../model/operation.js";
 import type { Volume } from "../../volume/volume.js";
 import { listed } from "./files.js";

@@ -1,9 +1,9 @@
 /** Makes a manifest count again: the one that did, or a new one from what is left. */
 
 import { keepObjects } from "../../history/compaction/remains.js";
+import { EMPTY, type Manifest, packsOf } from "../../history/manifest/manifest.js";
+import { batonOfManifest, HISTORY, MANIFESTS, type Manifests, numberOf } from "../../history/manifest/manifests.js";
 import { PACKS_DIRECTORY } from "../../history/packs/pack.js";
-import { EMPTY, type Manifest, packsOf } from "../../history/store/manifest.js";
-import { batonOfManifest, HISTORY, MANIFESTS, type Manifests, numberOf } from "../../history/store/manifests.js";
 import { type OperationId, partsOf } from "../../model/operation.js";
 import { ownerOf } from "../../storage/objects/store.js";
 import type { Format } from "../../storage/protocol/format.js";

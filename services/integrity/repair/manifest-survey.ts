@@ -1,7 +1,7 @@
 import { ZodError } from "zod";
-import { leastOf } from "../../history/store/evidence.js";
-import { decodeManifest } from "../../history/store/manifest.js";
-import { BATON, type Current, HISTORY, MANIFESTS, numberOf } from "../../history/store/manifests.js";
+import { leastOf } from "../../history/manifest/evidence.js";
+import { decodeManifest } from "../../history/manifest/manifest.js";
+import { BATON, type Current, HISTORY, MANIFESTS, numberOf } from "../../history/manifest/manifests.js";
 import { FOUND } from "../../storage/protocol/found.js";
 import type { Volume } from "../../volume/volume.js";
 import { listed, readAll } from "./files.js";

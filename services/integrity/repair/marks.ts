@@ -1,6 +1,6 @@
 /** Finds out how far each journal is packed, when no manifest tells. */
 
-import type { Manifest, PackedJournal } from "../../history/store/manifest.js";
+import type { Manifest, PackedJournal } from "../../history/manifest/manifest.js";
 import { type IncarnationId, partsOf } from "../../model/operation.js";
 import { JOURNAL_START, type Mark } from "../../storage/journal/position.js";
 import type { Entry, JournalSurvey } from "./journal-survey.js";

@@ -1,9 +1,10 @@
 /** Decides which of the packs on a volume count. */
-import { isUncommitted } from "../../history/claims/tree-claim.js";
+
+import type { ListedPack } from "../../history/manifest/manifest.js";
+import { isUncommitted } from "../../history/manifest/tree-claim.js";
 import { PACKS_DIRECTORY, PackRefusedError } from "../../history/packs/pack.js";
 import type { Packs } from "../../history/packs/packs.js";
-import type { ListedPack } from "../../history/store/manifest.js";
-import { markerOf } from "../../history/store/tentative.js";
+import { markerOf } from "../../history/writers/tentative.js";
 import { listed as namesIn } from "./files.js";
 import { ForgottenPaths } from "./forgotten-paths.js";
 import type { JournalSurvey } from "./journal-survey.js";

@@ -1,6 +1,6 @@
+import { numberOf } from "../../history/manifest/manifests.js";
 import { HEADER_BYTES, keyIdOf, volumeIdOf } from "../../history/packs/envelope.js";
 import { PACKS_DIRECTORY } from "../../history/packs/pack.js";
-import { numberOf } from "../../history/store/manifests.js";
 import { FOUND } from "../../storage/protocol/found.js";
 import type { Volume } from "../../volume/volume.js";
 import { isUnreadable } from "../verify/scope.js";

@@ -1,3 +1,4 @@
+import type { ListedPack, Span } from "../../history/manifest/manifest.js";
 import {
   type BorrowedBody,
   isBorrowed,
@@ -8,10 +9,9 @@ import {
 import { refOf } from "../../history/packs/pack-file.js";
 import type { Packs } from "../../history/packs/packs.js";
 import { changeIn, isPackDamage } from "../../history/store/archive.js";
-import { objectOf } from "../../history/store/loose.js";
-import type { ListedPack, Span } from "../../history/store/manifest.js";
-import { rangeOf, sizeOf } from "../../history/store/new-pack.js";
 import { fromReceipt } from "../../history/store/receipt.js";
+import { objectOf } from "../../history/writers/loose.js";
+import { rangeOf, sizeOf } from "../../history/writers/new-pack.js";
 import type { RevisionId } from "../../model/loan.js";
 import { type OperationId, partsOf } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";

@@ -1,8 +1,8 @@
 /** The repair of a volume that no replica serves (I21, docs/internals/repair.md). */
 
+import { EMPTY } from "../../history/manifest/manifest.js";
+import type { Manifests } from "../../history/manifest/manifests.js";
 import type { Packs } from "../../history/packs/packs.js";
-import { EMPTY } from "../../history/store/manifest.js";
-import type { Manifests } from "../../history/store/manifests.js";
 import { LockRecords } from "../../locks/client-locks/records.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import type { Format } from "../../storage/protocol/format.js";

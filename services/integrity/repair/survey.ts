@@ -1,4 +1,4 @@
-import type { Manifest } from "../../history/store/manifest.js";
+import type { Manifest } from "../../history/manifest/manifest.js";
 import { type OperationId, partsOf } from "../../model/operation.js";
 import type { FilePath, PathHash } from "../../model/path.js";
 import type { PathBatons } from "./baton-survey.js";

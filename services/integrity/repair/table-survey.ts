@@ -1,11 +1,11 @@
 import { fromRow, isForgotten } from "../../history/heads/entry.js";
 import { merged } from "../../history/heads/merged.js";
 import { TableReader } from "../../history/heads/table-reader.js";
+import { numberOf } from "../../history/manifest/manifests.js";
 import { PACKS_DIRECTORY, type PackRef, PackRefusedError } from "../../history/packs/pack.js";
 import { refOf } from "../../history/packs/pack-file.js";
 import type { Packs } from "../../history/packs/packs.js";
 import { isPackDamage } from "../../history/store/archive.js";
-import { numberOf } from "../../history/store/manifests.js";
 import type { FilePath } from "../../model/path.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { listed } from "./files.js";

@@ -1,7 +1,7 @@
 import { BackupVersionError } from "../../errors/index.js";
-import { Layouts } from "../../history/loans/layouts.js";
 import { Soundness } from "../../history/loans/soundness.js";
 import type { BorrowedBody } from "../../history/packs/pack.js";
+import { Layouts } from "../../history/store/layouts.js";
 import type { RevisionId } from "../../model/loan.js";
 import { RevisionRemovedError } from "../../read/query/removed.js";
 import { ContentCorruptError } from "../../storage/objects/store.js";

@@ -1,8 +1,8 @@
 import { createHash } from "node:crypto";
 import type { History } from "../../history/history.js";
+import type { Manifest } from "../../history/manifest/manifest.js";
 import type { PackedBody, PackedChange } from "../../history/packs/pack.js";
 import type { Throttle } from "../../history/packs/throttle.js";
-import type { Manifest } from "../../history/store/manifest.js";
 import type { Content } from "../../model/content.js";
 import type { FilePath } from "../../model/path.js";
 import type { PathChange } from "../../model/record.js";

@@ -1,8 +1,8 @@
 import { isRefusal } from "../../errors/index.js";
 import { isTableDamage } from "../../history/heads/head-tables.js";
 import { TableReader } from "../../history/heads/table-reader.js";
+import type { ListedTable } from "../../history/manifest/manifest.js";
 import { PACKS_DIRECTORY, PackDamagedError, PackMissingError } from "../../history/packs/pack.js";
-import type { ListedTable } from "../../history/store/manifest.js";
 import { HistoryDamagedError } from "../../storage/journal/packed.js";
 import { codeOf } from "../../volume/volume.js";
 import type { Finding } from "./finding.js";

@@ -1,7 +1,7 @@
+import { ManifestLostError } from "../../history/manifest/witness.js";
 import { PACKS_DIRECTORY, PackRefusedError } from "../../history/packs/pack.js";
 import { Throttle } from "../../history/packs/throttle.js";
 import { fromPack } from "../../history/store/archive.js";
-import { ManifestLostError } from "../../history/store/witness.js";
 import { type FilePath, isWithin, type PathHash, pathHash } from "../../model/path.js";
 import { HistoryDamagedError } from "../../storage/journal/packed.js";
 import { journalDirectory } from "../../storage/journal/position.js";

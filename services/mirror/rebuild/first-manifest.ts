@@ -1,7 +1,7 @@
 import { ulid } from "ulid";
-import { treesFreed, withDue } from "../../history/retention/due.js";
-import type { Manifest } from "../../history/store/manifest.js";
-import { Manifests } from "../../history/store/manifests.js";
+import { treesFreed, withDue } from "../../history/manifest/due.js";
+import type { Manifest } from "../../history/manifest/manifest.js";
+import { Manifests } from "../../history/manifest/manifests.js";
 import { type IncarnationId, operationId } from "../../model/operation.js";
 import { closedName } from "../../storage/protocol/names.js";
 import { EPOCH_MARGIN } from "../../storage/recovery/lost-batons.js";

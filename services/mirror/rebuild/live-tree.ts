@@ -1,8 +1,8 @@
 import { hash } from "node:crypto";
-import { Layouts } from "../../history/loans/layouts.js";
+import type { ListedPack } from "../../history/manifest/manifest.js";
 import { isBorrowed, PackDamagedError, type PackedBody, type Piece } from "../../history/packs/pack.js";
 import { type Archive, changeIn, isPackDamage } from "../../history/store/archive.js";
-import type { ListedPack } from "../../history/store/manifest.js";
+import { Layouts } from "../../history/store/layouts.js";
 import { hasEntries } from "../../model/acl.js";
 import { type Content, specialBitsIn } from "../../model/content.js";
 import { allOf, batchesOf } from "../../model/each.js";

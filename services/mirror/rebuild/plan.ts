@@ -1,11 +1,11 @@
 import { entryOf } from "../../history/heads/entry.js";
+import { packsOf } from "../../history/manifest/manifest.js";
+import { numberOf } from "../../history/manifest/manifests.js";
 import { type Archive, changeIn } from "../../history/store/archive.js";
-import { packsOf } from "../../history/store/manifest.js";
-import { numberOf } from "../../history/store/manifests.js";
 import { eachOf } from "../../model/each.js";
 import { ancestorsOf, type FilePath, isWithin, pathHash } from "../../model/path.js";
 import type { Snapshot } from "../../model/snapshot.js";
-import { globsOf } from "../../restore/snapshot-scope.js";
+import { globsOf } from "../../read/query/snapshot-scope.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { ignoreDamage } from "../../storage/protocol/heads.js";
 import type { RebuildReport } from "./report.js";

@@ -1,11 +1,11 @@
 /** Makes a volume anew from its mirror. docs/internals/rebuild.md has the steps, and what a kill leaves of each. */
 import assert from "node:assert/strict";
+import type { Manifest } from "../../history/manifest/manifest.js";
+import { Manifests } from "../../history/manifest/manifests.js";
 import type { PackKey } from "../../history/packs/keys.js";
 import { Packs } from "../../history/packs/packs.js";
 import { Archive } from "../../history/store/archive.js";
 import { assertKeys } from "../../history/store/locked-packs.js";
-import type { Manifest } from "../../history/store/manifest.js";
-import { Manifests } from "../../history/store/manifests.js";
 import { isWithin } from "../../model/path.js";
 import type { Snapshot } from "../../model/snapshot.js";
 import { Filler } from "../../volume/fill/filler.js";

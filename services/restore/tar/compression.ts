@@ -1,5 +1,5 @@
 import { createGunzip, createZstdDecompress, type Gunzip } from "node:zlib";
-import { ByteReader } from "./byte-reader.js";
+import { ByteReader } from "../../model/byte-reader.js";
 import { ArchiveInvalidError } from "./errors.js";
 import { headerOf } from "./header.js";
 import { BLOCK_BYTES } from "./pax.js";

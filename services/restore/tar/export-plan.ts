@@ -1,11 +1,12 @@
 import { LimitExceededError, PathNotFoundError } from "../../errors/index.js";
 import { eachOf } from "../../model/each.js";
 import { ancestorsOf, type FilePath } from "../../model/path.js";
+import type { PastParts } from "../../past/dependencies.js";
+import type { SourceRevision } from "../../past/held.js";
+import { isUnknown, type PastPath, PastTree, UNCAPTURED } from "../../past/past-tree.js";
+import { rightsOf } from "../../past/stored-rights.js";
 import type { Point } from "../../read/query/timeline.js";
 import { isDenied } from "../../volume/denied.js";
-import { isUnknown, type PastParts, type PastPath, PastTree, UNCAPTURED } from "../past.js";
-import type { SourceRevision } from "../selected.js";
-import { rightsOf } from "../step.js";
 import { withoutCovered } from "../waves.js";
 import { ENTRIES_MAX } from "./entry.js";
 import { ExportIncompleteError } from "./errors.js";

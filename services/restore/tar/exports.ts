@@ -1,9 +1,9 @@
 import { RevisionCorruptError } from "../../errors/index.js";
 import { eachOf } from "../../model/each.js";
 import type { FilePath } from "../../model/path.js";
+import type { PastParts } from "../../past/dependencies.js";
+import { liveFile } from "../../past/live-file.js";
 import { ContentCorruptError, type Store } from "../../storage/objects/store.js";
-import { liveFile } from "../live-file.js";
-import type { PastParts } from "../past.js";
 import { ExportOvertakenError } from "./errors.js";
 import { ExportPlan, type ExportRequest, type Planned } from "./export-plan.js";
 import { archivedBytesOf, END_BYTES, type WrittenEntry, writeTar } from "./tar-writer.js";

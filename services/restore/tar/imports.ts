@@ -1,11 +1,11 @@
 import { isOperationId, partsOf } from "../../model/operation.js";
 import type { Intent, Source } from "../../model/operation-request.js";
 import type { FilePath } from "../../model/path.js";
+import { asLink } from "../../past/held.js";
 import { isMember } from "../../storage/journal/members.js";
 import type { Incarnation } from "../../storage/protocol/incarnation.js";
 import { succeeded, unless, type Volume } from "../../volume/volume.js";
 import type { ArchiveEntry, Archives } from "../archives.js";
-import { asLink } from "../held.js";
 import { hasEnded } from "../job.js";
 import type { RestoreRequest } from "../request.js";
 import type { Restores } from "../restores.js";

@@ -1,5 +1,5 @@
 /** Files with holes, in GNU tar's four formats: its own header type `S`, and the pax versions 0.0, 0.1 and 1.0. */
-import type { ByteReader } from "./byte-reader.js";
+import type { ByteReader } from "../../model/byte-reader.js";
 import { BLOCK_BYTES, type PaxRecords, SPARSE_MAP } from "./pax.js";
 
 /** A replica keeps the map of one file in memory. */

@@ -1,6 +1,6 @@
 import type { Header } from "tar";
+import { ByteReader } from "../../model/byte-reader.js";
 import { shownName } from "../../model/entry-name.js";
-import { ByteReader } from "./byte-reader.js";
 import type { TarEntry } from "./entry.js";
 import { ArchiveInvalidError } from "./errors.js";
 import { headerOf } from "./header.js";

@@ -143,3 +143,6 @@ export const NOTHING_PACKED: Packed = {
 export class HistoryDamagedError extends Error {
   override readonly name = "HistoryDamagedError";
 }
+
+/** The `dueMs` of a path of which nothing can expire until it changes. */
+export const NEVER_MS = Number.MAX_SAFE_INTEGER;

@@ -3,8 +3,8 @@ import { mkdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from "no
 import { basename, dirname } from "node:path";
 import { test } from "node:test";
 import type { FilePath } from "../../../services/model/path.js";
+import { ManagedPaths } from "../../../services/past/managed-paths.js";
 import { Timeline } from "../../../services/read/query/timeline.js";
-import { ManagedPaths } from "../../../services/restore/managed-paths.js";
 import { ExportPlan } from "../../../services/restore/tar/export-plan.js";
 import { objectNameOf } from "../../../services/storage/objects/store.js";
 import { flip, stored } from "../../integrity/verify/store.js";

@@ -1,19 +1,18 @@
 import { type FilePath, pathHash } from "../../model/path.js";
-import type { HeadEntry } from "../../storage/journal/packed.js";
-import { copyInto, handOver, storedBytesOf } from "../compaction/rewrite.js";
-import { nameIn } from "../compaction/rewrite-draft.js";
+import { type HeadEntry, NEVER_MS } from "../../storage/journal/packed.js";
 import type { Offer } from "../coordination/offer.js";
 import type { HistoryDependencies } from "../dependencies.js";
-import { NEVER_MS } from "../heads/entry.js";
-import { discard, newTable, publish, rowsOf } from "../heads/new-table.js";
 import { memberOf } from "../loans/borrowers.js";
+import { needsDeleted } from "../manifest/keeping.js";
+import type { ListedPack, ListedTable, Manifest } from "../manifest/manifest.js";
+import { numberOf } from "../manifest/manifests.js";
 import { PACKS_DIRECTORY } from "../packs/pack.js";
 import type { Throttle } from "../packs/throttle.js";
 import { type Expired, packedPath, tenuresOf } from "../retention/retention.js";
-import { needsDeleted } from "../snapshots/keeping.js";
-import type { ListedPack, ListedTable, Manifest } from "../store/manifest.js";
-import { numberOf } from "../store/manifests.js";
-import { NewPack, OvertakenError, successorOf } from "../store/new-pack.js";
+import { NewPack, OvertakenError, successorOf } from "../writers/new-pack.js";
+import { discard, newTable, publish, rowsOf } from "../writers/new-table.js";
+import { copyInto, handOver, storedBytesOf } from "./rewrite.js";
+import { nameIn } from "./rewrite-draft.js";
 
 /** Says by a manifest whether the deleted path of a head may go. */
 export type Lapse = (manifest: Manifest) => (head: HeadEntry) => boolean;

@@ -2,18 +2,18 @@ import assert from "node:assert/strict";
 import { OverloadedError } from "../../errors/index.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { linkOnce } from "../../volume/repeats.js";
+import { laterOf, type Row } from "../heads/entry.js";
+import { headsOfPack, laterRow } from "../heads/from-packs.js";
+import { merged } from "../heads/merged.js";
+import type { Rows } from "../heads/table-writer.js";
+import { withDue } from "../manifest/due.js";
+import type { ListedPack, ListedTable, Manifest } from "../manifest/manifest.js";
 import { PACKS_DIRECTORY } from "../packs/pack.js";
 import { Throttle } from "../packs/throttle.js";
-import { withDue } from "../retention/due.js";
 import { fromPack, isPackDamage } from "../store/archive.js";
-import type { ListedPack, ListedTable, Manifest } from "../store/manifest.js";
-import { OvertakenError, successorOf } from "../store/new-pack.js";
-import { laterOf, type Row } from "./entry.js";
-import { headsOfPack, laterRow } from "./from-packs.js";
-import { merged } from "./merged.js";
+import { OvertakenError, successorOf } from "./new-pack.js";
 import { DRAFT, discard, newTable, publish, rowsOf, type TableDependencies } from "./new-table.js";
 import { tablesToMerge } from "./table-merges.js";
-import type { Rows } from "./table-writer.js";
 
 /** So many heads are sorted in memory at a time. */
 const RUN_ENTRIES_MAX = 50_000;

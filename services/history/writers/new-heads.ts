@@ -2,13 +2,13 @@
 import type { FilePath } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
+import { entryOf } from "../heads/entry.js";
+import type { HeadTables } from "../heads/head-tables.js";
+import { dueMsAfter } from "../manifest/due.js";
+import type { Manifest } from "../manifest/manifest.js";
+import { policyOf } from "../manifest/policy.js";
 import type { Throttle } from "../packs/throttle.js";
-import { dueMsAfter } from "../retention/due.js";
-import { policyOf } from "../retention/policy.js";
 import { isPackDamage } from "../store/archive.js";
-import type { Manifest } from "../store/manifest.js";
-import { entryOf } from "./entry.js";
-import type { HeadTables } from "./head-tables.js";
 
 /** The entries of `paths`. One that is lost with its table and its pack is left out, so that compaction goes on. */
 export async function headsOf(tables: HeadTables, manifest: Manifest, paths: Iterable<FilePath>, throttle: Throttle) {

@@ -10,20 +10,19 @@ import { isLeftOut } from "../read/query/listing.js";
 import { RevisionLostError } from "../read/query/lost.js";
 import { recentPast } from "../read/query/recent-past.js";
 import { RevisionRemovedError } from "../read/query/removed.js";
+import { globsOf } from "../read/query/snapshot-scope.js";
 import type { Point, Then } from "../read/query/timeline.js";
 import { type PathScope, TreeGlobs } from "../read/query/tree-globs.js";
 import { isDamage, outsideSinceMs } from "../storage/protocol/heads.js";
 import { isDenied } from "../volume/denied.js";
 import { unless } from "../volume/volume.js";
-import type { RestoreDependencies } from "./dependencies.js";
-import { directoryThen } from "./directory.js";
+import type { PastParts } from "./dependencies.js";
+import { directoryThen } from "./directory-then.js";
 import { FoundDirectories } from "./found-directories.js";
-import { asLink, fileOf, type Held, NOTHING } from "./held.js";
+import { asLink, fileOf, type Held, NOTHING, type SourceRevision } from "./held.js";
 import { stampOf } from "./live-file.js";
 import { MovedDirectories } from "./moved-directories.js";
-import type { SourceRevision } from "./selected.js";
-import { globsOf } from "./snapshot-scope.js";
-import { storedRights } from "./step.js";
+import { storedRights } from "./stored-rights.js";
 
 const NO_HISTORY: Then = { revision: undefined, next: undefined, undated: undefined };
 const WRITTEN_LATER = "was written by another program later, so what it held and whether it existed then is not known";
@@ -32,11 +31,6 @@ const UNREADABLE = "is a directory that the service may not list, so its entries
 const OUT_OF_REACH = "lies in a directory that the service may not enter";
 const BACKDATED =
   "Another program changed it after that point, and dated it earlier. It gets the last content that is known for certain.";
-
-export type PastParts = Pick<
-  RestoreDependencies,
-  "volume" | "files" | "listing" | "revisions" | "timeline" | "managed"
->;
 
 export interface PastPath {
   readonly path: FilePath;

@@ -1,9 +1,8 @@
 /** When retention has to look at a path. That only schedules its work: the policy decides what goes. */
 import { isWithin } from "../../model/path.js";
-import type { HeadEntry } from "../../storage/journal/packed.js";
-import { NEVER_MS } from "../heads/entry.js";
-import type { Manifest } from "../store/manifest.js";
+import { type HeadEntry, NEVER_MS } from "../../storage/journal/packed.js";
 import { forgetMsOf } from "./deleted.js";
+import type { Manifest } from "./manifest.js";
 import { NEWEST_KEPT, type Policy } from "./policy.js";
 
 /** More marked trees than this become one mark of the whole volume. Each swap writes them all. */

@@ -2,11 +2,11 @@ import type { HeadEntry } from "../../storage/journal/packed.js";
 import { openFormat } from "../../storage/protocol/format.js";
 import { succeeded } from "../../volume/volume.js";
 import type { HistoryDependencies } from "../dependencies.js";
+import { byKey, toRow } from "../heads/entry.js";
+import { type Rows, writeTable } from "../heads/table-writer.js";
+import type { ListedTable, Manifest } from "../manifest/manifest.js";
 import { PACKS_DIRECTORY } from "../packs/pack.js";
 import type { Throttle } from "../packs/throttle.js";
-import type { ListedTable, Manifest } from "../store/manifest.js";
-import { byKey, toRow } from "./entry.js";
-import { type Rows, writeTable } from "./table-writer.js";
 
 export type TableDependencies = Pick<HistoryDependencies, "volume" | "incarnation" | "archive" | "limits">;
 

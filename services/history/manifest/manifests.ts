@@ -5,8 +5,8 @@ import { renameOnce } from "../../volume/repeats.js";
 import { orFromReserve } from "../../volume/spending.js";
 import { readWhole } from "../../volume/stale-names.js";
 import { succeeded, type Volume } from "../../volume/volume.js";
-import { treesFreed, withDue } from "../retention/due.js";
-import { spoilsInstant } from "../snapshots/keeping.js";
+import { treesFreed, withDue } from "./due.js";
+import { spoilsInstant } from "./keeping.js";
 import { decodeManifest, EMPTY, encodeManifest, type Manifest } from "./manifest.js";
 import { ManifestLostError, Witness } from "./witness.js";
 

@@ -1,8 +1,7 @@
 /** The rule `deletedMs` of policies: when a deleted path is forgotten. */
 import { isWithin } from "../../model/path.js";
-import type { HeadEntry } from "../../storage/journal/packed.js";
-import { NEVER_MS } from "../heads/entry.js";
-import type { Manifest } from "../store/manifest.js";
+import { type HeadEntry, NEVER_MS } from "../../storage/journal/packed.js";
+import type { Manifest } from "./manifest.js";
 import { type Policy, policyOf } from "./policy.js";
 
 export const forgetsAny = (policies: readonly Policy[]): boolean => policies.some(({ deletedMs }) => deletedMs);

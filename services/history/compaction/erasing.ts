@@ -2,19 +2,19 @@ import type { FilePath } from "../../model/path.js";
 import { leavesNothing } from "../../model/record.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import { isFull } from "../../volume/spending.js";
-import { rewrite } from "../compaction/rewrite.js";
-import { noRoomFor, type Steps } from "../compaction/steps.js";
 import { Offer } from "../coordination/offer.js";
 import type { HistoryDependencies } from "../dependencies.js";
+import { lapseOf } from "../manifest/deleted.js";
+import type { ListedPack, Manifest } from "../manifest/manifest.js";
 import { PackDamagedError, PackMissingError } from "../packs/pack.js";
 import type { Throttle } from "../packs/throttle.js";
-import { lapseOf } from "../retention/deleted.js";
 import { livesOn } from "../retention/move-links.js";
 import type { Expired } from "../retention/retention.js";
 import { changeIn, fromPack, isPackDamage } from "../store/archive.js";
-import type { ListedPack, Manifest } from "../store/manifest.js";
-import { OvertakenError } from "../store/new-pack.js";
+import { OvertakenError } from "../writers/new-pack.js";
 import { Forgetting, type Lapse } from "./forgetting.js";
+import { rewrite } from "./rewrite.js";
+import { noRoomFor, type Steps } from "./steps.js";
 
 /** The paths of one offer, which every manifest carries meanwhile. On a full volume that has to fit a small spare. */
 const OFFERED_MAX = 20_000;

@@ -1,7 +1,7 @@
 /** What snapshots need of the manifest and of retention. */
 import { isWithin } from "../../model/path.js";
 import type { Snapshot } from "../../model/snapshot.js";
-import type { Manifest } from "../store/manifest.js";
+import type { Manifest } from "./manifest.js";
 
 /** The generations in which a change was the newest of its path: from the first, and before the second. */
 export interface Reign {

@@ -1,7 +1,7 @@
 import type { OperationId } from "../../model/operation.js";
 import type { HistoryDependencies } from "../dependencies.js";
-import { DRAFT, discard } from "../heads/new-table.js";
 import { PACKS_DIRECTORY } from "../packs/pack.js";
+import { DRAFT, discard } from "./new-table.js";
 
 const SUFFIX = ".capture";
 

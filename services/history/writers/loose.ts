@@ -7,9 +7,9 @@ import type { Content } from "../../model/content.js";
 import type { OperationRecord } from "../../model/record.js";
 import { ownerOf } from "../../storage/objects/store.js";
 import type { HistoryDependencies } from "../dependencies.js";
+import { type Manifest, packsOf } from "../manifest/manifest.js";
 import type { PackedBody, PackedChange } from "../packs/pack.js";
-import { externalOf } from "./archive.js";
-import { type Manifest, packsOf } from "./manifest.js";
+import { externalOf } from "../store/archive.js";
 
 export const objectOf = (body: PackedBody): string | undefined => (Array.isArray(body) ? body[0]?.object : undefined);
 

@@ -2,6 +2,7 @@ import { LRUCache } from "lru-cache";
 import type { Content } from "../../model/content.js";
 import { composeAll, isLent, keyOf, type RevisionId, type Run } from "../../model/loan.js";
 import { contentAt } from "../../model/record.js";
+import { type Manifest, packsOf } from "../manifest/manifest.js";
 import {
   type BorrowedBody,
   isBorrowed,
@@ -12,7 +13,6 @@ import {
   type Piece,
 } from "../packs/pack.js";
 import type { Packs } from "../packs/packs.js";
-import { type Manifest, packsOf } from "../store/manifest.js";
 
 /** The runs of the lenders that stay decoded. */
 const RUNS_CACHED_MAX = 200_000;

@@ -1,9 +1,9 @@
 import type { HistoryDependencies } from "../dependencies.js";
+import { isForgotten } from "../heads/entry.js";
+import { merged } from "../heads/merged.js";
+import type { ListedTable, Manifest } from "../manifest/manifest.js";
 import type { Throttle } from "../packs/throttle.js";
-import type { ListedTable, Manifest } from "../store/manifest.js";
-import { successorOf } from "../store/new-pack.js";
-import { isForgotten } from "./entry.js";
-import { merged } from "./merged.js";
+import { successorOf } from "./new-pack.js";
 import { newTable, publish } from "./new-table.js";
 
 /** Fewer tables are not merged: each merge costs a swap. */

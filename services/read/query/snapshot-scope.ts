@@ -1,5 +1,5 @@
-import type { Snapshot } from "../model/snapshot.js";
-import { TreeGlobs } from "../read/query/tree-globs.js";
+import type { Snapshot } from "../../model/snapshot.js";
+import { TreeGlobs } from "./tree-globs.js";
 
 /** Selects the paths that are part of a snapshot. */
 export const globsOf = ({ path, exclude }: Snapshot): TreeGlobs =>

@@ -8,13 +8,6 @@ import type { HeadEntry, PackedReceipt } from "../../storage/journal/packed.js";
 import { ContentCorruptError } from "../../storage/objects/store.js";
 import { openFormat } from "../../storage/protocol/format.js";
 import type { HistoryDependencies } from "../dependencies.js";
-import { discard, newTable, publish, rowsOf } from "../heads/new-table.js";
-import { ContentMismatchError, type CoveredRange, type PackedChange } from "../packs/pack.js";
-import { asKey } from "../packs/table.js";
-import type { Throttle } from "../packs/throttle.js";
-import { type AddedBody, PackWriter } from "../packs/writer.js";
-import { changeIn, externalOf, isPackDamage, joined } from "./archive.js";
-import { assertKeys, PackKeyError } from "./locked-packs.js";
 import {
   type ListedPack,
   type ListedTable,
@@ -23,9 +16,16 @@ import {
   type Tally,
   type Times,
   widened,
-} from "./manifest.js";
+} from "../manifest/manifest.js";
+import { ContentMismatchError, type CoveredRange, type PackedChange } from "../packs/pack.js";
+import { asKey } from "../packs/table.js";
+import type { Throttle } from "../packs/throttle.js";
+import { type AddedBody, PackWriter } from "../packs/writer.js";
+import { changeIn, externalOf, isPackDamage, joined } from "../store/archive.js";
+import { assertKeys, PackKeyError } from "../store/locked-packs.js";
+import { outlineOf, toReceipt } from "../store/receipt.js";
+import { discard, newTable, publish, rowsOf } from "./new-table.js";
 import { periodsOf } from "./periods.js";
-import { outlineOf, toReceipt } from "./receipt.js";
 
 /** Another writer has changed packs, marks or what has to stay. The work begins again from the new manifest. */
 export class OvertakenError extends Error {

@@ -1,9 +1,9 @@
 import { isOperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import type { PackedHead } from "../../storage/journal/packed.js";
+import { type ListedPack, type Manifest, packsOf } from "../manifest/manifest.js";
 import { type CoveredRange, PackDamagedError, type PackedChange, PackMissingError } from "../packs/pack.js";
 import type { Packs } from "../packs/packs.js";
-import { type ListedPack, type Manifest, packsOf } from "../store/manifest.js";
 
 /** How many changes it follows from the head, before it searches the packs. */
 const STEPS_MAX = 3;

@@ -1,6 +1,6 @@
 import { type FilePath, parentOf } from "../model/path.js";
 import type { Stat, Volume } from "../volume/volume.js";
-import { TICK_MS } from "./directory.js";
+import { TICK_MS } from "./directory-then.js";
 
 const TICK_NS = BigInt(TICK_MS) * 1_000_000n;
 

@@ -2,8 +2,8 @@ import { hash } from "node:crypto";
 import { z } from "zod";
 import { isOperationId, type OperationId, partsOf } from "../../model/operation.js";
 import type { Snapshot } from "../../model/snapshot.js";
-import { TreeClaim } from "../claims/tree-claim.js";
-import { Policy } from "../retention/policy.js";
+import { Policy } from "./policy.js";
+import { TreeClaim } from "./tree-claim.js";
 
 const whole = z.number().int().nonnegative();
 

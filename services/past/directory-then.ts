@@ -1,0 +1,41 @@
+import { changeOf } from "../model/record.js";
+import type { Point, Then } from "../read/query/timeline.js";
+import type { SourceRevision } from "./held.js";
+import { storedRights } from "./stored-rights.js";
+
+/** The kernel dates changes by a clock that lags by up to one tick: 10 ms where the kernel ticks most slowly. */
+export const TICK_MS = 10;
+
+/**
+ * Tells whether a path was a directory at the point, and with which mode; undefined when that is not known. A directory
+ * made by the service has a revision. For any other, the record of its removal has its mode and modification time: it
+ * existed at the point if its entries last changed clearly before that, or if a file lay in it then (`isNeeded`). An
+ * operation changes entries of the directory in the moment that it dates, which must not count as before.
+ */
+export function directoryThen(
+  { revision, next }: Then,
+  { timeMs, snapshot }: Point,
+  isNeeded: boolean,
+  isThere = false,
+): SourceRevision | undefined {
+  const made = revision?.kind === "MAKE_DIRECTORY" ? changeOf(revision.record, revision.path) : undefined;
+  const later = next?.kind.endsWith("_DIRECTORY") ? changeOf(next.record, next.path) : undefined;
+  const removed = next?.kind === "REMOVE_DIRECTORY" ? later : undefined;
+  // A capture dates a directory by its last new entry. For a parent, its rights are a better guess than the default ones.
+  const found = isNeeded && next?.isCaptured && !removed ? later : undefined;
+  const before = found ? { mode: found.directoryMode, rights: found.directoryRights } : later?.directoryBefore;
+  const changedMs = removed?.mtimeNs ? Number(removed.mtimeNs / 1_000_000n) : Number.POSITIVE_INFINITY;
+  const known = revision ?? next;
+  if (!known || !(made || isNeeded || changedMs < timeMs - TICK_MS || (before && isThere))) return undefined;
+  // A removal has seen what was set by hand since the directory was made. A snapshot has seen that itself.
+  const seen = (snapshot && made) || (removed?.directoryMode ? removed : made);
+  const mode = seen ? seen.directoryMode : before?.mode;
+  if (mode === undefined) return undefined;
+  const { path } = known;
+  const from = {
+    revision: made?.revision ?? 0,
+    timeMs: made && revision ? revision.timeMs : Math.min(changedMs, timeMs),
+  };
+  const rights = storedRights(seen?.directoryRights ?? made?.directoryRights ?? before?.rights);
+  return { type: "directory", path, ...from, mode, sizeBytes: 0, sha256: undefined, ...(rights && { rights }) };
+}

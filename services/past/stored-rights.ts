@@ -1,0 +1,30 @@
+import type { DirectoryRights } from "../model/acl.js";
+
+/** The ACLs and the extended attributes are in base64. */
+export type StoredRights = Pick<DirectoryRights, "owner" | "setgid" | "sticky"> &
+  Record<"acl" | "defaultAcl", string> & { readonly xattrs?: Readonly<Record<string, string>> };
+
+const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64");
+
+const fromBase64 = (text: string): Uint8Array => Buffer.from(text, "base64");
+
+const mapped = <From, To>(values: Readonly<Record<string, From>>, map: (value: From) => To): Record<string, To> =>
+  Object.fromEntries(Object.entries(values).map(([name, value]) => [name, map(value)]));
+
+export function storedRights(rights: DirectoryRights | undefined): StoredRights | undefined {
+  if (!rights) return undefined;
+  const { acl, defaultAcl, xattrs, ...plain } = rights;
+  return {
+    ...plain,
+    acl: base64(acl),
+    defaultAcl: base64(defaultAcl),
+    ...(xattrs && { xattrs: mapped(xattrs, base64) }),
+  };
+}
+
+export function rightsOf(stored: StoredRights | undefined): DirectoryRights | undefined {
+  if (!stored) return undefined;
+  const { acl, defaultAcl, xattrs, ...plain } = stored;
+  const acls = { acl: fromBase64(acl), defaultAcl: fromBase64(defaultAcl) };
+  return { ...plain, ...acls, ...(xattrs && { xattrs: mapped(xattrs, fromBase64) }) };
+}
