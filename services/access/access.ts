@@ -54,7 +54,7 @@ export async function openAccess(
       : await files.open("identityFile", (read) => Identities.read(identityFile, read, servers));
   const isNaming = tlsClientCaFile !== undefined || identities !== undefined || front === "xfcc";
   const authorities = tls?.value.ca && new ClientAuthorities(tls.value.ca);
-  if (tls && authorities) tls.onRenewed = ({ ca }) => ca && authorities.replace(ca);
+  if (tls && authorities) tls.renewed.subscribe(({ ca }) => ca && authorities.replace(ca));
   const callers = isNaming ? new Callers(front, () => identities?.value, authorities) : undefined;
   const lookAtIssuers = () => servers.look(identities?.value.keyUrls ?? []);
   return { tls, callers, policies: await openPolicies(settings, files), lookAtIssuers };

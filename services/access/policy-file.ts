@@ -20,7 +20,7 @@ export async function openPolicies(settings: PolicySettings, files: NamedFiles):
     rulesOf(policyFile, await read("policyFile", policyFile), volumeName),
   );
   const policies = new Policies(rules.value);
-  rules.onRenewed = (renewed) => policies.replace(renewed);
+  rules.renewed.subscribe((renewed) => policies.replace(renewed));
   return policies;
 }
 

@@ -1,4 +1,4 @@
-import type { PathDifference } from "./engine/outcome.js";
+import type { PathDifference } from "./engine/difference.js";
 
 /** An entry that differs from its history. A folded directory also counts what is below it. */
 export interface StatusEntry {

@@ -1,4 +1,4 @@
-import type { LeftOutEntry } from "./engine/outcome.js";
+import type { LeftOutEntry } from "./engine/difference.js";
 
 /** How many of each kind a job names. */
 const FAILED_MAX = 100;

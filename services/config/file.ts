@@ -12,18 +12,10 @@ import {
   type YAMLError,
 } from "yaml";
 import { TextError, textOf } from "./text.js";
-import { shown } from "./value.js";
+import { shown, type Written } from "./value.js";
 
 /** The settings cannot be used. The message has one line for each problem. */
 export class ConfigError extends Error {}
-
-/** A setting as it is written in the file or a variable. */
-export interface Written {
-  /** The text as written, not the value that YAML makes of it: YAML would read 1.000 as 1. */
-  readonly value: string | readonly string[];
-  /** Such as "safefile.yaml, line 3". */
-  readonly where: string;
-}
 
 export const FILE_DEFAULT = "safefile.yaml";
 /** Characters that look like spaces but are none for YAML. They come with text copied from web pages. */

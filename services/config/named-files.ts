@@ -1,5 +1,6 @@
 import { readFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
+import { Emitter } from "../model/emitter.js";
 import { TextError, textOf } from "./text.js";
 
 /** How long changed files must stay the same before they count: a writer may be in the middle of one. */
@@ -61,8 +62,7 @@ interface Seen {
 
 /** What was made of one or more files, and is made again when one of them changes. */
 export class Reloaded<T> {
-  /** Called with each new value. */
-  onRenewed: (value: T) => void = () => undefined;
+  readonly renewed = new Emitter<[value: T]>();
 
   private constructor(
     private readonly make: Make<T>,
@@ -91,7 +91,7 @@ export class Reloaded<T> {
     if (!(await isSame(seen))) return false; // the next look takes what is there then
     this.current = value;
     this.seen = seen;
-    this.onRenewed(value);
+    this.renewed.emit(value);
     return true;
   }
 }

@@ -1,6 +1,13 @@
 /** Turns the text of a setting into its value, and explains values and names that are refused. */
 import type { z } from "zod";
-import type { Written } from "./file.js";
+
+/** A setting as it is written in the file or a variable. */
+export interface Written {
+  /** The text as written, not the value that YAML makes of it: YAML would read 1.000 as 1. */
+  readonly value: string | readonly string[];
+  /** Such as "safefile.yaml, line 3". */
+  readonly where: string;
+}
 
 /** Refused, because 10.000 is ten thousand in some countries and ten in others. */
 const AMBIGUOUS = /^[+-]?\d{1,3}([.,]\d{3})+$/;

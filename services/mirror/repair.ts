@@ -2,8 +2,8 @@
 
 import { encodeManifest, type ListedPack, type Manifest } from "../history/manifest/manifest.js";
 import { BlockKind } from "../history/packs/block.js";
+import { isPackDamage } from "../history/packs/failures.js";
 import type { Packs } from "../history/packs/packs.js";
-import { isPackDamage } from "../history/store/archive.js";
 import { isUnreadable } from "../integrity/verify/scope.js";
 import type { OperationId } from "../model/operation.js";
 import { FOUND } from "../storage/protocol/found.js";

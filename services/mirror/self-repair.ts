@@ -1,5 +1,5 @@
 import type { Fetched } from "../history/dependencies.js";
-import { isPackDamage } from "../history/store/archive.js";
+import { isPackDamage } from "../history/packs/failures.js";
 import { succeeded } from "../volume/volume.js";
 import type { MirrorDependencies } from "./dependencies.js";
 import { Fetching } from "./fetching.js";

@@ -1,7 +1,7 @@
 import type { Manifest } from "../history/manifest/manifest.js";
 import { numberOf } from "../history/manifest/manifests.js";
+import { isPackDamage } from "../history/packs/failures.js";
 import { PackDamagedError } from "../history/packs/pack.js";
-import { isPackDamage } from "../history/store/archive.js";
 import { eachOf } from "../model/each.js";
 import { andMore } from "../monitoring/incidents/incident.js";
 import { openFormat } from "../storage/protocol/format.js";

@@ -82,13 +82,3 @@ export interface LargeChange {
   onDirectory?(whole: Whole): void;
   onProgress?(progress: LargeProgress): void;
 }
-
-/** Marks the receipt of a large transaction, which comes in parts. Only part 0 has the request id and the totals. */
-export interface ReceiptPart {
-  readonly part: number;
-  readonly changeCount: number;
-  /** The sizes of the new contents, added up. */
-  readonly sizeBytes: number;
-  /** All its paths lie in these. */
-  readonly trees: readonly string[];
-}

@@ -2,18 +2,6 @@ import type { Intent } from "./operation-request.js";
 import type { FilePath } from "./path.js";
 import type { PathChange } from "./record.js";
 
-/** The other end of a move, as a change at one end records it. */
-export interface MoveEnd {
-  readonly path: FilePath;
-  /**
-   * At the source, the revision that was moved: the one before its removal, 0 for a directory that had none. At the
-   * target, the revision that the move made.
-   */
-  readonly revision: number;
-  /** How many names the path lies below the directory that the caller moved; 0 if the caller named the path itself. */
-  readonly depth: number;
-}
-
 /** The path that an intent moves to its own. */
 const sourceOf = ({ movedFrom, source }: Pick<Intent, "movedFrom" | "source">): Intent["movedFrom"] =>
   movedFrom ?? (source?.from === "path" ? { path: source.path, depth: 0 } : undefined);

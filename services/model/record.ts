@@ -1,7 +1,5 @@
 import type { DirectoryRights } from "./acl.js";
 import { apart, type Content } from "./content.js";
-import type { ReceiptPart } from "./large-change.js";
-import type { MoveEnd } from "./move.js";
 import type { OperationId } from "./operation.js";
 import type { FilePath } from "./path.js";
 
@@ -149,3 +147,25 @@ export const onlyPath = (record: OperationRecord, path: FilePath): OperationReco
   ...record,
   changes: record.changes.filter((change) => change.path === path),
 });
+
+/** Marks the receipt of a large transaction, which comes in parts. Only part 0 has the request id and the totals. */
+export interface ReceiptPart {
+  readonly part: number;
+  readonly changeCount: number;
+  /** The sizes of the new contents, added up. */
+  readonly sizeBytes: number;
+  /** All its paths lie in these. */
+  readonly trees: readonly string[];
+}
+
+/** The other end of a move, as a change at one end records it. */
+export interface MoveEnd {
+  readonly path: FilePath;
+  /**
+   * At the source, the revision that was moved: the one before its removal, 0 for a directory that had none. At the
+   * target, the revision that the move made.
+   */
+  readonly revision: number;
+  /** How many names the path lies below the directory that the caller moved; 0 if the caller named the path itself. */
+  readonly depth: number;
+}

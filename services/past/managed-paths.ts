@@ -15,7 +15,7 @@ const PAGE = 500;
  */
 export class ManagedPaths {
   constructor(
-    private readonly index: Pick<Index, "changes" | "onMissing" | "paths">,
+    private readonly index: Pick<Index, "changes" | "missing" | "paths">,
     private readonly tails: Pick<Tails, "paths">,
     private readonly revisions: Pick<Revisions, "head">,
   ) {}
@@ -78,7 +78,7 @@ export class ManagedPaths {
   private async building(): Promise<FeedPosition> {
     const position = await this.index.changes.end();
     if (position) return position;
-    this.index.onMissing();
+    this.index.missing.emit();
     throw new IndexUnavailableError();
   }
 }

@@ -1,7 +1,7 @@
 import { LimitExceededError, PathNotFoundError } from "../errors/index.js";
 import { keyOf } from "../history/heads/entry.js";
 import type { Manifest } from "../history/manifest/manifest.js";
-import { changeIn, externalOf } from "../history/store/archive.js";
+import { changeIn, externalOf } from "../history/packs/packed-change.js";
 import { storeBytesOf } from "../history/usage.js";
 import { OvertakenError } from "../history/writers/new-pack.js";
 import type { Content } from "../model/content.js";

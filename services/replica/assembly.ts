@@ -3,7 +3,6 @@ import type { Logger } from "pino";
 import { type Access, openAccess } from "../access/access.js";
 import { CertificateEnds } from "../access/certificate-ends.js";
 import { openRedisLogin } from "../access/redis-login.js";
-import type { Drains } from "../api/admin/drain-replica.js";
 import { adminService } from "../api/admin/service.js";
 import { captureService } from "../api/capture/service.js";
 import { Copies } from "../api/file-ops/copies.js";
@@ -13,14 +12,14 @@ import { withinShare } from "../api/grpc/caller-limits.js";
 import { Server, type Services } from "../api/grpc/server.js";
 import { historyService } from "../api/history/service.js";
 import { lockService } from "../api/locks/service.js";
-import { type Gate, Mutations } from "../api/mutations.js";
+import { Mutations } from "../api/mutations.js";
 import { Reading } from "../api/reading.js";
 import { recoveryService } from "../api/recovery/service.js";
 import { snapshotService } from "../api/snapshots/service.js";
 import { treeService } from "../api/trees/service.js";
 import type { Config } from "../config/config.js";
 import { NamedFiles } from "../config/named-files.js";
-import { meaningOf, type SafeOperationError } from "../errors/index.js";
+import { meaningOf } from "../errors/index.js";
 import { Index } from "../index/redis/index.js";
 import { Verifier } from "../integrity/verify/verifier.js";
 import type { Broken } from "../locks/client-locks/broken.js";
@@ -72,6 +71,7 @@ import { Monitoring } from "./monitoring.js";
 import { Notices } from "./notices.js";
 import { readPackKeys } from "./pack-keys.js";
 import { buildRestores } from "./restore-jobs.js";
+import type { ReplicaState } from "./state.js";
 import { assertServable } from "./storage.js";
 import { buildTreeJobs } from "./tree-jobs.js";
 
@@ -99,18 +99,6 @@ export interface Components {
   readonly audit: Audit;
   readonly verifier: Verifier;
   readonly mirror: Mirror | undefined;
-}
-
-/** The replica, as far as its parts depend on its state. */
-export interface ReplicaState extends Gate, Drains {
-  /** Aborted when changes that have not reached the journal must stop. */
-  readonly aborting: AbortSignal;
-  readonly volumeAnswers: boolean;
-  readonly hasRecovered: boolean;
-  /** Why a call is refused before the volume is recovered. */
-  refusalOf(method: string, request: { readonly path?: string } | undefined): SafeOperationError | undefined;
-  /** Ends the process at once, because nothing more may be acknowledged (I10). */
-  leave(reason: string): void;
 }
 
 /** How long the end of the process waits for the incident. A volume that takes no flush may not take that either. */
@@ -419,7 +407,6 @@ function serve(
       refusalOf: (method, request) => state.refusalOf(method, request),
     },
   );
-  const server = new Server(calls, services, config, access.tls);
-  server.console.onListening = (url) => log.info({ url }, "the console listens");
+  const server = new Server(calls, services, config, access.tls, (url) => log.info({ url }, "the console listens"));
   return { audit, restores, capturing, treeJobs, imports, verifier, watches, server };
 }

@@ -123,18 +123,19 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
       listener.leave(`the journal cannot be made durable: ${String((error as Error).cause ?? error)}`),
     onCheckpointFailed: (error) => listener.warn("a checkpoint failed; it is tried again", error),
     onDamage: (error) => listener.warn("a part of the history is damaged; the rest stays in use", error),
+    onRescue: (name) => {
+      const message = `The journal segment ${name} had lost its name, and was saved from the open file. Find what removes files below .safefile, and run \`safefile verify\`: earlier segments may be gone.`;
+      listener.warn("the journal had lost its name", new DoubtError(message));
+    },
+    indexedHead: async (path) => {
+      const revision = await index.indexedRevision(path);
+      return { revision, operation: (await index.revisions(path, revision, 1)).get(revision) };
+    },
   });
   const { writer, archive, journals, openOperations, checkpoints, checkpointer, batons, heads, store } = storage;
-  writer.onRescue = (name) => {
-    const message = `The journal segment ${name} had lost its name, and was saved from the open file. Find what removes files below .safefile, and run \`safefile verify\`: earlier segments may be gone.`;
-    listener.warn("the journal had lost its name", new DoubtError(message));
-  };
-  heads.lost.indexedHead = async (path) => {
-    const revision = await index.indexedRevision(path);
-    return { revision, operation: (await index.revisions(path, revision, 1)).get(revision) };
-  };
-  reserve.neededBytes = () =>
-    neededBytesOf(archive.manifests.known.manifest, Math.min(writer.end.bytes, SEGMENTS_IN_STEP * segmentBytesMax));
+  reserve.neededBytes.subscribe(() =>
+    neededBytesOf(archive.manifests.known.manifest, Math.min(writer.end.bytes, SEGMENTS_IN_STEP * segmentBytesMax)),
+  );
   const time = new TrustedTime({
     volume,
     incarnation: incarnation.id,
@@ -143,11 +144,11 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
   });
   // Before dead incarnations are closed, which would hide how long the volume was not served.
   if (dependencies.timeNotes) await time.look();
-  index.restOn(journals.packed);
+  index.restOn(journals);
   const resolver = new Resolver(volume, journals);
   const waiting = new Waiting(volume, journals, batons);
   const lostBatons = new LostBatons(volume, journals, batons, incarnation, listener.batonMended);
-  batons.onLost = (path, operation) => lostBatons.check(path, operation);
+  batons.seemsLost.subscribe((path, operation) => lostBatons.check(path, operation));
   const announcer = new Announcer(index, openOperations, incarnation.id, config, (error) =>
     listener.warn("committed changes could not be indexed; they are sent again", error),
   );
@@ -237,14 +238,12 @@ export async function buildEngine(dependencies: EngineDependencies, config: Conf
     config.requestIdKeepMs,
     config.recoverParallel,
   );
-  // The caller reads the record next, and meets a failure then.
-  index.hasExpired = async (operation) => (await journals.receiptOf(operation).catch(() => undefined)) === "expired";
-  index.onMissing = () => {
+  index.missing.subscribe(() => {
     rebuild
       .runIfMissing()
       .then((rebuilt) => rebuilt && listener.rebuilt?.(rebuilt))
       .catch((error: unknown) => listener.warn("the index could not be rebuilt; it is tried again", error));
-  };
+  });
   const tails = new Tails(index, journals, checkpoints, batons, heads, config.recoverParallel);
   const survivor = new Survivor(
     volume,

@@ -20,8 +20,8 @@ import { membersOf } from "../storage/journal/members.js";
 import { openFormat } from "../storage/protocol/format.js";
 import { ExpendableFiles } from "../volume/expendable.js";
 import { fileSystemOf } from "../volume/file-system.js";
-import type { ReplicaState } from "./assembly.js";
 import type { Engine } from "./engine.js";
+import type { ReplicaState } from "./state.js";
 
 /** Counting the history takes at most a hundredth of the time. */
 const COUNT_PAUSE_FACTOR = 100;

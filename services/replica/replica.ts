@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { Logger } from "pino";
-import type { Drained } from "../api/admin/drain-replica.js";
+import type { Drained } from "../api/admin/dependencies.js";
 import type { Config } from "../config/config.js";
 import {
   DrainingError,
@@ -18,9 +18,10 @@ import { RepairMark } from "../storage/recovery/repair-mark.js";
 import { UnfinishedReplayError } from "../storage/recovery/unfinished.js";
 import { pulse } from "../volume/pulse.js";
 import { orFromReserve } from "../volume/spending.js";
-import { assemble, type Components, type ReplicaState } from "./assembly.js";
+import { assemble, type Components } from "./assembly.js";
 import { tendAudit } from "./audit-upkeep.js";
 import { Loops } from "./loops.js";
+import type { ReplicaState } from "./state.js";
 import { Upkeep } from "./upkeep.js";
 
 const DRAIN_STEP_MS = 10;

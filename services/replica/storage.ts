@@ -20,6 +20,7 @@ import { Batons } from "../storage/protocol/batons.js";
 import { Heads } from "../storage/protocol/heads.js";
 import type { Incarnation } from "../storage/protocol/incarnation.js";
 import { openLane } from "../storage/protocol/lane/lane.js";
+import type { IndexedHead } from "../storage/protocol/lost-changes.js";
 import { RepairMark } from "../storage/recovery/repair-mark.js";
 import { codeOf, type Volume } from "../volume/volume.js";
 
@@ -34,6 +35,9 @@ export interface StorageOptions {
   onCheckpointFailed(error: unknown): void;
   /** A record or a pack is damaged or missing, and the work has gone on without it (I18). */
   onDamage?(error: unknown): void;
+  /** That segment of the journal had lost its name, and has it again. */
+  readonly onRescue?: (name: string) => void;
+  readonly indexedHead?: IndexedHead;
 }
 
 /**
@@ -56,35 +60,32 @@ export async function openStorage(volume: Volume, incarnation: Incarnation, conf
     recordBytesMax: config.recordBytesMax,
   };
   await openLane(volume);
+  const reported = new LRUCache<string, true>(entriesAtMost(DAMAGES_MAX));
+  const onDamage = (error: unknown): void => {
+    if (!reported.has(String(error))) options.onDamage?.(error);
+    reported.set(String(error), true);
+  };
   const manifests = new Manifests(volume, () => incarnation.nextOperation());
-  const archive = new Archive(manifests, new Packs(volume, options.packs));
+  const archive = new Archive(manifests, new Packs(volume, options.packs), onDamage);
   const cold = new ColdHeads(volume, archive, incarnation);
   await archive.refresh();
   // On a full volume, the first change tries again.
   await cold.join().catch((error: unknown) => {
     if (!isRefusal(codeOf(error))) throw error;
   });
-  const writer = await JournalWriter.open(volume, incarnation.id, limits, options.onJournalFailed, () =>
-    cold.beforeJournal(),
-  );
-  const journals = new Journals(volume, incarnation.id, writer, config, archive);
+  const { onJournalFailed, onRescue, onCheckpointFailed } = options;
+  const beforeBegin = () => cold.beforeJournal();
+  const writer = await JournalWriter.open(volume, incarnation.id, limits, onJournalFailed, beforeBegin, onRescue);
+  const journals = new Journals(volume, incarnation.id, writer, config, archive, onDamage);
   const openOperations = new OpenOperations(writer);
   const checkpoints = new Checkpoints(volume, incarnation.id, config.recordBytesMax, archive);
   const batons = new Batons(volume, cold, config.headsCachedMax, config.batonKeepMs);
-  const reported = new LRUCache<string, true>(entriesAtMost(DAMAGES_MAX));
-  const onDamage = (error: unknown): void => {
-    if (!reported.has(String(error))) options.onDamage?.(error);
-    reported.set(String(error), true);
-  };
-  journals.onDamage = onDamage;
-  archive.onDamage = onDamage;
   const store = new Store(volume, archive, new RecordedContents(journals));
-  manifests.onErasure = () => {
+  manifests.erased.subscribe(() => {
     for (const each of [journals, store, archive.packs]) each.emptyCaches();
-  };
-  const { onCheckpointFailed } = options;
+  });
   const checkpointer = new Checkpointer(journals, openOperations, checkpoints, writer, config, onCheckpointFailed);
-  manifests.onInstant = (id) => checkpointer.strike(id);
+  manifests.struck.subscribe((id) => checkpointer.strike(id));
   const { instant } = manifests.known.manifest;
   if (instant?.struck) checkpointer.strike(instant.id);
   return {
@@ -96,7 +97,7 @@ export async function openStorage(volume: Volume, incarnation: Incarnation, conf
     checkpoints,
     checkpointer,
     batons,
-    heads: new Heads(volume, journals, config.headsCachedMax, batons),
+    heads: new Heads(volume, journals, config.headsCachedMax, batons, options.indexedHead),
     store,
   };
 }

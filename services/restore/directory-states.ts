@@ -5,16 +5,7 @@ import { type FilePath, parentOf } from "../model/path.js";
 import type { FoundDirectories } from "../past/found-directories.js";
 import { ignoreNotPlain, unless } from "../volume/volume.js";
 import type { RestoreDependencies } from "./dependencies.js";
-import type { Step } from "./step.js";
-
-/** What no revision tells about a directory: parents are made without one, and each change of an entry sets its time. */
-export interface DirectoryState {
-  readonly path: FilePath;
-  /** In decimal; undefined when there was no directory. */
-  readonly mtimeNs?: string;
-  /** A digest of the names in it. The time is set again only with the same names. Undefined for any names. */
-  readonly names?: string;
-}
+import type { DirectoryState, Step } from "./step.js";
 
 /** Errors that mean that a directory is gone, or belongs to another user. Its time is then left alone. */
 const OUT_OF_REACH = ["ENOENT", "ENOTDIR", "EACCES", "EPERM"];

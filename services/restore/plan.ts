@@ -7,26 +7,16 @@ import { globsOf } from "../read/query/snapshot-scope.js";
 import { pointOf } from "./admission.js";
 import { Comparison } from "./comparison.js";
 import type { RestoreDependencies } from "./dependencies.js";
-import { type DirectoryState, statesBefore } from "./directory-states.js";
+import { statesBefore } from "./directory-states.js";
 import { withGroups } from "./groups.js";
 import { Intents } from "./intents.js";
 import type { Job } from "./job.js";
 import { type LayoutRules, TreeLayout } from "./layout.js";
 import type { Selected } from "./selected.js";
 import { Selection } from "./selection.js";
-import type { Step } from "./step.js";
+import type { RestorePlan, Step } from "./step.js";
 import { Undo } from "./undo.js";
 import { withoutCovered, withoutNeeded } from "./waves.js";
-
-/** All that a job will do. A dry run reports it, and any other job carries it out. */
-export interface RestorePlan {
-  /** In the order of their waves. */
-  readonly steps: readonly Step[];
-  /** The directories as the job found them, for its undo. */
-  readonly before: readonly DirectoryState[];
-  /** The times that directories get at the end. */
-  readonly after: readonly DirectoryState[];
-}
 
 type Compared = Selected & { readonly step: Step };
 type Draft = Omit<RestorePlan, "before">;

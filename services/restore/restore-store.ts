@@ -3,9 +3,8 @@ import { ignoreDamagedJob } from "../jobs/job-files.js";
 import { JobStore } from "../jobs/job-store.js";
 import type { Volume } from "../volume/volume.js";
 import { FAILURES_MAX, type Job, type JobLogEntry, type JobStatus, RESTORES } from "./job.js";
-import type { RestorePlan } from "./plan.js";
 import type { RestoreRequest } from "./request.js";
-import type { RestoreItem } from "./step.js";
+import type { RestoreItem, RestorePlan } from "./step.js";
 
 /** Steps in one file of a plan, so that reading it does not hold up other calls. */
 const PAGE = 5_000;

@@ -13,10 +13,10 @@ import { dateDirectories } from "./directory-states.js";
 import { Grouping, revisionsBy } from "./grouping.js";
 import { GROUP_STEPS_MAX, type Placed } from "./groups.js";
 import { groupIdOf, type Job, type JobView, type RestoreState, requestIdOf } from "./job.js";
-import { Planner, type RestorePlan } from "./plan.js";
+import { Planner } from "./plan.js";
 import { Recorder, UNLOGGED_MAX } from "./recorder.js";
 import { doneBy, isLockOver, mayPassAfterMs, Restoring } from "./restoring.js";
-import { type Step, storedError } from "./step.js";
+import { type RestorePlan, type Step, storedError } from "./step.js";
 import { SMALL_BYTES_MAX, waveOf } from "./waves.js";
 
 /** The time between two entries. It grows by a millisecond with each, so that a long job does not make too many files. */

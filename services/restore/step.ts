@@ -80,3 +80,22 @@ export const failed = (step: Step, error: unknown): Step => ({
 });
 
 export { errorOf, type StoredError, storedError };
+
+/** What no revision tells about a directory: parents are made without one, and each change of an entry sets its time. */
+export interface DirectoryState {
+  readonly path: FilePath;
+  /** In decimal; undefined when there was no directory. */
+  readonly mtimeNs?: string;
+  /** A digest of the names in it. The time is set again only with the same names. Undefined for any names. */
+  readonly names?: string;
+}
+
+/** All that a job will do. A dry run reports it, and any other job carries it out. */
+export interface RestorePlan {
+  /** In the order of their waves. */
+  readonly steps: readonly Step[];
+  /** The directories as the job found them, for its undo. */
+  readonly before: readonly DirectoryState[];
+  /** The times that directories get at the end. */
+  readonly after: readonly DirectoryState[];
+}

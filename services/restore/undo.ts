@@ -15,9 +15,8 @@ import { directoriesOf } from "./directory-states.js";
 import { Intents } from "./intents.js";
 import type { Job } from "./job.js";
 import { TreeLayout } from "./layout.js";
-import type { RestorePlan } from "./plan.js";
 import type { Cause } from "./request.js";
-import { blank, failed, left, type Step, stateOf } from "./step.js";
+import { blank, failed, left, type RestorePlan, type Step, stateOf } from "./step.js";
 import { type PastRevision, UndoHistory } from "./undo-history.js";
 import { type Move, type MoveEnd, movesOf, UndoMoves, type UndoPath } from "./undo-moves.js";
 

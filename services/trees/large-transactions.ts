@@ -57,7 +57,7 @@ export class LargeTransactions {
   private merging: Promise<void> | undefined;
 
   constructor(private readonly dependencies: TreeDependencies) {
-    dependencies.claims.announce = (claim) => this.announce(claim);
+    dependencies.claims.published.subscribe((claim) => this.announce(claim));
   }
 
   get size(): number {

@@ -1,8 +1,8 @@
 import { ChangedMeanwhileError } from "../errors/index.js";
 import type { Manifest } from "../history/manifest/manifest.js";
+import { isPackDamage } from "../history/packs/failures.js";
 import { isBorrowed, type PackedBody } from "../history/packs/pack.js";
 import type { AddedBody } from "../history/packs/writer.js";
-import { isPackDamage } from "../history/store/archive.js";
 import { isScattered, Layouts } from "../history/store/layouts.js";
 import { headAfter } from "../history/writers/new-heads.js";
 import type { NewPack } from "../history/writers/new-pack.js";

@@ -1,6 +1,6 @@
 import type { DirectoryRights } from "../model/acl.js";
 import type { FilePath } from "../model/path.js";
-import type { Seconds } from "./stat.js";
+import type { Found, Seconds } from "./stat.js";
 import type { Direction, FileOwner, Glance, Inspected, Stat, Surveyed } from "./volume.js";
 
 /** What `FileCalls.fill` gives to an empty file. */
@@ -13,12 +13,6 @@ export interface Filling {
   readonly seconds: Seconds;
   /** See `Attributes`. */
   readonly isNow?: boolean | undefined;
-}
-
-export interface Found {
-  readonly directory: number;
-  /** Undefined when nothing is there. */
-  readonly stat: Stat | undefined;
 }
 
 export interface ExaminedEntry {

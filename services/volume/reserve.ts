@@ -1,4 +1,5 @@
 import { VolumeFullError } from "../errors/index.js";
+import { Emitter } from "../model/emitter.js";
 import { largeBytesOf, slotsOf, stepBytesOf } from "./reserve-size.js";
 import { Spares } from "./spares.js";
 import { Spender } from "./spender.js";
@@ -20,8 +21,8 @@ export class Reserve {
   readonly volume: Volume;
   /** The most that one step of compaction may write, so that the reserve can hold it. */
   stepBytes = Number.POSITIVE_INFINITY;
-  /** What the largest step would write at present. */
-  neededBytes: () => number = () => 0;
+  /** Asks what the largest step would write at present. */
+  readonly neededBytes = new Emitter<[], number>();
   private readonly parts: { readonly space: Space; readonly spares: Spares } | undefined;
   private readonly spenders = new Set<object>();
   /** Whether a spare may be missing. */
@@ -79,7 +80,7 @@ export class Reserve {
     if (!this.parts) return;
     const room = await this.parts.space.room();
     this.stepBytes = this.setBytes ?? stepBytesOf(room);
-    const slots = slotsOf(room, this.setBytes ?? largeBytesOf(room, this.neededBytes()));
+    const slots = slotsOf(room, this.setBytes ?? largeBytesOf(room, Math.max(0, ...this.neededBytes.emit())));
     this.isShort = !(await this.parts.spares.fill(slots));
   }
 

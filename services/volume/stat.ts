@@ -1,5 +1,4 @@
 import fs from "node:fs";
-import type { Found } from "./calls.js";
 import { trueMode } from "./lifted-mode.js";
 import type { EntryType, Inspected, Stat } from "./volume.js";
 
@@ -77,3 +76,9 @@ export const unpackInspected = ([stat, sha256]: PackedInspected): Inspected => (
 export type PackedFound = readonly [directory: number, stat: PackedStat | undefined];
 
 export const unpackFound = ([directory, stat]: PackedFound): Found => ({ directory, stat: stat && unpackStat(stat) });
+
+export interface Found {
+  readonly directory: number;
+  /** Undefined when nothing is there. */
+  readonly stat: Stat | undefined;
+}

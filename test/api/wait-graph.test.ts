@@ -3,7 +3,8 @@ import { test } from "node:test";
 import { create, toBinary } from "@bufbuild/protobuf";
 import { GetWaitGraphResponseSchema } from "#gen/lock_service_pb.js";
 import { toGraph } from "../../services/api/locks/get-wait-graph.js";
-import type { Edge, Party, WaitGraph } from "../../services/locks/deadlocks/graph.js";
+import type { Edge, Party } from "../../services/locks/deadlocks/cycles.js";
+import type { WaitGraph } from "../../services/locks/deadlocks/graph.js";
 import type { LeaseId } from "../../services/model/operation.js";
 import type { FilePath } from "../../services/model/path.js";
 

@@ -5,7 +5,7 @@ import { HeadTables } from "../../services/history/heads/head-tables.js";
 import type { Manifest } from "../../services/history/manifest/manifest.js";
 import { DEFAULT_POLICY, type Policy } from "../../services/history/manifest/policy.js";
 import type { PackedPath } from "../../services/history/packs/pack.js";
-import { changeIn, joined } from "../../services/history/store/archive.js";
+import { changeIn, joined } from "../../services/history/packs/packed-change.js";
 import type { Content } from "../../services/model/content.js";
 import type { FilePath } from "../../services/model/path.js";
 import type { Engine } from "../../services/replica/engine.js";

@@ -15,7 +15,7 @@ test("a call that waits for an older replica opens no incident about the volume"
   const volume = await PosixVolume.open(await tempVolume(Cleanup.of(t)), "local", assert.ifError);
   const notices = new Notices(new Ledger(volume, 10), { incidentsPerMinuteMax: 10 }, assert.fail);
   const opened: string[] = [];
-  notices.incidents.onCondition = ({ message }) => void opened.push(message);
+  notices.incidents.conditionChanged.subscribe(({ message }) => void opened.push(message));
   const refusal = await refuseOlder(volume, 3, [OLDER]).catch((error: unknown) => error);
   assert.match(String(refusal), /needs format 3/);
   notices.failed(refusal);

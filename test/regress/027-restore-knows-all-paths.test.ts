@@ -44,7 +44,7 @@ test("a tree does not count as empty while the index is missing, nor as complete
   };
   await assert.rejects(below(core, "d"), IndexUnavailableError);
   core.index.paths = paths;
-  core.index.onMissing = () => undefined;
+  core.index.missing.emit = () => [];
   await assert.rejects(below(core, "d"), IndexUnavailableError);
   await core.rebuild.run();
   assert.deepEqual(await below(core, "d"), ["d/a", "d/b"]);

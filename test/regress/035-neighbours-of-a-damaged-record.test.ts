@@ -8,6 +8,7 @@ import path from "node:path";
 import { test } from "node:test";
 import type { OperationRecord } from "../../services/model/record.js";
 import { FRAME_HEADER_BYTES } from "../../services/storage/journal/frame.js";
+import { Journals } from "../../services/storage/journal/journals.js";
 import { segmentName } from "../../services/storage/journal/position.js";
 import { JournalCorruptError } from "../../services/storage/journal/reader.js";
 import { World } from "../support/core.js";
@@ -44,7 +45,10 @@ test("I9: damage to an indexed record does not stop the reading of the records t
   const bytes = readFileSync(file);
   bytes.write("D", bytes.indexOf("damaged content"));
   writeFileSync(file, bytes);
-  const { journals } = await world.core();
+  const { volume, incarnation, writer } = await world.core();
+  const damages: unknown[] = [];
+  const limits = { recordBytesMax: 2 ** 20, recordsCachedBytesMax: 1 };
+  const journals = new Journals(volume, incarnation.id, writer, limits, undefined, (error) => damages.push(error));
   const since = async (sequence: number): Promise<number[]> => {
     const found: number[] = [];
     for await (const scanned of journals.scanSince(core.incarnation.id, sequence)) found.push(scanned.sequence);
@@ -52,8 +56,7 @@ test("I9: damage to an indexed record does not stop the reading of the records t
   };
   assert.deepEqual(await since(2), [3, 4]);
   assert.deepEqual(await since(1), [2, 3, 4], "the damaged record is the last indexed one");
-  const damages: unknown[] = [];
-  journals.onDamage = (error) => damages.push(error);
+  damages.length = 0;
   assert.deepEqual(await since(0), [2, 3, 4]);
   assert(damages[0] instanceof JournalCorruptError);
 });

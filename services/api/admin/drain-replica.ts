@@ -5,21 +5,6 @@ import { DrainReplicaResponseSchema } from "#gen/admin_service_pb.js";
 import { checkRequestId, refuse } from "../grpc/fields.js";
 import type { AdminDependencies, AdminHandler } from "./dependencies.js";
 
-/** What became of the changes that were under way when a replica began to drain. */
-export interface Drained {
-  readonly finished: number;
-  readonly aborted: number;
-}
-
-/** The replica, as far as DrainReplica uses it. */
-export interface Drains {
-  readonly id: string;
-  /** Drains the replica within a bounded time. Further calls wait for the first one. */
-  drain(drainMs: number): Promise<Drained>;
-  /** Called once the replica drains, with the reason that the caller gave. Ends the process afterwards. */
-  onDrain(reason: string): void;
-}
-
 const REASON_LENGTH_MAX = 512;
 
 export const drainReplica =

@@ -8,8 +8,16 @@ import type { Handlers } from "../grpc/call.js";
 import type { Mutations } from "../mutations.js";
 import type { Reading } from "../reading.js";
 import type { Copies } from "./copies.js";
-import type { UploadCallLimits } from "./upload-file.js";
-import type { WriteFilesLimits } from "./write-files.js";
+
+export interface UploadCallLimits {
+  readonly uploadIdleMs: number;
+  readonly uploadEndRequired: boolean;
+}
+
+export interface WriteFilesLimits {
+  /** How many writes of one stream may be under way. With more, the stream is not read until one is answered. */
+  readonly writesInFlightMax: number;
+}
 
 /** What the handlers of FileOpsService work on. */
 export interface FileOpsDependencies {

@@ -41,14 +41,9 @@ import {
 import { toResult } from "../grpc/messages.js";
 import { nextMessage } from "../grpc/next-message.js";
 import type { Mutations } from "../mutations.js";
-import type { FileOpsDependencies, FileOpsHandler } from "./dependencies.js";
+import type { FileOpsDependencies, FileOpsHandler, UploadCallLimits } from "./dependencies.js";
 import { UploadCheck } from "./upload-check.js";
 import { requireEnd, toExplicitEnd } from "./upload-end.js";
-
-export interface UploadCallLimits {
-  readonly uploadIdleMs: number;
-  readonly uploadEndRequired: boolean;
-}
 
 /** Each upload has about a MiB in buffers. With more uploads than this, the heap must not double as well. */
 const TIGHT_UPLOADS = 16;

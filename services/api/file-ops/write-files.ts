@@ -10,13 +10,8 @@ import type { CallContext } from "../grpc/call.js";
 import { refuse } from "../grpc/fields.js";
 import { shownError, withoutUnread } from "../grpc/shown.js";
 import { toSafeOperationError, toStatus } from "../grpc/status.js";
-import type { FileOpsDependencies, FileOpsHandler } from "./dependencies.js";
+import type { FileOpsDependencies, FileOpsHandler, WriteFilesLimits } from "./dependencies.js";
 import { writeFile } from "./write-file.js";
-
-export interface WriteFilesLimits {
-  /** How many writes of one stream may be under way. With more, the stream is not read until one is answered. */
-  readonly writesInFlightMax: number;
-}
 
 /** So many answers fit into a message even with the longest paths and the most extended attributes. */
 const ANSWERS_MAX = 32;

@@ -9,11 +9,10 @@ import {
 import * as v1 from "#gen/common_pb.js";
 import type { FileInfo, RevisionInfo } from "../../model/file-info.js";
 import { typeOfContent } from "../../model/link.js";
-import type { MoveEnd } from "../../model/move.js";
 import { UNKNOWN_OPERATION } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import type { StageName, StageTiming } from "../../model/receipt.js";
-import { changeOf, leavesNothing, type OperationRecord, type PathChange } from "../../model/record.js";
+import { changeOf, leavesNothing, type MoveEnd, type OperationRecord, type PathChange } from "../../model/record.js";
 import { etagOf, externalEtagOf } from "../../storage/protocol/heads.js";
 import type { Finished } from "../../write/pipeline/pipeline.js";
 import { SECONDS_MAX, SECONDS_MIN } from "./fields.js";

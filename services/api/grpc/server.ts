@@ -42,7 +42,7 @@ export type FileOpsHandlers = Handlers<typeof FileOpsService>;
 
 /** The gRPC server: the services, health and reflection. The console opens and closes with it. */
 export class Server {
-  readonly console: ConsoleServer;
+  private readonly console: ConsoleServer;
   private readonly server: grpc.Server;
   /** Answers health checks at an address of their own. */
   private readonly healthServer = new grpc.Server({ "grpc.enable_channelz": 0 });
@@ -58,6 +58,7 @@ export class Server {
     services: Services,
     limits: ServerLimits,
     tls: Reloaded<TlsFiles> | undefined,
+    onConsole: (url: string) => void,
   ) {
     this.credentials = tls ? new TlsCredentials(tls) : PLAIN;
     this.narrowWindows = widenWindows(limits.receiveWindowBytes);
@@ -84,7 +85,7 @@ export class Server {
     this.health.addToServer(this.healthServer);
     addReflection(this.server);
     serveDirectly(this.server, calls, routes, limits.messageBytesMax);
-    this.console = new ConsoleServer(calls, routes, limits, tls);
+    this.console = new ConsoleServer(calls, routes, limits, tls, onConsole);
   }
 
   /** Starts to listen; returns the addresses with their ports. Throws ListenError when one cannot be used. */

@@ -25,11 +25,7 @@ export const clientCertificates = ({ ca }: TlsFiles) => ({ requestCert: ca !== u
 
 /** Adds a server to those that get each new certificate. */
 export function followRenewals(files: Reloaded<TlsFiles>, renew: (context: SecureContextOptions) => void): void {
-  const renewOthers = files.onRenewed;
-  files.onRenewed = (value) => {
-    renewOthers(value);
-    renew(contextOf(value));
-  };
+  files.renewed.subscribe((value) => renew(contextOf(value)));
 }
 
 export const contextOf = ({ cert, key, ca }: TlsFiles): SecureContextOptions => ({

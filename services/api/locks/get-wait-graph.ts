@@ -9,7 +9,8 @@ import {
   WaitPartySchema,
 } from "#gen/lock_service_pb.js";
 import { everyone } from "../../locks/client-locks/seen.js";
-import { type Edge, type Party, type WaitGraph, waitGraph } from "../../locks/deadlocks/graph.js";
+import type { Edge, Party } from "../../locks/deadlocks/cycles.js";
+import { type WaitGraph, waitGraph } from "../../locks/deadlocks/graph.js";
 import { fitting, Room } from "../grpc/answer-size.js";
 import { checkVolume } from "../grpc/fields.js";
 import type { LocksDependencies, LocksHandler } from "./dependencies.js";

@@ -1,6 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import { SnapshotProgressSchema } from "#gen/snapshot_service_pb.js";
-import type { CaptureProgress, CaptureRequest, LeftOutEntry } from "../../capture/engine/outcome.js";
+import type { LeftOutEntry } from "../../capture/engine/difference.js";
+import type { CaptureProgress, CaptureRequest } from "../../capture/engine/outcome.js";
 import { problemOf } from "../../capture/problems.js";
 import { PathNotFoundError } from "../../errors/index.js";
 import type { SnapshotWish } from "../../history/snapshots/snapshots.js";

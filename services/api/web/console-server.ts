@@ -48,7 +48,6 @@ const CALL_TYPE = /^application\/grpc-web(\+proto)?\s*(;|$)/i;
 
 /** Serves the console's files, and hands its calls to `Calls` as gRPC does. Does nothing without `consoleListen`. */
 export class ConsoleServer {
-  onListening: (url: string) => void = () => undefined;
   private server: http.Server | undefined;
   private assets: ReadonlyMap<string, Asset> = new Map();
   private readonly routes = new Map<string, Route>();
@@ -62,6 +61,7 @@ export class ConsoleServer {
     routes: readonly Route[],
     private readonly settings: ConsoleSettings,
     private readonly tls: Reloaded<TlsFiles> | undefined,
+    private readonly onListening: (url: string) => void,
   ) {
     for (const route of routes)
       if (OFFERED.has(route.method.name))

@@ -1,5 +1,5 @@
 import { VolumeFullError } from "../../errors/index.js";
-import { fromPack } from "../../history/store/archive.js";
+import { fromPack } from "../../history/packs/failures.js";
 import { isWithin } from "../../model/path.js";
 import { tightHeap } from "../../model/tight-heap.js";
 import { volumeError } from "../../storage/protocol/client-error.js";
@@ -7,9 +7,10 @@ import { isFull } from "../../volume/spending.js";
 import { PATH_BYTES } from "./batch.js";
 import { Comparison } from "./comparison.js";
 import type { CaptureDependencies } from "./dependencies.js";
+import type { Difference } from "./difference.js";
 import { examined } from "./examined.js";
 import { differenceOf, type Item, typeOfHead } from "./item.js";
-import type { CaptureEstimate, CaptureRequest, CaptureScope, CaptureSummary, Difference } from "./outcome.js";
+import type { CaptureEstimate, CaptureRequest, CaptureScope, CaptureSummary } from "./outcome.js";
 import { groupsOf } from "./pairing.js";
 import { freeBytesOf, noRoom } from "./room.js";
 import { CaptureRun } from "./run.js";

@@ -13,7 +13,8 @@ import { scannerOf } from "../../volume/scan/call-scanner.js";
 import type { Entry, Scanner, Wanted } from "../../volume/scan/scanner.js";
 import { readSteadily } from "../../volume/scan/steady-read.js";
 import type { CaptureDependencies } from "./dependencies.js";
-import { type Item, isProven, leaveUnpublished, leftOutBy, typeOfHead } from "./item.js";
+import { leftOutBy } from "./difference.js";
+import { type Item, isProven, leaveUnpublished, typeOfHead } from "./item.js";
 
 const PARALLEL = 16;
 /** How often a path is compared whose head changes meanwhile. After that the service is at work there, and keeps it. */

@@ -4,9 +4,9 @@ import type { HeadEntry } from "../../storage/journal/packed.js";
 import { obstacleAndRemedyOf, obstacleOf } from "../../storage/protocol/client-error.js";
 import type { Head } from "../../storage/protocol/heads.js";
 import type { UnpublishedError } from "../../storage/protocol/unpublished.js";
-import type { Looked, Obstacle } from "../../volume/scan/scanner.js";
+import type { Looked } from "../../volume/scan/scanner.js";
 import type { Stat } from "../../volume/volume.js";
-import type { Difference, LeftOutEntry } from "./outcome.js";
+import type { Difference, LeftOutEntry } from "./difference.js";
 import type { Walked } from "./walk.js";
 
 /**
@@ -53,23 +53,6 @@ export const isProven = (head: HeadEntry | undefined, stat: Stat | undefined): b
   head.mtimeNs === stat.mtimeNs &&
   typeOfHead(head) === stat.type &&
   (stat.type !== "file" || head.sizeBytes === stat.sizeBytes);
-
-const WHY = {
-  mount: "is a mount point, or lies below one",
-  special: "is a special file: a socket, a FIFO or a device",
-  changing: "changed each time while it was read",
-};
-
-export function leftOutBy({ is, code }: Obstacle, path: string, position: string): LeftOutEntry {
-  const cause = code === "ERANGE" ? "it has more than 64 KiB of extended attributes" : `the volume answers ${code}`;
-  return {
-    state: "left out",
-    path,
-    reason: is,
-    why: is === "unreadable" ? `cannot be read: ${cause}` : WHY[is],
-    position,
-  };
-}
 
 export function leaveOut(item: Item, reason: "locked" | "changing", why: string): void {
   item.verdict = "left out";

@@ -1,7 +1,7 @@
 /** What callers ask of a capture, and what they learn. */
 import type { LeaseId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
-import type { Stat } from "../../volume/volume.js";
+import type { Difference, LeftOutEntry } from "./difference.js";
 import type { Item } from "./item.js";
 
 export interface CaptureScope {
@@ -28,36 +28,6 @@ export interface CaptureRequest extends CaptureScope {
   /** Called for each new revision once it is durable, and for each entry that is left out, before the next `onProgress`. */
   readonly onItem?: ((item: Difference) => void) | undefined;
 }
-
-export interface PathDifference {
-  /** "new" is an entry without a history, or one at a path whose newest revision is a deletion. */
-  readonly state: "new" | "changed" | "deleted" | "unchanged";
-  readonly path: FilePath;
-  /** Of the live entry; for "deleted", of the newest revision. */
-  readonly type: "file" | "directory" | "symlink";
-  /** Likewise. 0 for a directory. */
-  readonly sizeBytes: number;
-  /** The newest revision of the path; 0 for none. From a capture, it is the one that the capture has made. */
-  readonly revision: number;
-  /** Undefined for "deleted". */
-  readonly stat: Stat | undefined;
-  /** The place in the walk. For a path in ASCII it is the path. */
-  readonly position: string;
-}
-
-/** An entry that cannot be captured. Its history stays as it is, and so does that of all below it. */
-export interface LeftOutEntry {
-  readonly state: "left out";
-  /** Printable. It ends with a slash for the entries of a directory that cannot be listed. */
-  readonly path: string;
-  /** "reserved" names belong to the file system or to a desktop, such as `.snapshot` and `.nfs0001`. */
-  readonly reason: "name" | "reserved" | "special" | "mount" | "unreadable" | "changing" | "locked";
-  /** Follows the path in a sentence. */
-  readonly why: string;
-  readonly position: string;
-}
-
-export type Difference = PathDifference | LeftOutEntry;
 
 /** The counts of one call, from its `after` on. */
 export interface CaptureProgress {

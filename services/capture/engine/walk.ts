@@ -4,8 +4,8 @@ import { type FilePath, isReserved, problemOfPath } from "../../model/path.js";
 import type { TreeGlobs } from "../../read/query/tree-globs.js";
 import { type Listed, type Obstacle, type Scanner, STATS_MAX, textOf } from "../../volume/scan/scanner.js";
 import type { Stat } from "../../volume/volume.js";
-import { leftOutBy } from "./item.js";
-import type { LeftOutEntry } from "./outcome.js";
+import type { LeftOutEntry } from "./difference.js";
+import { leftOutBy } from "./difference.js";
 
 /** The directories that are listed before their turn, so that the walk seldom waits for a trip. */
 const AHEAD_MAX = 8;

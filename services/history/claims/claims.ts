@@ -1,4 +1,5 @@
 import { restoreAdvice } from "../../errors/index.js";
+import { Emitter } from "../../model/emitter.js";
 import { type IncarnationId, type OperationId, partsOf } from "../../model/operation.js";
 import { ancestorsOf, type FilePath, isWithin } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
@@ -39,8 +40,8 @@ const givenUpName = (operation: OperationId): string => `unpublished.${operation
  * them happens. Any replica may resolve any claim, at any time, and repeat that (I3, I7).
  */
 export class Claims implements TreeClaims {
-  /** Tells Redis of a published transaction. Without it, or if it throws, the claim stays for a replica that can. */
-  announce: ((claim: TreeClaim) => Promise<void>) | undefined;
+  /** The listener tells Redis of the transaction. Without one, or if it throws, the claim stays for a replica that can. */
+  readonly published = new Emitter<[claim: TreeClaim], Promise<void>>();
   private readonly manifests: Manifests;
   private readonly finishing = new Map<OperationId, Promise<void>>();
   /** What the last try of each transaction has met, and until when that stands for the next. */
@@ -205,8 +206,8 @@ export class Claims implements TreeClaims {
   /** For a claim whose transaction the live paths show. */
   private async end(claim: TreeClaim): Promise<void> {
     const { operation } = claim;
-    const isAnnounced = await this.announce?.(claim).then(
-      () => true,
+    const isAnnounced = await Promise.all(this.published.emit(claim)).then(
+      (told) => told.length > 0,
       () => false,
     );
     await this.manifests.update((now) => {

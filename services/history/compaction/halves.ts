@@ -1,7 +1,7 @@
 /** A change that found one from outside holds two revisions. Retention keeps or removes both; a purge may part them. */
 import { entriesOf } from "../../index/redis/entries.js";
 import type { PackedChange } from "../packs/pack.js";
-import { changeIn } from "../store/archive.js";
+import { changeIn } from "../packs/packed-change.js";
 
 /** The change from outside as a change of its own, and what is left of the change that found it. */
 export function halvesOf(whole: PackedChange): [found: PackedChange, own: PackedChange] {

@@ -1,9 +1,9 @@
 import type { IncarnationId } from "../../model/operation.js";
 import { isHeapTight } from "../../model/tight-heap.js";
 import { FrameType } from "../../storage/journal/frame.js";
-import type { Scanned } from "../../storage/journal/journals.js";
 import { JOURNAL_START, type Mark } from "../../storage/journal/position.js";
 import { readFrameAt } from "../../storage/journal/reader.js";
+import type { Scanned } from "../../storage/journal/scans.js";
 import { ignoreDamage, isDamage } from "../../storage/protocol/heads.js";
 import { unless } from "../../volume/volume.js";
 import type { HistoryDependencies } from "../dependencies.js";

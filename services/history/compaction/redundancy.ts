@@ -10,7 +10,7 @@ import type { HistoryDependencies } from "../dependencies.js";
 import { type ListedPack, type Manifest, packsOf } from "../manifest/manifest.js";
 import { PACKS_DIRECTORY, PackDamagedError, PackMissingError, PackRefusedError } from "../packs/pack.js";
 import { refOf } from "../packs/pack-file.js";
-import { changeIn } from "../store/archive.js";
+import { changeIn } from "../packs/packed-change.js";
 import { markerOf } from "../writers/tentative.js";
 
 /** The largest value that `recordBytesMax` may have had when a segment was written. */
@@ -37,8 +37,7 @@ export class Redundancy {
     // What it has of forgotten paths is in no other file, and is not lost.
     if (this.manifest.forgottenPacks?.includes(name)) return (await this.missingPacks()).length === 0;
     // It reads past damage, and raises no alarm: a power cut may have torn a pack that never counted.
-    const packs = archive.packs.fresh();
-    packs.onDamage = () => undefined;
+    const packs = archive.packs.fresh(() => undefined);
     try {
       for await (const { changes } of packs.paths(await refOf(volume, name)))
         for (const each of changes) if (!(await this.isHeld(each.record, changeIn(each)))) return false;

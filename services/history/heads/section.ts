@@ -2,8 +2,7 @@
  * A section lists consecutive leaves, by their last keys. Its first row has the empty key, and the Bloom filter of all
  * their entries. The directory of a table lists only sections, so a reader never holds the place of every leaf.
  */
-import { BlockKind } from "../packs/block.js";
-import type { Block } from "../packs/pack-file.js";
+import { type Block, BlockKind } from "../packs/block.js";
 import type { Row } from "./entry.js";
 
 const VALUE_BYTES = 54;

@@ -1,7 +1,7 @@
-import { BlockKind } from "../packs/block.js";
+import { type Block, BlockKind } from "../packs/block.js";
 import { Cache } from "../packs/cache.js";
 import { PackDamagedError, type PackRef } from "../packs/pack.js";
-import type { Block, PackFile } from "../packs/pack-file.js";
+import type { PackFile } from "../packs/pack-file.js";
 import type { Packs, ScanOptions } from "../packs/packs.js";
 import { blocksWith } from "../packs/table.js";
 import { hashOf, mayHold } from "./bloom.js";

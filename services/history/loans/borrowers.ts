@@ -3,8 +3,8 @@ import { keyOf, type RevisionId, type Run } from "../../model/loan.js";
 import type { FilePath } from "../../model/path.js";
 import { contentAt } from "../../model/record.js";
 import type { ListedPack, Manifest } from "../manifest/manifest.js";
+import { isPackDamage } from "../packs/failures.js";
 import { type LenderKeys, lenderKeysOf, type Packs } from "../packs/packs.js";
-import { isPackDamage } from "../store/archive.js";
 import { Layouts, type Place } from "../store/layouts.js";
 
 /** The one or two revisions of a change. */

@@ -2,8 +2,9 @@ import { type Content, sameBytes } from "../../model/content.js";
 import { inPlace, isLent, keyOf, type Loan, lengthOf, type RevisionId } from "../../model/loan.js";
 import { contentAt, type OperationRecord } from "../../model/record.js";
 import type { Store } from "../../storage/objects/store.js";
+import { isPackDamage } from "../packs/failures.js";
+import { externalOf } from "../packs/packed-change.js";
 import type { AddedBody } from "../packs/writer.js";
-import { externalOf, isPackDamage } from "../store/archive.js";
 import type { Layouts } from "../store/layouts.js";
 import type { NewPack } from "../writers/new-pack.js";
 

@@ -1,10 +1,10 @@
 import type { Content } from "../../model/content.js";
 import { isLent, keyOf, lengthOf, type RevisionId, type Run } from "../../model/loan.js";
 import type { FilePath } from "../../model/path.js";
+import { isPackDamage } from "../packs/failures.js";
 import { type BorrowedBody, isBorrowed, type PackedBody } from "../packs/pack.js";
 import type { Throttle } from "../packs/throttle.js";
 import type { AddedBody } from "../packs/writer.js";
-import { isPackDamage } from "../store/archive.js";
 import { type Layout, type Layouts, type Place, piecesIn } from "../store/layouts.js";
 import type { Bytes, NewPack } from "../writers/new-pack.js";
 import { differenceOf } from "./difference.js";

@@ -1,5 +1,5 @@
+import { isPackDamage } from "../packs/failures.js";
 import type { Packs } from "../packs/packs.js";
-import { isPackDamage } from "../store/archive.js";
 import type { Layout } from "../store/layouts.js";
 
 /** Tells whether all blocks of a layout are on the volume as they were written. It reads each block once. */

@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
+import { Emitter } from "../../model/emitter.js";
 import type { OperationId } from "../../model/operation.js";
 import { removeTree } from "../../storage/protocol/names.js";
 import { renameOnce } from "../../volume/repeats.js";
@@ -54,10 +55,10 @@ export class Manifests {
   private synced = "";
   /** Manifests up to this epoch are out of date. */
   private refused: { readonly epoch: number; readonly why: string } | undefined;
-  /** Called when a manifest shows that revisions were erased, before any caller gets that manifest. */
-  onErasure: () => void = () => undefined;
-  /** Called when a manifest shows a struck instant, before any caller gets that manifest. */
-  onInstant: (id: number) => void = () => undefined;
+  /** A manifest shows that revisions were erased. Listeners hear of it before any caller gets that manifest. */
+  readonly erased = new Emitter();
+  /** Likewise for a struck instant. */
+  readonly struck = new Emitter<[id: number]>();
 
   constructor(
     private readonly volume: Volume,
@@ -216,9 +217,9 @@ export class Manifests {
   private see(current: Current): Current {
     const before = this.seen;
     if (!before.name || numberOf(current.name) > numberOf(before.name)) this.seen = current;
-    if (this.seen.manifest.erasures !== before.manifest.erasures) this.onErasure();
+    if (this.seen.manifest.erasures !== before.manifest.erasures) this.erased.emit();
     const { instant } = this.seen.manifest;
-    if (instant?.struck) this.onInstant(instant.id);
+    if (instant?.struck) this.struck.emit(instant.id);
     return this.seen;
   }
 

@@ -3,10 +3,10 @@ import { crc32c } from "@node-rs/crc32";
 import { incarnationOf, isOperationId, type OperationId } from "../../model/operation.js";
 import { openFormat } from "../../storage/protocol/format.js";
 import type { Handle } from "../../volume/volume.js";
-import { BLOCK_HEADER_BYTES, BlockKind, unseal } from "./block.js";
+import { BLOCK_HEADER_BYTES, type Block, BlockKind, unseal } from "./block.js";
 import { readAt, sha256Of } from "./bytes.js";
+import type { PackDependencies } from "./dependencies.js";
 import { encodeHeader, HEADER_BYTES } from "./envelope.js";
-import type { Block, PackDependencies } from "./pack-file.js";
 import { entriesIn } from "./table.js";
 
 /** In the order of the file. */

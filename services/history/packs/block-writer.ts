@@ -2,12 +2,11 @@ import { create, toBinary } from "@bufbuild/protobuf";
 import { type PackBlock, PackBlockSchema, PackDirectorySchema } from "../../gen/safefile/storage/v1/pack_pb.js";
 import { freeBuffer } from "../../model/spent-buffers.js";
 import type { Handle } from "../../volume/volume.js";
-import { BlockKind, type Compressed, type Sealed, sealCompressed } from "./block.js";
+import { type Block, BlockKind, type Compressed, type Sealed, sealCompressed } from "./block.js";
 import { joined, sha256Of, xorOf } from "./bytes.js";
 import type { PackLocation } from "./entries.js";
 import { encodeTrailer } from "./envelope.js";
 import type { PackRef } from "./pack.js";
-import type { Block } from "./pack-file.js";
 import type { KeyRange } from "./table.js";
 import { giveUp, inline, type Work } from "./work.js";
 

@@ -5,6 +5,7 @@ import { constants, zstdCompressSync, zstdDecompressSync } from "node:zlib";
 import { crc32c } from "@node-rs/crc32";
 import { free, freeBuffer } from "../../model/spent-buffers.js";
 import { asBuffer, joined, sha256Of } from "./bytes.js";
+import type { KeyRange } from "./table.js";
 
 export enum BlockKind {
   contents = 1,
@@ -142,4 +143,16 @@ export function sumRanges(sealed: Sealed, cipher: Cipher, ranges: readonly numbe
     sums.push(crc32c(raw.subarray(ranges[at], ranges[at]! + ranges[at + 1]!)));
   if (raw.buffer !== sealed.stored.buffer) free(raw);
   return sums;
+}
+
+export interface Block extends KeyRange {
+  readonly number: number;
+  readonly kind: BlockKind;
+  readonly offset: number;
+  readonly length: number;
+  readonly sha256: Uint8Array;
+  /** In a head table: the earliest `dueMs` of its entries. */
+  readonly dueMs: number;
+  /** The number of its block of parity; 0 or undefined for none. */
+  readonly parity?: number;
 }

@@ -3,9 +3,10 @@ import { PackDirectorySchema } from "../../gen/safefile/storage/v1/pack_pb.js";
 import { freeBuffer } from "../../model/spent-buffers.js";
 import { untilFresh } from "../../volume/stale-names.js";
 import { codeOf, type Handle, type Name, type Volume } from "../../volume/volume.js";
-import { BlockKind, rawBytesOf, type Unreadable, unseal } from "./block.js";
+import { type Block, BlockKind, rawBytesOf, type Unreadable, unseal } from "./block.js";
 import { headersOf, isHeaderOf, walkBlocks } from "./block-walk.js";
 import { asBuffer, joined, readAt, sha256Of, xorOf } from "./bytes.js";
+import type { PackDependencies } from "./dependencies.js";
 import {
   decodeTrailer,
   HEADER_BYTES,
@@ -15,36 +16,14 @@ import {
   TRAILER_BYTES,
   type Trailer,
 } from "./envelope.js";
-import type { PackKey } from "./keys.js";
 import { PACKS_DIRECTORY, PackDamagedError, PackMissingError, type PackRef } from "./pack.js";
-import { asKey, type KeyRange } from "./table.js";
-import { giveUp, inline, type Work } from "./work.js";
+import { asKey } from "./table.js";
+import { giveUp, inline } from "./work.js";
 
 /** A block up to this size is decompressed in less time than the trip to a thread takes. */
 const INLINE_BYTES_MAX = 96 * 1024;
 /** The blocks of tables are no larger than this when they are stored. */
 const PIECE_BYTES_MAX = 32 * 1024;
-
-export interface PackDependencies {
-  readonly volume: Volume;
-  /** The first encrypts new packs. */
-  readonly keys: readonly PackKey[];
-  readonly work: Work;
-  /** Hears of damage that has cost nothing so far. */
-  readonly onDamage?: ((error: PackDamagedError) => void) | undefined;
-}
-
-export interface Block extends KeyRange {
-  readonly number: number;
-  readonly kind: BlockKind;
-  readonly offset: number;
-  readonly length: number;
-  readonly sha256: Uint8Array;
-  /** In a head table: the earliest `dueMs` of its entries. */
-  readonly dueMs: number;
-  /** The number of its block of parity; 0 or undefined for none. */
-  readonly parity?: number;
-}
 
 /** A pack whose directory was read and checked. It keeps no descriptor, so a removed pack frees its space at once. */
 export class PackFile {

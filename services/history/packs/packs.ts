@@ -9,9 +9,10 @@ import type { Period } from "../../storage/journal/packed.js";
 import { decodeOperation } from "../../storage/journal/record.js";
 import { decodeRevisionId } from "../../storage/journal/stored-loan.js";
 import type { Volume } from "../../volume/volume.js";
-import { BlockKind } from "./block.js";
+import { type Block, BlockKind } from "./block.js";
 import { joined } from "./bytes.js";
 import { Cache } from "./cache.js";
+import type { PackDependencies } from "./dependencies.js";
 import {
   decodeChange,
   decodePath,
@@ -32,7 +33,7 @@ import {
   type PackRef,
   type Piece,
 } from "./pack.js";
-import { type Block, type PackDependencies, PackFile } from "./pack-file.js";
+import { PackFile } from "./pack-file.js";
 import { stamped } from "./stamp.js";
 import { StoredPath } from "./stored-path.js";
 import { asKey, blocksWith, entriesIn, type KeyRange, type TableEntry } from "./table.js";
@@ -69,8 +70,6 @@ export interface ScanOptions {
 export class Packs implements PackDependencies {
   readonly keys: readonly PackKey[];
   readonly work: Work;
-  /** With it, a pack whose header, directory or trailer is damaged is opened from its other parts (I18). */
-  onDamage: ((error: PackDamagedError) => void) | undefined;
   private readonly files = new Cache<PackFile>(DIRECTORIES_BYTES_MAX, ({ blocks }) =>
     Math.min(DIRECTORIES_BYTES_MAX / 2, DIRECTORY_BYTES_MIN + blocks.length * DIRECTORY_ENTRY_BYTES),
   );
@@ -81,14 +80,16 @@ export class Packs implements PackDependencies {
   constructor(
     readonly volume: Volume,
     options: { readonly keys?: readonly PackKey[] | undefined; readonly work?: Work | undefined } = {},
+    /** With it, a pack whose header, directory or trailer is damaged is opened from its other parts (I18). */
+    readonly onDamage?: ((error: PackDamagedError) => void) | undefined,
   ) {
     this.keys = options.keys ?? [];
     this.work = options.work ?? inThread;
   }
 
   /** A reader with empty caches, which finds what is on the volume now. */
-  fresh(): Packs {
-    return new Packs(this.volume, this);
+  fresh(onDamage?: (error: PackDamagedError) => void): Packs {
+    return new Packs(this.volume, this, onDamage);
   }
 
   /** Drops the blocks of contents. Those of replaced packs may have purged bytes. */

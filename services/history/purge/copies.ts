@@ -2,8 +2,9 @@
 import { keyOf, type RevisionId } from "../../model/loan.js";
 import type { FilePath } from "../../model/path.js";
 import { contentAt } from "../../model/record.js";
+import { changeIn } from "../packs/packed-change.js";
 import { asKey } from "../packs/table.js";
-import { type Archive, changeIn } from "../store/archive.js";
+import type { Archive } from "../store/archive.js";
 import type { Named } from "./selection.js";
 
 /** Each pass reads the records of all packs. What lies further away is found by the purge of those on the way. */

@@ -7,10 +7,10 @@ import type { HistoryDependencies } from "../dependencies.js";
 import { needOf } from "../manifest/deleted.js";
 import { needsDeleted, snapshotsWith } from "../manifest/keeping.js";
 import type { Manifest } from "../manifest/manifest.js";
+import { changeIn } from "../packs/packed-change.js";
 import { asKey } from "../packs/table.js";
 import type { Throttle } from "../packs/throttle.js";
 import { type Expired, packedPath, protectionOf, tenuresOf } from "../retention/retention.js";
-import { changeIn } from "../store/archive.js";
 
 /** A purge has all that it names in memory. */
 const REVISIONS_MAX = 1_000_000;

@@ -1,6 +1,6 @@
 import type { HistoryDependencies } from "../dependencies.js";
 import type { ListedPack, Manifest } from "../manifest/manifest.js";
-import { isPackDamage } from "../store/archive.js";
+import { isPackDamage } from "../packs/failures.js";
 import type { Expired, Stretch } from "./retention.js";
 
 /**

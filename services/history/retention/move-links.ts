@@ -1,13 +1,15 @@
 /** What retention keeps so that the history of a moved file stays in one piece. */
-import type { MoveEnd } from "../../model/move.js";
+
 import type { OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
+import type { MoveEnd } from "../../model/record.js";
 import type { HeadEntry } from "../../storage/journal/packed.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import { type Manifest, packsOf } from "../manifest/manifest.js";
 import { expiredOf, type Policy } from "../manifest/policy.js";
+import { isPackDamage } from "../packs/failures.js";
+import { changeIn } from "../packs/packed-change.js";
 import type { Throttle } from "../packs/throttle.js";
-import { changeIn, isPackDamage } from "../store/archive.js";
 import { type Expired, packedPath, type Stretch } from "./retention.js";
 
 /** How many earlier names of a file are searched for a pin. */

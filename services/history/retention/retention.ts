@@ -7,9 +7,10 @@ import type { HistoryDependencies } from "../dependencies.js";
 import { isInSnapshot, type Reign } from "../manifest/keeping.js";
 import { type ListedPack, type Manifest, packsOf } from "../manifest/manifest.js";
 import type { Lifetime } from "../manifest/policy.js";
+import { fromPack, isPackDamage } from "../packs/failures.js";
 import type { CoveredRange, PackedPath } from "../packs/pack.js";
+import { joined } from "../packs/packed-change.js";
 import type { Throttle } from "../packs/throttle.js";
-import { fromPack, isPackDamage, joined } from "../store/archive.js";
 import { OvertakenError, rangeOf, sizeOf } from "../writers/new-pack.js";
 
 /** A packed change, or a range of removed ones. */

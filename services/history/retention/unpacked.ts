@@ -2,7 +2,7 @@ import { type FilePath, isWithin } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
 import type { Manifest } from "../manifest/manifest.js";
 import { expiredOf, policyOf } from "../manifest/policy.js";
-import { changeIn } from "../store/archive.js";
+import { changeIn } from "../packs/packed-change.js";
 import { rangeOf, sizeOf } from "../writers/new-pack.js";
 import { type Expired, protectionOf, tenuresOf } from "./retention.js";
 

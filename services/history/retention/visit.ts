@@ -3,7 +3,7 @@ import type { HistoryDependencies } from "../dependencies.js";
 import { dueMsOf, fromRow, type Row } from "../heads/entry.js";
 import { merged } from "../heads/merged.js";
 import type { ListedTable, Manifest } from "../manifest/manifest.js";
-import type { Block } from "../packs/pack-file.js";
+import type { Block } from "../packs/block.js";
 import { OvertakenError, successorOf } from "../writers/new-pack.js";
 import { newTable, publish, rowsOf } from "../writers/new-table.js";
 import { addTo, type RetentionPlan, sumOf, type Tallies } from "./plan.js";

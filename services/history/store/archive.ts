@@ -1,14 +1,13 @@
 import { LRUCache } from "lru-cache";
-import { BackupVersionError, VolumeUnavailableError } from "../../errors/index.js";
+import { BackupVersionError } from "../../errors/index.js";
 import { type Content, sameBytes } from "../../model/content.js";
 import type { IncarnationId, OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
-import type { OperationRecord, PathChange } from "../../model/record.js";
+import type { OperationRecord } from "../../model/record.js";
 import {
   type Gap,
   gapAt,
   type HeadEntry,
-  HistoryDamagedError,
   type Packed,
   type PackedReceipt,
   type Period,
@@ -18,15 +17,9 @@ import { ContentCorruptError, ownerOf, type PackedContents } from "../../storage
 import { HeadTables } from "../heads/head-tables.js";
 import { type ListedPack, type Manifest, newestFirst, packsOf } from "../manifest/manifest.js";
 import { type Manifests, numberOf } from "../manifest/manifests.js";
-import {
-  isBorrowed,
-  PackDamagedError,
-  type PackedBody,
-  type PackedChange,
-  PackMissingError,
-  PackRefusedError,
-  type Piece,
-} from "../packs/pack.js";
+import { firstOf, fromPack, ignorePackDamage, isPackDamage } from "../packs/failures.js";
+import { isBorrowed, type PackedBody, type PackedChange, type Piece } from "../packs/pack.js";
+import { changeIn, externalOf, joined, recordOf } from "../packs/packed-change.js";
 import type { Packs, ScanOptions } from "../packs/packs.js";
 import { isScattered, Layouts } from "./layouts.js";
 import { fromReceipt } from "./receipt.js";
@@ -34,49 +27,28 @@ import { RevisionAt } from "./revision-at.js";
 
 const GAPS_CACHED_MAX = 100_000;
 
-export const isPackDamage = (error: unknown): error is PackDamagedError | PackMissingError =>
-  error instanceof PackDamagedError || error instanceof PackMissingError;
-
-/** Maps a failure of a pack that the manifest names to the error for the rest of the service. */
-export function fromPack(error: unknown): unknown {
-  if (isPackDamage(error)) return new HistoryDamagedError(error.message, { cause: error });
-  if (!(error instanceof PackRefusedError)) return error;
-  const advice = "give all replicas the same packKeyFile and version";
-  return new VolumeUnavailableError(error, `This replica cannot read the history: ${error.message}.`, {}, advice);
-}
-
-function ignorePackDamage(error: unknown): undefined {
-  if (!isPackDamage(error)) throw fromPack(error);
-  return undefined;
-}
-
-export const changeIn = ({ record }: { readonly record: OperationRecord }): PathChange =>
-  record.changes[0] as PathChange;
-
-export const externalOf = ({ external }: PathChange): Content | undefined =>
-  external?.deleted === false ? external.content : undefined;
-
 /**
  * Reads records and contents from the packs that the manifest names. Compaction may replace a pack at any moment, so a
  * failure counts only if the packs are still the same afterwards (H6).
  */
 export class Archive implements Packed, PackedContents {
+  readonly packs: Packs;
   readonly tables: HeadTables;
   private readonly gaps = new LRUCache<string, readonly Gap[]>({
     maxSize: GAPS_CACHED_MAX,
     sizeCalculation: (gaps) => 4 + gaps.length,
   });
-  /** Hears of damage that was passed over (I18), maybe many times. */
-  onDamage: (error: unknown) => void = () => undefined;
   /** Hears the name of each pack in which a read has met damage, so that the mirror can replace it. */
   onSuspect: (pack: string) => void = () => undefined;
 
   constructor(
     readonly manifests: Manifests,
-    readonly packs: Packs,
+    packs: Packs,
+    /** Hears of damage that was passed over (I18), maybe many times. */
+    readonly onDamage: (error: unknown) => void = () => undefined,
   ) {
-    packs.onDamage = (error) => this.onDamage(fromPack(this.noted(error)));
-    this.tables = new HeadTables(manifests, packs);
+    this.packs = packs.fresh((error) => onDamage(fromPack(this.noted(error))));
+    this.tables = new HeadTables(manifests, this.packs);
   }
 
   private get known(): Manifest {
@@ -407,39 +379,4 @@ export class Archive implements Packed, PackedContents {
       }
     }
   }
-}
-
-/** The first answer of any pack. A pack that fails matters only if no other has the answer. */
-async function firstOf<T>(packs: readonly ListedPack[], ask: (pack: ListedPack) => Promise<T | undefined>) {
-  const failures: unknown[] = [];
-  for (const pack of packs) {
-    const found = await ask(pack).catch((error: unknown) => void failures.push(error));
-    if (found) return found;
-  }
-  if (failures.length > 0) throw failures[0];
-  return undefined;
-}
-
-/** Sorts ranges of revisions, and joins neighbours that are alike. */
-export function joined<T extends { readonly first: number; readonly last: number }>(
-  ranges: readonly T[],
-  isAlike: (left: T, right: T) => boolean,
-): T[] {
-  const all: T[] = [];
-  for (const range of ranges.toSorted((left, right) => left.first - right.first)) {
-    const before = all.at(-1);
-    if (before && before.last + 1 === range.first && isAlike(before, range))
-      all[all.length - 1] = { ...before, last: range.last };
-    else all.push(range);
-  }
-  return all;
-}
-
-/** The record of a packed change, with bodies that the store can read. */
-function recordOf({ record }: PackedChange): OperationRecord {
-  const change = changeIn({ record });
-  const { path, revision, content, external } = change;
-  const body = { object: `${record.operation}.0`, packed: { path, revision } };
-  const found = external?.deleted === false ? { ...external, content: { ...external.content, body } } : external;
-  return { ...record, changes: [{ ...change, content: content && { ...content, body }, external: found }] };
 }

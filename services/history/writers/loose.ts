@@ -9,7 +9,7 @@ import { ownerOf } from "../../storage/objects/store.js";
 import type { HistoryDependencies } from "../dependencies.js";
 import { type Manifest, packsOf } from "../manifest/manifest.js";
 import type { PackedBody, PackedChange } from "../packs/pack.js";
-import { externalOf } from "../store/archive.js";
+import { externalOf } from "../packs/packed-change.js";
 
 export const objectOf = (body: PackedBody): string | undefined => (Array.isArray(body) ? body[0]?.object : undefined);
 

@@ -7,8 +7,8 @@ import type { HeadTables } from "../heads/head-tables.js";
 import { dueMsAfter } from "../manifest/due.js";
 import type { Manifest } from "../manifest/manifest.js";
 import { policyOf } from "../manifest/policy.js";
+import { isPackDamage } from "../packs/failures.js";
 import type { Throttle } from "../packs/throttle.js";
-import { isPackDamage } from "../store/archive.js";
 
 /** The entries of `paths`. One that is lost with its table and its pack is left out, so that compaction goes on. */
 export async function headsOf(tables: HeadTables, manifest: Manifest, paths: Iterable<FilePath>, throttle: Throttle) {

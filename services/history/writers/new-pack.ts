@@ -17,11 +17,12 @@ import {
   type Times,
   widened,
 } from "../manifest/manifest.js";
+import { isPackDamage } from "../packs/failures.js";
 import { ContentMismatchError, type CoveredRange, type PackedChange } from "../packs/pack.js";
+import { changeIn, externalOf, joined } from "../packs/packed-change.js";
 import { asKey } from "../packs/table.js";
 import type { Throttle } from "../packs/throttle.js";
 import { type AddedBody, PackWriter } from "../packs/writer.js";
-import { changeIn, externalOf, isPackDamage, joined } from "../store/archive.js";
 import { assertKeys, PackKeyError } from "../store/locked-packs.js";
 import { outlineOf, toReceipt } from "../store/receipt.js";
 import { discard, newTable, publish, rowsOf } from "./new-table.js";

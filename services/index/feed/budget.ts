@@ -71,7 +71,7 @@ export class Budget {
     const state = await this.index.bounds.state();
     if (state.built !== built || !this.isOfOtherFormat(state) || !(await this.claim())) return;
     await this.index.invalidate();
-    this.index.onMissing();
+    this.index.missing.emit();
   }
 
   private async trim(signal: AbortSignal | undefined): Promise<void> {

@@ -1,14 +1,8 @@
-import type { Redis } from "ioredis";
 import { type FilePath, pathHash, problemOfPath } from "../../model/path.js";
 import type { OperationRecord, PathChange } from "../../model/record.js";
 import { BRIDGE, COVER, RELEASE, RELEASE_UNCHANGED, TEND } from "./bounds-scripts.js";
-import { CHUNK, type Script } from "./scripts.js";
-
-/** The connection of the index. Both calls throw INDEX_UNAVAILABLE. */
-export interface Line {
-  carryOut(script: Script, ...args: (string | number)[]): Promise<unknown>;
-  ask<T>(call: (redis: Redis, key: (name: string) => string) => Promise<T>): Promise<T>;
-}
+import type { Line } from "./line.js";
+import { CHUNK } from "./scripts.js";
 
 export interface IndexState {
   /** Names this build of the index; undefined while it is missing. */

@@ -1,17 +1,29 @@
 import { IndexUnavailableError } from "../../errors/index.js";
 import { batchesOf, eachOf } from "../../model/each.js";
-import type { OperationId } from "../../model/operation.js";
+import type { IncarnationId, OperationId } from "../../model/operation.js";
 import { ownedId, type RequestName } from "../../model/owned-id.js";
 import type { FilePath } from "../../model/path.js";
+import type { OperationRecord } from "../../model/record.js";
 import { HistoryDamagedError, type Packed } from "../../storage/journal/packed.js";
-import type { Announced } from "./bounds.js";
-import type { Index, Known } from "./index.js";
+import type { Announced, Bounds } from "./bounds.js";
+import type { Known } from "./look-ups.js";
 
 /** Receipts that are sorted by revision and indexed together. A replica has at most about as many waiting. */
 const RECEIPTS_MAX = 10_000;
 /** How often a step is repeated because compaction went on meanwhile. */
 const ATTEMPTS_MAX = 16;
 const PARALLEL = 8;
+
+/** `Index`, which also asks `Coverage` when Redis lacks the base of a change. */
+interface CoveredIndex {
+  readonly bounds: Bounds;
+  readonly connection: number;
+  lookUp(request: string, paths: readonly FilePath[]): Promise<Known>;
+  watermark(incarnation: IncarnationId): Promise<number>;
+  account(incarnation: IncarnationId, sequence: number, connection: number): Promise<void>;
+  reapply(records: readonly OperationRecord[]): Promise<void>;
+  applyPacked(receipts: readonly OperationRecord[]): Promise<void>;
+}
 
 /**
  * Lets a bounded index do without the packed history of a path (I5).
@@ -26,7 +38,7 @@ export class Coverage {
   private readonly repeated = new WeakMap<Known, Promise<Known>>();
 
   constructor(
-    private readonly index: Index,
+    private readonly index: CoveredIndex,
     private readonly packed: Packed,
   ) {}
 

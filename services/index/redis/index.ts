@@ -1,30 +1,21 @@
 import { Redis, type RedisOptions } from "ioredis";
-import { IndexUnavailableError, type RedisServer, redisServer } from "../../errors/index.js";
+import { IndexUnavailableError } from "../../errors/index.js";
+import { Emitter } from "../../model/emitter.js";
 import type { IncarnationId, OperationId } from "../../model/operation.js";
 import { byBytes, type FilePath, pathHash } from "../../model/path.js";
 import type { OperationRecord } from "../../model/record.js";
-import { Gathering } from "../../redis/gathering.js";
-import { reconnectToPrimary, Trouble } from "../../redis/trouble.js";
-import { NOTHING_PACKED, type Packed } from "../../storage/journal/packed.js";
-import { Bounds, type Line } from "./bounds.js";
+import type { Journals } from "../../storage/journal/journals.js";
+import { NOTHING_PACKED } from "../../storage/journal/packed.js";
+import { Bounds } from "./bounds.js";
 import { ChangesReader, ChangesTail, runOf } from "./changes.js";
 import { Coverage } from "./coverage.js";
 import { unpackOperation } from "./entry.js";
+import { Line } from "./line.js";
 import { type Known, LookUps } from "./look-ups.js";
 import { Pieces } from "./pieces.js";
 import { RecentRequests } from "./recent-requests.js";
 import { Roll } from "./roll.js";
-import {
-  ANNOUNCE,
-  CLAIM_REBUILD,
-  END_REBUILD,
-  FORGET,
-  LOOK_UP,
-  PATHS,
-  READY,
-  RENEW_REBUILD,
-  type Script,
-} from "./scripts.js";
+import { ANNOUNCE, CLAIM_REBUILD, END_REBUILD, FORGET, LOOK_UP, PATHS, READY, RENEW_REBUILD } from "./scripts.js";
 import { Untold } from "./untold.js";
 
 export type { Known } from "./look-ups.js";
@@ -35,8 +26,6 @@ export interface IndexLimits {
   /** About how many changes the log for watchers keeps. */
   readonly changesKeptMax: number;
 }
-
-const isMissingScript = (error: unknown): boolean => error instanceof Error && error.message.startsWith("NOSCRIPT");
 
 const DELETE_BATCH = 1000;
 /** Ends each heartbeat, and `ready`. Version 0.2.0 takes a value without it for one of version 0.1.0. */
@@ -71,95 +60,44 @@ const NO_WATERMARK = { incarnation: "", expected: 0, batch: 0, sequence: 0 };
  * indexed. An operation that commits on top of one that is not indexed yet has that one indexed first.
  */
 export class Index {
-  private readonly redis: Redis;
-  private readonly prefix: string;
-  private readonly gathering: Gathering;
-  private readonly lookUps = new LookUps((keys) => this.carryOut(LOOK_UP, ...keys) as Promise<(string | null)[]>);
-  private readonly server: RedisServer;
-  private readonly trouble: Trouble;
-  private connections = 0;
+  private readonly line: Line;
+  private readonly lookUps = new LookUps((keys) => this.line.carryOut(LOOK_UP, ...keys) as Promise<(string | null)[]>);
   /** The connection over which a rebuild of this replica has cleared the index. */
   private clearedOver: number | undefined;
-  private packed = NOTHING_PACKED;
-  private readonly line: Line = {
-    carryOut: (script, ...args) => this.carryOut(script, ...args),
-    ask: (call) => this.ask(() => call(this.redis, (name) => this.key(name))),
-  };
+  private journals: Journals | undefined;
+  /** A call has found the index missing, so a replica has to rebuild it. */
+  readonly missing = new Emitter();
   readonly recent = new RecentRequests();
-  readonly bounds = new Bounds(this.line);
+  readonly bounds: Bounds;
   coverage = new Coverage(this, NOTHING_PACKED);
-  /** Called when a change finds the index missing, so that a replica rebuilds it. */
-  onMissing: () => void = () => undefined;
-  /** Whether the volume has dropped the receipt of an operation. Redis may name its request id for longer than the term. */
-  hasExpired: (operation: OperationId) => Promise<boolean> = async () => false;
 
   constructor(
-    private readonly url: string,
+    url: string,
     volumeId: string,
     private readonly limits: IndexLimits,
-    private readonly onError: (error: Error) => void,
+    onError: (error: Error) => void,
     /** Simulations pass a Redis of their own. */
-    private readonly connect = (to: string, options: RedisOptions): Redis => new Redis(to, options),
+    connect = (to: string, options: RedisOptions): Redis => new Redis(to, options),
   ) {
-    this.prefix = `safefile:{${volumeId}}:`;
-    this.redis = this.open(limits.commandTimeoutMs);
-    this.server = redisServer(url);
-    this.gathering = new Gathering(this.redis);
-    this.trouble = new Trouble(this.server, this.redis, onError);
-    this.redis.on("connect", () => {
-      this.connections += 1;
-    });
+    this.line = new Line(url, volumeId, limits.commandTimeoutMs, onError, connect);
+    this.bounds = new Bounds(this.line);
   }
 
-  /** Names the packs that answer for what a bounded index lacks. */
-  restOn(packed: Packed): void {
-    this.packed = packed;
-    this.coverage = new Coverage(this, packed);
+  /** Names the history that answers for what a bounded index lacks. The index is opened first, to find the volume's id. */
+  restOn(journals: Journals): void {
+    this.journals = journals;
+    this.coverage = new Coverage(this, journals.packed);
   }
 
-  private open(commandTimeout: number): Redis {
-    return this.connect(this.url, {
-      commandTimeout,
-      enableOfflineQueue: false,
-      maxRetriesPerRequest: 0,
-      autoResendUnfulfilledCommands: false,
-      retryStrategy: (attempt) => Math.min(50 * attempt, 1000),
-      reconnectOnError: reconnectToPrimary(),
-    });
-  }
-
-  private key(name: string): string {
-    return this.prefix + name;
-  }
-
-  /** Runs `call`, and turns any failure of Redis into INDEX_UNAVAILABLE. */
-  private async ask<T>(call: () => Promise<T>): Promise<T> {
-    try {
-      return await call();
-    } catch (error) {
-      if (error instanceof IndexUnavailableError) throw error;
-      const failure = this.trouble.of(error);
-      this.trouble.tell(failure);
-      throw new IndexUnavailableError(failure);
-    }
-  }
-
-  private carryOut(script: Script, ...args: (string | number | Buffer)[]): Promise<unknown> {
-    this.gathering.begin();
-    return this.ask(async () => {
-      try {
-        return await this.redis.evalsha(script.sha1, 1, this.prefix, ...args);
-      } catch (error) {
-        if (!isMissingScript(error)) throw error;
-        return await this.redis.eval(script.text, 1, this.prefix, ...args);
-      }
-    });
+  /** Whether the volume has dropped the receipt of an operation. Redis may name its request id for longer than the term. */
+  private async hasExpired(operation: OperationId): Promise<boolean> {
+    // The caller reads the record next, and meets a failure then.
+    return (await this.journals?.receiptOf(operation).catch(() => undefined)) === "expired";
   }
 
   /** Resolves once Redis has answered. A replica waits for it when it starts. */
-  async connected(): Promise<void> {
-    if (this.redis.status === "ready") return;
-    await new Promise<void>((resolve) => this.redis.once("ready", resolve));
+  connected(): Promise<void> {
+    return this.line.connected();
   }
 
   /**
@@ -175,7 +113,7 @@ export class Index {
     this.recent.learn(known?.stamp);
     if (known?.earlier && (await this.hasExpired(known.earlier))) return { ...known, earlier: undefined };
     if (known) return known;
-    this.onMissing();
+    this.missing.emit();
     throw new IndexUnavailableError();
   }
 
@@ -192,12 +130,12 @@ export class Index {
 
   /** Whether the index is complete. The loss of a single key, by eviction or deletion, makes it incomplete. */
   async isReady(): Promise<boolean> {
-    return (await this.carryOut(READY)) !== null;
+    return (await this.line.carryOut(READY)) !== null;
   }
 
   /** Marks the index as incomplete, so that the next replica that looks rebuilds it. */
   async invalidate(): Promise<void> {
-    await this.ask(() => this.redis.del(this.key("ready")));
+    await this.line.ask((redis) => redis.del(this.line.key("ready")));
   }
 
   /**
@@ -229,17 +167,17 @@ export class Index {
     watermark: Watermark | undefined,
     bridges = true,
   ): Promise<number> {
-    const { connections } = this;
+    const { connections } = this.line;
     const pieces = new Pieces(records, this.limits.requestIdKeepMs);
     for (;;) {
       const { changes, args, isLast } = pieces.next();
       const { incarnation, expected, batch, sequence } = (isLast && watermark) || NO_WATERMARK;
-      const reply = await this.carryOut(ANNOUNCE, changesKeptMax, incarnation, expected, batch, sequence, ...args);
+      const reply = await this.line.carryOut(ANNOUNCE, changesKeptMax, incarnation, expected, batch, sequence, ...args);
       const [stands = -1, ...behind] = reply as number[];
       if (bridges && behind.length > 0) await this.coverage.bridge(behind.flatMap((at) => changes[at] ?? []));
       if (isLast) return stands;
       // After a reconnect, Redis may have restarted and lost what was just written.
-      if (this.connections !== connections) throw new IndexUnavailableError();
+      if (this.line.connections !== connections) throw new IndexUnavailableError();
     }
   }
 
@@ -248,42 +186,45 @@ export class Index {
   }
 
   get roll(): Roll {
-    return new Roll(this.prefix, (call) => this.ask(() => call(this.redis)));
+    return new Roll(this.line.prefix, (call) => this.line.ask(call));
   }
 
   /** Reads the log of changes without waiting. */
   get changes(): ChangesReader {
-    return new ChangesReader(this.redis, this.key("changes"), this.key("ready"), (call) => this.ask(call));
+    return new ChangesReader(this.line.redis, this.line.key("changes"), this.line.key("ready"), (call) =>
+      this.line.ask(call),
+    );
   }
 
   /** Reads the log of changes and can wait for more. It has a connection of its own, which the caller must close. */
   followChanges(waitMsMax: number): ChangesTail {
-    const redis = this.open(this.limits.commandTimeoutMs + waitMsMax);
-    new Trouble(this.server, redis, this.onError);
+    const redis = this.line.openAnother(this.limits.commandTimeoutMs + waitMsMax);
     // A command before the connection is open would fail, and be reported as a Redis that cannot be reached.
     const tried = new Promise((resolve) => redis.once("ready", resolve).once("close", resolve));
-    return new ChangesTail(redis, this.key("changes"), this.key("ready"), (call) => tried.then(() => this.ask(call)));
+    return new ChangesTail(redis, this.line.key("changes"), this.line.key("ready"), (call) =>
+      tried.then(() => this.line.ask(call)),
+    );
   }
 
   /** The newest revision of `path` up to which all revisions are indexed; 0 for none. */
   async indexedRevision(path: FilePath): Promise<number> {
-    const head = await this.ask(() => this.redis.hget(this.key(`f:${pathHash(path)}`), "h"));
+    const head = await this.line.ask((redis) => redis.hget(this.line.key(`f:${pathHash(path)}`), "h"));
     return Number.parseInt(head ?? "0", 10);
   }
 
   /** Names the period since the last start or failover of Redis. */
   async run(): Promise<string> {
-    return runOf(await this.ask(() => this.redis.info()));
+    return runOf(await this.line.ask((redis) => redis.info()));
   }
 
   /** The `run` in which the index was built; undefined while the index is missing. */
   async builtIn(): Promise<string | undefined> {
-    return (await this.ask(() => this.redis.get(this.key("ready"))))?.split("/")[1];
+    return (await this.line.ask((redis) => redis.get(this.line.key("ready"))))?.split("/")[1];
   }
 
   /** The number of the connection to Redis. After a reconnect, Redis may have lost recent writes. */
   get connection(): number {
-    return this.connections;
+    return this.line.connections;
   }
 
   /**
@@ -291,15 +232,16 @@ export class Index {
    * one, since Redis may have lost what was indexed over it.
    */
   async account(incarnation: IncarnationId, sequence: number, connection: number): Promise<void> {
-    if (this.connections !== connection) throw new IndexUnavailableError();
+    if (this.line.connections !== connection) throw new IndexUnavailableError();
     await this.apply([], { incarnation, expected: 0, batch: 0, sequence });
   }
 
   /** While a bounded index is missing, all that is packed counts as indexed: the rebuild sees to that. */
   async watermark(incarnation: IncarnationId): Promise<number> {
-    const read = async () => Number((await this.ask(() => this.redis.hget(this.key("watermarks"), incarnation))) ?? 0);
+    const read = async () =>
+      Number((await this.line.ask((redis) => redis.hget(this.line.key("watermarks"), incarnation))) ?? 0);
     const watermark = await read();
-    const mark = this.coverage.isBounded ? (this.packed.markOf(incarnation)?.at.sequence ?? 0) : 0;
+    const mark = this.coverage.isBounded ? (this.journals?.packed.markOf(incarnation)?.at.sequence ?? 0) : 0;
     if (watermark >= mark) return watermark;
     return (await this.isReady()) ? await read() : mark;
   }
@@ -308,8 +250,8 @@ export class Index {
   async revisions(path: FilePath, newest: number, count: number): Promise<Map<number, OperationId>> {
     const wanted = Array.from({ length: Math.min(count, newest) }, (_, back) => newest - back);
     if (wanted.length === 0) return new Map();
-    const key = this.key(`f:${pathHash(path)}`);
-    const packed = await this.ask(() => this.redis.hmgetBuffer(key, ...wanted.map(String)));
+    const key = this.line.key(`f:${pathHash(path)}`);
+    const packed = await this.line.ask((redis) => redis.hmgetBuffer(key, ...wanted.map(String)));
     const made = wanted.flatMap((revision, at) => {
       const bytes = packed[at];
       const operation = bytes && unpackOperation(bytes);
@@ -326,8 +268,8 @@ export class Index {
     // Redis sorts by bytes. In the order of JavaScript, `after` could pass for a path of the tree and lie before it.
     const from = Buffer.compare(Buffer.from(after), Buffer.from(prefix)) >= 0 ? `(${after}` : `[${prefix}`;
     const to = prefix === "" ? "+" : `[${prefix}\u{10ffff}`;
-    const found = (await this.carryOut(PATHS, from, to, count)) as FilePath[] | null;
-    if (!found) this.onMissing();
+    const found = (await this.line.carryOut(PATHS, from, to, count)) as FilePath[] | null;
+    if (!found) this.missing.emit();
     if (!found) throw new IndexUnavailableError();
     // After Redis: a path that has left it meanwhile was packed before.
     const packed = await this.coverage.packedPaths(prefix.replace(/\/$/, ""), after, count);
@@ -349,12 +291,12 @@ export class Index {
 
   /** Claims the rebuild for `ms`. Returns false when another replica has it. */
   async claimRebuild(claim: string, ms: number): Promise<boolean> {
-    return (await this.carryOut(CLAIM_REBUILD, claim, ms)) === 1;
+    return (await this.line.carryOut(CLAIM_REBUILD, claim, ms)) === 1;
   }
 
   /** Renews the claim. Returns false when it was lost, and with it everything written so far. */
   async renewRebuild(claim: string, ms: number): Promise<boolean> {
-    return (await this.carryOut(RENEW_REBUILD, claim, ms)) === 1;
+    return (await this.line.carryOut(RENEW_REBUILD, claim, ms)) === 1;
   }
 
   /**
@@ -364,11 +306,11 @@ export class Index {
   async endRebuild(claim: string): Promise<boolean> {
     const run = await this.run();
     // A restart or a failover may keep the claim, and lose what was written after it.
-    if ((this.clearedOver ?? this.connections) !== this.connections) {
+    if ((this.clearedOver ?? this.line.connections) !== this.line.connections) {
       await this.renewRebuild(claim, 0);
       return false;
     }
-    return (await this.carryOut(END_REBUILD, claim, `${claim}/${run}${LAYOUT_MARK}`)) === 1;
+    return (await this.line.carryOut(END_REBUILD, claim, `${claim}/${run}${LAYOUT_MARK}`)) === 1;
   }
 
   /**
@@ -376,16 +318,16 @@ export class Index {
    * keys may then belong to the rebuild of another replica.
    */
   async clear(claim: string): Promise<boolean> {
-    this.clearedOver = this.connections;
+    this.clearedOver = this.line.connections;
     const forget = async (...keys: string[]): Promise<boolean> =>
-      (await this.carryOut(FORGET, claim, Number(this.coverage.isBounded), ...keys)) === 1;
-    if (!(await forget(...["ready", "paths", "ages", "watermarks", "counts"].map((name) => this.key(name)))))
+      (await this.line.carryOut(FORGET, claim, Number(this.coverage.isBounded), ...keys)) === 1;
+    if (!(await forget(...["ready", "paths", "ages", "watermarks", "counts"].map((name) => this.line.key(name)))))
       return false;
     // The keys `r:` are request ids that version 0.1.0 has left.
     let cursor = "0";
     do {
-      const [next, keys] = await this.ask(() =>
-        this.redis.scan(cursor, "MATCH", `${this.prefix.replace(/[[\]{}*?]/g, "\\$&")}[fr]:*`, "COUNT", DELETE_BATCH),
+      const [next, keys] = await this.line.ask((redis) =>
+        redis.scan(cursor, "MATCH", `${this.line.prefix.replace(/[[\]{}*?]/g, "\\$&")}[fr]:*`, "COUNT", DELETE_BATCH),
       );
       if (keys.length > 0 && !(await forget(...keys))) return false;
       cursor = next;
@@ -395,16 +337,17 @@ export class Index {
 
   /** Writes the heartbeat of `incarnation`, which lasts for `ms`. */
   async beat(incarnation: IncarnationId, count: number, ms: number): Promise<void> {
-    await this.ask(() => this.redis.set(this.key(`alive:${incarnation}`), `${count}${LAYOUT_MARK}`, "PX", ms));
+    await this.line.ask((redis) =>
+      redis.set(this.line.key(`alive:${incarnation}`), `${count}${LAYOUT_MARK}`, "PX", ms),
+    );
   }
 
   async lastBeat(incarnation: IncarnationId): Promise<string | undefined> {
-    const beat = await this.ask(() => this.redis.get(this.key(`alive:${incarnation}`)));
+    const beat = await this.line.ask((redis) => redis.get(this.line.key(`alive:${incarnation}`)));
     return beat?.split(LAYOUT_MARK)[0];
   }
 
   close(): void {
-    this.redis.removeAllListeners("error").on("error", () => undefined);
-    this.redis.disconnect();
+    this.line.close();
   }
 }

@@ -1,4 +1,4 @@
-import type { Line } from "./bounds.js";
+import type { Line } from "./line.js";
 import { script } from "./scripts.js";
 
 /** Leaves out one number of the log of changes, which its readers take for a gap. */

@@ -1,4 +1,5 @@
 import type { ListedPack, Span } from "../../history/manifest/manifest.js";
+import { isPackDamage } from "../../history/packs/failures.js";
 import {
   type BorrowedBody,
   isBorrowed,
@@ -7,8 +8,8 @@ import {
   type PackRef,
 } from "../../history/packs/pack.js";
 import { refOf } from "../../history/packs/pack-file.js";
+import { changeIn } from "../../history/packs/packed-change.js";
 import type { Packs } from "../../history/packs/packs.js";
-import { changeIn, isPackDamage } from "../../history/store/archive.js";
 import { fromReceipt } from "../../history/store/receipt.js";
 import { objectOf } from "../../history/writers/loose.js";
 import { rangeOf, sizeOf } from "../../history/writers/new-pack.js";
@@ -60,10 +61,9 @@ export class PackReading {
     const ref = known ? { ...known, name } : await refOf(packs.volume, name).catch((error) => or(unproven, error));
     const reading = new PackReading(place, ref, known);
     // With a listener it salvages a damaged pack, as a replica does.
-    const salvaging = packs.fresh();
-    salvaging.onDamage = () => {
+    const salvaging = packs.fresh(() => {
       reading.isDamaged = true;
-    };
+    });
     await reading.read(salvaging, readsContents).catch((error: unknown) => {
       reading.isDamaged = or(true, error);
     });

@@ -1,7 +1,7 @@
+import { isPackDamage } from "../../history/packs/failures.js";
 import { isBorrowed, PACKS_DIRECTORY, type PackRef } from "../../history/packs/pack.js";
 import { refOf } from "../../history/packs/pack-file.js";
 import { asKey } from "../../history/packs/table.js";
-import { isPackDamage } from "../../history/store/archive.js";
 import type { Content } from "../../model/content.js";
 import { type FilePath, isBelow } from "../../model/path.js";
 import { objectNameOf, readHandle } from "../../storage/objects/store.js";
@@ -15,7 +15,7 @@ import {
   isUnreadable,
   matches,
   type RevisionContent,
-  type VerifyContext,
+  type VerifyScope,
 } from "./scope.js";
 
 export type ContentReader = () => AsyncIterable<Uint8Array>;
@@ -35,14 +35,14 @@ export class IntactCopies {
   private readonly places: Map<string, Map<string, ContentReader>>;
 
   private constructor(
-    private readonly scope: VerifyContext,
+    private readonly scope: VerifyScope,
     wanted: readonly RevisionContent[],
   ) {
     this.places = new Map(wanted.map(({ content }) => [asKey(content.sha256), new Map()]));
   }
 
   /** Reads all records of the store once, unless nothing is wanted. */
-  static async search(scope: VerifyContext, wanted: readonly RevisionContent[]): Promise<IntactCopies> {
+  static async search(scope: VerifyScope, wanted: readonly RevisionContent[]): Promise<IntactCopies> {
     const copies = new IntactCopies(scope, wanted);
     if (wanted.length === 0) return copies;
     await copies.searchJournals();

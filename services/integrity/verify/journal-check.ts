@@ -10,7 +10,8 @@ import { succeeded, unless } from "../../volume/volume.js";
 import { type ContentReader, IntactCopies } from "./copies.js";
 import { type Finding, FROM_BACKUP } from "./finding.js";
 import { type Hole, JournalScan } from "./journal-scan.js";
-import { bytesOf, GONE, heldBy, isUnreadable, matches, type RevisionContent, type VerifyContext } from "./scope.js";
+import type { VerifyContext } from "./loan-check.js";
+import { bytesOf, GONE, heldBy, isUnreadable, matches, type RevisionContent } from "./scope.js";
 
 /** How often a journal is read again until two passes agree. */
 const PASSES_MAX = 8;

@@ -1,12 +1,12 @@
 import { type IncarnationId, incarnationBytes, isIncarnationId } from "../../model/operation.js";
 import type { OperationRecord } from "../../model/record.js";
 import { decodeFrame, FRAME_HEADER_BYTES, type Frame, FrameType, frameBytesAt } from "../../storage/journal/frame.js";
-import type { Scanned } from "../../storage/journal/journals.js";
 import { JOURNAL_START, journalDirectory, type Mark, segmentName, segmentOf } from "../../storage/journal/position.js";
 import { decodeAbort, decodeOperation } from "../../storage/journal/record.js";
+import type { Scanned } from "../../storage/journal/scans.js";
 import { checkpointName } from "../../storage/protocol/names.js";
 import { type Handle, unless, type Volume } from "../../volume/volume.js";
-import { GONE, isUnreadable, type VerifyContext } from "./scope.js";
+import { GONE, isUnreadable, type VerifyScope } from "./scope.js";
 
 const WINDOW_BYTES = 256 * 1024;
 /** Where a frame has the id of its incarnation. */
@@ -24,8 +24,8 @@ export async function journalsOf(volume: Volume): Promise<IncarnationId[]> {
 }
 
 /** A repair has no journal of its own. */
-type ScanContext = Pick<VerifyContext, "volume" | "recordBytesMax" | "manifest" | "read"> &
-  Partial<Pick<VerifyContext, "incarnation" | "writer">>;
+type ScanContext = Pick<VerifyScope, "volume" | "recordBytesMax" | "manifest" | "read"> &
+  Partial<Pick<VerifyScope, "incarnation" | "writer">>;
 
 /** One pass over what is not packed of a journal. Unlike the service's readers, it goes on behind any damage. */
 export class JournalScan {

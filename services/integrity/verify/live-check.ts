@@ -7,7 +7,7 @@ import { isDamage, MissingRecordError } from "../../storage/protocol/heads.js";
 import { committedName } from "../../storage/protocol/names.js";
 import { codeOf, NotPlainError, unless } from "../../volume/volume.js";
 import type { Finding } from "./finding.js";
-import { bytesOf, GONE, isUnreadable, matches, type VerifyContext } from "./scope.js";
+import { bytesOf, GONE, isUnreadable, matches, type VerifyScope } from "./scope.js";
 
 /** What a path counts against the rate besides its bytes, for the calls that it takes. */
 const PATH_BYTES = 32 * 1024;
@@ -17,7 +17,7 @@ const PATH_BYTES = 32 * 1024;
  * show a journal that is gone.
  */
 export async function* checkBatons(
-  scope: VerifyContext,
+  scope: VerifyScope,
   shard: string,
   known: ReadonlyMap<PathHash, FilePath>,
 ): AsyncGenerator<Finding> {
@@ -34,7 +34,7 @@ export async function* checkBatons(
   }
 }
 
-async function* batonsBelow(scope: VerifyContext, shard: string): AsyncGenerator<Baton> {
+async function* batonsBelow(scope: VerifyScope, shard: string): AsyncGenerator<Baton> {
   const { volume, batons } = scope;
   if (!batons.cold.isOn) {
     for (const inner of await shardsIn(scope, shard)) yield* await batons.format2.allIn(inner);
@@ -48,19 +48,19 @@ async function* batonsBelow(scope: VerifyContext, shard: string): AsyncGenerator
 }
 
 /** Finds the batons that are lost, and makes them anew. Their paths would seem to end at an older revision. */
-export async function* checkLostBatons({ lostBatons, dryRun }: VerifyContext): AsyncGenerator<Finding> {
+export async function* checkLostBatons({ lostBatons, dryRun }: VerifyScope): AsyncGenerator<Finding> {
   for (const path of await lostBatons.mend({ dryRun })) {
     const message = `The baton of this file was missing.${dryRun ? "" : " It was made anew from the journals."}`;
     yield { problem: "MISSING", path, repaired: !dryRun, message };
   }
 }
 
-export async function shardsIn({ volume }: VerifyContext, directory: string): Promise<string[]> {
+export async function shardsIn({ volume }: VerifyScope, directory: string): Promise<string[]> {
   const names = (await volume.list(volume.control(directory))) ?? [];
   return names.filter((name) => /^[0-9a-f]{2}$/.test(name)).map((name) => `${directory}/${name}`);
 }
 
-async function pathOf({ journals }: VerifyContext, { hash, last }: Baton): Promise<FilePath | undefined> {
+async function pathOf({ journals }: VerifyScope, { hash, last }: Baton): Promise<FilePath | undefined> {
   const record = await journals.find(last).catch((error: unknown) => {
     if (!isDamage(error) && !isUnreadable(error) && codeOf(error) !== "ENOENT") throw error;
   });
@@ -68,7 +68,7 @@ async function pathOf({ journals }: VerifyContext, { hash, last }: Baton): Promi
 }
 
 /** Compares the bytes of a live file with its newest revision. It never changes the file. */
-export async function* checkLive(scope: VerifyContext, path: FilePath): AsyncGenerator<Finding> {
+export async function* checkLive(scope: VerifyScope, path: FilePath): AsyncGenerator<Finding> {
   await scope.throttle.spend(PATH_BYTES);
   try {
     const head = await scope.revisions.head(path);
@@ -108,7 +108,7 @@ const DAMAGED: Finding = {
 };
 
 async function differenceOf(
-  scope: VerifyContext,
+  scope: VerifyScope,
   { path, content, inode, mtimeNs }: PathChange,
 ): Promise<Finding | undefined> {
   const removed = content && differs("Another program has removed the file, or put something else in its place.");

@@ -7,7 +7,12 @@ import { RevisionRemovedError } from "../../read/query/removed.js";
 import { ContentCorruptError } from "../../storage/objects/store.js";
 import { isDamage } from "../../storage/protocol/heads.js";
 import type { Finding } from "./finding.js";
-import { isUnreadable, type VerifyContext } from "./scope.js";
+import { isUnreadable, type VerifyScope } from "./scope.js";
+
+/** What the checks of one verification share. */
+export interface VerifyContext extends VerifyScope {
+  readonly loans: LoanCheck;
+}
 
 /** Checks the revisions that borrow, since damage to a lender reaches them. */
 export class LoanCheck {
@@ -17,7 +22,7 @@ export class LoanCheck {
   private soundness: Soundness;
   private layouts: Layouts | undefined;
 
-  constructor(private readonly scope: Omit<VerifyContext, "loans">) {
+  constructor(private readonly scope: VerifyScope) {
     this.soundness = new Soundness(scope.history.packs.fresh(), scope.read);
   }
 

@@ -1,5 +1,6 @@
 import { isRefusal } from "../../errors/index.js";
 import { BlockKind } from "../../history/packs/block.js";
+import { isPackDamage } from "../../history/packs/failures.js";
 import {
   isBorrowed,
   PACKS_DIRECTORY,
@@ -10,12 +11,12 @@ import {
   type PackRef,
 } from "../../history/packs/pack.js";
 import type { Packs } from "../../history/packs/packs.js";
-import { isPackDamage } from "../../history/store/archive.js";
 import { type FilePath, isWithin } from "../../model/path.js";
 import { codeOf } from "../../volume/volume.js";
 import { IntactCopies } from "./copies.js";
 import { type Finding, FROM_BACKUP } from "./finding.js";
-import { heldIn, isUnreadable, matches, type RevisionContent, type VerifyContext } from "./scope.js";
+import type { VerifyContext } from "./loan-check.js";
+import { heldIn, isUnreadable, matches, type RevisionContent } from "./scope.js";
 
 interface Damage {
   /** What is wrong with the file, by offset. */

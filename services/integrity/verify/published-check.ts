@@ -6,10 +6,10 @@ import { isDamage } from "../../storage/protocol/heads.js";
 import { namesIn } from "../../storage/protocol/names.js";
 import { UnpublishedError } from "../../storage/protocol/unpublished.js";
 import type { Finding } from "./finding.js";
-import type { VerifyContext } from "./scope.js";
+import type { VerifyScope } from "./scope.js";
 
 /** Finds committed changes that their live paths do not show. Like a read of such a path, it first tries to publish them. */
-export async function* checkPublished({ volume, resolver, tree }: VerifyContext): AsyncGenerator<Finding> {
+export async function* checkPublished({ volume, resolver, tree }: VerifyScope): AsyncGenerator<Finding> {
   for (const operation of (await namesIn(volume, "committed")).filter(isOperationId)) {
     try {
       await resolver.finish(operation);

@@ -15,7 +15,6 @@ import type { Incarnation } from "../../storage/protocol/incarnation.js";
 import type { Resolver } from "../../storage/protocol/resolver.js";
 import type { LostBatons } from "../../storage/recovery/lost-batons.js";
 import { codeOf, type Name, type Volume } from "../../volume/volume.js";
-import type { LoanCheck } from "./loan-check.js";
 
 /** What a verification works on. */
 export interface VerifyDependencies {
@@ -31,15 +30,14 @@ export interface VerifyDependencies {
   readonly store: Store;
 }
 
-/** What the checks of one verification share. */
-export interface VerifyContext extends VerifyDependencies {
+/** What one verification reads, and at which rate. */
+export interface VerifyScope extends VerifyDependencies {
   readonly recordBytesMax: number;
   /** A file or a tree; "" is the whole store. */
   readonly tree: FilePath | "";
   readonly dryRun: boolean;
   readonly signal: AbortSignal;
   readonly throttle: Throttle;
-  readonly loans: LoanCheck;
   manifest(): Promise<Manifest>;
   /** Counts bytes as read, and waits as the rate demands. */
   read(sizeBytes: number): Promise<void>;
@@ -82,7 +80,7 @@ export async function* bytesOf(volume: Volume, name: Name): AsyncGenerator<Uint8
 
 /** Whether `bytes` are those of `content`. */
 export async function matches(
-  scope: VerifyContext,
+  scope: VerifyScope,
   content: Content,
   bytes: AsyncIterable<Uint8Array>,
 ): Promise<boolean> {

@@ -1,16 +1,17 @@
+import { isPackDamage } from "../../history/packs/failures.js";
 import type { PackedPath } from "../../history/packs/pack.js";
-import { changeIn, isPackDamage } from "../../history/store/archive.js";
+import { changeIn } from "../../history/packs/packed-change.js";
 import { type FilePath, isWithin } from "../../model/path.js";
 import type { Snapshot } from "../../model/snapshot.js";
 import { ignoreDamage } from "../../storage/protocol/heads.js";
 import type { Finding } from "./finding.js";
-import type { VerifyContext } from "./scope.js";
+import type { VerifyScope } from "./scope.js";
 
 /** A finding names this many snapshots. */
 const NAMED_MAX = 5;
 
 /** Finds the revisions that a snapshot names and that were removed. The checks of the packs read all others. */
-export async function* checkSnapshots(scope: VerifyContext): AsyncGenerator<Finding> {
+export async function* checkSnapshots(scope: VerifyScope): AsyncGenerator<Finding> {
   const { packs, snapshots } = await scope.manifest();
   // The check of its pack reports damage, and a pack that was replaced meanwhile hands its gaps on.
   const scan = { throttle: scope.throttle, onDamage: () => undefined };
@@ -24,7 +25,7 @@ export async function* checkSnapshots(scope: VerifyContext): AsyncGenerator<Find
 }
 
 /** Generations never fall along the changes of a path (H12). So if any snapshot lies in a gap, the first since its start does. */
-async function* checkGaps(scope: VerifyContext, { path, ranges, changes }: PackedPath): AsyncGenerator<Finding> {
+async function* checkGaps(scope: VerifyScope, { path, ranges, changes }: PackedPath): AsyncGenerator<Finding> {
   const { snapshots = [] } = scope.history.manifests.known.manifest;
   const nextGenerations = new Map(changes.map((each) => [changeIn(each).baseRevision, each.generation ?? 0]));
   /** By generation. Merges interleave the changes of a path, so many gaps lie before one snapshot. */
@@ -49,7 +50,7 @@ async function* checkGaps(scope: VerifyContext, { path, ranges, changes }: Packe
 }
 
 /** Adds to the finding of a damaged revision which snapshots it concerns. */
-export async function withSnapshots(scope: VerifyContext, finding: Finding): Promise<Finding> {
+export async function withSnapshots(scope: VerifyScope, finding: Finding): Promise<Finding> {
   const { path, revision, repaired, problem, message } = finding;
   if (!path || !revision || repaired || problem === "LIVE_DIFFERS") return finding;
   const names = await namesWith(scope, path as FilePath, revision).catch(ignoreDamage);
@@ -57,7 +58,7 @@ export async function withSnapshots(scope: VerifyContext, finding: Finding): Pro
 }
 
 /** The snapshots in which `path` has that revision, in words; "" for none. */
-async function namesWith(scope: VerifyContext, path: FilePath, revision: number): Promise<string> {
+async function namesWith(scope: VerifyScope, path: FilePath, revision: number): Promise<string> {
   const { snapshots = [] } = scope.history.manifests.known.manifest;
   const own = snapshots.filter((each) => isWithin(path, each.path));
   const revisionIn = ({ generation }: Snapshot) => scope.journals.packed.revisionAt(path, generation);

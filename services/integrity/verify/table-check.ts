@@ -6,10 +6,10 @@ import { PACKS_DIRECTORY, PackDamagedError, PackMissingError } from "../../histo
 import { HistoryDamagedError } from "../../storage/journal/packed.js";
 import { codeOf } from "../../volume/volume.js";
 import type { Finding } from "./finding.js";
-import { isUnreadable, type VerifyContext } from "./scope.js";
+import { isUnreadable, type VerifyScope } from "./scope.js";
 
 /** Checks the blocks of a head table against their digests. The tables are built anew if one is damaged. */
-export async function* checkTable(scope: VerifyContext, table: ListedTable): AsyncGenerator<Finding> {
+export async function* checkTable(scope: VerifyScope, table: ListedTable): AsyncGenerator<Finding> {
   const error = await new TableReader(scope.history.packs.fresh()).check(table, scope.read).catch((error: unknown) => {
     if (isUnreadable(error)) return new PackDamagedError(table.name, 0, `the volume answers ${codeOf(error)}`);
     if (!isTableDamage(error)) throw error;

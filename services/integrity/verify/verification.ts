@@ -1,7 +1,7 @@
 import { ManifestLostError } from "../../history/manifest/witness.js";
+import { fromPack } from "../../history/packs/failures.js";
 import { PACKS_DIRECTORY, PackRefusedError } from "../../history/packs/pack.js";
 import { Throttle } from "../../history/packs/throttle.js";
-import { fromPack } from "../../history/store/archive.js";
 import { type FilePath, isWithin, type PathHash, pathHash } from "../../model/path.js";
 import { HistoryDamagedError } from "../../storage/journal/packed.js";
 import { journalDirectory } from "../../storage/journal/position.js";
@@ -10,10 +10,10 @@ import type { Finding } from "./finding.js";
 import { checkJournal } from "./journal-check.js";
 import { journalsOf } from "./journal-scan.js";
 import { checkBatons, checkLive, checkLostBatons, shardsIn } from "./live-check.js";
-import { LoanCheck } from "./loan-check.js";
+import { LoanCheck, type VerifyContext } from "./loan-check.js";
 import { checkPack } from "./pack-check.js";
 import { checkPublished } from "./published-check.js";
-import type { VerifyContext, VerifyDependencies } from "./scope.js";
+import type { VerifyDependencies } from "./scope.js";
 import { checkSnapshots, withSnapshots } from "./snapshot-check.js";
 import { checkTable } from "./table-check.js";
 

@@ -3,30 +3,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { OverloadedError } from "../../errors/index.js";
 import type { Leases } from "../leases/leases.js";
 import type { LockRow } from "../leases/server.js";
+import type { LockEvent } from "./event.js";
 import type { LockRecord } from "./record.js";
 import type { LockRecords } from "./records.js";
 import { Tracker } from "./tracker.js";
-
-export type LockEventKind =
-  | "HELD"
-  | "ACQUIRED"
-  | "RELEASED"
-  | "EXPIRED"
-  | "BROKEN"
-  | "WAIT_STARTED"
-  | "WAIT_ENDED"
-  | "DEADLOCK"
-  | "GAP"
-  | "HEARTBEAT";
-
-/** A change of a lock or lease, or of a request that waits for one. */
-export interface LockEvent {
-  readonly kind: LockEventKind;
-  readonly line?: LockRow;
-  readonly reason?: string;
-  /** The parties of a deadlock cycle. The first one gave way. */
-  readonly parties?: readonly string[];
-}
 
 export interface LockFeedLimits {
   readonly lockWatchesMax: number;

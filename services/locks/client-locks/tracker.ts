@@ -1,7 +1,7 @@
 import type { LeaseId } from "../../model/operation.js";
 import type { Quorum } from "../leases/quorum.js";
 import { type EventListener, type LockRow, type LockServer, parseRow } from "../leases/server.js";
-import type { LockEvent } from "./feed.js";
+import type { LockEvent } from "./event.js";
 import type { LockRecords } from "./records.js";
 import { everyone } from "./seen.js";
 

@@ -3,7 +3,8 @@ import { LockDeadlockError, LockUnavailableError } from "../../errors/index.js";
 import type { LeaseId } from "../../model/operation.js";
 import type { Leases } from "../leases/leases.js";
 import { listAll } from "../leases/view.js";
-import { type DeadlockCycle, type WaitGraph, waitGraph } from "./graph.js";
+import type { DeadlockCycle } from "./cycles.js";
+import { type WaitGraph, waitGraph } from "./graph.js";
 
 export interface DeadlockLimits {
   /** Shorter waits are not examined, since most end by themselves. */

@@ -1,47 +1,7 @@
 import type { LeaseId } from "../../model/operation.js";
-import type { Owner } from "../leases/entry.js";
 import type { LockRow } from "../leases/server.js";
-import type { Target } from "../leases/target.js";
 import { Blockers, type Blocking } from "./blockers.js";
-import { compare, cyclesOf } from "./cycles.js";
-
-/** Entries that count as one in the wait graph, because what one of them holds stays held while another waits. */
-export interface Party {
-  /** `owner.party`; without one, that of the lease under which the entry acts, or else the entry's own id. */
-  readonly id: string;
-  /** The owner of its earliest entry. */
-  readonly owner: Owner;
-  /** The highest priority among its entries. */
-  readonly priority: number;
-  /** When its earliest entry began to wait; milliseconds since 1970. */
-  readonly sinceMs: number;
-}
-
-/** One party waits for another. */
-export interface Edge {
-  readonly waiter: string;
-  readonly holder: string;
-  /** The request that waits. */
-  readonly entry: LeaseId;
-  /** The target of that request which is blocked. */
-  readonly target: Target;
-  /** Whether the other party holds the lease. If not, it waits ahead in the queue. */
-  readonly isHeld: boolean;
-  /** When the request began. */
-  readonly sinceMs: number;
-}
-
-/** A deadlock cycle: no party in it can go on until one gives way. */
-export interface DeadlockCycle {
-  /** Each waits for the next, and the last for the first. Begins with the smallest id. */
-  readonly parties: readonly string[];
-  /** The reason for each of these waits, in the same order. */
-  readonly waits: readonly Edge[];
-  /** The party that gives way: the youngest of the lowest priority, or one that gives way in another cycle. */
-  readonly victim: string;
-  /** The victim's requests that must end to break the cycle. */
-  readonly entries: readonly LeaseId[];
-}
+import { compare, cyclesOf, type DeadlockCycle, type Edge, type Party } from "./cycles.js";
 
 export interface WaitGraph {
   /** Every party that waits or is waited for, sorted by id. */

@@ -2,7 +2,7 @@ import type { Lock } from "redlock";
 import { LockLostError } from "../../errors/index.js";
 import type { OperationId } from "../../model/operation.js";
 import type { LockEntry, Owner } from "./entry.js";
-import type { PathLease } from "./path-queues.js";
+import type { PathLease } from "./path-lease.js";
 import type { Quorum } from "./quorum.js";
 import type { Waiter } from "./waiter.js";
 

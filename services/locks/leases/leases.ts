@@ -1,28 +1,27 @@
-import { randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Redis, type RedisOptions } from "ioredis";
-import { ArgumentInvalidError, LockLostError, LockUnavailableError, redisFailureIn } from "../../errors/index.js";
+import { LockLostError, LockUnavailableError, redisFailureIn } from "../../errors/index.js";
 import type { LeaseId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
-import { isKeptTreeLease, isPathLease, type LockEntry, type Owner, soloPath } from "./entry.js";
+import { isKeptTreeLease, isPathLease, soloPath } from "./entry.js";
 import { GrantedLease } from "./granted-lease.js";
 import { alonePaths, jointLease, NotLentError } from "./joint-lease.js";
 import { KeptTreeLease } from "./kept-tree-lease.js";
 import { KeptTrees } from "./kept-trees.js";
 import { type LeaseLimits, queueMs } from "./lease-limits.js";
-import { type PathLease, PathQueues } from "./path-queues.js";
+import { NewEntries } from "./new-entries.js";
+import type { PathLease } from "./path-lease.js";
+import { PathQueues } from "./path-queues.js";
 import { type Granted, Quorum } from "./quorum.js";
 import type { HeldLease, LeaseRequest } from "./request.js";
 import { LockServer, type Safety } from "./server.js";
-import { normalised, pathTarget, subtreeTarget } from "./target.js";
+import { pathTarget } from "./target.js";
 import { endReason, timeoutOf } from "./wait-ends.js";
 import { Waiter, type Waiting } from "./waiter.js";
 
 export type { HeldLease, LeaseRequest };
 
-const NOBODY = { party: "", name: "", operation: "", traceId: "", spanId: "", isClientLock: false, priority: 0 };
 const SETTLE_STEP_MS = 5;
-const CLOCK_STEP_US = 1_000_000;
 /** With more requests than this in the servers' queues, each asks again less often, so that the load stays the same. */
 const ASKERS_MAX = 20;
 /**
@@ -41,15 +40,9 @@ export class Leases {
   readonly quorum: Quorum;
   private readonly waiters = new Map<LeaseId, Waiter>();
   private readonly held = new Map<LeaseId, GrantedLease>();
+  private readonly entries: NewEntries;
   private readonly queues: PathQueues;
   private readonly trees: KeptTrees;
-  /**
-   * Begins the ids of this replica's requests, also before it has an incarnation. In hex, because people type the ids
-   * of locks and a leading dash would read as an option.
-   */
-  private readonly nonce = randomBytes(9).toString("hex");
-  private requests = 0;
-  private arrivedUs = 0;
   /** How many requests are in the lock servers' queues. */
   private askers = 0;
   /** The incarnation that listings show as the owner. */
@@ -81,6 +74,7 @@ export class Leases {
     };
     const servers = urls.map((url) => new LockServer(url, volumeId, limits, own, listener, onError, connect));
     this.quorum = new Quorum(servers, limits.leaseMs);
+    this.entries = new NewEntries(this.quorum, limits.agingMs);
     this.queues = new PathQueues(limits.leaseKeepMs, limits.leasesKeptMax, (held) => this.giveBack(held));
     this.trees = new KeptTrees(
       (tree) =>
@@ -88,7 +82,7 @@ export class Leases {
           tree,
           this.quorum,
           limits,
-          (lent) => this.ownEntry(tree, lent),
+          (lent) => this.entries.ownEntry(tree, this.incarnation, lent),
           (loan) => this.queues.lose(loan.path, loan),
           () => {
             for (const waiter of this.waiters.values()) if (waiter.isLentOnly) waiter.wake();
@@ -124,7 +118,7 @@ export class Leases {
     const several = request.isShortLived ? alonePaths(request) : undefined;
     const endMs = performance.now() + request.waitMs;
     // One rank for all attempts, so that the request keeps its place in the queue.
-    const rank = this.rankOf(request);
+    const rank = this.entries.rankOf(request);
     const borrowed = several && (await this.trees.ready(several)) && (await this.borrow(several, request, rank, endMs));
     if (borrowed) return borrowed;
     const waitMs = several ? Math.max(0, endMs - performance.now()) : request.waitMs;
@@ -132,7 +126,7 @@ export class Leases {
   }
 
   private async acquireOne(request: LeaseRequest, rank: number, isLentOnly: boolean): Promise<HeldLease> {
-    const entry = this.entryOf(request, rank);
+    const entry = this.entries.entryOf(request, rank, this.incarnation);
     const waiter = new Waiter(entry, this.quorum.majority, request.isShortLived ?? false, isLentOnly);
     const path = soloPath(entry);
     this.waiters.set(entry.id, waiter);
@@ -170,46 +164,6 @@ export class Leases {
       if (error instanceof NotLentError) return undefined;
       throw error;
     }
-  }
-
-  private rankOf({ owner, under = "" }: LeaseRequest): number {
-    return under === "" ? Math.max(1, this.arrivalUs() - owner.priority * this.limits.agingMs * 1000) : 1;
-  }
-
-  private entryOf({ targets, owner, under = "" }: LeaseRequest, rank: number): LockEntry {
-    const full = { ...owner, incarnation: this.incarnation, sinceMs: Date.now() };
-    const sorted = normalised(targets);
-    if (sorted.length === 0) throw new ArgumentInvalidError({ field: "targets", problem: "none are given" });
-    const isSolo = soloPath({ targets: sorted, under, owner: full }) !== undefined;
-    return { id: this.newId(isSolo ? "p" : ""), targets: sorted, rank, under, owner: full };
-  }
-
-  /**
-   * The entry of a lease for the replica itself: on a tree; or, with `lent`, on one path of it that a running
-   * change already uses. That one has the lowest rank, since no waiter may go before it.
-   */
-  private ownEntry(tree: FilePath | "", lent?: { readonly path: FilePath; readonly owner: Owner }): LockEntry {
-    const owner = lent?.owner ?? { ...NOBODY, incarnation: this.incarnation, sinceMs: Date.now() };
-    const id = this.newId(lent ? "p" : "v");
-    const targets = [lent ? pathTarget(lent.path) : subtreeTarget(tree)];
-    return { id, targets, rank: lent ? 1 : this.arrivalUs(), under: "", owner };
-  }
-
-  /** `kind` makes the id tell `areCompatible` what the lease is for. */
-  private newId(kind: "" | "p" | "v"): LeaseId {
-    this.requests += 1;
-    return `${this.nonce}.${kind}${this.requests}` as LeaseId;
-  }
-
-  /**
-   * The arrival of a request by the lock servers' clock. Each is later than the one before, though the estimate of that
-   * clock moves a little. A jump back by more than a second means that the clock was set, and is followed.
-   */
-  private arrivalUs(): number {
-    const nowUs = this.quorum.nowUs();
-    const isSetBack = nowUs < this.arrivedUs - CLOCK_STEP_US;
-    this.arrivedUs = isSetBack ? nowUs : Math.max(nowUs, this.arrivedUs + 1);
-    return this.arrivedUs;
   }
 
   private async wait(waiter: Waiter, path: FilePath | undefined, request: LeaseRequest): Promise<HeldLease> {

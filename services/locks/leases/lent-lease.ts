@@ -3,9 +3,16 @@ import type { OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import type { LockEntry, Owner } from "./entry.js";
 import type { GrantedLease } from "./granted-lease.js";
-import type { KeptTreeLease } from "./kept-tree-lease.js";
-import type { PathLease } from "./path-queues.js";
+import type { PathLease } from "./path-lease.js";
 import type { Waiter } from "./waiter.js";
+
+/** The `KeptTreeLease` that has lent a path. */
+interface Lender {
+  lastOperationOf(path: FilePath): OperationId | undefined;
+  noteOperation(path: FilePath, operation: OperationId | undefined): void;
+  isLending(whole: GrantedLease): boolean;
+  takeBack(lent: LentLease): void;
+}
 
 /** One path of the replica's lease on the whole volume, lent to one operation after the other. */
 export class LentLease implements PathLease {
@@ -16,7 +23,7 @@ export class LentLease implements PathLease {
   constructor(
     readonly path: FilePath,
     private readonly whole: GrantedLease,
-    private readonly from: KeptTreeLease,
+    private readonly from: Lender,
   ) {}
 
   private get held(): GrantedLease {

@@ -1,28 +1,8 @@
-import type { OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
-import type { LockEntry, Owner } from "./entry.js";
+import type { LockEntry } from "./entry.js";
+import type { PathLease } from "./path-lease.js";
 import { conflict, pathTarget } from "./target.js";
 import type { Waiter } from "./waiter.js";
-
-/** A lease on one path, granted for it or lent from the volume's, for one operation of this replica after the other. */
-export interface PathLease {
-  readonly entry: LockEntry;
-  readonly lost: AbortSignal;
-  /** How long it may still be relied on. */
-  readonly remainingMs: number;
-  /** The last change of the path that was committed under it. */
-  lastOperation: OperationId | undefined;
-  /** The owner of the operation that uses it, or used it last. */
-  user: Owner | undefined;
-  /** Whether to keep it, unused, for the next operation. */
-  readonly mayBeKept: boolean;
-  /** Whether small changes here still go before all requests at other replicas. */
-  readonly isInTurn?: boolean;
-  /** Whether `waiter` goes before all requests at other replicas. */
-  mayPassTo(waiter: Waiter): boolean;
-  release(): Promise<boolean>;
-  leave(): Promise<void>;
-}
 
 /** One path: the operations of this replica that wait for it, by rank, and the lease on it if this replica has one. */
 interface PathQueue {

@@ -1,5 +1,5 @@
 import type { LockEntry, Owner } from "./entry.js";
-import type { PathLease } from "./path-queues.js";
+import type { PathLease } from "./path-lease.js";
 import type { LockServer } from "./server.js";
 
 /** How long to wait for the other servers after the first one said that the request may be first. */

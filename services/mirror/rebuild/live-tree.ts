@@ -1,7 +1,9 @@
 import { hash } from "node:crypto";
 import type { ListedPack } from "../../history/manifest/manifest.js";
+import { isPackDamage } from "../../history/packs/failures.js";
 import { isBorrowed, PackDamagedError, type PackedBody, type Piece } from "../../history/packs/pack.js";
-import { type Archive, changeIn, isPackDamage } from "../../history/store/archive.js";
+import { changeIn } from "../../history/packs/packed-change.js";
+import type { Archive } from "../../history/store/archive.js";
 import { Layouts } from "../../history/store/layouts.js";
 import { hasEntries } from "../../model/acl.js";
 import { type Content, specialBitsIn } from "../../model/content.js";

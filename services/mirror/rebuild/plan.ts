@@ -1,7 +1,8 @@
 import { entryOf } from "../../history/heads/entry.js";
 import { packsOf } from "../../history/manifest/manifest.js";
 import { numberOf } from "../../history/manifest/manifests.js";
-import { type Archive, changeIn } from "../../history/store/archive.js";
+import { changeIn } from "../../history/packs/packed-change.js";
+import type { Archive } from "../../history/store/archive.js";
 import { eachOf } from "../../model/each.js";
 import { ancestorsOf, type FilePath, isWithin, pathHash } from "../../model/path.js";
 import type { Snapshot } from "../../model/snapshot.js";

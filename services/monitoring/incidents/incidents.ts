@@ -1,4 +1,5 @@
 import { ulid } from "ulid";
+import { Emitter } from "../../model/emitter.js";
 import type { Incident, IncidentKind, Noticed } from "./incident.js";
 import type { Ledger } from "./ledger.js";
 
@@ -41,8 +42,8 @@ export class Incidents {
   private readonly conditions = new Map<string, Condition>();
   private readonly queue: (() => Promise<unknown>)[] = [];
   private working: Promise<void> | undefined;
-  /** Called when a condition begins and when it ends, also where the volume cannot record it. */
-  onCondition: (incident: Incident) => void = () => undefined;
+  /** A condition has begun, or has ended. */
+  readonly conditionChanged = new Emitter<[incident: Incident]>();
 
   constructor(
     readonly ledger: Ledger,
@@ -83,7 +84,7 @@ export class Incidents {
     if (this.conditions.has(key)) return;
     const condition = { incident: this.complete(noticed), recorded: false };
     this.conditions.set(key, condition);
-    this.onCondition(condition.incident);
+    this.conditionChanged.emit(condition.incident);
     if (!isRecordable) return;
     this.enqueueWork(condition.incident.message, async () => {
       await this.add(condition.incident);
@@ -98,7 +99,7 @@ export class Incidents {
     this.conditions.delete(key);
     const { incident } = condition;
     const resolveTimeMs = Date.now();
-    this.onCondition({ ...incident, resolveTimeMs });
+    this.conditionChanged.emit({ ...incident, resolveTimeMs });
     this.enqueueWork(incident.message, () =>
       condition.recorded ? this.ledger.resolve(incident.id, resolveTimeMs) : this.add({ ...incident, resolveTimeMs }),
     );

@@ -1,4 +1,5 @@
 import { metrics, type Span, TraceFlags } from "@opentelemetry/api";
+import type { Emitter } from "../../model/emitter.js";
 import type { LeaseWait } from "../../model/lease-wait.js";
 import { BOUNDARIES_SECONDS } from "./boundaries.js";
 import { figures } from "./figures.js";
@@ -35,8 +36,7 @@ const leases = meter.createObservableGauge("safefile.lock.leases", {
 /** The part of the result of the stage `lock` that telemetry reads. */
 export interface LockResult {
   readonly wait: LeaseWait;
-  /** Called when the lease is released. */
-  onReleased: ((heldMs: number) => void) | undefined;
+  readonly released: Emitter<[heldMs: number]>;
 }
 
 /** Registers the gauges for waiting requests and leases. They never name paths or holders (I15). */
@@ -52,7 +52,7 @@ export function granted(span: Span | undefined, lease: LockResult): void {
   requests.add(1, { waited: hasWaited, reason: "OK" });
   figures.durationsOf("lockWait").record(waitedMs);
   if (hasWaited) figures.add("locksContended");
-  lease.onReleased = released;
+  lease.released.subscribe(released);
   if (!span?.isRecording()) return;
   span.setAttributes({
     "safefile.lock.wait_ms": Math.round(waitedMs * 1000) / 1000,

@@ -46,7 +46,7 @@ export class Webhook {
     private readonly settings: { readonly volumeName: string; readonly webhookRetryMs: number },
     private readonly dependencies: WebhookDependencies,
   ) {
-    incidents.onCondition = (incident) => this.add(eventOf(incident, true));
+    incidents.conditionChanged.subscribe((incident) => this.add(eventOf(incident, true)));
   }
 
   get size(): number {

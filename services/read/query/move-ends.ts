@@ -1,8 +1,7 @@
 import { sameBytes } from "../../model/content.js";
 import type { RevisionInfo } from "../../model/file-info.js";
-import type { MoveEnd } from "../../model/move.js";
 import { type FilePath, isWithin } from "../../model/path.js";
-import { changeOf, type PathChange } from "../../model/record.js";
+import { changeOf, type MoveEnd, type PathChange } from "../../model/record.js";
 import type { Journals } from "../../storage/journal/journals.js";
 import { ignoreDamage } from "../../storage/protocol/heads.js";
 import type { Revisions } from "./revisions.js";

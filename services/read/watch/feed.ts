@@ -6,6 +6,7 @@ import {
   type FeedPosition,
   sameLog,
 } from "../../index/redis/changes.js";
+import type { Emitter } from "../../model/emitter.js";
 
 /** Receives changes from the feed. Its methods must not block, since the feed serves all watches of the replica. */
 export interface FeedListener {
@@ -19,7 +20,7 @@ export interface FeedListener {
 export interface ChangesSource {
   followChanges(waitMsMax: number): Pick<ChangesTail, "end" | "after" | "close">;
   /** Called when the index is missing, so that a replica rebuilds it. */
-  onMissing(): void;
+  readonly missing: Emitter;
 }
 
 const PAGE_MAX = 1_000;
@@ -111,7 +112,7 @@ export class Feed {
     const position = await tail.end();
     if (!position) {
       this.answering = false;
-      this.source.onMissing();
+      this.source.missing.emit();
       await sleep(RETRY_MS);
       return;
     }

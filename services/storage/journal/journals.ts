@@ -1,4 +1,3 @@
-import assert from "node:assert/strict";
 import { LRUCache } from "lru-cache";
 import { bytesInRecord } from "../../model/content.js";
 import { type IncarnationId, type OperationId, operationId, partsOf } from "../../model/operation.js";
@@ -7,21 +6,20 @@ import { type OperationRecord, withOwnBytes } from "../../model/record.js";
 import { orFromReserve } from "../../volume/spending.js";
 import type { Volume } from "../../volume/volume.js";
 import { Followed } from "./followed.js";
-import { FRAME_HEADER_BYTES, FrameType } from "./frame.js";
+import { FrameType } from "./frame.js";
 import { FrameReads } from "./frame-reads.js";
 import { Holes } from "./holes.js";
 import { statMember } from "./members.js";
 import { HistoryDamagedError, NOTHING_PACKED, type Packed, type PackedReceipt } from "./packed.js";
 import { Passing } from "./passing.js";
-import { JOURNAL_START, journalDirectory, type Mark, type Position, segmentOf } from "./position.js";
-import { JournalCorruptError, type JournalRange, JournalReader, type ReadMode, readFrameAt } from "./reader.js";
-import { type Checkpoint, decodeAbort, decodeOperation, encodeAbort } from "./record.js";
+import type { Position } from "./position.js";
+import { JournalCorruptError } from "./reader.js";
+import { type Checkpoint, decodeOperation, encodeAbort } from "./record.js";
 import { encodeInPieces } from "./record-pieces.js";
+import { type Scanned, Scans } from "./scans.js";
 import { Table } from "./table.js";
 import { Unpacked } from "./unpacked.js";
 import type { Appended, JournalWriter } from "./writer.js";
-
-const FINAL_WINDOW_BYTES = 64 * 1024;
 
 /** The change of a path by an operation. A known `revision` spares a search in packs. */
 export interface ChangeKey {
@@ -50,15 +48,14 @@ export class Journals {
   private readonly aborts = new Set<OperationId>();
   private readonly cache: LRUCache<string, OperationRecord>;
   private readonly passing: Passing;
+  private readonly scans: Scans;
   private readonly frames: FrameReads;
   private readonly reading = new Map<OperationId, Promise<OperationRecord>>();
   /** The sequence of the record that `seal` wrote last. */
   private sealed = 0;
   private emptyings = 0;
   readonly holes: Holes;
-  readonly unpacked: Unpacked = new Unpacked(this);
-  /** Hears of damage that was passed over (I18), maybe many times. */
-  onDamage: (error: unknown) => void = () => undefined;
+  readonly unpacked: Unpacked;
 
   constructor(
     private readonly volume: Volume,
@@ -66,9 +63,15 @@ export class Journals {
     private readonly writer: JournalWriter,
     private readonly limits: JournalsLimits,
     readonly packed: Packed = NOTHING_PACKED,
+    /** Hears of damage that was passed over (I18), maybe many times. */
+    readonly onDamage: (error: unknown) => void = () => undefined,
   ) {
     this.frames = new FrameReads(volume, limits.recordBytesMax);
     this.holes = new Holes(volume, limits.recordBytesMax);
+    this.scans = new Scans(volume, packed, this.holes, limits.recordBytesMax, onDamage, (operation, at) => {
+      if (at.incarnation !== incarnation) this.follow(at.incarnation).note(partsOf(operation).sequence, at);
+    });
+    this.unpacked = new Unpacked(this.scans);
     this.passing = new Passing(limits.recordsCachedBytesMax);
     this.cache = new LRUCache({
       maxSize: limits.recordsCachedBytesMax,
@@ -120,7 +123,7 @@ export class Journals {
   /** Begins a new segment if this one holds anything. Its first record aborts `unused`, which no operation has as its id. */
   async seal(unused: OperationId): Promise<void> {
     await this.packed.refresh();
-    this.own.forgetBefore(this.firstSegmentOf(this.incarnation));
+    this.own.forgetBefore(this.scans.firstSegmentOf(this.incarnation));
     for (const other of this.followed.keys()) if (this.packed.markOf(other)?.isFinal) this.followed.delete(other);
     if (this.writer.end.sequence === this.sealed) return;
     const { sequence, offset } = await orFromReserve(() => {
@@ -163,10 +166,10 @@ export class Journals {
         if (!record && packed) throw packed;
         if (record) return record;
         // The pack of a capture moves no mark.
-        if (!(await this.hasMoved(incarnation, mark)) && (mayBePacked || !this.packed.mayHave(operation)))
+        if (!(await this.scans.hasMoved(incarnation, mark)) && (mayBePacked || !this.packed.mayHave(operation)))
           return undefined;
       } catch (error) {
-        if (!(await this.hasMoved(incarnation, mark))) throw error;
+        if (!(await this.scans.hasMoved(incarnation, mark))) throw error;
       }
     }
   }
@@ -236,7 +239,7 @@ export class Journals {
     const { incarnation, sequence } = partsOf(operation);
     const isOwn = incarnation === this.incarnation;
     const place = isOwn ? this.own.get(sequence) : await this.follow(incarnation).find(sequence);
-    if (!place || place.segment < this.firstSegmentOf(incarnation)) return undefined;
+    if (!place || place.segment < this.scans.firstSegmentOf(incarnation)) return undefined;
     return { incarnation, segment: place.segment, offset: place.offset };
   }
 
@@ -266,121 +269,16 @@ export class Journals {
     return incarnation === this.incarnation && this.writer.end.sequence <= sequence;
   }
 
-  /** The incarnations that have a journal on the volume or in packs, oldest first. */
-  async incarnations(): Promise<IncarnationId[]> {
-    const names = await this.volume.list(this.volume.control("journal"));
-    // This replica's journal is in it. A volume that lost its journals must not pass for a new one (I9).
-    assert(names, "the directory of the journals is gone");
-    await this.packed.refresh();
-    return [...new Set([...names, ...this.packed.incarnations()])].sort() as IncarnationId[];
+  incarnations(): Promise<IncarnationId[]> {
+    return this.scans.incarnations();
   }
 
-  /**
-   * Every record of one journal that is not packed, in the order written, after the checkpoint `from` if given. It goes on
-   * behind damage, where the sequence jumps. After a final checkpoint it reads only a little: hardly anything follows there, and no
-   * acknowledged change does.
-   */
   scan(incarnation: IncarnationId, from?: Checkpoint): AsyncGenerator<Scanned> {
-    const span = { from: from?.at ?? JOURNAL_START, ...(from?.isFinal ? { windowBytes: FINAL_WINDOW_BYTES } : {}) };
-    return this.read(incarnation, from?.isFinal ? "following" : "strict", span);
+    return this.scans.scan(incarnation, from);
   }
 
-  /**
-   * As `scan`, for every record after `sequence`; damage up to that record is passed over. Then come the receipts of
-   * those that are packed, which may repeat some.
-   */
-  async *scanSince(incarnation: IncarnationId, sequence: number): AsyncGenerator<Scanned | PackedReceipt> {
-    const names = (await this.volume.list(this.volume.control(journalDirectory(incarnation)))) ?? [];
-    let segment = Math.max(1, ...names.flatMap((name) => segmentOf(name) ?? []));
-    while (segment > this.firstSegmentOf(incarnation) && !(await this.beginsBy(incarnation, segment, sequence)))
-      segment -= 1;
-    let from: JournalRange["from"] = segment === 1 ? JOURNAL_START : { sequence: undefined, segment, offset: 0 };
-    for await (const scanned of this.read(incarnation, "salvaging", { from })) {
-      if (scanned.sequence > sequence + 1) break;
-      from = scanned.next;
-      if (scanned.sequence <= sequence) continue;
-      // Strict reading begins behind the first wanted record: the one before it may be damaged.
-      yield scanned;
-      break;
-    }
-    yield* this.read(incarnation, "strict", { from });
-    yield* this.packed.since(incarnation, sequence);
-  }
-
-  /**
-   * Whether the first record of a segment is not after `sequence`. False for a damaged one: then reading begins a
-   * segment earlier, and meets the damage.
-   */
-  private async beginsBy(incarnation: IncarnationId, segment: number, sequence: number): Promise<boolean> {
-    const at = { incarnation, segment, offset: 0 };
-    const first = await readFrameAt(this.volume, at, this.limits.recordBytesMax).catch(async (error: unknown) => {
-      if (error instanceof JournalCorruptError) return undefined;
-      await this.packed.refresh();
-      if (segment < this.firstSegmentOf(incarnation)) return undefined;
-      throw error;
-    });
-    return first !== undefined && first.sequence <= sequence;
-  }
-
-  /** The segments before this one may be gone. */
-  private firstSegmentOf(incarnation: IncarnationId): number {
-    const mark = this.packed.markOf(incarnation);
-    return mark?.isFinal ? Number.POSITIVE_INFINITY : (mark?.at.segment ?? 1);
-  }
-
-  private async hasMoved(incarnation: IncarnationId, mark: Checkpoint | undefined): Promise<boolean> {
-    await this.packed.refresh();
-    const now = this.packed.markOf(incarnation);
-    return now?.at.sequence !== mark?.at.sequence || now?.isFinal !== mark?.isFinal;
-  }
-
-  private async *read(incarnation: IncarnationId, reading: ReadMode, span: JournalRange): AsyncGenerator<Scanned> {
-    for (let from = span.from ?? JOURNAL_START; ; ) {
-      const mark = this.packed.markOf(incarnation);
-      if (mark?.isFinal) return;
-      if (mark && (mark.at.segment - from.segment || mark.at.offset - from.offset) > 0) from = mark.at;
-      try {
-        for await (const scanned of this.readSegments(incarnation, reading, { ...span, from })) {
-          from = scanned.next;
-          yield scanned;
-        }
-        const isBroken = reading === "strict" && (await this.holes.lacksSegment(incarnation, from.segment));
-        if (isBroken) throw new JournalCorruptError({ incarnation, ...from }, "a segment after this place is missing");
-        if (!(await this.hasMoved(incarnation, mark))) return;
-      } catch (error) {
-        const isHole = error instanceof JournalCorruptError;
-        const behind = isHole && reading === "strict" ? await this.holes.behind(incarnation, from) : undefined;
-        if (await this.hasMoved(incarnation, mark)) continue;
-        // A sound frame where the reading failed is one that this version does not understand.
-        const isStuck =
-          behind?.segment === from.segment && behind.offset === from.offset && behind.sequence === from.sequence;
-        if (!isHole || isStuck) throw error;
-        if (reading === "strict") this.onDamage(error);
-        if (!behind) return;
-        from = behind;
-      }
-    }
-  }
-
-  private async *readSegments(
-    incarnation: IncarnationId,
-    reading: ReadMode,
-    span: JournalRange,
-  ): AsyncGenerator<Scanned> {
-    const reader = new JournalReader(this.volume, incarnation, this.limits.recordBytesMax, reading, span);
-    for await (const frames of reader.readOn()) {
-      for (const { type, sequence, payload, at } of frames) {
-        const next = { sequence, segment: at.segment, offset: at.offset + FRAME_HEADER_BYTES + payload.length };
-        if (type === FrameType.operation) {
-          const record = decodeOperation(payload);
-          if (incarnation !== this.incarnation) this.follow(incarnation).note(partsOf(record.operation).sequence, at);
-          yield { type: "operation", sequence, next, record };
-        } else if (type === FrameType.abort) {
-          yield { type: "abort", sequence, next, operation: decodeAbort(payload) };
-        } else if (type !== FrameType.end)
-          throw new JournalCorruptError(at, `record of type ${type}, which this version does not know`);
-      }
-    }
+  scanSince(incarnation: IncarnationId, sequence: number): AsyncGenerator<Scanned | PackedReceipt> {
+    return this.scans.scanSince(incarnation, sequence);
   }
 
   private follow(incarnation: IncarnationId): Followed {
@@ -394,11 +292,6 @@ export class Journals {
     return followed;
   }
 }
-
-/** A record, and where reading goes on after it. */
-export type Scanned =
-  | { readonly type: "operation"; readonly sequence: number; readonly next: Mark; readonly record: OperationRecord }
-  | { readonly type: "abort"; readonly sequence: number; readonly next: Mark; readonly operation: OperationId };
 
 function asDamage(error: unknown): HistoryDamagedError {
   if (!(error instanceof HistoryDamagedError)) throw error;

@@ -2,12 +2,17 @@ import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import * as stored from "../../gen/safefile/storage/v1/storage_pb.js";
 import { type DirectoryRights, NO_ACL } from "../../model/acl.js";
 import { type Content, specialBitsIn } from "../../model/content.js";
-import type { ReceiptPart } from "../../model/large-change.js";
 import type { RevisionId } from "../../model/loan.js";
-import type { MoveEnd } from "../../model/move.js";
 import type { OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
-import type { ChangeKind, ExternalChange, OperationRecord, PathChange } from "../../model/record.js";
+import type {
+  ChangeKind,
+  ExternalChange,
+  MoveEnd,
+  OperationRecord,
+  PathChange,
+  ReceiptPart,
+} from "../../model/record.js";
 import type { Mark } from "./position.js";
 import { decodeLoan, encodeLoan } from "./stored-loan.js";
 

@@ -1,8 +1,8 @@
 import type { IncarnationId, OperationId } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import type { PathChange } from "../../model/record.js";
-import type { Journals } from "./journals.js";
 import { JOURNAL_START, type Mark } from "./position.js";
+import type { Scans } from "./scans.js";
 
 /** The change of a path in a journal. It need not have committed. */
 export interface UnpackedChange extends Pick<PathChange, "epoch" | "revision" | "baseOperation" | "baseRevision"> {
@@ -33,7 +33,7 @@ export class Unpacked {
   /** The reading that has not begun yet. Callers share it, since it will find all that they can know of. */
   private next: Promise<Survey> | undefined;
 
-  constructor(private readonly journals: Pick<Journals, "packed" | "incarnations" | "scan">) {}
+  constructor(private readonly journals: Scans) {}
 
   /** The sound changes of `path` that are not packed and have no abort. Ask the packs afterwards (H6). */
   async changesOf(path: FilePath): Promise<UnpackedChange[]> {

@@ -84,8 +84,6 @@ export class JournalWriter {
   private inode = 0n;
   /** Those who wait in `keepName`. */
   private readonly checks: PromiseWithResolvers<void>[] = [];
-  /** Called when the segment `name` had lost its name, and has it again. */
-  onRescue: (name: string) => void = () => undefined;
   private readonly id: Buffer;
   private readonly zeros: Uint8Array;
 
@@ -95,6 +93,8 @@ export class JournalWriter {
     private readonly limits: JournalLimits,
     private readonly onFailure: (error: unknown) => void,
     private readonly beforeBegin: () => Promise<void>,
+    /** Called when the segment `name` had lost its name, and has it again. */
+    private readonly onRescue: (name: string) => void,
   ) {
     this.id = incarnationBytes(incarnation);
     this.zeros = new Uint8Array(limits.growBytes);
@@ -110,8 +110,9 @@ export class JournalWriter {
     limits: JournalLimits,
     onFailure: (error: unknown) => void,
     beforeBegin: () => Promise<void> = async () => undefined,
+    onRescue: (name: string) => void = () => undefined,
   ): Promise<JournalWriter> {
-    const writer = new JournalWriter(volume, incarnation, limits, onFailure, beforeBegin);
+    const writer = new JournalWriter(volume, incarnation, limits, onFailure, beforeBegin, onRescue);
     if (await statMember(volume, incarnation))
       await writer.begin().catch((error: unknown) => {
         if (!isRefusal(codeOf(error))) throw error;

@@ -1,7 +1,6 @@
 import { DrainingError, LockFencedError, OutcomeUnknownError } from "../../errors/index.js";
-import { eachOf } from "../../model/each.js";
 import { type OperationId, partsOf } from "../../model/operation.js";
-import { type FilePath, pathHash } from "../../model/path.js";
+import type { FilePath } from "../../model/path.js";
 import { changeOf, type OperationRecord } from "../../model/record.js";
 import {
   codeOf,
@@ -21,6 +20,7 @@ import { laneCounts } from "./lane/counts.js";
 import { type CommitTarget, type Draft, LANE_PATHS_MAX } from "./lane/jobs.js";
 import { laneOf } from "./lane/lane.js";
 import { committedName, fencedName, removeTree, stagedName } from "./names.js";
+import { type Abortable, OwnedBatons, passedBack } from "./owned-batons.js";
 import { leafOf, type Part } from "./part.js";
 import { directoryTarget } from "./publication.js";
 import type { Resolver } from "./resolver.js";
@@ -28,8 +28,6 @@ import { stageParts, vacate } from "./staged-parts.js";
 import { fateOf } from "./staging.js";
 import type { Takeover } from "./takeover.js";
 
-/** Batons of one operation that are taken at once. */
-const PARALLEL = 16;
 const DIRECTORY_ATTEMPTS_MAX = 16;
 const gone = (message: string): Error => Object.assign(new Error(message), { code: "ENOENT" });
 
@@ -41,12 +39,6 @@ export interface AttemptDependencies {
   readonly resolver: Resolver;
   readonly takeover: Takeover;
 }
-
-/** Throws when the operation must not go on: its lease is lost, or its caller has gone. */
-type Abortable = Pick<AbortSignal, "throwIfAborted">;
-
-/** The baton as it was before its owner took it, with the higher epoch. */
-const passedBack = (baton: Baton): Baton => ({ ...baton, owner: baton.last });
 
 /**
  * One operation's way through the commit protocol, walked by the replica that runs it:
@@ -81,8 +73,7 @@ export class Attempt implements AsyncDisposable {
   private readonly files: (Handle | undefined)[] = [];
   /** Attributes of those files right after they were published, as far as they were read. */
   private readonly published: (Stat | undefined)[] = [];
-  /** The batons that it has taken, and has not passed on yet. */
-  private readonly owned = new Map<FilePath, Baton>();
+  private readonly owned: OwnedBatons;
   /** Whether a single file may be published in a read-only directory. */
   private lifts = false;
   private pass: Disposable | undefined;
@@ -103,6 +94,7 @@ export class Attempt implements AsyncDisposable {
   ) {
     this.asDirectory = parts.length !== 1 || parts.some((part) => part.makes !== "file" || part.isLink);
     this.volume = shared.volume;
+    this.owned = new OwnedBatons(shared, operation);
     this.name = this.volume.control(stagedAt);
   }
 
@@ -131,8 +123,7 @@ export class Attempt implements AsyncDisposable {
     const entered = isPlain && paths.length <= pathsMax ? await this.enterLane(paths, drafts, hintOf) : undefined;
     if (!entered) await this.stage();
     const missing = paths.filter((path) => !this.owned.has(path));
-    if (missing.length > 0)
-      await eachOf(missing, PARALLEL, async (path) => this.owned.set(path, await this.take(path, signal, hintOf)));
+    if (missing.length > 0) await this.owned.takeAll(missing, signal, hintOf);
     const files: readonly (Handle | undefined)[] = this.files;
     return { files, looks: entered?.looks ?? [], isStillStaged: entered?.isStillStaged === true };
   }
@@ -180,29 +171,8 @@ export class Attempt implements AsyncDisposable {
     return [...this.parts.map(({ path }) => path), ...this.checks].sort();
   }
 
-  private async take(path: FilePath, signal: Abortable, hintOf: Hints): Promise<Baton> {
-    const { operation: owner, shared } = this;
-    signal.throwIfAborted();
-    const guess = shared.batons.guess(pathHash(path));
-    const guessed = guess && (await shared.batons.takeSeen(guess, { owner, last: guess.owner }));
-    if (guessed) return guessed;
-    return await shared.takeover.take(path, {
-      hint: () => hintOf(path),
-      maker: () => owner,
-      ownerAfter: () => owner,
-      meet(seen) {
-        // The rename was made, and its reply was lost.
-        if (seen.owner === owner) return true;
-        signal.throwIfAborted();
-        return false;
-      },
-    });
-  }
-
   batonOf(path: FilePath): Baton {
-    const baton = this.owned.get(path);
-    if (!baton) throw new Error(`the baton of ${pathHash(path)} is not held`);
-    return baton;
+    return this.owned.of(path);
   }
 
   /** Whether the operation is still staged: neither stopped by a rival nor committed. */

@@ -1,5 +1,6 @@
 import { LRUCache } from "lru-cache";
 import { entriesAtMost } from "../../model/cache-limit.js";
+import { Emitter } from "../../model/emitter.js";
 import { NO_OPERATION, type OperationId } from "../../model/operation.js";
 import { type FilePath, type PathHash, pathHash } from "../../model/path.js";
 import { Format2Batons } from "../../old-formats/format-2-batons.js";
@@ -26,8 +27,8 @@ export class Batons {
   readonly format2: Format2Batons;
   readonly kept: KeptBatons;
   readonly gate: Gate;
-  /** Called when a cold path seems to have a change beyond its head. It makes a lost baton anew. */
-  onLost: (path: FilePath, operation: OperationId) => Promise<unknown> = async () => undefined;
+  /** A cold path seems to have a change beyond its head. `LostBatons` then makes its baton anew. */
+  readonly seemsLost = new Emitter<[path: FilePath, operation: OperationId], Promise<void>>();
 
   constructor(
     private readonly volume: Volume,
@@ -220,7 +221,7 @@ export class Batons {
   private async mendIfLost(path: FilePath, head: OperationId, hint: Hint | undefined): Promise<boolean> {
     const hinted = await hint?.();
     if (!hinted || hinted === head || hinted === NO_OPERATION) return false;
-    await this.onLost(path, hinted);
+    await Promise.all(this.seemsLost.emit(path, hinted));
     return true;
   }
 }

@@ -14,7 +14,7 @@ import { JournalCorruptError } from "../journal/reader.js";
 import { digestOf } from "../objects/store.js";
 import type { Batons } from "./batons.js";
 import { timeAfter } from "./clock.js";
-import { LostChanges } from "./lost-changes.js";
+import { type IndexedHead, LostChanges } from "./lost-changes.js";
 
 /** The longest that a client of a network file system shows an old name by default: 60 s with NFS. */
 const CACHED_MS_MAX = 60_000;
@@ -53,8 +53,9 @@ export class Heads {
     private readonly journals: Journals,
     entriesMax: number,
     private readonly batons: Pick<Batons, "look">,
+    indexedHead?: IndexedHead,
   ) {
-    this.lost = new LostChanges(volume, journals);
+    this.lost = new LostChanges(volume, journals, indexedHead);
     this.seen = new LRUCache(entriesAtMost(entriesMax));
   }
 

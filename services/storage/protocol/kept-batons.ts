@@ -1,7 +1,7 @@
 import { eachOf } from "../../model/each.js";
 import type { PathHash } from "../../model/path.js";
 import type { VolumeKind } from "../../volume/kind.js";
-import type { Baton } from "./batons.js";
+import type { Baton } from "./baton.js";
 
 /** A replica that drains has to pass all of them on. */
 const KEPT_MAX: Record<VolumeKind, number> = { local: 4_096, network: 256 };

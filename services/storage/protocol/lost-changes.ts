@@ -25,12 +25,11 @@ const NOTHING_BELOW: Below = { operation: NO_OPERATION, revision: 0, timeMs: 0 }
  * Stand-ins are never stored. If the record comes back from a backup, it counts again.
  */
 export class LostChanges {
-  /** Only a number is taken from the index, and only where it is higher than what the volume tells. */
-  indexedHead: IndexedHead = async () => ({ revision: 0, operation: undefined });
-
   constructor(
     private readonly volume: Volume,
     private readonly journals: Journals,
+    /** Only a number is taken from the index, and only where it is higher than what the volume tells. */
+    private readonly indexedHead: IndexedHead = async () => ({ revision: 0, operation: undefined }),
   ) {}
 
   /** The stand-in for `operation`, which is known to have made `revision`. */

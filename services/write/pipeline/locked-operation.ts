@@ -1,6 +1,7 @@
 import type { Announcement } from "../../index/feed/announcement.js";
 import type { Known } from "../../index/redis/index.js";
 import type { HeldLease } from "../../locks/leases/leases.js";
+import { Emitter } from "../../model/emitter.js";
 import type { LeaseWait } from "../../model/lease-wait.js";
 import type { Lease } from "../../model/operation-request.js";
 import type { Attempt } from "../../storage/protocol/attempt.js";
@@ -19,8 +20,8 @@ export class LockedOperation implements AsyncDisposable {
   /** When the operation got its lease: the modification time of its files. */
   readonly timeMs = Date.now();
 
-  /** Set by telemetry, and called when the lease is released. */
-  onReleased: ((heldMs: number) => void) | undefined;
+  /** The lease is released. */
+  readonly released = new Emitter<[heldMs: number]>();
   private readonly sinceMs = performance.now();
 
   constructor(
@@ -62,7 +63,7 @@ export class LockedOperation implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.lease.release();
-    this.onReleased?.(performance.now() - this.sinceMs);
+    this.released.emit(performance.now() - this.sinceMs);
     // The answer does not wait for the files to be closed. A failed close ends the incarnation by itself (I10).
     void Promise.all([this.held.disposeAsync(), this.attempt[Symbol.asyncDispose]()]);
   }

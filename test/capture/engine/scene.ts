@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import path from "node:path";
-import type { CaptureRequest, CaptureScope, Difference } from "../../../services/capture/engine/outcome.js";
+import type { Difference } from "../../../services/capture/engine/difference.js";
+import type { CaptureRequest, CaptureScope } from "../../../services/capture/engine/outcome.js";
 import type { FilePath } from "../../../services/model/path.js";
 import type { Engine } from "../../../services/replica/engine.js";
 import type { CoreOptions } from "../../support/core.js";

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import type { ChangeHint, ChangesPage, ChangesReader, FeedPosition } from "../../../services/index/redis/changes.js";
+import { Emitter } from "../../../services/model/emitter.js";
 import type { OperationId } from "../../../services/model/operation.js";
 import type { FilePath } from "../../../services/model/path.js";
 import type { OperationRecord, PathChange } from "../../../services/model/record.js";
@@ -77,7 +78,7 @@ async function said(
   from?: FeedPosition,
 ): Promise<{ events: WatchEvent[]; texts: string[]; problems: unknown[] }> {
   const problems: unknown[] = [];
-  const feed = new Feed({ followChanges: () => log, onMissing: () => undefined }, (error) => problems.push(error));
+  const feed = new Feed({ followChanges: () => log, missing: new Emitter() }, (error) => problems.push(error));
   const stop = new AbortController();
   t.after(() => stop.abort());
   const watcher = new Watcher(

@@ -7,9 +7,10 @@ import { type IncarnationId, operationId } from "../../../services/model/operati
 import type { FilePath } from "../../../services/model/path.js";
 import type { OperationRecord } from "../../../services/model/record.js";
 import { FRAME_HEADER_BYTES, FrameType } from "../../../services/storage/journal/frame.js";
-import { Journals, type Scanned } from "../../../services/storage/journal/journals.js";
+import { Journals } from "../../../services/storage/journal/journals.js";
 import { HistoryDamagedError, NOTHING_PACKED, type PackedReceipt } from "../../../services/storage/journal/packed.js";
 import { JournalCorruptError } from "../../../services/storage/journal/reader.js";
+import type { Scanned } from "../../../services/storage/journal/scans.js";
 import { type Appended, JournalWriter } from "../../../services/storage/journal/writer.js";
 import { openFormat } from "../../../services/storage/protocol/format.js";
 import { PosixVolume } from "../../../services/volume/posix.js";
@@ -54,14 +55,16 @@ async function start(t: TestContext, packed = NOTHING_PACKED) {
     const incarnation = await newIncarnation(real);
     const writer = await JournalWriter.open(volume, incarnation, LIMITS, (error) => assert.fail(String(error)));
     cleanup.defer(() => writer.close());
+    const damages: unknown[] = [];
     const journals = new Journals(
       volume,
       incarnation,
       writer,
       { ...LIMITS, recordsCachedBytesMax: CACHED_BYTES_MAX },
       packed,
+      (error) => damages.push(error),
     );
-    return { incarnation, writer, journals };
+    return { incarnation, writer, journals, damages };
   };
   const [theirs, ours] = [await journalsOf(real), await journalsOf(counting)];
   const fileOf = (segment: number): string =>
@@ -200,10 +203,8 @@ test("I9: damage before a final checkpoint does not matter, and before any other
   await writeFile(fileOf(1), bytes);
   const scan = (isFinal: boolean, from = first) =>
     all(ours.journals.scan(theirs.incarnation, { at: from?.next as Scanned["next"], isFinal, foreignAborts: [] }));
-  const damages: unknown[] = [];
-  ours.journals.onDamage = (error) => damages.push(error);
   assert.equal(textOf(await scan(false)), "r3");
-  assert(damages[0] instanceof JournalCorruptError);
+  assert(ours.damages[0] instanceof JournalCorruptError);
   assert.equal(textOf(await scan(true)), "");
   assert.equal(textOf(await scan(true, second)), "r3");
 });

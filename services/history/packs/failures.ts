@@ -1,0 +1,31 @@
+import { VolumeUnavailableError } from "../../errors/index.js";
+import { HistoryDamagedError } from "../../storage/journal/packed.js";
+import { PackDamagedError, PackMissingError, PackRefusedError } from "./pack.js";
+
+/** What the failure of a pack means for a read. */
+export const isPackDamage = (error: unknown): error is PackDamagedError | PackMissingError =>
+  error instanceof PackDamagedError || error instanceof PackMissingError;
+
+/** Maps a failure of a pack that the manifest names to the error for the rest of the service. */
+export function fromPack(error: unknown): unknown {
+  if (isPackDamage(error)) return new HistoryDamagedError(error.message, { cause: error });
+  if (!(error instanceof PackRefusedError)) return error;
+  const advice = "give all replicas the same packKeyFile and version";
+  return new VolumeUnavailableError(error, `This replica cannot read the history: ${error.message}.`, {}, advice);
+}
+
+export function ignorePackDamage(error: unknown): undefined {
+  if (!isPackDamage(error)) throw fromPack(error);
+  return undefined;
+}
+
+/** The first answer of any pack. A pack that fails matters only if no other has the answer. */
+export async function firstOf<Pack, T>(packs: readonly Pack[], ask: (pack: Pack) => Promise<T | undefined>) {
+  const failures: unknown[] = [];
+  for (const pack of packs) {
+    const found = await ask(pack).catch((error: unknown) => void failures.push(error));
+    if (found) return found;
+  }
+  if (failures.length > 0) throw failures[0];
+  return undefined;
+}

@@ -1,0 +1,34 @@
+import type { Content } from "../../model/content.js";
+import type { OperationRecord, PathChange } from "../../model/record.js";
+import type { PackedChange } from "./pack.js";
+
+/** A pack holds each change of an operation as a record of its own. */
+export const changeIn = ({ record }: { readonly record: OperationRecord }): PathChange =>
+  record.changes[0] as PathChange;
+
+export const externalOf = ({ external }: PathChange): Content | undefined =>
+  external?.deleted === false ? external.content : undefined;
+
+/** The record of a packed change, with bodies that the store can read. */
+export function recordOf({ record }: PackedChange): OperationRecord {
+  const change = changeIn({ record });
+  const { path, revision, content, external } = change;
+  const body = { object: `${record.operation}.0`, packed: { path, revision } };
+  const found = external?.deleted === false ? { ...external, content: { ...external.content, body } } : external;
+  return { ...record, changes: [{ ...change, content: content && { ...content, body }, external: found }] };
+}
+
+/** Sorts ranges of revisions, and joins neighbours that are alike. */
+export function joined<T extends { readonly first: number; readonly last: number }>(
+  ranges: readonly T[],
+  isAlike: (left: T, right: T) => boolean,
+): T[] {
+  const all: T[] = [];
+  for (const range of ranges.toSorted((left, right) => left.first - right.first)) {
+    const before = all.at(-1);
+    if (before && before.last + 1 === range.first && isAlike(before, range))
+      all[all.length - 1] = { ...before, last: range.last };
+    else all.push(range);
+  }
+  return all;
+}

@@ -1,0 +1,86 @@
+import type { Redis, RedisOptions } from "ioredis";
+import { IndexUnavailableError, redisServer } from "../../errors/index.js";
+import { Gathering } from "../../redis/gathering.js";
+import { reconnectToPrimary, Trouble } from "../../redis/trouble.js";
+import type { Script } from "./scripts.js";
+
+const isMissingScript = (error: unknown): boolean => error instanceof Error && error.message.startsWith("NOSCRIPT");
+
+/** The connection of the index to Redis, and the names of its keys. */
+export class Line {
+  readonly redis: Redis;
+  readonly prefix: string;
+  /** How often it has connected. */
+  connections = 0;
+  private readonly gathering: Gathering;
+  private readonly trouble: Trouble;
+
+  constructor(
+    private readonly url: string,
+    volumeId: string,
+    commandTimeoutMs: number,
+    private readonly onError: (error: Error) => void,
+    private readonly connect: (to: string, options: RedisOptions) => Redis,
+  ) {
+    this.prefix = `safefile:{${volumeId}}:`;
+    this.redis = this.open(commandTimeoutMs);
+    this.gathering = new Gathering(this.redis);
+    this.trouble = new Trouble(redisServer(url), this.redis, onError);
+    this.redis.on("connect", () => {
+      this.connections += 1;
+    });
+  }
+
+  /** A second connection, for commands that wait. The caller closes it. */
+  openAnother(commandTimeoutMs: number): Redis {
+    const redis = this.open(commandTimeoutMs);
+    new Trouble(redisServer(this.url), redis, this.onError);
+    return redis;
+  }
+
+  private open(commandTimeout: number): Redis {
+    return this.connect(this.url, {
+      commandTimeout,
+      enableOfflineQueue: false,
+      maxRetriesPerRequest: 0,
+      autoResendUnfulfilledCommands: false,
+      retryStrategy: (attempt) => Math.min(50 * attempt, 1000),
+      reconnectOnError: reconnectToPrimary(),
+    });
+  }
+
+  readonly key = (name: string): string => this.prefix + name;
+
+  /** Runs `call`, and turns any failure of Redis into INDEX_UNAVAILABLE. */
+  async ask<T>(call: (redis: Redis, key: (name: string) => string) => Promise<T>): Promise<T> {
+    try {
+      return await call(this.redis, this.key);
+    } catch (error) {
+      if (error instanceof IndexUnavailableError) throw error;
+      const failure = this.trouble.of(error);
+      this.trouble.tell(failure);
+      throw new IndexUnavailableError(failure);
+    }
+  }
+
+  carryOut(script: Script, ...args: (string | number | Buffer)[]): Promise<unknown> {
+    this.gathering.begin();
+    return this.ask(async () => {
+      try {
+        return await this.redis.evalsha(script.sha1, 1, this.prefix, ...args);
+      } catch (error) {
+        if (!isMissingScript(error)) throw error;
+        return await this.redis.eval(script.text, 1, this.prefix, ...args);
+      }
+    });
+  }
+
+  async connected(): Promise<void> {
+    if (this.redis.status !== "ready") await new Promise<void>((resolve) => this.redis.once("ready", resolve));
+  }
+
+  close(): void {
+    this.redis.removeAllListeners("error").on("error", () => undefined);
+    this.redis.disconnect();
+  }
+}

@@ -1,0 +1,22 @@
+import type { LockRow } from "../leases/server.js";
+
+export type LockEventKind =
+  | "HELD"
+  | "ACQUIRED"
+  | "RELEASED"
+  | "EXPIRED"
+  | "BROKEN"
+  | "WAIT_STARTED"
+  | "WAIT_ENDED"
+  | "DEADLOCK"
+  | "GAP"
+  | "HEARTBEAT";
+
+/** A change of a lock or lease, or of a request that waits for one. */
+export interface LockEvent {
+  readonly kind: LockEventKind;
+  readonly line?: LockRow;
+  readonly reason?: string;
+  /** The parties of a deadlock cycle. The first one gave way. */
+  readonly parties?: readonly string[];
+}

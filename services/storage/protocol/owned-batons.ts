@@ -1,0 +1,53 @@
+import { eachOf } from "../../model/each.js";
+import type { OperationId } from "../../model/operation.js";
+import { type FilePath, pathHash } from "../../model/path.js";
+import type { Baton, Batons, Hints } from "./batons.js";
+import type { Takeover } from "./takeover.js";
+
+/** Batons of one operation that are taken at once. */
+const PARALLEL = 16;
+
+/** Throws when the operation must not go on: its lease is lost, or its caller has gone. */
+export type Abortable = Pick<AbortSignal, "throwIfAborted">;
+
+/** The baton as it was before its owner took it, with the higher epoch. */
+export const passedBack = (baton: Baton): Baton => ({ ...baton, owner: baton.last });
+
+/** The batons that one operation has taken, and has not passed on yet. */
+export class OwnedBatons extends Map<FilePath, Baton> {
+  constructor(
+    private readonly shared: { readonly batons: Batons; readonly takeover: Takeover },
+    private readonly owner: OperationId,
+  ) {
+    super();
+  }
+
+  of(path: FilePath): Baton {
+    const baton = this.get(path);
+    if (!baton) throw new Error(`the baton of ${pathHash(path)} is not held`);
+    return baton;
+  }
+
+  takeAll(paths: readonly FilePath[], signal: Abortable, hintOf: Hints): Promise<void> {
+    return eachOf(paths, PARALLEL, async (path) => this.set(path, await this.take(path, signal, hintOf)));
+  }
+
+  private async take(path: FilePath, signal: Abortable, hintOf: Hints): Promise<Baton> {
+    const { owner, shared } = this;
+    signal.throwIfAborted();
+    const guess = shared.batons.guess(pathHash(path));
+    const guessed = guess && (await shared.batons.takeSeen(guess, { owner, last: guess.owner }));
+    if (guessed) return guessed;
+    return await shared.takeover.take(path, {
+      hint: () => hintOf(path),
+      maker: () => owner,
+      ownerAfter: () => owner,
+      meet(seen) {
+        // The rename was made, and its reply was lost.
+        if (seen.owner === owner) return true;
+        signal.throwIfAborted();
+        return false;
+      },
+    });
+  }
+}
