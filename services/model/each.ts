@@ -1,3 +1,5 @@
+import { yieldIfDue } from "./event-loop.js";
+
 /**
  * Calls `act` for every item, at most `parallel` at a time. After a failure it starts no further calls, waits for those
  * under way, and rejects with the first failure. So no call still runs when the caller cleans up.
@@ -14,6 +16,7 @@ export async function eachOf<T>(
   const queue = all.entries();
   const work = async (): Promise<void> => {
     for (const [index, item] of queue) {
+      if (index >= parallel) await yieldIfDue();
       if (failures.length > 0) return;
       await act(item, index).catch((error: unknown) => failures.push(error));
     }
@@ -34,6 +37,9 @@ export async function allOf<T extends readonly unknown[]>(
 /** Yields the items in order, `count` at a time. Only the last batch may have fewer, and none is empty. */
 export async function* batchesOf<T>(items: Iterable<T> | AsyncIterable<T>, count: number): AsyncGenerator<T[]> {
   const batch: T[] = [];
-  for await (const item of items) if (batch.push(item) === count) yield batch.splice(0);
+  for await (const item of items) {
+    if (batch.push(item) === count) yield batch.splice(0);
+    await yieldIfDue();
+  }
   if (batch.length > 0) yield batch;
 }

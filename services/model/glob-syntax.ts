@@ -46,6 +46,8 @@ const isLiteral = (term: Term): boolean => term.is === "character" && term.liter
 const isSlash = (term: Term): boolean => term.is === "character" && term.literal === SLASH;
 
 const ONE: Term = { is: "character", fits: (code) => code !== SLASH };
+const between = (low: number, high: number): Term => ({ is: "character", fits: (code) => low <= code && code <= high });
+const DIGIT = between(codeOf("0"), codeOf("9"));
 const STAR = repeat([ONE]);
 const ANYTHING = repeat([{ is: "character", fits: () => true }]);
 
@@ -217,9 +219,18 @@ function rangeOf(inside: string): Sequence[] | undefined {
   const bounds = [first, last].map(isNumber ? Number : codeOf);
   const [low, high] = [Math.min(...bounds), Math.max(...bounds)];
   if (high - low >= RANGE_VALUES_MAX) throw new GlobError(`has a range of more than ${RANGE_VALUES_MAX} values`);
+  if (!isNumber) return [[between(low, high)]];
   const width = /^0./.test(first) ? first.length : 0;
-  const spelled = (value: number) => (isNumber ? String(value).padStart(width, "0") : String.fromCodePoint(value));
-  return Array.from({ length: high - low + 1 }, (_, at) => text(spelled(low + at)));
+  const branches: Sequence[] = [];
+  // One branch stands for all values that differ only in their last digits: `{1..999}` has 27.
+  for (let value = low; value <= high; ) {
+    const digits = String(value).padStart(width, "0");
+    let free = 0;
+    while (free < digits.length && value % 10 ** (free + 1) === 0 && value + 10 ** (free + 1) - 1 <= high) free += 1;
+    branches.push([...text(digits.slice(0, digits.length - free)), ...Array<Term>(free).fill(DIGIT)]);
+    value += 10 ** free;
+  }
+  return branches;
 }
 
 /**

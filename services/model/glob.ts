@@ -2,8 +2,10 @@ import { GlobError, parseGlob, type Sequence, SLASH, type Term } from "./glob-sy
 
 export { GlobError };
 
-/** A character makes three states at most, so only ranges such as `{1..999}` reach this in a glob of a request. */
+/** A character makes three states at most, so only many long ranges reach this in a glob of a request. */
 const STATES_MAX = 4_096;
+/** A match pauses each time that it has stepped through so many states. */
+const PAUSE_STATES = 20_000;
 
 interface State {
   /** The characters that lead on. Without it, the state leads on at once. */
@@ -38,17 +40,29 @@ export class Glob {
 
   /** With `orAbove`, it is enough that a directory above `path` matches. */
   matches(path: string, orAbove = false): boolean {
+    const match = this.match(path, orAbove);
+    for (let step = match.next(); ; step = match.next()) if (step.done) return step.value;
+  }
+
+  /** As `matches`, with pauses: the longest path takes millions of steps through the largest glob. */
+  *match(path: string, orAbove: boolean): Generator<undefined, boolean> {
     let states = this.follow([this.start], path, 0);
-    for (let at = 0; at < path.length; ) {
+    let isEnd = this.end.step === this.step;
+    for (let at = 0, stepped = 0; at < path.length; ) {
       const code = path.codePointAt(at) as number;
-      if (orAbove && code === SLASH && this.end.step === this.step) return true;
+      if (orAbove && code === SLASH && isEnd) return true;
       if (states.length === 0) return false;
       at += code > 0xffff ? 2 : 1;
       const next: State[] = [];
       for (const state of states) if (state.fits?.(code)) next.push(state.next[0] as State);
       states = this.follow(next, path, at);
+      isEnd = this.end.step === this.step;
+      stepped += this.size.states;
+      if (stepped < PAUSE_STATES) continue;
+      stepped = 0;
+      yield;
     }
-    return this.end.step === this.step;
+    return isEnd;
   }
 
   /** Begins a step. Returns the states that `open` leads to and that wait for a character. */

@@ -22,6 +22,8 @@ export function problemOfPath(path: string): string | undefined {
   if (path.length <= COMPONENT_BYTES_MAX && PLAIN.test(path)) return undefined;
   if (path === "") return "is empty";
   if (path.startsWith("/")) return "is absolute; give it relative to the volume's root";
+  // Before all that reads it: to normalize a million combining marks takes minutes.
+  if (path.length > PATH_BYTES_MAX) return `is longer than ${PATH_BYTES_MAX} bytes`;
   const at = withoutMeantJoiners(path).search(FORBIDDEN);
   if (at >= 0) return `has ${kindOf(codeAt(path, at))} ${unicodeOf(codeAt(path, at))} at position ${placeOf(path, at)}`;
   if (path.normalize("NFC") !== path) return `is not in Unicode normal form NFC: ${otherSpellingIn(path)}`;

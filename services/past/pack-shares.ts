@@ -1,11 +1,8 @@
-import { setImmediate as turn } from "node:timers/promises";
 import type { ListedPack } from "../history/manifest/manifest.js";
 import { BlockKind } from "../history/packs/block.js";
 import { isBorrowed, type PackedChange, type Piece } from "../history/packs/pack.js";
 import type { Packs } from "../history/packs/packs.js";
-
-/** So many changes are decoded between two turns of the event loop. */
-const TURN_CHANGES = 500;
+import { yieldIfDue } from "../model/event-loop.js";
 
 /** Whether the table of revisions may name a path of `tree`. It has paths as they are, so nothing is decoded. */
 export async function mayName(packs: Packs, pack: ListedPack, tree: string, signal: AbortSignal): Promise<boolean> {
@@ -70,7 +67,8 @@ export async function sharesOf<Owner>(
   let changes = 0;
   for await (const path of packs.paths(pack))
     for (const change of path.changes) {
-      if (++changes % TURN_CHANGES === 0) await turn();
+      changes += 1;
+      await yieldIfDue();
       signal.throwIfAborted();
       const owner = ownerOf(change);
       const own = owner === undefined ? undefined : (owners.get(owner) ?? { changes: 0, looseBytes: 0, pieces: [] });

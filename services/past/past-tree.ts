@@ -79,7 +79,8 @@ export class PastTree {
     const { snapshot } = this;
     const kept = snapshot && globsOf(snapshot);
     const selects = async (path: string) => (await globs.selects(path)) && (!kept || (await kept.selects(path)));
-    const enters = (directory: string) => !globs.excludesAllBelow(directory) && !kept?.excludesAllBelow(directory);
+    const enters = async (path: string) =>
+      !(await globs.excludesAllBelow(path)) && !(await kept?.excludesAllBelow(path));
     const lists = isWhole(snapshot) && !this.isInPlace ? [] : [this.livePaths(scope.path, selects, enters, unnamed)];
     const managed = this.point && this.parts.managed.within(scope.path);
     // A copy takes no lease, so it walks first: a file that is deleted before the walk reaches it has revisions by then.
@@ -118,7 +119,7 @@ export class PastTree {
   private async *livePaths(
     tree: FilePath | "",
     selects: (path: string) => Promise<boolean>,
-    enters: (directory: string) => boolean,
+    enters: (directory: string) => Promise<boolean>,
     unnamed: PastPath[],
   ): AsyncGenerator<FilePath> {
     const add = (path: string, held: Held) => unnamed.push({ path: path as FilePath, held, live: undefined });
@@ -137,7 +138,7 @@ export class PastTree {
         if (found.isUnreadable) {
           // The directory itself is reported if the snapshot lacks it.
           const isTold = this.snapshot?.hasCapture && this.snapshot.uncaptured.includes(path) && (await selects(path));
-          if (enters(path) && !isTold) add(path, { is: "unknown", why: UNREADABLE });
+          if (!isTold && (await enters(path))) add(path, { is: "unknown", why: UNREADABLE });
         } else if (await selects(path))
           add(`${prefix}${shownName(found.name)}`, { is: "unknown", why: `has a name that ${found.problem}` });
       }

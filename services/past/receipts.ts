@@ -1,4 +1,3 @@
-import { setImmediate as turn } from "node:timers/promises";
 import { LRUCache } from "lru-cache";
 import { type ListedPack, type Times, widened } from "../history/manifest/manifest.js";
 import { BlockKind } from "../history/packs/block.js";
@@ -7,6 +6,7 @@ import { entriesIn } from "../history/packs/table.js";
 import type { Archive } from "../history/store/archive.js";
 import { fromReceipt } from "../history/store/receipt.js";
 import { entriesAtMost } from "../model/cache-limit.js";
+import { yieldIfDue } from "../model/event-loop.js";
 import { type OperationId, partsOf } from "../model/operation.js";
 import type { OperationRecord } from "../model/record.js";
 import { decodeOperation } from "../storage/journal/record.js";
@@ -140,7 +140,7 @@ export class Receipts {
         if (item) newest.add(item);
       }
       if (times) this.times.set(key, times);
-      await turn();
+      await yieldIfDue();
     }
     if (isWhole && all) this.times.set(pack.name, all);
   }

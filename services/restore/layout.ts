@@ -1,7 +1,7 @@
-import { setImmediate as nextTurn } from "node:timers/promises";
 import { AlreadyExistsError, PathNotPlainError } from "../errors/index.js";
 import { BATCH } from "../model/batches.js";
 import { eachOf } from "../model/each.js";
+import { forEachInSlices, sortedInSlices, yieldIfDue } from "../model/event-loop.js";
 import { ancestorsOf, type FilePath, parentOf } from "../model/path.js";
 import { FoundDirectories } from "../past/found-directories.js";
 import { isLeftOut } from "../read/query/listing.js";
@@ -11,8 +11,6 @@ import { blank, failed, isFileState, left, type Step, type StepChange } from "./
 import { waveOf } from "./waves.js";
 
 export const NOT_EMPTY = "it holds entries that stay";
-/** Most steps fit without a look at the volume, so a million of them would hold up the event loop for seconds. */
-const STEPS_PER_TURN = 2_000;
 
 /** What a kind of job may do to make room. */
 export interface LayoutRules {
@@ -49,22 +47,23 @@ export class TreeLayout {
   /** Returns all steps, in the order of their waves. */
   async arrange(wanted: readonly Step[]): Promise<Step[]> {
     await this.lookAhead(wanted);
-    for (const [at, step] of wanted.toSorted(byWave).entries()) {
-      if (at % STEPS_PER_TURN === STEPS_PER_TURN - 1) await nextTurn();
+    for (const step of await sortedInSlices(wanted, byWave)) {
+      await yieldIfDue();
       const steps = await this.fit(step).catch((error: unknown) => [failed(step, error)]);
       for (const each of steps) {
         this.steps.push(each);
         if (each.change) this.types.set(each.path, each.action === "DELETED" ? "" : each.type);
       }
     }
-    return this.steps.sort(byWave);
+    return await sortedInSlices(this.steps, byWave);
   }
 
   /** Looks at the parents of new entries side by side, since the steps are fitted one after the other. */
   private async lookAhead(wanted: readonly Step[]): Promise<void> {
     const over = new Set<FilePath>();
-    for (const { path, change, seen } of wanted)
+    await forEachInSlices(wanted, ({ path, change, seen }) => {
       if (change && seen === "") for (const at of ancestorsOf(path)) over.add(at);
+    });
     const look = async (path: FilePath): Promise<void> => {
       if (!(await this.directories.at(path))) this.parents.set(path, (await this.rules.parentOf?.(path)) ?? {});
     };

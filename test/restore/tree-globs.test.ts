@@ -128,26 +128,46 @@ test("the event loop gets turns while the largest request is matched against one
   assert.ok(turns > 1, `${turns} turns`);
 });
 
-test("a glob that can match nothing, names nothing, or needs more than one pass is refused", () => {
+test("a glob that can match nothing, names nothing, or needs more than one pass is refused", async () => {
   const never = ["../a", "a//b", "a/./b", "a\r", "[z-a]", "[[:digits:]]", "conf\\app"];
-  for (const glob of [...never, "/", "!", "*!(a)*", "@(!(a))", "(?=a)*", "{1..9999}", "{1..999}".repeat(9)])
+  for (const glob of [...never, "/", "!", "*!(a)*", "@(!(a))", "(?=a)*", "{1..9999}", "{1..999}".repeat(99)])
     for (const field of ["include", "exclude"])
-      assert.throws(
-        () => TreeGlobs.check([glob], field),
+      await assert.rejects(
+        TreeGlobs.check([glob], field),
         { reason: "ARGUMENT_INVALID", message: /has the glob/ },
         glob,
       );
 });
 
-test("brackets that never close take no longer to read than other characters", () => {
-  const cpuMsOf = (glob: string): number => {
+test("brackets that never close take no longer to read than other characters", async () => {
+  const cpuMsOf = async (glob: string): Promise<number> => {
     const before = process.cpuUsage();
-    TreeGlobs.check(Array(100).fill(glob), "include");
+    await TreeGlobs.check(Array(100).fill(glob), "include");
     return process.cpuUsage(before).user / 1_000;
   };
-  const plainMs = cpuMsOf("a".repeat(1_024));
+  const plainMs = await cpuMsOf("a".repeat(1_024));
   for (const part of ["[", "[[:alpha:]", "(", "{"])
-    assert.ok(cpuMsOf(part.repeat(1_024 / part.length)) < 10 * plainMs + 100, part);
+    assert.ok((await cpuMsOf(part.repeat(1_024 / part.length))) < 10 * plainMs + 100, part);
+});
+
+test("a range matches its values, and no others", () => {
+  const property = fc.property(fc.nat(1_200), fc.nat(999), fc.nat(5), (low, span, padding) => {
+    const first = String(low).padStart(padding, "0");
+    const spelled = (value: number) => String(value).padStart(/^0./.test(first) ? first.length : 0, "0");
+    const values = new Set(Array.from({ length: span + 1 }, (_, at) => spelled(low + at)));
+    const glob = Glob.parse(`{${first}..${low + span}}`);
+    for (let value = 0; value < 2_300; value++)
+      for (const name of [`${value}`, `0${value}`, spelled(value)]) assert.equal(glob.matches(name), values.has(name));
+  });
+  fc.assert(property, {
+    numRuns: 30,
+    seed,
+    examples: [
+      [0, 999, 0],
+      [0, 999, 2],
+      [1, 998, 0],
+    ],
+  });
 });
 
 test("any text is a glob, or is refused as one", () => {

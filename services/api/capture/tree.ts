@@ -13,7 +13,7 @@ interface Named {
 export async function readTree({ mutations, isKnown }: CaptureDependencies, request: Named) {
   checkVolume(request.volume, mutations.volumeName);
   const path = canonicalDirectory(request.path);
-  const exclude = checkGlobs(request.exclude, "exclude");
+  const exclude = await checkGlobs(request.exclude, "exclude");
   // `stat` then says that the path is missing, or that it leads through a link.
   if (path !== "" && !(await isKnown(path))) await mutations.files.stat(path);
   return { path, exclude };

@@ -14,7 +14,8 @@ export function exportTree(dependencies: RecoveryDependencies): RecoveryHandler<
   return async function* (request, { signal, rights }) {
     checkVolume(request.volume, mutations.volumeName);
     const path = canonicalDirectory(request.path);
-    const [include, exclude] = [checkGlobs(request.include, "include"), checkGlobs(request.exclude, "exclude")];
+    const include = await checkGlobs(request.include, "include");
+    const exclude = await checkGlobs(request.exclude, "exclude");
     const point = await readPoint(...pointOf(request), path, rights, dependencies);
     if (underWay >= ARCHIVES_MAX) throw new OverloadedError({ what: "exports under way", limit: ARCHIVES_MAX });
     underWay += 1;

@@ -145,8 +145,8 @@ async function readRestore(
   return {
     path,
     tree,
-    include: checkGlobs(request.include, "include"),
-    exclude: checkGlobs(request.exclude, "exclude"),
+    include: await checkGlobs(request.include, "include"),
+    exclude: await checkGlobs(request.exclude, "exclude"),
     overwrite,
     allowWriters: request.allowWriters,
     deleteExtra: request.deleteExtra,
@@ -173,11 +173,11 @@ async function readPoint(request: StartRestoreRequest, path: FilePath | "", part
   return { asOfMs: readTime(point.value, "as_of_time") };
 }
 
-export function checkGlobs(globs: readonly string[], field: string): readonly string[] {
+export async function checkGlobs(globs: readonly string[], field: string): Promise<readonly string[]> {
   if (globs.length > GLOBS_MAX) refuse(field, `must have at most ${GLOBS_MAX} globs`);
   if (globs.some((glob) => glob === "" || glob.length > GLOB_LENGTH_MAX))
     refuse(field, `must have globs of 1 to ${GLOB_LENGTH_MAX} characters`);
-  TreeGlobs.check(globs, field);
+  await TreeGlobs.check(globs, field);
   return globs;
 }
 

@@ -20,7 +20,7 @@ export const createSnapshot = (dependencies: SnapshotDependencies): SnapshotHand
   async function* (request, context) {
     const { mutations, history } = dependencies;
     checkVolume(request.volume, mutations.volumeName);
-    const wish = readWish(request, context.caller.identity);
+    const wish = await readWish(request, context.caller.identity);
     const underLock = readLockId(request.lockId, "lock_id");
     mutations.enter();
     const earlier = await history.snapshotting.earlier(wish);
@@ -46,11 +46,11 @@ export const createSnapshot = (dependencies: SnapshotDependencies): SnapshotHand
     }
   };
 
-function readWish(request: CreateSnapshotRequest, identity: string): SnapshotWish {
+async function readWish(request: CreateSnapshotRequest, identity: string): Promise<SnapshotWish> {
   return {
     path: canonicalDirectory(request.path),
     name: checkSnapshotName(request.name, "name"),
-    exclude: checkGlobs(request.exclude, "exclude"),
+    exclude: await checkGlobs(request.exclude, "exclude"),
     lifetimeMs: request.lifetime && readLifetime(request.lifetime),
     hasCapture: !request.skipCapture,
     identity,

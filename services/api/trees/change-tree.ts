@@ -1,9 +1,9 @@
 import { randomUUID } from "node:crypto";
-import { setImmediate as nextTurn } from "node:timers/promises";
 import { crc32c } from "@node-rs/crc32";
 import type { ChangeTreeRequest, TreeHeader } from "#gen/tree_service_pb.js";
 import type { Need } from "../../access/rpc-table.js";
 import { ChecksumMismatchError, NotImplementedError, SafeOperationError } from "../../errors/index.js";
+import { forEachInSlices, yieldIfDue } from "../../model/event-loop.js";
 import { type LargeChange, type Load, TREE_PATHS_MAX, type Whole } from "../../model/large-change.js";
 import { ownedId } from "../../model/owned-id.js";
 import { free, spend } from "../../model/spent-buffers.js";
@@ -18,8 +18,6 @@ import type { TreeHandler, TreeServiceDependencies } from "./dependencies.js";
 import { type Reporter, reporting, type TreeEvent } from "./reporting.js";
 import { TreeOperations } from "./tree-operations.js";
 
-/** Operations that are read in one turn of the event loop. */
-const OPERATIONS_AT_ONCE = 50;
 /** After these the same request may well succeed, so its contents are kept. */
 const PASSING = new Set(["UNAVAILABLE", "CANCELLED", "DEADLINE_EXCEEDED", "UNAUTHENTICATED", "ABORTED"]);
 
@@ -108,10 +106,7 @@ class TreeCall {
       const more = part?.case === "operations" ? part.value.operations : [];
       if (more.length === 0 || operations.count + more.length > count)
         refuse("operations", `must follow the header, as many as its operation_count of ${count}`);
-      for (const operation of more) {
-        operations.add(operation);
-        if (operations.count % OPERATIONS_AT_ONCE === 0) await nextTurn();
-      }
+      await forEachInSlices(more, (operation) => operations.add(operation));
     }
     const { intents, wholes } = operations;
     if (intents.length + wholes.length === 0) refuse("operations", "must contain at least one change");
@@ -122,8 +117,8 @@ class TreeCall {
   /** The content rules that need no bytes, so that the caller need not send any to be refused. */
   private async checkAnnounced({ intents }: TreeOperations): Promise<void> {
     const { contents } = this.dependencies.mutations;
-    for (const [at, { path, source }] of contents ? intents.entries() : []) {
-      if (at % OPERATIONS_AT_ONCE === 0) await nextTurn();
+    for (const { path, source } of contents ? intents : []) {
+      await yieldIfDue();
       if (source?.from !== "sent") continue;
       const rules = contents?.rules.at(path);
       rules?.checkSize(source.sizeBytes);

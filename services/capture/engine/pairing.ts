@@ -33,6 +33,7 @@ export async function* groupsOf(
   { tree, exclude = [], after = "", signal }: CaptureScope,
 ): AsyncGenerator<Item[]> {
   const globs = new TreeGlobs({ path: tree, tree: true, include: [], exclude });
+  await TreeGlobs.check(exclude, "exclude");
   const throttle = new Throttle(0, signal);
   const heads = knownOf(dependencies, tree, after);
   let known = (await heads.next()).value;

@@ -64,7 +64,9 @@ export class Walk {
     const pending: Pending[] = [];
     for await (const entries of this.entriesOf(directory, listed)) {
       const coming = new Map<Walked, Pending>();
-      for (const each of entries) if ("path" in each && this.enters(each)) coming.set(each, pendingOf(each));
+      for (const each of entries)
+        if ("path" in each && this.mayEnter(each) && !(await this.globs.excludesAllBelow(each.path)))
+          coming.set(each, pendingOf(each));
       const ahead = coming.values();
       const listNext = (): void => {
         const next = ahead.next().value;
@@ -89,8 +91,8 @@ export class Walk {
     while (pending.length > 0) yield* this.below(pending.pop()!);
   }
 
-  private enters({ key, path, stat }: Walked): boolean {
-    return (!stat || stat.type === "directory") && `${key}0` > this.afterKey && !this.globs.excludesAllBelow(path);
+  private mayEnter({ key, stat }: Walked): boolean {
+    return (!stat || stat.type === "directory") && `${key}0` > this.afterKey;
   }
 
   private async *entriesOf({ key, entry: parent }: Pending, listed: Listed): AsyncGenerator<(Walked | Passed)[]> {

@@ -1,3 +1,4 @@
+import { inSlices } from "../../model/event-loop.js";
 import { isOperationId, type OperationId, partsOf } from "../../model/operation.js";
 import type { FilePath } from "../../model/path.js";
 import type { ChangeKind, OperationRecord, PathChange } from "../../model/record.js";
@@ -11,7 +12,7 @@ import type { Catalog, Chain } from "./catalog.js";
 import { ChainWriter, type RetentionLimits } from "./chain-writer.js";
 import { pathsOf } from "./changes.js";
 import { type CallEntry, type Coverage, decodeEntry, hashOf, recoveredChainOf, toAnchor } from "./entry.js";
-import { AUDIT_DIRECTORY, chainDirectory, incarnationOfChain, inTurns, readSegment } from "./segment.js";
+import { AUDIT_DIRECTORY, chainDirectory, incarnationOfChain, readSegment } from "./segment.js";
 
 /** The journal does not name the RPC. These are the usual ones for each kind of change. */
 const METHODS: Readonly<Record<ChangeKind, string>> = {
@@ -101,7 +102,7 @@ export class Completion {
       if (partsOf(record.operation).incarnation === name) missing.set(record.operation, record);
     for (const segment of missing.size > 0 ? segments.toReversed() : []) {
       const { frames = [] } = (await readSegment(this.catalog.volume, segment)) ?? {};
-      for await (const { payload } of inTurns(frames)) {
+      for await (const { payload } of inSlices(frames)) {
         const entry = decodeEntry(payload);
         if (entry?.kind === "call" && entry.outcome === "COMMITTED" && !entry.replayed) missing.delete(entry.operation);
       }
@@ -117,7 +118,7 @@ export class Completion {
     let coverage: Coverage | undefined;
     for (const segment of segments.toReversed()) {
       const { frames = [] } = (await readSegment(this.catalog.volume, segment)) ?? {};
-      for await (const { sequence, payload } of inTurns(frames.toReversed())) {
+      for await (const { sequence, payload } of inSlices(frames.toReversed())) {
         anchor ??= toAnchor(name, sequence, hashOf(payload));
         if (coverage && sequence <= coverage.entry) return { anchor, coverage, recorded };
         const entry = decodeEntry(payload);

@@ -1,8 +1,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
+import { inSlices } from "../../model/event-loop.js";
 import { type Catalog, type Chain, LATE_MS } from "./catalog.js";
 import { CHAIN, decodeEntry, type Removal } from "./entry.js";
 import type { RecordedCall } from "./listing.js";
-import { inTurns, readSegment } from "./segment.js";
+import { readSegment } from "./segment.js";
 
 const POSITION = new RegExp(`^\\d{1,15}( ${CHAIN}\\.\\d{1,15}\\.\\d{1,15})*$`);
 
@@ -73,7 +74,7 @@ export class Follower {
       const { name } = segment;
       const contents = await readSegment(this.catalog.volume, segment, at.next?.name === name ? at.next.offset : 0);
       if (!contents) continue;
-      for await (const { sequence, payload } of inTurns(contents.frames)) {
+      for await (const { sequence, payload } of inSlices(contents.frames)) {
         if (sequence <= at.sequence) continue;
         const entry = decodeEntry(payload);
         const missed = entry?.kind === "retention" ? entry.removals.filter((each) => this.isUnread(each)) : [];

@@ -1,6 +1,7 @@
+import { inSlices } from "../../model/event-loop.js";
 import type { Catalog, SegmentExtent } from "./catalog.js";
 import { type CallEntry, decodeEntry } from "./entry.js";
-import { inTurns, readSegment } from "./segment.js";
+import { readSegment } from "./segment.js";
 
 /** The place of an entry in the order of the whole trail. */
 export interface EntryKey {
@@ -36,7 +37,7 @@ export async function* callsBefore(
     const hasKey = chain === before.chain && segment.firstSequence <= before.sequence;
     // Entries that came after the catalog was read would be out of order.
     const sequenceMax = hasKey ? Math.min(before.sequence, lastSequence) : lastSequence;
-    for await (const { sequence, payload } of inTurns(
+    for await (const { sequence, payload } of inSlices(
       frames.filter((each) => each.sequence <= sequenceMax).reverse(),
     )) {
       const call = decodeEntry(payload);

@@ -1,5 +1,5 @@
 /** One file of a chain: `audit/<chain>/<first sequence>.<first time>.log`. Within it, time never goes back. */
-import { setImmediate as nextTurn } from "node:timers/promises";
+import { inSlices } from "../../model/event-loop.js";
 import { type IncarnationId, incarnationBytes } from "../../model/operation.js";
 import { decodeFrame, FRAME_HEADER_BYTES, type Frame } from "../../storage/journal/frame.js";
 import { unless, type Volume } from "../../volume/volume.js";
@@ -12,8 +12,6 @@ const LEAF = /^(\d{12,15})\.(\d{1,15})\.log$/;
 const READ_BYTES_MAX = 256 * 1024 * 1024;
 /** Where a frame has the id of its incarnation. */
 const ID_OFFSET = 24;
-/** How many entries are worked on before calls get their turn. */
-const ENTRIES_A_TURN = 256;
 
 export interface Segment {
   readonly chain: string;
@@ -59,7 +57,7 @@ export async function readSegment(volume: Volume, segment: Segment, offset = 0):
   if (!read) return undefined;
   const { sizeBytes, from, bytes } = read;
   const found: { frame: Frame; at: number }[] = [];
-  for await (const each of inTurns(framesIn(bytes, segment))) found.push(each);
+  for await (const each of inSlices(framesIn(bytes, segment))) found.push(each);
   const durableSequence = found.at(-1)?.frame.durableSequence ?? 0;
   const frames: Frame[] = [];
   let end = offset < 0 && from > 0 ? (found[0]?.at ?? 0) : 0;
@@ -98,13 +96,4 @@ function* framesIn(bytes: Buffer, { chain }: Segment): Generator<{ frame: Frame;
 export async function bookkeepingIn(volume: Volume, segment: Segment): Promise<AuditEntry[]> {
   const { frames = [] } = (await readSegment(volume, segment)) ?? {};
   return frames.flatMap(({ payload }) => (isCall(payload) ? [] : (decodeEntry(payload) ?? [])));
-}
-
-/** Yields the items, and lets the event loop serve calls in between. */
-export async function* inTurns<T>(items: Iterable<T>): AsyncGenerator<T> {
-  let count = 0;
-  for (const item of items) {
-    yield item;
-    if (++count % ENTRIES_A_TURN === 0) await nextTurn();
-  }
 }

@@ -1,7 +1,8 @@
+import { inSlices } from "../../model/event-loop.js";
 import type { Volume } from "../../volume/volume.js";
 import { decodeEntry, fromAnchor, hashOf, type Removal } from "./entry.js";
 import { furthest } from "./retention.js";
-import { bookkeepingIn, chainsOn, inTurns, readSegment, segmentsOf } from "./segment.js";
+import { bookkeepingIn, chainsOn, readSegment, segmentsOf } from "./segment.js";
 
 const PROBLEMS_MAX = 100;
 /** How many anchors of one chain are compared from the seals of another one. The newest cover the older ones. */
@@ -108,7 +109,7 @@ class Verifier {
       const contents = await readSegment(this.volume, segment);
       if (!contents) continue;
       const file = `.safefile/${segment.name}`;
-      for await (const frame of inTurns(contents.frames)) {
+      for await (const frame of inSlices(contents.frames)) {
         const { sequence, payload } = frame;
         const [entry, sha256] = [decodeEntry(payload), hashOf(payload)];
         const wrong = (what: string): void => this.problem(`Entry ${sequence} in ${file} ${what}.`);

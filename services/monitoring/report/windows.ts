@@ -1,4 +1,5 @@
 import { LRUCache } from "lru-cache";
+import { yieldIfDue } from "../../model/event-loop.js";
 import type { ExpendableFiles } from "../../volume/expendable.js";
 import { Figures } from "../telemetry/figures.js";
 import { HOUR_MS, MINUTE_MS, PAGE_MS, parsePageName, type ReplicaStatus, ReportPage, startOf } from "./page.js";
@@ -72,8 +73,7 @@ export class Windows {
           steps[Math.min(steps.length - 1, Math.floor((minuteMs - startMs) / stepMs))]!.merge(stored);
         }
       }
-      // Pages from the cache need no waiting, and would keep calls from being answered.
-      await new Promise(setImmediate);
+      await yieldIfDue();
     }
     const warnings: string[] = [];
     if (unreadable.length > 0)

@@ -1,13 +1,10 @@
-import { setImmediate as nextTurn } from "node:timers/promises";
 import { ArgumentInvalidError } from "../../errors/index.js";
+import { mapInSlices, yieldIfDue } from "../../model/event-loop.js";
 import { Glob, GlobError } from "../../model/glob.js";
 import { isBelow, isWithin } from "../../model/path.js";
 
-/** A request may have 200 long globs. After this much matching, the event loop gets a turn. */
-const TURN_MS = 5;
-
 interface Matcher {
-  (relative: string): boolean;
+  (relative: string): Generator<undefined, boolean>;
   /** Whether it also matches all below a path that it matches. */
   readonly hasBelow: boolean;
 }
@@ -26,15 +23,17 @@ function matcherOf(typed: string): Matcher {
     throw new GlobError("can never match: no path has //, the name . or .., or a control character");
   const plain = names.join("/");
   const glob = Glob.parse(plain || "**");
-  // A name such as "photos (2020)" or "!urgent" also stands for itself.
-  const matches = (relative: string): boolean => isWithin(relative, plain) || glob.matches(relative, hasBelow);
   const isNegated = negations % 2 === 1;
-  const matcher = (relative: string): boolean => matches(relative) !== isNegated || isWithin(relative, text);
+  // A name such as "photos (2020)" or "!urgent" also stands for itself.
+  const matcher = function* (relative: string) {
+    const isMatch = isWithin(relative, plain) || (yield* glob.match(relative, hasBelow));
+    return isMatch !== isNegated || isWithin(relative, text);
+  };
   return Object.assign(matcher, { hasBelow: hasBelow && !isNegated });
 }
 
-const matchersOf = (globs: readonly string[], field: string): Matcher[] =>
-  globs.map((glob) => {
+const matchersOf = (globs: readonly string[], field: string): Promise<Matcher[]> =>
+  mapInSlices(globs, (glob) => {
     try {
       return matcherOf(glob);
     } catch (error) {
@@ -55,50 +54,45 @@ export interface PathScope {
   readonly exclude: readonly string[];
 }
 
-/** Selects the paths of a scope. */
+/** Selects the paths of a scope. The first question that needs a glob throws ARGUMENT_INVALID if that is refused. */
 export class TreeGlobs {
-  private readonly included: readonly Matcher[];
-  private readonly excluded: readonly Matcher[];
-  private spentMs = 0;
+  private readonly matchers: { include?: Promise<Matcher[]>; exclude?: Promise<Matcher[]> } = {};
+
+  constructor(private readonly scope: PathScope) {}
 
   /** Throws ARGUMENT_INVALID for a glob that is refused. */
-  constructor(private readonly scope: PathScope) {
-    this.included = matchersOf(scope.include, "include");
-    this.excluded = matchersOf(scope.exclude, "exclude");
+  static async check(globs: readonly string[], field: string): Promise<void> {
+    await matchersOf(globs, field);
   }
 
-  /** Throws as the constructor does. */
-  static check(globs: readonly string[], field: string): void {
-    matchersOf(globs, field);
-  }
-
-  /** Await one answer before the next question: only then do the turns of the event loop come in time. */
   selects(path: string): boolean | Promise<boolean> {
-    const { path: top, tree } = this.scope;
+    const { path: top, tree, include, exclude } = this.scope;
     // The path of the tree may have been a file at the point. It has no relative name for the globs.
-    if (path === top) return this.included.length === 0;
+    if (path === top) return include.length === 0;
     if (!tree || !isBelow(path, top)) return false;
-    return this.included.length + this.excluded.length === 0 || this.matches(path.slice(top ? top.length + 1 : 0));
+    return include.length + exclude.length === 0 || this.matches(path);
   }
 
   /** Whether a walk can leave out the entries of the directory `path`, which lies below the top. */
-  excludesAllBelow(path: string): boolean {
+  excludesAllBelow(path: string): boolean | Promise<boolean> {
+    return this.scope.exclude.length > 0 && this.some("exclude", path, true);
+  }
+
+  private async matches(path: string): Promise<boolean> {
+    const isIncluded = this.scope.include.length === 0 || (await this.some("include", path));
+    return isIncluded && !(await this.some("exclude", path));
+  }
+
+  private async some(field: "include" | "exclude", path: string, needsBelow = false): Promise<boolean> {
     const relative = path.slice(this.scope.path ? this.scope.path.length + 1 : 0);
-    return this.excluded.some((matches) => matches.hasBelow && matches(relative));
-  }
-
-  private async matches(relative: string): Promise<boolean> {
-    const isIncluded = this.included.length === 0 || (await this.some(this.included, relative));
-    return isIncluded && !(await this.some(this.excluded, relative));
-  }
-
-  private async some(matchers: readonly Matcher[], relative: string): Promise<boolean> {
-    for (const matches of matchers) {
-      if (this.spentMs > TURN_MS) this.spentMs = await nextTurn(0);
-      const startMs = performance.now();
-      const isMatch = matches(relative);
-      this.spentMs += performance.now() - startMs;
-      if (isMatch) return true;
+    this.matchers[field] ??= matchersOf(this.scope[field], field);
+    for (const matcher of await this.matchers[field]) {
+      if (needsBelow && !matcher.hasBelow) continue;
+      const match = matcher(relative);
+      let step = match.next();
+      for (; !step.done; step = match.next()) await yieldIfDue();
+      await yieldIfDue();
+      if (step.value) return true;
     }
     return false;
   }

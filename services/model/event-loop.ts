@@ -1,0 +1,97 @@
+/**
+ * The one way in which long work shares the event loop (docs/internals/event-loop.md). Every loop whose length a caller
+ * or a tree decides awaits `yieldIfDue` at each step. An `await` of anything that is ready already gives no turn.
+ */
+import { performance } from "node:perf_hooks";
+
+/** How long all such work together keeps the event loop before calls get a turn. */
+const SLICE_MS = 2;
+/**
+ * When calls keep the loop busy, a slice is this share of their turn instead, up to a limit. With short slices only, a
+ * compaction would fall behind the more callers there are, and never catch up.
+ */
+const SLICE_SHARE = 1 / 2;
+const SLICE_MS_MAX = 20;
+/** So many items are sorted, or merged, in one step. */
+const RUN_ITEMS = 1_024;
+
+const waiting: (() => void)[] = [];
+let slice = { turn: -1, endsMs: 0 };
+/** The last turn in which those who wait were resumed, and when the first has paused since. */
+let resumed: { readonly turn: number; pausedMs?: number } = { turn: -1 };
+
+const turnNow = (): number => performance.nodeTiming.uvMetricsInfo.loopCount;
+
+function isDue(): boolean {
+  const nowMs = performance.now();
+  if (nowMs < slice.endsMs) return false;
+  if (slice.turn === turnNow()) return true;
+  slice = { turn: turnNow(), endsMs: nowMs + SLICE_MS };
+  return false;
+}
+
+function resumeLater(): void {
+  resumed.pausedMs ??= performance.now();
+  setImmediate(resumeNext);
+}
+
+/** Those who wait get a slice of their own in each turn, and go on in their order until it is used up. */
+function resumeNext(): void {
+  if (resumed.turn !== turnNow()) {
+    const nowMs = performance.now();
+    const sharedMs = SLICE_SHARE * (nowMs - (resumed.pausedMs ?? nowMs));
+    slice = { turn: turnNow(), endsMs: nowMs + Math.min(SLICE_MS_MAX, Math.max(SLICE_MS, sharedMs)) };
+    resumed = { turn: slice.turn };
+  }
+  if (isDue()) resumeLater();
+  else waiting.shift()?.();
+}
+
+/** Returns a promise for a later turn of the event loop once the slice of this turn is used up. */
+export function yieldIfDue(): Promise<void> | undefined {
+  if (!isDue()) return undefined;
+  resumeLater();
+  return new Promise((resolve) => waiting.push(resolve));
+}
+
+/** Calls `act` for each item, in order. */
+export async function forEachInSlices<T>(items: Iterable<T>, act: (item: T, index: number) => unknown): Promise<void> {
+  let index = 0;
+  for (const item of items) {
+    act(item, index++);
+    if (isDue()) await yieldIfDue();
+  }
+}
+
+export async function mapInSlices<T, U>(items: Iterable<T>, map: (item: T) => U): Promise<U[]> {
+  const mapped: U[] = [];
+  await forEachInSlices(items, (item) => mapped.push(map(item)));
+  return mapped;
+}
+
+/** Yields the items, for a loop that awaits something itself. */
+export async function* inSlices<T>(items: Iterable<T>): AsyncGenerator<T> {
+  for (const item of items) {
+    yield item;
+    await yieldIfDue();
+  }
+}
+
+/** As `toSorted`, and as stable: a merge sort. */
+export async function sortedInSlices<T>(items: readonly T[], compare: (left: T, right: T) => number): Promise<T[]> {
+  await yieldIfDue();
+  if (items.length <= RUN_ITEMS) return items.toSorted(compare);
+  const left = await sortedInSlices(items.slice(0, items.length >> 1), compare);
+  const right = await sortedInSlices(items.slice(left.length), compare);
+  if (compare(left.at(-1) as T, right[0] as T) <= 0) return left.concat(right);
+  const merged = left.concat(right);
+  for (let [one, other] = [0, 0]; one < left.length; ) {
+    const isLeft = other === right.length || compare(left[one] as T, right[other] as T) <= 0;
+    merged[one + other] = (isLeft ? left[one++] : right[other++]) as T;
+    if ((one + other) % RUN_ITEMS === 0) await yieldIfDue();
+  }
+  return merged;
+}
+
+/** The order of `sort` without an argument. */
+export const byText = (left: string, right: string): number => (left < right ? -1 : Number(left > right));
